@@ -11,6 +11,8 @@ use synod_node::api::types::{BlockInfo, BlockRef, BlockSummary, ChainQuery, Coin
 pub(crate) struct ChainCopy {
     /// The blocks by height.
     blocks: Vec<CopiedBlock>,
+    /// The accounts when they were last asked for. They are counted anew only after a reorganisation.
+    accounts: Accounts,
 }
 
 #[derive(Clone, Debug)]
@@ -34,12 +36,37 @@ pub(crate) struct Accounts {
     pub(crate) heights: HashMap<TxId, u64>,
     /// The sum of each address's coins.
     pub(crate) balances: BTreeMap<Address, u64>,
+    coins: HashMap<OutPoint, (Address, Amount)>,
+    /// The height and id of the last block that was counted.
+    last: Option<(u64, BlockId)>,
 }
 
 impl Accounts {
     /// The sum of all coins.
     pub(crate) fn supply(&self) -> u64 {
         self.balances.values().sum()
+    }
+
+    fn add(&mut self, height: u64, block: &CopiedBlock) -> Result<(), String> {
+        for transaction in &block.transactions {
+            let id = transaction.id;
+            if let Some(before) = self.heights.insert(id, height) {
+                return Err(format!("payment {id} is on the chain twice, in the blocks {before} and {height}"));
+            }
+            for point in &transaction.spent {
+                let Some((owner, amount)) = self.coins.remove(point) else {
+                    let (tx, index) = (point.tx, point.index);
+                    return Err(format!("payment {id} in block {height} spends coin {index} of {tx} a second time"));
+                };
+                *self.balances.entry(owner).or_default() -= amount.0;
+            }
+            for (index, (owner, amount)) in (0..).zip(&transaction.outputs) {
+                self.coins.insert(OutPoint { tx: id, index }, (*owner, *amount));
+                *self.balances.entry(*owner).or_default() += amount.0;
+            }
+        }
+        self.last = Some((height, block.id));
+        Ok(())
     }
 }
 
@@ -90,32 +117,19 @@ impl ChainCopy {
         }
     }
 
-    /// Goes through the whole chain. Fails if a payment is on it twice, or spends a coin that is not there.
-    pub(crate) fn accounts(&self) -> Result<Accounts, String> {
-        let mut accounts = Accounts::default();
-        let mut coins: HashMap<OutPoint, (Address, Amount)> = HashMap::new();
-        for (height, block) in self.blocks.iter().enumerate() {
-            for transaction in &block.transactions {
-                let id = transaction.id;
-                if let Some(before) = accounts.heights.insert(id, height as u64) {
-                    return Err(format!("payment {id} is on the chain twice, in the blocks {before} and {height}"));
-                }
-                for point in &transaction.spent {
-                    let Some((owner, amount)) = coins.remove(point) else {
-                        let (tx, index) = (point.tx, point.index);
-                        return Err(format!(
-                            "payment {id} in block {height} spends coin {index} of {tx} a second time"
-                        ));
-                    };
-                    *accounts.balances.entry(owner).or_default() -= amount.0;
-                }
-                for (index, (owner, amount)) in transaction.outputs.iter().enumerate() {
-                    coins.insert(OutPoint { tx: id, index: index as u32 }, (*owner, *amount));
-                    *accounts.balances.entry(*owner).or_default() += amount.0;
-                }
-            }
+    /// The accounts after the last block. Fails if a payment is on the chain twice, or spends a coin that is not there.
+    pub(crate) fn accounts(&mut self) -> Result<&Accounts, String> {
+        // A failure leaves no accounts, so the next call begins at the genesis and finds it again.
+        let mut accounts = std::mem::take(&mut self.accounts);
+        if accounts.last.is_some_and(|(height, id)| self.block(height) != Some(id)) {
+            accounts = Accounts::default();
         }
-        Ok(accounts)
+        let next = accounts.last.map_or(0, |(height, _)| height + 1);
+        for (height, block) in (next..).zip(&self.blocks[next as usize..]) {
+            accounts.add(height, block)?;
+        }
+        self.accounts = accounts;
+        Ok(&self.accounts)
     }
 }
 
@@ -153,18 +167,21 @@ mod tests {
 
     fn chain(blocks: Vec<Vec<CopiedTransaction>>) -> ChainCopy {
         let block = |(id, transactions)| CopiedBlock { id: BlockId(Bytes([id; 32])), transactions };
-        ChainCopy { blocks: (0..).zip(blocks).map(block).collect() }
+        ChainCopy { blocks: (0..).zip(blocks).map(block).collect(), ..ChainCopy::default() }
     }
 
     #[test]
     fn balances_are_what_payments_leave() {
-        let chain = chain(vec![
+        let mut chain = chain(vec![
             vec![transaction(1, &[], &[(ALICE, 10)])],
             vec![transaction(2, &[], &[(BOB, 5)]), transaction(3, &[(1, 0)], &[(BOB, 7), (ALICE, 3)])],
         ]);
         let accounts = chain.accounts().expect("a valid chain");
         assert_eq!(accounts.balances, BTreeMap::from([(ALICE, 3), (BOB, 12)]));
         assert_eq!((accounts.supply(), chain.height()), (15, 1));
+        // A reorganisation takes the payment back.
+        chain.blocks[1] = CopiedBlock { id: BlockId(Bytes([9; 32])), transactions: vec![] };
+        assert_eq!(chain.accounts().expect("a valid chain").balances, BTreeMap::from([(ALICE, 10)]));
     }
 
     #[test]

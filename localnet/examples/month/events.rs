@@ -247,10 +247,12 @@ pub(crate) async fn finish(network: &mut LoadedNetwork<'_>) -> Result<Outcome, S
 /// Compares the wallets and the supply with the chain. Returns the number of wallets, or `None` if there was a new block
 /// meanwhile.
 async fn check_wallets(network: &mut LoadedNetwork<'_>) -> Result<Option<usize>, String> {
-    let accounts = network.settle().await?;
+    network.settle().await?;
     let Some(tip) = network.chain.block(network.chain.height()) else { return Ok(None) };
     let answer = network.program.run(&["wallet", "balance"]).await?;
     let wallets = answer["wallets"].as_array().ok_or("`synod wallet balance` lists no wallets")?;
+    let mut statuses = network.status().await?.peers.into_iter().filter_map(|peer| peer.status);
+    let accounts = network.chain.accounts()?;
     for wallet in wallets {
         let peer = &wallet["peers"][0];
         if peer["tip"].as_str() != Some(tip.to_string().as_str()) {
@@ -263,7 +265,6 @@ async fn check_wallets(network: &mut LoadedNetwork<'_>) -> Result<Option<usize>,
             return Err(format!("the wallet {name} has {got} units, and by the chain {expected}"));
         }
     }
-    let mut statuses = network.status().await?.peers.into_iter().filter_map(|peer| peer.status);
     let Some(status) = statuses.find(|status| status.tip == tip) else { return Ok(None) };
     if status.supply != Some(Amount(accounts.supply())) {
         let (got, expected) = (status.supply.unwrap_or_default(), Amount(accounts.supply()));

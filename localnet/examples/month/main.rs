@@ -165,7 +165,7 @@ async fn go_on(
         let event = schedule.event(journal.events(), possible);
         story.announce(elapsed(), event.kind);
         let outcome = match events::happen(&event, network, journal).await {
-            Ok(outcome) => network.settle().await.map(|_| outcome),
+            Ok(outcome) => network.settle().await.map(|()| outcome),
             Err(message) => Err(message),
         };
         let failed = outcome.is_err();

@@ -11,7 +11,7 @@ use synod_localnet::status::NetworkStatus;
 use synod_node::api::client::Client;
 use synod_node::api::types::ChainQuery;
 
-use crate::accounts::{Accounts, ChainCopy};
+use crate::accounts::ChainCopy;
 use crate::journal::Plan;
 use crate::load::{Acknowledged, Acknowledgements, Load};
 use crate::program::Program;
@@ -73,7 +73,7 @@ impl<'a> LoadedNetwork<'a> {
 
     /// Waits until all peers have the same blocks, and in them all payments that were acknowledged until now. Under load, a
     /// payment must also be acknowledged after now.
-    pub(crate) async fn settle(&mut self) -> Result<Accounts, String> {
+    pub(crate) async fn settle(&mut self) -> Result<(), String> {
         let (start, now_ms) = (Instant::now(), unix_ms());
         loop {
             if let Some(load) = &mut self.load {
@@ -89,7 +89,7 @@ impl<'a> LoadedNetwork<'a> {
         }
     }
 
-    async fn check(&mut self, now_ms: u64) -> Result<Accounts, String> {
+    async fn check(&mut self, now_ms: u64) -> Result<(), String> {
         let (clients, common) = self.check_peers().await?;
         // Each time another peer tells its chain.
         let (name, client) = &clients[self.chain.height() as usize % clients.len()];
@@ -103,18 +103,17 @@ impl<'a> LoadedNetwork<'a> {
         }
         let accounts = self.chain.accounts()?;
         self.acknowledgements.update()?;
-        let (before, after): (Vec<&Acknowledged>, Vec<&Acknowledged>) =
-            self.acknowledgements.payments.values().partition(|payment| payment.time_unix_ms <= now_ms);
-        let is_missing = |payment: &&Acknowledged| accounts.heights.get(&payment.id).is_none_or(|at| *at > common);
-        let missing: Vec<&Acknowledged> = before.into_iter().filter(is_missing).collect();
-        if let Some(Acknowledged { id, peer, .. }) = missing.first() {
-            let more = missing.len() - 1;
-            return Err(format!("payment {id}, which {peer} acknowledged, and {more} others are not on the chain"));
+        let payments = || self.acknowledgements.payments.values();
+        let is_missing = |payment: &&Acknowledged| {
+            payment.time_unix_ms <= now_ms && accounts.heights.get(&payment.id).is_none_or(|at| *at > common)
+        };
+        if let Some(Acknowledged { id, peer, .. }) = payments().find(is_missing) {
+            return Err(format!("payment {id}, which {peer} acknowledged, is not on the chain"));
         }
-        if self.load.is_some() && after.is_empty() {
+        if self.load.is_some() && payments().all(|payment| payment.time_unix_ms <= now_ms) {
             return Err("no peer acknowledges a payment".to_owned());
         }
-        Ok(accounts)
+        Ok(())
     }
 
     /// Checks that all peers run and that their coins add up. Returns the clients of those that have all blocks, and the

@@ -192,12 +192,12 @@ impl Sample {
     }
 }
 
-/// The most memory that a peer may use: that of an idle one, its limits on pending payments, on blocks in memory and on the
-/// store's cache, and the headers of all blocks. It does not grow with the number of payments.
+/// The most memory that a peer may use: that of an idle one, its limits on pending payments, on blocks and coins in memory and on
+/// the store's cache, and the headers of all blocks. It does not grow with the number of payments.
 fn memory_max(stored: Stored) -> u64 {
     let limits = Limits::default();
-    // Recent blocks and orphans are limited separately.
-    let limited = limits.mempool.bytes_max + 2 * limits.bodies_bytes_max + STORE_CACHE_BYTES;
+    // Recent blocks, orphans and changed coins have this limit each, and coins that were read have twice as much.
+    let limited = limits.mempool.bytes_max + 5 * limits.bodies_bytes_max + STORE_CACHE_BYTES;
     IDLE_BYTES + limited as u64 + stored.blocks * HEADER_BYTES
 }
 
