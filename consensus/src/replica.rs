@@ -434,12 +434,15 @@ impl Protocol for Replica {
         let snapshot = snapshot.map(|snapshot| (snapshot, stakes));
         let mut store = ChainStore::restore(params.chain.clone(), &params.limits, headers, snapshot);
         store.play_time = play_time;
+        let mut pool = PaymentPool::restore(params.limits.mempool, local_txs);
+        // The host tells when payments may go, and none may go before.
+        pool.hold(params.chain.genesis().is_play() && params.chain.pbft().is_some());
         Self {
             engine: AnyEngine::restore(&params, store.tree(), engine_records),
             store,
             downloader: Downloader::default(),
             announcements: Announcements::new(params.extra),
-            pool: PaymentPool::restore(params.limits.mempool, local_txs),
+            pool,
             server: BlockServer::default(),
             miner: params.miner,
             signer: params.signer.map(Box::new),

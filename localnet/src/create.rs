@@ -260,7 +260,8 @@ fn make_peers(
         files::create_dir(&data)?;
         let identity = match settings.play.as_ref().and_then(|play| play.seed) {
             Some(seed) => {
-                Identity::store_new(&data.join(IDENTITY_FILE), seeded_key(seed, &name)).map_err(identity_error)?
+                let stored = Identity::store_new(&data.join(IDENTITY_FILE), seeded_key("play peer", seed, &name));
+                stored.map_err(|error| identity_error(&data, error))?
             }
             None => load_identity(&data)?,
         };
@@ -275,27 +276,27 @@ fn make_peers(
 
 /// Loads the identity from a data folder, or creates one.
 pub fn load_identity(data: &Path) -> Result<Identity, LocalnetError> {
-    Identity::load_or_create(&data.join(IDENTITY_FILE)).map_err(identity_error)
+    Identity::load_or_create(&data.join(IDENTITY_FILE)).map_err(|error| identity_error(data, error))
 }
 
-fn identity_error(error: IdentityError) -> LocalnetError {
+fn identity_error(data: &Path, error: IdentityError) -> LocalnetError {
     match error {
         IdentityError::File { path, source } => LocalnetError::Io { path, source },
-        other => LocalnetError::KeyFormat { path: IDENTITY_FILE.into(), reason: other.to_string() },
+        other => LocalnetError::KeyFormat { path: data.join(IDENTITY_FILE), reason: other.to_string() },
     }
 }
 
 /// The key of a new wallet.
 fn wallet_key(settings: &Settings, name: &str) -> Result<SecretKey, LocalnetError> {
     match settings.play.as_ref().and_then(|play| play.seed) {
-        Some(seed) => Ok(SecretKey::from_bytes(seeded_key(seed, name))),
+        Some(seed) => Ok(SecretKey::from_bytes(seeded_key("play key", seed, name))),
         None => new_key(),
     }
 }
 
 /// The secret key that follows from a seed, for a wallet or peer of this name. Anybody can compute it.
-fn seeded_key(seed: u64, name: &str) -> [u8; 32] {
-    synod_ledger::digest("play key", &(seed, name)).0
+fn seeded_key(purpose: &'static str, seed: u64, name: &str) -> [u8; 32] {
+    synod_ledger::digest(purpose, &(seed, name)).0
 }
 
 /// The name of the wallet that receives a peer's block rewards.

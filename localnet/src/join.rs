@@ -79,7 +79,14 @@ pub fn create_peer(dir: &Path, target: JoinTarget, peer: NewPeer) -> Result<Join
         return Err(LocalnetError::ForeignDirectory { dir: dir.to_owned() });
     }
     // An invalid genesis is reported here, not at the peer's first start.
-    let chain_id = load_genesis(&target.genesis)?.chain_id();
+    let genesis = load_genesis(&target.genesis)?;
+    if genesis.is_play() {
+        return Err(LocalnetError::Setting {
+            name: "genesis",
+            expected: "not one that says `play`: its network takes no other peers",
+        });
+    }
+    let chain_id = genesis.chain_id();
     let (genesis, genesis_path) = (files::read(&target.genesis)?, dir.join(GENESIS));
     if genesis_path.exists() && files::read(&genesis_path)? != genesis {
         return Err(LocalnetError::ForeignDirectory { dir: dir.to_owned() });

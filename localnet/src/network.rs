@@ -231,6 +231,7 @@ impl Network {
         // Two commands that start the same peer at once would not see each other's process.
         let locked_folder = File::open(&folder).and_then(|file| file.lock().map(|()| file));
         let _locked_folder = locked_folder.map_err(|error| LocalnetError::io(&folder, error))?;
+        self.complete_return()?;
         if self.state(index) != PeerState::Stopped {
             return Err(LocalnetError::Running { peer: self.peers()[index].name.clone() });
         }

@@ -33,7 +33,7 @@ pub async fn mine(peers: &[ReachablePeer], request: &MineRequest) -> Result<Vec<
     for peer in peers {
         match peer.client.mine(request).await {
             Ok(mined) => blocks.extend(mined.blocks),
-            Err(ClientError::Api(error)) if error.code == "no_payments" => {
+            Err(ClientError::Api(error)) if ["already_signed", "no_payments"].contains(&error.code.as_str()) => {
                 refusal = Some(peer.error(error.into()));
                 continue;
             }
@@ -65,16 +65,20 @@ pub async fn forward_time(network: &Network, by: Duration) -> Result<ChainTime, 
     let latest = times.iter().map(|time| time.time_unix_ms).max().unwrap_or_default();
     let by = u64::try_from(by.as_millis()).unwrap_or(u64::MAX);
     let new = ChainTime { time_unix_ms: latest.saturating_add(by) };
+    let mut next = new;
     for (done, peer) in peers.iter().enumerate() {
-        if let Err(error) = peer.client.set_chain_time(new).await {
-            for (peer, time) in peers.iter().zip(&times).take(done) {
-                // The first error is the one to report.
-                let _ = peer.client.set_chain_time(*time).await;
+        match peer.client.set_chain_time(new).await {
+            Ok(time) => next = time,
+            Err(error) => {
+                for (peer, time) in peers.iter().zip(&times).take(done) {
+                    // The first error is the one to report.
+                    let _ = peer.client.set_chain_time(*time).await;
+                }
+                return Err(peer.error(error));
             }
-            return Err(peer.error(error));
         }
     }
-    Ok(new)
+    Ok(next)
 }
 
 /// The time as text, such as `2026-01-01T01:00:00Z`.
@@ -115,6 +119,15 @@ pub async fn reorganise(
                     info.height.unwrap_or_default()
                 );
                 return Err(LocalnetError::Check { what });
+            }
+            for input in info.payment.iter().flat_map(|payment| &payment.inputs) {
+                let source = first.client.transaction(input.coin.tx).await.map_err(|error| first.error(error))?;
+                if source.height.is_none_or(|height| height.0 > fork) {
+                    let what = format!(
+                        "payment {id} spends a coin that the replaced blocks have created; choose a lower --depth"
+                    );
+                    return Err(LocalnetError::Check { what });
+                }
             }
             Some(spend_again(first, wallets, &info)?)
         }
@@ -162,7 +175,13 @@ async fn confirm(
     receipt: PaymentReceipt,
 ) -> Result<PaymentReceipt, LocalnetError> {
     if network.manifest().settings.play.as_ref().is_some_and(|play| play.mine == MineWhen::OnDemand) {
-        mine(peers, &MineRequest::default()).await?;
+        // Many other payments may come first.
+        for _ in 0..BLOCKS_MAX {
+            mine(peers, &MineRequest::default()).await?;
+            if peers[0].client.transaction(receipt.id).await.is_ok_and(|info| info.confirmations > 0) {
+                break;
+            }
+        }
     }
     for peer in peers {
         let is_confirmed = async || peer.client.transaction(receipt.id).await.is_ok_and(|info| info.confirmations > 0);
@@ -246,5 +265,7 @@ async fn wait(peer: &ReachablePeer, what: &str, mut is_done: impl AsyncFnMut() -
     Ok(())
 }
 
+/// The number of blocks that are made for a payment at most.
+const BLOCKS_MAX: usize = 100;
 /// How long a block may take to reach the other peers.
 const FOLLOW_TIME_MAX: Duration = Duration::from_secs(30);

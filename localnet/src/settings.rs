@@ -306,6 +306,9 @@ impl Settings {
         if !self.adversaries.is_empty() {
             return setting("adversaries", "none in a network to play with");
         }
+        if play.seed.is_some_and(|seed| i64::try_from(seed).is_err()) {
+            return setting("play.seed", "from 0 to 9223372036854775807");
+        }
         match play.api_port {
             Some(port) if usize::from(port) + self.nodes > usize::from(u16::MAX) + 1 || port == 0 => {
                 setting("play.api_port", "from 1 to 65535, with room for one port a peer")
@@ -342,6 +345,10 @@ impl Settings {
         };
         if new.nodes != self.nodes {
             return contradiction("nodes", self.nodes.to_string(), new.nodes.to_string());
+        }
+        let is_play = |settings: &Self| if settings.play.is_some() { "yes" } else { "no" }.to_owned();
+        if is_play(self) != is_play(new) {
+            return contradiction("play", is_play(self), is_play(new));
         }
         // The genesis names the validators.
         if new.consensus == self.consensus && new.validator_count() != self.validator_count() {

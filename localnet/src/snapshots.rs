@@ -5,16 +5,24 @@
 //! would leave, and a store opens after any crash. To go back, the stores are replaced and the peers restart. An interrupted
 //! return is completed by the next command that starts the network.
 
-use std::fs;
+use std::collections::BTreeSet;
+use std::fs::{self, File, TryLockError};
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use serde::{Deserialize, Serialize};
+use synod_consensus::Record as ReplicaRecord;
 use synod_ledger::{BlockId, Height, TxId};
-use synod_node::api::types::{BlockInfo, BlockRef, MempoolQuery};
+use synod_machine::Bytes;
+use synod_node::api::client::ClientError;
+use synod_node::api::types::{BlockInfo, BlockRef, ChainQuery, TreeQuery};
 use synod_node::api::{DROPPED, HISTORY_FILE};
+use synod_node::config::load_genesis;
+use synod_node::net::public_key_of;
+use synod_node::store::{Store, StoreError, StoreIdentity};
+use synod_peer::Record;
 
 use crate::create::{self, GENESIS, node_config, save_config};
 use crate::error::LocalnetError;
@@ -22,6 +30,7 @@ use crate::lock::NetworkLock;
 use crate::manifest::{MANIFEST, Manifest};
 use crate::network::{Network, POLL, PeerState};
 use crate::reach::ReachablePeer;
+use crate::reservations::Reservations;
 use crate::{files, ports, wallets};
 
 /// The folder of the snapshots in a network's directory.
@@ -42,6 +51,15 @@ pub struct Snapshot {
     pub height: Height,
     /// The last block.
     pub tip: BlockId,
+}
+
+/// The file that describes a snapshot.
+#[derive(Serialize, Deserialize)]
+struct About {
+    #[serde(flatten)]
+    snapshot: Snapshot,
+    /// The last blocks of the main chain, the newest first. They tell where the present chain has left it.
+    blocks: Vec<BlockId>,
 }
 
 /// The result of [`Network::return_to`].
@@ -68,7 +86,7 @@ impl Network {
             if !path.join(ABOUT).exists() || is_hidden(&path) {
                 continue; // The copy was interrupted.
             }
-            snapshots.push(read_about(&path)?);
+            snapshots.push(read_about(&path)?.snapshot);
         }
         snapshots.sort_unstable_by(|left, right| left.name.cmp(&right.name));
         Ok(snapshots)
@@ -83,10 +101,19 @@ impl Network {
             return Err(LocalnetError::SnapshotExists { name: name.to_owned() });
         }
         let draft = path.with_file_name(format!(".{name}"));
+        let _lock = self.lock_snapshots().await?;
         remove_folder(&draft)?;
         files::create_dir(&draft)?;
-        let status = self.reach_any().await?.status;
+        let peer = self.reach_any().await?;
+        let status = &peer.status;
         let snapshot = Snapshot { name: name.to_owned(), height: status.height, tip: status.tip };
+        let (mut blocks, mut before) = (Vec::new(), None);
+        while blocks.len() < KNOWN_BLOCKS_MAX && before != Some(0) {
+            let page = peer.client.chain(ChainQuery { before, limit: Some(200) }).await;
+            let page = page.map_err(|error| peer.error(error))?;
+            before = Some(page.last().map_or(0, |block| block.height.0));
+            blocks.extend(page.iter().map(|block| block.id));
+        }
         self.while_suspended(|| {
             for (index, entry) in self.peers().iter().enumerate() {
                 copy(&self.data_path(index).join(STORE), &draft.join(format!("{}.redb", entry.name)))?;
@@ -94,7 +121,8 @@ impl Network {
             Ok(())
         })
         .await?;
-        let about = serde_json::to_string_pretty(&snapshot).expect("a snapshot can be written as JSON");
+        let about = About { snapshot: snapshot.clone(), blocks };
+        let about = serde_json::to_string_pretty(&about).expect("a snapshot can be written as JSON");
         files::write(&draft.join(ABOUT), about.as_bytes())?;
         fs::rename(&draft, &path).map_err(|error| LocalnetError::io(&path, error))?;
         Ok(snapshot)
@@ -102,6 +130,9 @@ impl Network {
 
     /// Removes a saved state.
     pub fn remove_snapshot(&self, name: &str) -> Result<Snapshot, LocalnetError> {
+        if self.running_count() == 0 {
+            self.complete_return()?; // It may need this snapshot.
+        }
         let snapshot = self.find_snapshot(name)?;
         remove_folder(&self.dir().join(FOLDER).join(name))?;
         Ok(snapshot)
@@ -111,23 +142,21 @@ impl Network {
     pub async fn return_to(&mut self, name: &str, limit: Duration) -> Result<Returned, LocalnetError> {
         self.check_play()?;
         let snapshot = self.find_snapshot(name)?;
+        let _lock = self.lock_snapshots().await?;
         let running: Vec<usize> =
             self.indices().into_iter().filter(|index| self.state(*index) != PeerState::Stopped).collect();
-        let (mut payments, mut blocks) = (Vec::new(), Vec::new());
-        if !running.is_empty() {
-            let peer = self.reach_any().await?;
-            blocks = blocks_since(&peer, snapshot.tip).await?;
-            payments.extend(blocks.iter().flat_map(|block| block.transactions.iter().map(|tx| tx.id)));
-            for peer in self.reach_all().await?.into_iter().flatten() {
-                let mempool = peer.client.mempool(MempoolQuery { limit: Some(u32::MAX) }).await;
-                let mempool = mempool.map_err(|error| peer.error(error))?;
-                payments.extend(mempool.entries.iter().map(|entry| entry.id));
-            }
-        }
+        let blocks = if running.is_empty() {
+            Vec::new()
+        } else {
+            blocks_since(&self.reach_any().await?, &read_about(&self.dir().join(FOLDER).join(name))?).await?
+        };
+        let mut payments: BTreeSet<TxId> =
+            blocks.iter().flat_map(|block| block.transactions.iter().map(|tx| tx.id)).collect();
         for &index in &running {
             self.kill(index).await?;
         }
         for index in self.indices() {
+            payments.extend(self.acknowledged(index)?);
             let folder = self.data_path(index).join(DROPPED);
             files::create_dir(&folder)?;
             for block in &blocks {
@@ -146,12 +175,17 @@ impl Network {
         }
         self.wait_ready(&running, limit, |_| {}).await?;
         self.wait_connected(&running, limit, |_| {}).await?;
-        let peer = self.reach_any().await?;
-        payments.sort_unstable();
-        payments.dedup();
+        let peers: Vec<ReachablePeer> = self.reach_all().await?.into_iter().flatten().collect();
         let mut dropped = Vec::new();
         for id in payments {
-            if peer.client.transaction(id).await.is_err() {
+            let mut is_known = false;
+            for peer in &peers {
+                is_known |= match peer.client.transaction(id).await {
+                    Err(ClientError::Api(error)) if error.code == "unknown_transaction" => false,
+                    answer => answer.map(|_| true).map_err(|error| peer.error(error))?,
+                };
+            }
+            if !is_known {
                 dropped.push(id);
             }
         }
@@ -164,7 +198,13 @@ impl Network {
         if !marker.exists() {
             return Ok(());
         }
-        let folder = self.dir().join(FOLDER).join(files::read(&marker)?);
+        let name = files::read(&marker)?;
+        let folder = self.dir().join(FOLDER).join(&name);
+        if !folder.join(ABOUT).exists() {
+            let what =
+                format!("the network was returning to the snapshot {name}, which is gone; remove {}", marker.display());
+            return Err(LocalnetError::Check { what });
+        }
         for (index, entry) in self.peers().iter().enumerate() {
             let data = self.data_path(index);
             let draft = data.join("store.draft");
@@ -173,13 +213,14 @@ impl Network {
             fs::rename(&draft, data.join(STORE)).map_err(|error| LocalnetError::io(&data, error))?;
         }
         // Coins that were being spent are free again.
-        remove_file(&self.reservations_path())?;
+        remove_file(&Reservations::of(self.dir()).path())?;
         remove_file(&marker)
     }
 
     /// Creates a network in `dir` from the state of another one, with the same keys and other ports. `from` is the
     /// directory of a network, or that of one of its snapshots.
     pub async fn copy(from: &Path, dir: &Path, program: &Path) -> Result<NetworkLock, LocalnetError> {
+        let from = &from.canonicalize().map_err(|error| LocalnetError::io(from, error))?;
         let snapshot = Some(from).filter(|from| from.join(ABOUT).exists());
         let origin = snapshot.and_then(|path| path.parent()?.parent()).unwrap_or(from);
         let origin = Self::open(origin, program)?;
@@ -188,6 +229,7 @@ impl Network {
             for name in [GENESIS, wallets::FOLDER] {
                 copy(&origin.dir().join(name), &draft.join(name))?;
             }
+            remove_file(Reservations::of(draft).path())?;
             let mut manifest: Manifest = origin.manifest().clone();
             let ports = ports::free(2 * manifest.peers.len(), &manifest.ports().collect())?;
             for (entry, pair) in manifest.peers.iter_mut().zip(ports.chunks_exact(2)) {
@@ -213,6 +255,7 @@ impl Network {
         let absolute = std::path::absolute(dir).map_err(|error| LocalnetError::io(dir, error))?;
         absolute.parent().map_or(Ok(()), files::create_dir)?;
         let mut lock = None;
+        let _lock = origin.lock_snapshots().await?;
         origin
             .while_suspended(|| {
                 lock = Some(create::create_with(&absolute, fill)?);
@@ -237,57 +280,112 @@ impl Network {
         Err(LocalnetError::UnknownSnapshot { name: name.to_owned(), known })
     }
 
-    fn reservations_path(&self) -> PathBuf {
-        crate::reservations::Reservations::of(self.dir()).path().to_owned()
+    /// The payments that a peer has on its disk because its user submitted them. The peer must be stopped.
+    fn acknowledged(&self, index: usize) -> Result<Vec<TxId>, LocalnetError> {
+        let path = self.data_path(index).join(STORE);
+        if !path.exists() {
+            return Ok(Vec::new());
+        }
+        let genesis = load_genesis(&self.genesis_path())?;
+        let peer = create::load_identity(&self.data_path(index))?.peer();
+        let peer = Bytes(public_key_of(&peer).expect("a peer of a network has an ed25519 key"));
+        let owner = StoreIdentity { chain: genesis.name.clone(), genesis: genesis.digest(), peer };
+        let failed = |error: StoreError| LocalnetError::Check { what: format!("{}: {error}", path.display()) };
+        let store = Store::open(&path, &owner).map_err(failed)?;
+        let mut payments = Vec::new();
+        for record in store.hot::<Record>().map_err(failed)? {
+            if let (_, Record::Replica(ReplicaRecord::Payment(tx))) = record.map_err(failed)? {
+                payments.push(tx.id());
+            }
+        }
+        Ok(payments)
+    }
+
+    /// Keeps other commands from suspending peers, or from reading suspended ones.
+    async fn lock_snapshots(&self) -> Result<File, LocalnetError> {
+        let folder = self.dir().join(FOLDER);
+        files::create_dir(&folder)?;
+        let failed = |error| LocalnetError::io(&folder, error);
+        let file =
+            File::options().create(true).truncate(false).write(true).open(folder.join(".lock")).map_err(failed)?;
+        loop {
+            match file.try_lock() {
+                Ok(()) => return Ok(file),
+                Err(TryLockError::WouldBlock) => tokio::time::sleep(POLL / 10).await,
+                Err(TryLockError::Error(error)) => return Err(failed(error)),
+            }
+        }
     }
 
     /// Runs `work` while no peer writes to its disk.
     async fn while_suspended(&self, work: impl FnOnce() -> Result<(), LocalnetError>) -> Result<(), LocalnetError> {
         let is_active = |index: &usize| !matches!(self.state(*index), PeerState::Stopped | PeerState::Paused { .. });
-        let active: Vec<usize> = self.indices().into_iter().filter(is_active).collect();
-        let suspend = async {
-            for &index in &active {
-                self.signal(index, Signal::SIGSTOP)?;
-            }
-            let deadline = Instant::now() + SUSPEND_TIME_MAX;
-            while active.iter().any(is_active) {
-                if Instant::now() > deadline {
-                    let what = "suspending the peers".to_owned();
-                    return Err(LocalnetError::TimedOut { what, limit: SUSPEND_TIME_MAX, log: Vec::new() });
-                }
-                tokio::time::sleep(POLL / 10).await;
-            }
-            Ok(())
-        };
-        let result = suspend.await.and_then(|()| work());
-        for &index in &active {
-            self.signal(index, Signal::SIGCONT)?;
+        let suspended = Suspended { network: self, indices: self.indices().into_iter().filter(is_active).collect() };
+        for &index in &suspended.indices {
+            self.signal(index, Signal::SIGSTOP)?;
         }
-        result
+        let deadline = Instant::now() + SUSPEND_TIME_MAX;
+        while suspended.indices.iter().any(is_active) {
+            if Instant::now() > deadline {
+                let what = "suspending the peers".to_owned();
+                return Err(LocalnetError::TimedOut { what, limit: SUSPEND_TIME_MAX, log: Vec::new() });
+            }
+            tokio::time::sleep(POLL / 10).await;
+        }
+        work()
     }
 }
 
+/// Suspended peers, which go on when this is dropped, whatever happens.
+struct Suspended<'a> {
+    network: &'a Network,
+    indices: Vec<usize>,
+}
+
+impl Drop for Suspended<'_> {
+    fn drop(&mut self) {
+        for &index in &self.indices {
+            // The peer may have ended.
+            let _ = self.network.signal(index, Signal::SIGCONT);
+        }
+    }
+}
+
+/// The number of block ids in a snapshot. Further back, a present chain is taken for another one.
+const KNOWN_BLOCKS_MAX: usize = 1_000;
 /// How long the system may take to suspend a process.
 const SUSPEND_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// The blocks that the main chain has gained since `since` was its tip, the newest first.
-async fn blocks_since(peer: &ReachablePeer, since: BlockId) -> Result<Vec<BlockInfo>, LocalnetError> {
-    let read = async |id| peer.client.block(BlockRef::Id(id)).await.map_err(|error| peer.error(error));
-    // The chain may have left the saved block.
-    let mut common = read(since).await?;
-    while !common.active {
-        common = read(common.summary.parent).await?;
+/// The blocks above those that the snapshot has, on all branches, the newest first.
+async fn blocks_since(peer: &ReachablePeer, about: &About) -> Result<Vec<BlockInfo>, LocalnetError> {
+    let mut common = Height(0);
+    for id in &about.blocks {
+        match peer.client.block(BlockRef::Id(*id)).await {
+            Ok(block) if block.active => {
+                common = block.summary.height;
+                break;
+            }
+            Ok(_) => {}
+            Err(ClientError::Api(error)) if error.code == "unknown_block" => {}
+            Err(error) => return Err(peer.error(error)),
+        }
     }
-    let (mut blocks, mut next) = (Vec::new(), peer.status.tip);
-    while next != common.summary.id {
-        let block = read(next).await?;
-        next = block.summary.parent;
-        blocks.push(block);
+    let depth = u32::try_from(peer.status.height.0 - common.0.min(peer.status.height.0)).unwrap_or(u32::MAX);
+    let nodes = peer.client.tree(TreeQuery { depth: Some(depth.saturating_add(1)) }).await;
+    let mut blocks = Vec::new();
+    for node in nodes.map_err(|error| peer.error(error))? {
+        if node.height <= common || about.blocks.contains(&node.id) {
+            continue;
+        }
+        // Of some branches, a peer has the headers only.
+        if let Ok(block) = peer.client.block(BlockRef::Id(node.id)).await {
+            blocks.push(block);
+        }
     }
     Ok(blocks)
 }
 
-fn read_about(folder: &Path) -> Result<Snapshot, LocalnetError> {
+fn read_about(folder: &Path) -> Result<About, LocalnetError> {
     let path = folder.join(ABOUT);
     serde_json::from_str(&files::read(&path)?).map_err(|error| LocalnetError::io(&path, error.into()))
 }

@@ -43,6 +43,9 @@ pub enum MineError {
     /// The block cannot be drafted.
     #[error(transparent)]
     Draft(#[from] DraftError),
+    /// The time is too far in the future.
+    #[error("the chain's time cannot be more than 200 years after its beginning")]
+    Future,
     /// The block is invalid, because a payment is.
     #[error("the block of height {height} is invalid, because one of its payments is")]
     Invalid {

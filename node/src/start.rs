@@ -1,11 +1,11 @@
 //! Runs a node in the foreground: opens its files and sockets, serves until it is stopped, and closes everything in
 //! reverse order. Each step that can fail has its own error.
 
+mod play;
+
 use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;
-use std::os::unix::ffi::OsStrExt as _;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process;
 use std::sync::Arc;
@@ -30,7 +30,7 @@ use crate::config::{
 use crate::driver::{self, EngineError, Records};
 use crate::handle::{NodeHandle, NodeInfo, Stopped};
 use crate::miner::Miner;
-use crate::net::{self, Identity, IdentityError, Multiaddr, NetConfig, NetError, Network};
+use crate::net::{self, Identity, IdentityError, NetConfig, NetError, Network};
 use crate::store::{Store, StoreError, StoreIdentity, Write};
 
 /// The maximum number of events that wait between the network and the engine. While so many wait, the network reads
@@ -191,7 +191,7 @@ async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), St
     let genesis = load_genesis(&config.genesis)?;
     let chain = Chain::real(genesis).map_err(|source| StartError::Chain { path: config.genesis.clone(), source })?;
     check_adversary(&config, &chain)?;
-    check_play(&config, &chain)?;
+    play::check(&config, &chain)?;
     let data_error = |source| StartError::Data { path: config.data.clone(), source };
     std::fs::create_dir_all(&config.data).map_err(data_error)?;
     let key_path = config.data.join("identity.key");
@@ -230,10 +230,7 @@ async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), St
         info: info(&config, &identity),
         overlays: config.overlays.clone(),
         is_first: config.bootstrap.is_empty(),
-        play: driver::Play::new(
-            config.mining.as_ref().map(|mining| mining.address),
-            chain.genesis().is_play().then_some(config.mine),
-        ),
+        play: play::start(&config, &chain),
         seed: (seed_of(&identity), unix_ms()),
         prune: config.prune,
         stop: stop.clone(),
@@ -328,7 +325,6 @@ fn open_store(config: &Config, chain: &Chain, identity: &Identity, is_key_unused
         Write::Put { key, bytes: wire::encode(&synod_peer::Record::Replica(record)) }
     });
     let opened = Store::open_or_create(&path, &owner, marker.as_slice()).and_then(|store| {
-        // Four validators confirm thousands of payments a second, and votes wait while a snapshot is written.
         // The chains of tests are short, and their blocks have to be there at once.
         if !config.light && !genesis.is_play() && (chain.pbft().is_none() || config.prune) {
             store.prepare_coins(chain)?;
@@ -336,28 +332,6 @@ fn open_store(config: &Config, chain: &Chain, identity: &Identity, is_key_unused
         Ok(store)
     });
     opened.map_err(|source| StartError::Store { path, source })
-}
-
-/// Checks that other machines cannot reach a peer of a chain to play with: its keys may be known to everybody.
-fn check_play(config: &Config, chain: &Chain) -> Result<(), StartError> {
-    let is_loopback =
-        |address: &Multiaddr| ["/ip4/127.", "/ip6/::1/"].iter().any(|start| address.to_string().starts_with(start));
-    let public = config.listen.iter().find(|address| !is_loopback(address)).map(ToString::to_string);
-    let public = public.or_else(|| (!config.api.ip().is_loopback()).then(|| config.api.to_string()));
-    match public.filter(|_| chain.genesis().is_play()) {
-        Some(address) => Err(StartError::PlayPublic { address }),
-        None => Ok(()),
-    }
-}
-
-/// A name for the network to which this peer belongs, if its chain is for play. Such chains are copied, and created again
-/// from the same seed, and then have the same keys and addresses. The peers of one network share a genesis file.
-fn play_instance(config: &Config) -> Result<String, StartError> {
-    let failed = |source| StartError::Data { path: config.genesis.clone(), source };
-    let path = config.genesis.canonicalize().map_err(failed)?;
-    let metadata = path.metadata().map_err(failed)?;
-    let place = (path.as_os_str().as_bytes(), metadata.dev(), metadata.ino());
-    Ok(synod_ledger::digest("play instance", &place).to_string())
 }
 
 async fn bind(address: SocketAddr) -> Result<TcpListener, StartError> {
@@ -370,7 +344,7 @@ async fn bind(address: SocketAddr) -> Result<TcpListener, StartError> {
 fn net_config(config: &Config, chain: &Chain, identity: &Identity) -> Result<NetConfig, StartError> {
     let (mut name, mut genesis) = (chain.rules().chain.to_string(), chain.genesis().digest().to_string());
     if chain.genesis().is_play() {
-        genesis = play_instance(config)?;
+        genesis = play::instance(config)?;
         name = format!("{name}-{}", &genesis[..16]);
     }
     Ok(NetConfig {

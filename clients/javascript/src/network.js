@@ -4,9 +4,33 @@ import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { Node } from "./node.js";
 import { Wallet } from "./wallet.js";
+
+/**
+ * The first line that `synod up` prints, or an error, which has several lines.
+ * @param {import("node:child_process").ChildProcess} child
+ * @returns {Promise<any>}
+ */
+function readStart(child) {
+  return new Promise((resolve, reject) => {
+    let text = "";
+    let isStarted = false;
+    child.once("error", reject);
+    child.stdout?.on("data", (part) => {
+      if (isStarted) return; // The program must be able to write what follows.
+      text += part;
+      if (!text.startsWith("{\n") && text.includes("\n")) {
+        isStarted = true;
+        resolve(JSON.parse(text.slice(0, text.indexOf("\n"))));
+      }
+    });
+    child.once("close", () => {
+      const reason = text.startsWith("{\n") ? JSON.parse(text).error.message : "the program has ended";
+      reject(new Error(`the network did not start: ${reason}`));
+    });
+  });
+}
 
 /** The program: `SYNOD` in the environment, or `synod` in `PATH`. */
 const PROGRAM = process.env.SYNOD ?? "synod";
@@ -41,10 +65,7 @@ export class Network {
       const words = Object.entries(all).flatMap(([name, value]) => [`--${name.replaceAll("_", "-")}`, String(value)]);
       const command = ["up", "--dir", network.dir, "--json", "--with-parent", ...words];
       network.#process = spawn(PROGRAM, command, { stdio: ["ignore", "pipe", "inherit"] });
-      const lines = createInterface({ input: /** @type {import("node:stream").Readable} */ (network.#process.stdout) });
-      const [line] = await Promise.race([once(lines, "line"), once(network.#process, "error").then(([error]) => { throw error; })]);
-      const answer = JSON.parse(line);
-      if (answer.error) throw new Error(`the network did not start: ${answer.error.message}`);
+      const answer = await readStart(network.#process);
       network.nodes = answer.peers.map((/** @type {{ api: string }} */ peer) => new Node(peer.api));
       return network;
     } catch (error) {

@@ -49,6 +49,10 @@ for (const consensus of ["pow", "pos", "pbft"]) {
   });
 }
 
+test("the reason why a network does not start is told", async () => {
+  await assert.rejects(Network.start({ nodes: 2, consensus: "pbft" }), /validators/);
+});
+
 test("refusals have a code", async (context) => {
   const network = await Network.forTest(context);
   const alice = network.wallet("alice");

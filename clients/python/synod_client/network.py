@@ -79,10 +79,12 @@ class Network:
         output = self._process.stdout
         assert output is not None
         line = output.readline()
-        answer: dict[str, Any] = json.loads(line) if line else {}
-        if "peers" not in answer:
-            message = answer.get("error", {}).get("message") or self._errors.read_text()
-            raise RuntimeError(f"the network did not start: {message}")
+        try:
+            answer: dict[str, Any] = json.loads(line)
+        except json.JSONDecodeError:  # An error has several lines.
+            text = line + output.read()
+            message = json.loads(text)["error"]["message"] if text else self._errors.read_text()
+            raise RuntimeError(f"the network did not start: {message}") from None
         # What follows is not needed, but the program must be able to write it.
         threading.Thread(target=output.read, daemon=True).start()
         return answer

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import http.client
 import json
+import select
 import threading
 import time
 from collections.abc import Iterator
@@ -52,20 +53,18 @@ class Node:
 
     def _call(self, method: str, path: str, body: str | None = None) -> Any:
         headers = {"content-type": "application/json"} if body else {}
-        open_one: http.client.HTTPConnection | None = getattr(self._local, "connection", None)
-        connection = open_one or http.client.HTTPConnection(self._host, timeout=self._timeout)
-        self._local.connection = connection
+        connection: http.client.HTTPConnection | None = getattr(self._local, "connection", None)
+        # A connection that can be read without a request was closed by the node, which may have restarted.
+        if connection is None or connection.sock is None or select.select([connection.sock], [], [], 0)[0]:
+            connection = http.client.HTTPConnection(self._host, timeout=self._timeout)
+            self._local.connection = connection
         try:
             connection.request(method, path, body, headers)
             response = connection.getresponse()
-            content = response.read()
+            return _parse(response.status, response.read())
         except (http.client.HTTPException, OSError):
             connection.close()
-            self._local.connection = None
-            if open_one is None or method == "POST":
-                raise
-            return self._call(method, path, body)  # The node had closed the idle connection, or has restarted.
-        return _parse(response.status, content)
+            raise
 
     def status(self) -> dict[str, Any]:
         """The chain, its height and tip, and the state of the node."""

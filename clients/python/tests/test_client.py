@@ -81,10 +81,16 @@ def test_refusals_have_a_code(synod_network):
         node.pay(alice, alice.address, coins(1_000_000))
 
 
+def test_the_reason_why_a_network_does_not_start_is_told():
+    with pytest.raises(RuntimeError, match="validators"):
+        Network(nodes=2, consensus="pbft")
+
+
 def test_commands_work_on_the_network(synod_network):
     synod_network.synod("snapshot", "save", "start")
     synod_network.synod("fund", "bob", 1)
     assert len(synod_network.synod("snapshot", "revert", "start")["dropped"]) == 1
     assert synod_network.node.height() == 0
+    synod_network.node.mine()
     with pytest.raises(RuntimeError, match="no snapshot called"):
         synod_network.synod("snapshot", "revert", "end")

@@ -110,7 +110,7 @@ impl Minting {
                 }
             }
             ChainEvent::SuspendMinting(is_suspended) => {
-                self.is_suspended = is_suspended;
+                self.is_suspended = is_suspended || cx.chain().genesis().is_play();
                 self.next_win = None;
                 // Otherwise the search starts when the reorganisation is finished.
                 if cx.is_settled() {

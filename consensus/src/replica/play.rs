@@ -12,7 +12,8 @@ use core::time::Duration;
 use alloc::vec::Vec;
 
 use synod_ledger::{
-    Address, Amount, Block, BlockId, BlockTree, Coinbase, Header, Height, Output, PublicKey, Seal, SecretKey, Tx, U256,
+    Address, Amount, Block, BlockId, BlockTree, Coinbase, Header, Height, Output, PublicKey, Seal, SecretKey,
+    Signatures, Tx, U256,
 };
 use synod_machine::{Out, Time};
 
@@ -29,7 +30,7 @@ const NONCES_MAX: u64 = 10_000;
 pub enum Command {
     /// Adds a [drafted](Replica::draft) block and gossips it.
     AddBlock(Block),
-    /// With validators: lets the payments of this peer's user wait, or sends them to the primary.
+    /// With validators: lets the payments of this peer's user wait, as after the start, or sends them to the primary.
     HoldPayments(bool),
     /// Sets the earliest time of the next block. It is remembered over restarts.
     SetTime(Time),
@@ -49,6 +50,12 @@ pub struct Draft {
 /// Why a block cannot be drafted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DraftError {
+    /// A payment is invalid.
+    #[error("the block of height {height} would be invalid, because one of its payments is")]
+    Invalid {
+        /// The new block's height.
+        height: Height,
+    },
     /// The chain is not for play.
     #[error("blocks are made on demand only on a chain whose genesis says `play`")]
     NoPlay,
@@ -98,7 +105,13 @@ impl Replica {
                 let signer = self.signer().ok_or(DraftError::Stake)?;
                 check_unsigned(self.tree(), &header, signer)?;
                 let seal = rule.unsigned_seal(signer, rule.difficulty_after(self.tree(), &draft.parent));
-                rule.sign_header(Header { seal, ..header }, signer)
+                let header = Header { seal, ..header };
+                // A wallet signs only one block of a height, so it should be valid. The coins of other branches are unknown.
+                let unsigned = Block::new(header.clone(), coinbase.clone(), draft.payments.clone());
+                if draft.parent == self.tip() && unsigned.connect(self.state(), rules, Signatures::Check).is_err() {
+                    return Err(DraftError::Invalid { height });
+                }
+                rule.sign_header(header, signer)
             }
             Rule::Pow(rule) => solve(rule, self.tree(), header).ok_or(DraftError::Work)?,
         };

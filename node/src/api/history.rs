@@ -178,8 +178,8 @@ impl History {
     }
 }
 
-/// Indexes further blocks of the main chain. Returns whether there may be more.
-pub(super) async fn extend(api: &Api) -> Result<bool, Failure> {
+/// Indexes further blocks of the main chain. Returns the last one, or `None` if there may be more.
+pub(super) async fn extend(api: &Api) -> Result<Option<BlockId>, Failure> {
     let (index, archive) = (Arc::clone(&api.history), api.handle.archive());
     let open = move || {
         if index.get().is_none() {
@@ -196,19 +196,24 @@ pub(super) async fn extend(api: &Api) -> Result<bool, Failure> {
     });
     let next = next.await??;
     let (index, archive) = (Arc::clone(&api.history), api.handle.archive());
-    api.scan(move || Ok(index.get().expect("the index was opened").extend(&next, &*archive)?)).await
+    api.scan(move || {
+        let index = index.get().expect("the index was opened");
+        Ok(if index.extend(&next, &*archive)? { None } else { index.last()? })
+    })
+    .await
 }
 
-/// The transactions of `address` before a place, and where the next page begins. `start` is the time of the genesis.
+/// The transactions of `address` before a place, and where the next page begins. `None` if a block is still on its way to
+/// the disk.
 pub(super) async fn page(
     api: &Api,
     address: Address,
     before: Option<TxPlace>,
     count_max: usize,
-    start: u64,
-) -> Result<(Vec<HistoryEntry>, Option<TxPlace>), Failure> {
+) -> Result<Option<(Vec<HistoryEntry>, Option<TxPlace>)>, Failure> {
     let (index, archive) = (Arc::clone(&api.history), api.handle.archive());
-    let genesis = api.handle.query(|view: &View<'_>| view.chain.block().clone()).await?;
+    let genesis = |view: &View<'_>| (view.chain.block().clone(), view.chain.genesis().time_unix_ms);
+    let (genesis, start) = api.handle.query(genesis).await?;
     let read = move || {
         let mut places = index.get().expect("the index was opened").page(&address, before, count_max + 1)?;
         let has_more = places.len() > count_max;
@@ -225,8 +230,8 @@ pub(super) async fn page(
             let entry = match (place.index as usize).checked_sub(1) {
                 None => Some(views::reward_entry(address, block.coinbase())),
                 Some(index) => {
-                    let undo = archive.undo(&id)?;
-                    let amounts = undo.and_then(|undo| views::spent_amounts(&block, &undo, place.index));
+                    let Some(undo) = archive.undo(&id)? else { return Ok(None) };
+                    let amounts = views::spent_amounts(&block, &undo, place.index);
                     block
                         .payments()
                         .get(index)
@@ -235,7 +240,7 @@ pub(super) async fn page(
             };
             entries.extend(entry.map(|entry| HistoryEntry { height: Some(place.height), time_unix_ms, ..entry }));
         }
-        Ok((entries, next))
+        Ok(Some((entries, next)))
     };
     api.scan(read).await
 }

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use synod_consensus::play::{self, Draft, DraftError};
 use synod_consensus::{Command as ReplicaCommand, Replica, TxStatus};
-use synod_ledger::{Address, BlockId, BlockNode, BlockStatus, TxId};
+use synod_ledger::{Address, BlockId, BlockNode, BlockStatus, Tx, TxId};
+use synod_machine::Time;
 use synod_peer::{ChainNode, Command};
 use tokio::sync::oneshot;
 
@@ -30,6 +31,14 @@ pub(crate) struct Play {
     time_replies: Vec<oneshot::Sender<Result<(), MineError>>>,
 }
 
+/// The latest time of a block. The ledger's times end after 584 years.
+const TIME_MAX: Time = Time::from_secs(200 * 365 * 86_400);
+
+/// The payments of the next block.
+fn selected(replica: &Replica) -> Vec<Tx> {
+    replica.mempool().select(replica.chain().rules().payload_bytes_max())
+}
+
 impl Play {
     pub(crate) fn new(reward_to: Option<Address>, mine: Option<MineWhen>) -> Self {
         Self { reward_to, mine, ..Self::default() }
@@ -45,17 +54,15 @@ impl Play {
 
     /// The chain's time is on disk.
     pub(super) fn on_time_stored(&mut self) {
-        self.time_replies.drain(..).for_each(|reply| drop(reply.send(Ok(()))));
+        self.time_replies.drain(..).for_each(|reply| _ = reply.send(Ok(())));
     }
 }
 
 impl Engine {
-    /// Lets the payments of this peer's user wait for a command, if that is configured.
+    /// Lets the payments of this peer's user go, unless they are to wait for a command.
     pub(super) fn start_play(&mut self) {
-        if self.parts.play.mine == Some(MineWhen::OnDemand)
-            && self.host.protocol().chain_node().chain().pbft().is_some()
-        {
-            self.play_command(play::Command::HoldPayments(true));
+        if self.parts.play.mine == Some(MineWhen::Payments) {
+            self.play_command(play::Command::HoldPayments(false));
         }
     }
 
@@ -66,36 +73,43 @@ impl Engine {
             {
                 match self.release_payments(&order) {
                     Ok(payments) => self.parts.play.released.push((payments, reply)),
-                    Err(error) => drop(reply.send(Err(error))),
+                    Err(error) => _ = reply.send(Err(error)),
                 }
             }
             PlayRequest::Mine { order, reply } => match self.mine(order) {
                 Ok(blocks) => match blocks.last() {
-                    Some(last) => drop(self.parts.play.made.insert(*last, (blocks, reply))),
-                    None => drop(reply.send(Ok(blocks))),
+                    Some(last) => _ = self.parts.play.made.insert(*last, (blocks, reply)),
+                    None => _ = reply.send(Ok(blocks)),
                 },
-                Err(error) => drop(reply.send(Err(error))),
+                Err(error) => _ = reply.send(Err(error)),
             },
-            PlayRequest::SetTime { time, reply } => match self.replica() {
-                Err(error) => drop(reply.send(Err(error))),
-                Ok(replica) if !replica.chain().genesis().is_play() => {
-                    drop(reply.send(Err(DraftError::NoPlay.into())));
-                }
-                Ok(replica) if replica.tree().best_header().header().time > time => {
-                    drop(reply.send(Err(MineError::Past)))
-                }
-                Ok(_) => {
+            PlayRequest::SetTime { time, reply } => match self.check_time(time) {
+                Ok(()) => {
                     self.parts.play.time_replies.push(reply);
                     self.play_command(play::Command::SetTime(time));
                 }
+                Err(error) => _ = reply.send(Err(error)),
             },
         }
     }
 
-    /// Makes a block for the payments that have arrived.
+    fn check_time(&self, time: Time) -> Result<(), MineError> {
+        let replica = self.replica()?;
+        if !replica.chain().genesis().is_play() {
+            return Err(DraftError::NoPlay.into());
+        }
+        if replica.tree().best_header().header().time > time {
+            return Err(MineError::Past);
+        }
+        if time > TIME_MAX { Err(MineError::Future) } else { Ok(()) }
+    }
+
+    /// Makes a block for the payments that wait, if that is configured. More than one may be needed for them.
     pub(super) fn make_wanted_block(&mut self) {
         self.parts.play.wants_block = false;
-        let has_payments = self.replica().is_ok_and(|replica| !replica.mempool().is_empty());
+        let has_payments = self.replica().is_ok_and(|replica| {
+            replica.chain().pbft().is_none() && replica.is_settled() && !selected(replica).is_empty()
+        });
         if has_payments && let Err(error) = self.mine(MineOrder { blocks: 1, ..MineOrder::default() }) {
             tracing::warn!(%error, "no block can be made for a payment");
         }
@@ -143,11 +157,12 @@ impl Engine {
         let mut ids = Vec::new();
         for _ in 0..blocks {
             let replica = self.replica()?;
-            if !replica.is_settled() {
+            // While the peer follows a new branch, that can still grow.
+            if parent.is_none() && !replica.is_settled() {
                 return Err(MineError::Loading);
             }
             let payments = payments.take().unwrap_or_else(|| match parent {
-                None => replica.mempool().select(replica.chain().rules().payload_bytes_max()),
+                None => selected(replica),
                 Some(_) => Vec::new(),
             });
             let to = to.or(self.parts.play.reward_to).unwrap_or_default();

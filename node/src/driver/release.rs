@@ -169,6 +169,7 @@ impl Engine {
                 } else {
                     tracing::debug!(%tip, height = height.0, "new tip");
                 }
+                self.parts.play.wants_block |= self.parts.play.mine == Some(MineWhen::Payments);
                 self.answer_released();
                 self.share_ledger(tip, height)?;
                 self.prune()?;

@@ -28,7 +28,7 @@ use crate::play::{MineError, MineOrder, PlayRequest};
         (status = 400, description = "Invalid JSON", body = ErrorBody),
         (status = 409, description = "Not a network to play with (`no_play`), no payment waits for the validators (`no_payments`), or this peer's wallet would lose its stake (`already_signed`)", body = ErrorBody),
         (status = 422, description = "Too many blocks, an unknown parent, or an invalid payment", body = ErrorBody),
-        (status = 503, description = "The node is stopping or reorganising", body = ErrorBody)
+        (status = 503, description = "The node is stopping or reorganising, or the validators have not decided yet: `undecided`", body = ErrorBody)
     )
 )]
 pub(in crate::api) async fn mine(
@@ -42,19 +42,28 @@ pub(in crate::api) async fn mine(
     }
     let payments = request.payments.map(|payments| payments.iter().map(|text| decode(text)).collect());
     let order = MineOrder { blocks, to: request.to, parent: request.parent, payments: payments.transpose()? };
-    let ids = api.handle.play(|reply| PlayRequest::Mine { order, reply }).await??;
-    for _ in 0..ATTEMPTS_MAX {
+    let mining = api.handle.play(|reply| PlayRequest::Mine { order, reply });
+    let Ok(mined) = tokio::time::timeout(DECISION_TIME_MAX, mining).await else {
+        let message = "the validators have not decided the payments yet; they will be in a block once they have";
+        return Err(Failure::new(StatusCode::SERVICE_UNAVAILABLE, "undecided", message)
+            .hint("`waiting` in `GET /v1/status` tells what the validators wait for"));
+    };
+    let ids = mined??;
+    let mut attempts = 0;
+    loop {
         let ids = ids.clone();
         let read_view = move |view: &View<'_>| {
             let info = |id| Some(MinedBlock { id, height: view.tree.get(&id)?.height() });
-            view.settled.then(|| ids.into_iter().filter_map(info).collect())
+            (view.settled, ids.into_iter().filter_map(info).collect())
         };
-        if let Some(blocks) = api.handle.query(read_view).await? {
+        let (is_settled, blocks) = api.handle.query(read_view).await?;
+        attempts += 1;
+        // The blocks exist, even if a very deep reorganisation takes longer.
+        if is_settled || attempts == ATTEMPTS_MAX {
             return Ok(Json(Mined { blocks }));
         }
         tokio::time::sleep(RETRY_INTERVAL).await;
     }
-    Err(Failure::unsettled())
 }
 
 /// Returns the time of the next block, on a network to play with.
@@ -95,10 +104,11 @@ pub(in crate::api) async fn set_time(
     State(api): State<Api>,
     Body(ChainTime { time_unix_ms }): Body<ChainTime>,
 ) -> Result<Json<ChainTime>, Failure> {
-    let genesis = api.handle.query(|view| view.chain.genesis().time_unix_ms).await?;
+    let genesis = api.handle.query(|view| (view.chain.genesis().is_play(), view.chain.genesis().time_unix_ms));
+    let (true, genesis) = genesis.await? else { return Err(DraftError::NoPlay.into()) };
     let time = time_unix_ms.checked_sub(genesis).map(Time::from_millis).ok_or(MineError::Past)?;
     api.handle.play(|reply| PlayRequest::SetTime { time, reply }).await??;
-    Ok(self::time(State(api)).await?)
+    self::time(State(api)).await
 }
 
 impl From<MineError> for Failure {
@@ -120,11 +130,12 @@ impl From<MineError> for Failure {
             MineError::Draft(DraftError::Work) => {
                 (StatusCode::CONFLICT, "target", "create the network with `synod up --mine on-demand`")
             }
-            MineError::Invalid { .. } => (
+            MineError::Invalid { .. } | MineError::Draft(DraftError::Invalid { .. }) => (
                 StatusCode::UNPROCESSABLE_ENTITY,
                 "block_invalid",
                 "`POST /v1/transactions/check` tells what is wrong with a payment",
             ),
+            MineError::Future => (StatusCode::UNPROCESSABLE_ENTITY, "time_future", "choose an earlier time"),
             MineError::Light => return Self::light("the coins that a block needs"),
             MineError::Loading => return Self::unsettled(),
             MineError::NoPayments => (StatusCode::CONFLICT, "no_payments", "submit a payment to this peer first"),
@@ -144,6 +155,8 @@ impl From<DraftError> for Failure {
 
 /// The maximum number of blocks in one request. The engine makes them in less than a second.
 const BLOCKS_MAX: u32 = 1_000;
+/// How long validators may take to decide the payments. Clients wait for 30 seconds.
+const DECISION_TIME_MAX: Duration = Duration::from_secs(20);
 /// How often, and at which interval, the node is asked whether it has followed a new branch: about five seconds in all.
 const ATTEMPTS_MAX: usize = 500;
 const RETRY_INTERVAL: Duration = Duration::from_millis(10);

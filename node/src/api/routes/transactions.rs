@@ -309,23 +309,35 @@ pub(in crate::api) async fn history(
     })?;
     let limit = query.limit.unwrap_or(LIST_DEFAULT).clamp(1, HISTORY_MAX) as usize;
     let deadline = Instant::now() + INDEXING_TIME_MAX;
-    while history::extend(&api).await? {
+    // The pending payments and the blocks must be of one moment, or a payment between them would be missing.
+    let (mut transactions, confirmed, next) = loop {
         if Instant::now() > deadline {
             let message = "the node is still reading old blocks for this list";
             return Err(Failure::new(StatusCode::SERVICE_UNAVAILABLE, "indexing", message).hint("ask again"));
         }
-    }
-    let pending = api.handle.query(move |view: &View<'_>| {
-        let ChainView::Full(full) = &view.chain_view else { return (Vec::new(), 0) };
-        let entry = |tx: &Tx| {
-            let amounts = views::pending_amounts(full, tx).unwrap_or_default();
-            views::history_entry(address, tx, &amounts)
+        let Some(last) = history::extend(&api).await? else {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+            continue;
         };
-        let entries = if before.is_none() { full.mempool.iter().filter_map(entry).collect() } else { Vec::new() };
-        (entries, view.chain.genesis().time_unix_ms)
-    });
-    let (mut transactions, start): (Vec<HistoryEntry>, u64) = pending.await?;
-    let (confirmed, next) = history::page(&api, address, before, limit, start).await?;
+        let read_view = move |view: &View<'_>| {
+            let ChainView::Full(full) = &view.chain_view else { return None };
+            let entry = |tx: &Tx| {
+                let amounts = views::pending_amounts(full, tx).unwrap_or_default();
+                views::history_entry(address, tx, &amounts)
+            };
+            let is_current = view.settled && view.tip() == last;
+            is_current.then(|| full.mempool.iter().filter_map(entry).collect::<Vec<HistoryEntry>>())
+        };
+        if let Some(pending) = api.handle.query(read_view).await?
+            && let Some((confirmed, next)) = history::page(&api, address, before, limit).await?
+        {
+            break (pending, confirmed, next);
+        }
+        tokio::time::sleep(RETRY_INTERVAL).await;
+    };
+    if before.is_some() {
+        transactions.clear(); // They are on the first page.
+    }
     transactions.extend(confirmed);
     Ok(Json(HistoryPage { address, transactions, next: next.map(|place| place.to_string()) }))
 }
