@@ -17,6 +17,7 @@ mod peer_table;
 mod play;
 mod prune;
 mod release;
+mod requests;
 mod waiting;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -39,9 +40,8 @@ use self::disk::{Batch, Disk};
 use self::peer_table::PeerTable;
 pub(crate) use self::play::Play;
 pub use self::release::writes;
-use crate::api::types::ClockWait;
-use crate::config::{DhtKind, OverlaysConfig};
-use crate::handle::{Acknowledged, EngineRequest, NodeHandle, NodeInfo, OverlaysView, View};
+use crate::config::OverlaysConfig;
+use crate::handle::{Acknowledged, EngineRequest, NodeHandle, NodeInfo};
 use crate::miner::{Found, Miner};
 use crate::net::{MessageId, NetCommand, NetEvent, Network, PeerId};
 use crate::store::{Store, StoreError};
@@ -58,8 +58,6 @@ const FAULTS_MAX: u32 = 10;
 const FAULTS_LOGGED_MAX: u32 = 3;
 /// The maximum number of refused peers that the status lists.
 const REFUSED_MAX: usize = 64;
-/// The maximum age of the figures about the miner and the connected peers in a [`View`].
-const INFO_AGE_MAX: Duration = Duration::from_millis(200);
 
 /// The longest sleep. The engine wakes up to notice that the machine's clock was set forth, or that the machine has
 /// slept. Once a minute costs nothing.
@@ -387,81 +385,6 @@ impl Engine {
         {
             self.settled_state = Some(replica.state().clone());
         }
-    }
-
-    fn on_request(&mut self, request: EngineRequest) {
-        match request {
-            EngineRequest::Discovery(request) => self.on_content_request(request),
-            EngineRequest::Play(request) => self.on_play_request(request),
-            EngineRequest::Query(query) => {
-                self.refresh_info();
-                let now = self.clock.now();
-                let peer = self.host.protocol();
-                let libp2p = self.parts.overlays.dht.contains(&DhtKind::Kademlia);
-                let overlays =
-                    peer.content_routing().map(|machine| OverlaysView { machine, libp2p, names: &self.peer_table });
-                let view = match peer.chain_node() {
-                    ChainNode::Full(replica) => View::full(replica, self.host.counters(), &self.parts.info)
-                        .at_last_settled(self.settled_state.as_ref()),
-                    ChainNode::Light(light) => View::light(light, self.host.counters(), &self.parts.info),
-                };
-                let waiting = || match peer.chain_node() {
-                    ChainNode::Full(replica) => waiting::waiting(
-                        replica,
-                        &waiting::HostState {
-                            now,
-                            deadline: &|timer| self.host.deadline(synod_peer::Timer::Replica(timer)),
-                            mining_paused: self.parts.info.mining_paused,
-                            clock_wait: self.parts.info.clock_wait,
-                        },
-                    ),
-                    ChainNode::Light(_) => None,
-                };
-                query(&View { overlays, waiting: Some(&waiting), ..view });
-            }
-            EngineRequest::SetFaults { faults, mining_paused, reply } => {
-                self.parts.miner.set_paused(mining_paused);
-                self.parts.info.mining_paused = mining_paused;
-                self.command(Command::Replica(ReplicaCommand::SuspendMinting(mining_paused)));
-                self.peer_table.shape = Some(faults.clone());
-                self.parts.info.faults = faults;
-                self.peer_table.shape_replies.push(reply);
-            }
-            EngineRequest::Submit { tx, reply } => {
-                let is_known = match self.host.protocol().chain_node() {
-                    ChainNode::Full(replica) => Acknowledged::is_known(replica, &tx.id()),
-                    ChainNode::Light(_) => false,
-                };
-                self.last_ticket += 1;
-                self.submits.insert(self.last_ticket, (reply, is_known));
-                self.command(Command::Replica(ReplicaCommand::Submit { ticket: self.last_ticket, tx }));
-            }
-        }
-    }
-
-    fn refresh_info(&mut self) {
-        if self.info_refreshed_at.is_some_and(|refreshed_at| refreshed_at.elapsed() < INFO_AGE_MAX) {
-            return;
-        }
-        self.info_refreshed_at = Some(Instant::now());
-        self.parts.info.clock_wait = self.clock_wait();
-        let chain_node = self.host.protocol().chain_node();
-        let info = &mut self.parts.info;
-        info.hash_rate = self.parts.miner.hash_rate() as f64;
-        info.hashes_total = self.parts.miner.hashes_total();
-        info.peers =
-            self.peer_table.peer_infos(&self.parts.network.peers(), |handle| Some(chain_node.tip_of(handle)?.height));
-    }
-
-    /// Whether the chain cannot go on yet, because its newest block lies ahead of the clock.
-    fn clock_wait(&mut self) -> Option<ClockWait> {
-        let now = self.clock.now();
-        let chain_node = self.host.protocol().chain_node();
-        let tip = match chain_node {
-            ChainNode::Full(replica) => replica.state().tip(),
-            ChainNode::Light(light) => light.tree().best_header().id(),
-        };
-        clock::clock_wait(chain_node.chain(), chain_node.tree(), &tip, now)
     }
 
     /// Passes waiting effects to the disk thread if it is free, or carries them out at once if nothing is to

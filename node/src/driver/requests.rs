@@ -1,0 +1,91 @@
+//! Handles the requests of the API: queries, payments and faults.
+
+use std::time::{Duration, Instant};
+
+use synod_consensus::Command as ReplicaCommand;
+use synod_peer::{ChainNode, Command};
+
+use super::{Engine, clock, waiting};
+use crate::api::types::ClockWait;
+use crate::config::DhtKind;
+use crate::handle::{Acknowledged, EngineRequest, OverlaysView, View};
+
+impl Engine {
+    pub(super) fn on_request(&mut self, request: EngineRequest) {
+        match request {
+            EngineRequest::Discovery(request) => self.on_content_request(request),
+            EngineRequest::Play(request) => self.on_play_request(request),
+            EngineRequest::Query(query) => {
+                self.refresh_info();
+                let now = self.clock.now();
+                let peer = self.host.protocol();
+                let libp2p = self.parts.overlays.dht.contains(&DhtKind::Kademlia);
+                let overlays =
+                    peer.content_routing().map(|machine| OverlaysView { machine, libp2p, names: &self.peer_table });
+                let view = match peer.chain_node() {
+                    ChainNode::Full(replica) => View::full(replica, self.host.counters(), &self.parts.info)
+                        .at_last_settled(self.settled_state.as_ref()),
+                    ChainNode::Light(light) => View::light(light, self.host.counters(), &self.parts.info),
+                };
+                let waiting = || match peer.chain_node() {
+                    ChainNode::Full(replica) => waiting::waiting(
+                        replica,
+                        &waiting::HostState {
+                            now,
+                            deadline: &|timer| self.host.deadline(synod_peer::Timer::Replica(timer)),
+                            mining_paused: self.parts.info.mining_paused,
+                            clock_wait: self.parts.info.clock_wait,
+                        },
+                    ),
+                    ChainNode::Light(_) => None,
+                };
+                query(&View { overlays, waiting: Some(&waiting), ..view });
+            }
+            EngineRequest::SetFaults { faults, mining_paused, reply } => {
+                self.parts.miner.set_paused(mining_paused);
+                self.parts.info.mining_paused = mining_paused;
+                self.command(Command::Replica(ReplicaCommand::SuspendMinting(mining_paused)));
+                self.peer_table.shape = Some(faults.clone());
+                self.parts.info.faults = faults;
+                self.peer_table.shape_replies.push(reply);
+            }
+            EngineRequest::Submit { tx, reply } => {
+                let is_known = match self.host.protocol().chain_node() {
+                    ChainNode::Full(replica) => Acknowledged::is_known(replica, &tx.id()),
+                    ChainNode::Light(_) => false,
+                };
+                self.last_ticket += 1;
+                self.submits.insert(self.last_ticket, (reply, is_known));
+                self.command(Command::Replica(ReplicaCommand::Submit { ticket: self.last_ticket, tx }));
+            }
+        }
+    }
+
+    fn refresh_info(&mut self) {
+        if self.info_refreshed_at.is_some_and(|refreshed_at| refreshed_at.elapsed() < INFO_AGE_MAX) {
+            return;
+        }
+        self.info_refreshed_at = Some(Instant::now());
+        self.parts.info.clock_wait = self.clock_wait();
+        let chain_node = self.host.protocol().chain_node();
+        let info = &mut self.parts.info;
+        info.hash_rate = self.parts.miner.hash_rate() as f64;
+        info.hashes_total = self.parts.miner.hashes_total();
+        info.peers =
+            self.peer_table.peer_infos(&self.parts.network.peers(), |handle| Some(chain_node.tip_of(handle)?.height));
+    }
+
+    /// Whether the chain cannot go on yet, because its newest block lies ahead of the clock.
+    pub(super) fn clock_wait(&mut self) -> Option<ClockWait> {
+        let now = self.clock.now();
+        let chain_node = self.host.protocol().chain_node();
+        let tip = match chain_node {
+            ChainNode::Full(replica) => replica.state().tip(),
+            ChainNode::Light(light) => light.tree().best_header().id(),
+        };
+        clock::clock_wait(chain_node.chain(), chain_node.tree(), &tip, now)
+    }
+}
+
+/// The maximum age of the figures about the miner and the connected peers in a [`View`].
+const INFO_AGE_MAX: Duration = Duration::from_millis(200);

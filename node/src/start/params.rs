@@ -1,0 +1,108 @@
+//! The parameters of a node's protocols, from its configuration.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use synod_consensus::adversary::Behaviour;
+use synod_consensus::{Chain, light};
+use synod_dht::{Identity as PublicIdentity, flood, mesh, neighbours};
+use synod_ledger::{Engine, SecretKey};
+use synod_machine::{Bytes, Rng};
+use synod_peer::{ChainNodeParams, GossipParams};
+
+use super::{StartError, public_key, seed_of, unix_ms};
+use crate::config::{Config, GRINDER, GossipKind, MULTI_MINTER, SELFISH_MINER};
+use crate::net::Identity;
+
+pub(super) fn params(
+    config: &Config,
+    chain: &Arc<Chain>,
+    identity: &Identity,
+) -> Result<synod_peer::Params, StartError> {
+    let key = public_key(identity);
+    let seed = seed_of(identity);
+    Ok(synod_peer::Params {
+        behaviour: match config.adversary.as_deref() {
+            Some(GRINDER) => synod_peer::Behaviour::Grind,
+            Some(MULTI_MINTER) => synod_peer::Behaviour::MultiMint,
+            Some(SELFISH_MINER) => synod_peer::Behaviour::Selfish,
+            // All other adversaries are validators, whose behaviour is set in `chain_node_params`.
+            _ => synod_peer::Behaviour::Honest,
+        },
+        // Set by the engine, because it depends on the engine's table of peers.
+        discovery: None,
+        gossip: gossip(config.network.gossip, Rng::new(seed, unix_ms(), "gossip")),
+        neighbours: neighbours::Params {
+            own: PublicIdentity(Bytes(key)),
+            kept: validators(chain),
+            neighbours_min: config.network.neighbours_min,
+            rng: Rng::new(seed, unix_ms(), "neighbours"),
+        },
+        keeper: chain_node_params(config, chain, identity)?,
+    })
+}
+
+/// The parameters of the full or light chain node.
+fn chain_node_params(config: &Config, chain: &Arc<Chain>, identity: &Identity) -> Result<ChainNodeParams, StartError> {
+    let key = PublicIdentity(Bytes(public_key(identity)));
+    if config.light {
+        if validators(chain).contains(&key) {
+            let why = "it is a validator of its chain, and a light peer cannot vote".to_owned();
+            return Err(StartError::Light { why });
+        }
+        let params = light::Params::new(Arc::clone(chain), light::Limits::default());
+        return params.map(ChainNodeParams::Light).map_err(|error| StartError::Light { why: error.to_string() });
+    }
+    let mining = config.mining.as_ref().filter(|mining| mining.hash_rate > 0 && mining.threads > 0);
+    let mining = mining.filter(|_| !chain.genesis().is_play());
+    Ok(ChainNodeParams::Full(synod_consensus::Params {
+        chain: Arc::clone(chain),
+        limits: synod_consensus::Limits::default(),
+        miner: mining.map(|mining| mining.address),
+        signer: Some(SecretKey::from_bytes(*identity.secret())),
+        behaviour: check_adversary(config, chain).expect("`serve` has checked the adversary"),
+        // Peers that mine for the same address must not build identical blocks.
+        extra: seed_of(identity),
+    }))
+}
+
+/// The chain's validators. Every peer stays connected to all of them, so that it can send a payment to all if the
+/// primary is faulty (Castro and Liskov 1999, section 4.1).
+fn validators(chain: &Chain) -> BTreeSet<PublicIdentity> {
+    let keys = chain.pbft().into_iter().flat_map(|rule| rule.validators());
+    keys.map(|key| PublicIdentity(key.0)).collect()
+}
+
+/// The node's behaviour as a validator, or an error if the chain lacks the role that the configured adversary needs.
+pub(super) fn check_adversary(config: &Config, chain: &Chain) -> Result<Behaviour, StartError> {
+    let Some(name) = config.adversary.as_deref() else { return Ok(Behaviour::Honest) };
+    let engine = &chain.genesis().engine;
+    // The role that an adversary needs if it is not a validator, and whether the chain has that role.
+    let miner_role = match name {
+        GRINDER | MULTI_MINTER => Some(("stakers", matches!(engine, Engine::Pos(_)))),
+        SELFISH_MINER => Some(("miners", matches!(engine, Engine::Pow(_)))),
+        _ => None,
+    };
+    if let Some((role, has_role)) = miner_role {
+        let missing = || StartError::Adversary { name: name.to_owned(), role };
+        return has_role.then_some(Behaviour::Honest).ok_or_else(missing);
+    }
+    let timeout = chain.pbft().map(|rule| Duration::from_millis(rule.params().view_timeout_ms));
+    let behaviour = timeout.and_then(|timeout| Behaviour::named(name, timeout));
+    behaviour.ok_or_else(|| StartError::Adversary { name: name.to_owned(), role: "validators" })
+}
+
+fn gossip(kind: GossipKind, rng: Rng) -> GossipParams {
+    match kind {
+        GossipKind::Flood => GossipParams::Flood(flood::Params { rng }),
+        GossipKind::Gossipsub => GossipParams::Host,
+        GossipKind::Mesh => GossipParams::Mesh(mesh_params(rng)),
+    }
+}
+
+/// The parameters of the gossip protocol `mesh`. They equal those of the node's gossipsub, so that the two can be
+/// compared.
+pub fn mesh_params(rng: Rng) -> mesh::Params {
+    mesh::Params { flood_publish: false, ..mesh::Params::new(rng) }
+}
