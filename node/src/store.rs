@@ -4,14 +4,16 @@
 //! a killed process and a power loss. Quick repair is on, so that opening takes the same time after a crash as after a
 //! clean exit. redb locks the file, so that no store is open twice at the same time.
 
-mod coin_runs;
 mod coins;
 mod damage;
 mod error;
 mod preview;
+mod runs;
 #[cfg(test)]
 mod tests;
+mod tx_index;
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::Read as _;
 use std::marker::PhantomData;
@@ -24,16 +26,16 @@ use redb::{
 use synod_consensus::Record as ReplicaRecord;
 use synod_machine::{Bytes, Key, Wire, wire};
 
-use coin_runs::{CoinChanges, CoinRuns};
+use coins::COINS;
 use damage::catch_damage;
 pub use error::StoreError;
 use error::storage;
 use preview::Preview;
 
 /// The version of the tables' layout. Increment it when older programs cannot read the new layout.
-pub const SCHEMA: u32 = 4;
+pub const SCHEMA: u32 = 5;
 
-/// The version without coins. A store has it until [`Store::prepare_coins`], so that older programs can read it.
+/// The version without coins. A store has it until it gets coins or blocks, so that older programs can read it.
 const SCHEMA_WITHOUT_COINS: u32 = 2;
 
 /// The size of redb's page cache. With redb's default of 1 GiB, an idle peer could use more than its 40 MB of memory
@@ -46,13 +48,9 @@ const FILE_MARK: [u8; 9] = *b"redb\x1A\x0A\xA9\x0D\x0A";
 
 /// An encoded [`Key`].
 type RecordKey = &'static [u8; 33];
-/// The id of a transaction, followed by the id of a block that contains it.
-type IndexKey = &'static [u8; 64];
 
 const META: TableDefinition<&str, &[u8]> = TableDefinition::new("meta");
 const RECORDS: TableDefinition<RecordKey, &[u8]> = TableDefinition::new("records");
-/// The position of each transaction in each block that contains it.
-const TX_INDEX: TableDefinition<IndexKey, u32> = TableDefinition::new("tx_index");
 
 const META_CHAIN: &str = "chain";
 const META_GENESIS: &str = "genesis";
@@ -170,28 +168,25 @@ impl Store {
             change(&transaction)?;
             {
                 let mut records = transaction.open_table(RECORDS).map_err(storage)?;
-                let mut index = transaction.open_table(TX_INDEX).map_err(storage)?;
-                let mut coins = CoinChanges::new();
+                let mut index = tx_index::NewEntries::default();
+                let mut coins: BTreeMap<[u8; 32], &[u8]> = BTreeMap::new();
                 for write in writes {
                     match write {
                         Write::Delete { key } if ReplicaRecord::is_coin_key(key) => {
-                            coins.insert(&key.name.0, &[]);
+                            coins.insert(key.name.0, &[]);
                         }
                         Write::Delete { key } => drop(records.remove(&key.to_bytes()).map_err(storage)?),
-                        Write::Index { tx, block, position } => {
-                            index.insert(&index_key(tx, block), position).map_err(storage)?;
-                        }
+                        Write::Index { tx, block, position } => index.insert(tx, block, *position),
                         Write::Put { key, bytes } if ReplicaRecord::is_coin_key(key) => {
-                            coins.insert(&key.name.0, bytes);
+                            coins.insert(key.name.0, bytes);
                         }
                         Write::Put { key, bytes } => {
                             records.insert(&key.to_bytes(), bytes.as_slice()).map_err(storage)?;
                         }
                     }
                 }
-                if !coins.is_empty() {
-                    coin_runs::write(&transaction, &coins)?;
-                }
+                COINS.write(&transaction, &coins)?;
+                index.write(&transaction)?;
             }
             transaction.commit().map_err(storage)
         })
@@ -222,7 +217,7 @@ impl Store {
             let transaction = self.database.begin_read().map_err(storage)?;
             let records = transaction.open_table(RECORDS).map_err(storage)?;
             let has_coins = keys.iter().any(ReplicaRecord::is_coin_key);
-            let coins = has_coins.then(|| CoinRuns::open(&transaction)).transpose()?;
+            let coins = has_coins.then(|| COINS.open(&transaction)).transpose()?;
             let read = |key: &Key| {
                 if let Some(coins) = coins.as_ref().filter(|_| ReplicaRecord::is_coin_key(key)) {
                     return coins.get(&key.name.0)?.map(|bytes| convert(key, &bytes)).transpose();
@@ -240,49 +235,6 @@ impl Store {
         Ok(Hot { range: Some(range), record: PhantomData })
     }
 
-    /// The blocks that contain the transaction `tx`, with its position in each, sorted by block id.
-    pub fn tx_blocks(&self, tx: &Bytes<32>) -> Result<Vec<(Bytes<32>, u32)>, StoreError> {
-        catch_damage(|| {
-            let transaction = self.database.begin_read().map_err(storage)?;
-            let index = transaction.open_table(TX_INDEX).map_err(storage)?;
-            let (first, last) = (index_key(tx, &Bytes::ZERO), index_key(tx, &Bytes([0xff; 32])));
-            let range = index.range::<&[u8; 64]>(&first..=&last).map_err(storage)?;
-            range
-                .map(|entry| {
-                    let (key, position) = entry.map_err(storage)?;
-                    let mut block = Bytes::ZERO;
-                    block.0.copy_from_slice(&key.value()[32..]);
-                    Ok((block, position.value()))
-                })
-                .collect()
-        })
-    }
-
-    /// The indexed transactions from `first` to `last` in order, at most `count_max`.
-    pub fn txs_between(
-        &self,
-        first: &Bytes<32>,
-        last: &Bytes<32>,
-        count_max: usize,
-    ) -> Result<Vec<Bytes<32>>, StoreError> {
-        let transaction = self.database.begin_read().map_err(storage)?;
-        let index = transaction.open_table(TX_INDEX).map_err(storage)?;
-        let (first, last) = (index_key(first, &Bytes::ZERO), index_key(last, &Bytes([0xff; 32])));
-        let mut found = Vec::new();
-        for entry in index.range::<&[u8; 64]>(&first..=&last).map_err(storage)? {
-            let mut tx = Bytes::ZERO;
-            tx.0.copy_from_slice(&entry.map_err(storage)?.0.value()[..32]);
-            // A transaction has an entry for each block that contains it.
-            if found.last() != Some(&tx) {
-                found.push(tx);
-            }
-            if found.len() == count_max {
-                break;
-            }
-        }
-        Ok(found)
-    }
-
     /// The size of the store.
     pub fn sizes(&self) -> Result<StoreSizes, StoreError> {
         let file_bytes = match &self.path {
@@ -291,7 +243,7 @@ impl Store {
         };
         catch_damage(|| {
             let transaction = self.database.begin_read().map_err(storage)?;
-            let index_entries = transaction.open_table(TX_INDEX).map_err(storage)?.len().map_err(storage)?;
+            let index_entries = tx_index::entry_count(&transaction)?;
             let records = transaction.open_table(RECORDS).map_err(storage)?.len().map_err(storage)?;
             Ok(StoreSizes { file_bytes, index_entries, records })
         })
@@ -338,7 +290,7 @@ impl Store {
         }
         // Readers expect all tables to exist.
         transaction.open_table(RECORDS).map_err(storage)?;
-        transaction.open_table(TX_INDEX).map_err(storage)?;
+        transaction.open_table(tx_index::OLD_ENTRIES).map_err(storage)?;
         transaction.commit().map_err(storage)
     }
 }
@@ -465,13 +417,6 @@ fn decode<R: Wire>(key: &Key, bytes: &[u8]) -> Result<R, StoreError> {
         let Key { shelf, name } = key;
         StoreError::Corrupt(format!("record {shelf:02x}/{name}: {error}"))
     })
-}
-
-fn index_key(tx: &Bytes<32>, block: &Bytes<32>) -> [u8; 64] {
-    let mut key = [0; 64];
-    key[..32].copy_from_slice(&tx.0);
-    key[32..].copy_from_slice(&block.0);
-    key
 }
 
 fn schema(meta: &ReadOnlyTable<&'static str, &'static [u8]>) -> Result<u32, StoreError> {

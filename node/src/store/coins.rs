@@ -6,8 +6,11 @@ use synod_ledger::{Address, Coin, OutPoint, Snapshot, TxId};
 use synod_machine::{Bytes, Key, wire};
 use synod_peer::Record;
 
-use super::coin_runs::{self, CoinName, CoinRuns};
+use super::runs::{self, MergeTree};
 use super::{META, META_SCHEMA, RECORDS, SCHEMA, Store, StoreError, Write, decode, storage};
+
+/// The coins, each under the name of its [`Key`]. Only a merge of all runs drops spent coins, so runs have no limit.
+pub(super) const COINS: MergeTree<32> = MergeTree { table: "coins", meta: "coin_runs", run_blocks_max: u64::MAX };
 
 /// The version that had a record for each coin, and this copy of all coins.
 const SCHEMA_WITH_COIN_RECORDS: u32 = 3;
@@ -39,15 +42,14 @@ impl Store {
             let blocks = coins.map(|entry| {
                 let (key, record) = entry.map_err(storage)?;
                 let mut block = Vec::new();
-                let (_, name) = key.value().split_last_chunk().expect("a keyspace and a name");
-                coin_runs::push_entry(&mut block, name, record.value());
+                let (_, name) = key.value().split_first().expect("a keyspace and a name");
+                runs::push_entry(&mut block, name, record.value());
                 Ok(block)
             });
-            coin_runs::write_blocks(&transaction, 1, blocks)?;
+            COINS.write_blocks(&transaction, 1, blocks)?;
             records.retain_in::<&[u8; 33], _>(&first..=&last, |_, _| false).map_err(storage)?;
         }
         transaction.delete_table(COINS_BY_OWNER).map_err(storage)?;
-        write_schema(&transaction)?;
         transaction.commit().map_err(storage)
     }
 
@@ -64,7 +66,7 @@ impl Store {
         }
         let names_owner = |record: &[u8]| record.windows(owner.0.0.len()).any(|bytes| *bytes == owner.0.0);
         let mut coins = Vec::new();
-        for (name, record) in CoinRuns::open(&transaction)?.find_all(names_owner)? {
+        for (name, record) in COINS.open(&transaction)?.find_all(names_owner)? {
             let key = coin_key(name);
             coins.extend(stored_coin(&key, &record)?.map(|coin| (coin.outpoint(&key), coin.coin)));
         }
@@ -75,7 +77,7 @@ impl Store {
 }
 
 /// The key of the coin with this name.
-fn coin_key(name: CoinName) -> Key {
+fn coin_key(name: [u8; 32]) -> Key {
     let any_coin = OutPoint { tx: TxId(Bytes::ZERO), index: 0 };
     Key::new(ReplicaRecord::coin_key(&any_coin).shelf, Bytes(name))
 }

@@ -39,7 +39,7 @@ fn put(key: Key, note: u64) -> Write {
     Write::Put { key, bytes: wire::encode(&Note(note)) }
 }
 
-fn new_store() -> Store {
+pub(super) fn new_store() -> Store {
     Store::open_with_backend(Disk::new(Image::default()), &identity()).expect("an empty disk becomes a store")
 }
 
@@ -51,11 +51,11 @@ fn folder_with_store() -> (tempfile::TempDir, PathBuf) {
     (folder, path)
 }
 
-fn rng(seed: u64) -> Rng {
+pub(super) fn rng(seed: u64) -> Rng {
     Rng::new(seed, 0, "store")
 }
 
-fn fill(rng: &mut Rng, bytes: &mut [u8]) {
+pub(super) fn fill(rng: &mut Rng, bytes: &mut [u8]) {
     for chunk in bytes.chunks_mut(8) {
         chunk.copy_from_slice(&rng.next_u64().to_le_bytes()[..chunk.len()]);
     }

@@ -1,0 +1,143 @@
+//! The index from transactions to the blocks that contain them.
+//!
+//! New entries go to [sorted runs](super::runs). Stores up to schema 4 have theirs in a B-tree, where they stay.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use redb::{ReadTransaction, ReadableDatabase as _, ReadableTableMetadata as _, TableDefinition, WriteTransaction};
+use synod_machine::Bytes;
+
+use super::runs::MergeTree;
+use super::{Store, StoreError, catch_damage, storage};
+
+/// The id of a transaction, followed by the id of a block that contains it.
+type Name = [u8; 64];
+/// The transaction's position in the block, in little-endian order.
+type Position = [u8; 4];
+
+/// Entries are never deleted, so merging long runs would gain little. A run ends at 32 MB, which bounds the time of a commit.
+const RUNS: MergeTree<64> = MergeTree { table: "txs", meta: "tx_runs", run_blocks_max: 8_192 };
+/// The entries from before schema 5.
+pub(super) const OLD_ENTRIES: TableDefinition<&Name, u32> = TableDefinition::new("tx_index");
+
+impl Store {
+    /// The blocks that contain the transaction `tx`, with its position in each, sorted by block id.
+    pub fn tx_blocks(&self, tx: &Bytes<32>) -> Result<Vec<(Bytes<32>, u32)>, StoreError> {
+        let mut blocks = BTreeMap::new();
+        self.scan_index(tx, tx, |_, block, position| {
+            blocks.insert(block, position);
+            true
+        })?;
+        Ok(blocks.into_iter().collect())
+    }
+
+    /// The indexed transactions from `first` to `last` in order, at most `count_max`.
+    pub fn txs_between(
+        &self,
+        first: &Bytes<32>,
+        last: &Bytes<32>,
+        count_max: usize,
+    ) -> Result<Vec<Bytes<32>>, StoreError> {
+        let mut lowest = BTreeSet::new();
+        self.scan_index(first, last, |tx, _, _| {
+            lowest.insert(tx);
+            lowest.len() <= count_max || lowest.pop_last() != Some(tx)
+        })?;
+        Ok(lowest.into_iter().collect())
+    }
+
+    /// Passes the transaction, block and position of the entries from `first` to `last` to `visit`, one sorted run after the
+    /// other. `visit` returns whether it wants more of the current run.
+    fn scan_index(
+        &self,
+        first: &Bytes<32>,
+        last: &Bytes<32>,
+        mut visit: impl FnMut(Bytes<32>, Bytes<32>, u32) -> bool,
+    ) -> Result<(), StoreError> {
+        let (first, last) = (name(first, &Bytes::ZERO), name(last, &Bytes([u8::MAX; 32])));
+        let mut visit = |name: &Name, position| {
+            let (ids, _) = name.as_chunks();
+            *name <= last && visit(Bytes(ids[0]), Bytes(ids[1]), position)
+        };
+        catch_damage(|| {
+            let transaction = self.database.begin_read().map_err(storage)?;
+            let old_entries = transaction.open_table(OLD_ENTRIES).map_err(storage)?;
+            for entry in old_entries.range::<&Name>(&first..).map_err(storage)? {
+                let (name, position) = entry.map_err(storage)?;
+                if !visit(name.value(), position.value()) {
+                    break;
+                }
+            }
+            RUNS.open(&transaction)?.scan(&first, |name, record| {
+                let damage = |_| StoreError::Corrupt("an index entry has a wrong length".into());
+                Ok(visit(name, u32::from_le_bytes(record.try_into().map_err(damage)?)))
+            })
+        })
+    }
+}
+
+/// The entries of one commit.
+#[derive(Default)]
+pub(super) struct NewEntries(BTreeMap<Name, Position>);
+
+impl NewEntries {
+    pub(super) fn insert(&mut self, tx: &Bytes<32>, block: &Bytes<32>, position: u32) {
+        self.0.insert(name(tx, block), position.to_le_bytes());
+    }
+
+    pub(super) fn write(&self, transaction: &WriteTransaction) -> Result<(), StoreError> {
+        RUNS.write(transaction, &self.0)
+    }
+}
+
+/// The number of entries. Those of a block that was stored twice may count twice.
+pub(super) fn entry_count(transaction: &ReadTransaction) -> Result<u64, StoreError> {
+    let old_count = transaction.open_table(OLD_ENTRIES).map_err(storage)?.len().map_err(storage)?;
+    Ok(old_count + RUNS.open(transaction)?.entry_count(size_of::<Position>())?)
+}
+
+fn name(tx: &Bytes<32>, block: &Bytes<32>) -> Name {
+    let mut name = [0; 64];
+    name[..32].copy_from_slice(&tx.0);
+    name[32..].copy_from_slice(&block.0);
+    name
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::tests::{fill, new_store, rng};
+    use crate::store::{SCHEMA, Write};
+
+    #[test]
+    fn old_and_new_entries_are_one_ordered_map() {
+        let (store, mut rng) = (new_store(), rng(1));
+        let mut model: BTreeMap<Bytes<32>, Vec<(Bytes<32>, u32)>> = BTreeMap::new();
+        // All blocks have the first transaction, so its entries fill more than one page.
+        let shared = Bytes([0x80; 32]);
+        for number in 0..150 {
+            let block = Bytes([number; 32]);
+            let mut txs = vec![shared; 1 + rng.below(100) as usize];
+            txs[1..].iter_mut().for_each(|tx| fill(&mut rng, &mut tx.0));
+            let entries = || txs.iter().copied().zip(0_u32..);
+            entries().for_each(|(tx, position)| model.entry(tx).or_default().push((block, position)));
+            if number < 10 {
+                let transaction = store.begin().expect("a transaction");
+                let mut table = transaction.open_table(OLD_ENTRIES).expect("the table exists");
+                entries().for_each(|(tx, position)| drop(table.insert(&name(&tx, &block), position).expect("written")));
+                drop(table);
+                transaction.commit().expect("committed");
+            } else {
+                let writes: Vec<Write> = entries().map(|(tx, position)| Write::Index { tx, block, position }).collect();
+                store.commit(&writes).expect("committed");
+            }
+        }
+        assert_eq!(store.schema().expect("read"), SCHEMA, "older programs would miss the new entries");
+        assert_eq!(store.sizes().expect("read").index_entries as usize, model.values().map(Vec::len).sum::<usize>());
+        for (tx, blocks) in &model {
+            assert_eq!(store.tx_blocks(tx).expect("read"), *blocks);
+            let next: Vec<_> = model.range(tx..).map(|(tx, _)| *tx).take(3).collect();
+            assert_eq!(store.txs_between(tx, &Bytes([u8::MAX; 32]), 3).expect("read"), next);
+        }
+    }
+}
