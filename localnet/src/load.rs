@@ -189,7 +189,7 @@ async fn run_clients(
     }
     follower.abort();
     on_progress(tally.progress());
-    Ok(tally.report(&common.plan, common.schedule.count(), *stop.borrow()))
+    Ok(tally.report(&common.plan, common.schedule.count(), stop.borrow().then(|| common.start.elapsed())))
 }
 
 impl LoadContext {

@@ -175,6 +175,8 @@ impl Sender {
             "too_many" | "tx_fee_too_low" | "tx_missing_coin" | "tx_pool_full" if selected.depth == 0 => {
                 self.pool.returned(selected)
             }
+            // The peer has not looked at the coins. It takes payments again when earlier ones are final.
+            "too_many_pending" => self.pool.returned(selected),
             _ => self.pool.set_aside(selected),
         }
     }

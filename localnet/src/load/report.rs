@@ -30,7 +30,7 @@ pub struct LoadReport {
     pub confirmed: u64,
     /// Those of the `unknown` payments that were in the active chain at the end.
     pub unknown_confirmed: u64,
-    /// The number of accepted payments divided by the duration of the schedule in seconds.
+    /// The number of accepted payments divided by the duration of the schedule in seconds, up to an interruption.
     pub accepted_rate: f64,
     /// Latencies from the scheduled time to the acknowledgement.
     pub acceptance: Latencies,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
 use std::path::Path;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use synod_ledger::TxId;
 use tokio::time::Instant;
@@ -107,7 +107,8 @@ impl LoadTally {
         }
     }
 
-    pub(super) fn report(self, plan: &LoadPlan, scheduled: u64, interrupted: bool) -> LoadReport {
+    pub(super) fn report(&self, plan: &LoadPlan, scheduled: u64, interrupted_after: Option<Duration>) -> LoadReport {
+        let sent_for = interrupted_after.map_or(plan.duration, |time| time.max(super::TICK).min(plan.duration));
         let mut confirmation = Latency::new();
         for (id, due) in &self.accepted {
             if let Some(at) = self.in_chain.get(id) {
@@ -125,11 +126,11 @@ impl LoadTally {
             not_sent: self.not_sent,
             confirmed: accepted - self.unconfirmed.len() as u64,
             unknown_confirmed: self.unknown.iter().filter(|id| self.in_chain.contains_key(id)).count() as u64,
-            accepted_rate: accepted as f64 / plan.duration.as_secs_f64(),
+            accepted_rate: accepted as f64 / sent_for.as_secs_f64(),
             acceptance: self.acceptance.summary(),
             confirmation: confirmation.summary(),
-            refused: self.refused,
-            interrupted,
+            refused: self.refused.clone(),
+            interrupted: interrupted_after.is_some(),
         }
     }
 }
@@ -147,8 +148,6 @@ fn unix_ms() -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use synod_ledger::Amount;
     use synod_machine::Bytes;
     use synod_node::api::client::Client;
@@ -181,13 +180,15 @@ mod tests {
         tally.apply_step(&ChainStep::Connected { ids: vec![id(1), id(2), id(7)], at: due + Duration::from_secs(1) });
         assert!(tally.is_settled());
         assert_eq!(tally.progress(), LoadProgress { done: 4, accepted: 1, confirmed: 1 });
-        let report = tally.report(&plan(), 4, false);
+        let report = tally.report(&plan(), 4, None);
         assert_eq!((report.accepted, report.unknown, report.not_sent), (1, 1, 1));
         assert_eq!((report.confirmed, report.unknown_confirmed), (1, 1));
         assert_eq!(report.refused, BTreeMap::from([("tx_pool_full".to_owned(), 1)]));
         assert!((report.acceptance.p50_ms - 30.0).abs() < 0.1);
         assert!((report.confirmation.max_ms - 1000.0).abs() < 1.0);
         assert!((report.accepted_rate - 0.5).abs() < 1e-9);
+        let interrupted = tally.report(&plan(), 4, Some(Duration::from_millis(500)));
+        assert!((interrupted.accepted_rate - 2.0).abs() < 1e-9);
     }
 
     #[test]
@@ -198,7 +199,7 @@ mod tests {
         assert!(tally.is_settled(), "a payment whose block came before the answer must count as confirmed");
         tally.apply_step(&ChainStep::Disconnected { ids: vec![id(1)] });
         assert!(!tally.is_settled());
-        assert_eq!(tally.report(&plan(), 1, false).confirmed, 0);
+        assert_eq!(tally.report(&plan(), 1, None).confirmed, 0);
     }
 
     #[test]
