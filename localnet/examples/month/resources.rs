@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use synod_consensus::Limits;
 use synod_experiment::plot::{Plot, Series};
+use synod_ledger::BLOCK_BYTES_MAX;
 use synod_localnet::network::Network;
 use synod_localnet::process::ResourceUsage;
 use synod_node::api::client::Client;
@@ -193,11 +194,11 @@ impl Sample {
 }
 
 /// The most memory that a peer may use: that of an idle one, its limits on pending payments, on blocks and coins in memory and on
-/// the store's cache, and the headers of all blocks. It does not grow with the number of payments.
+/// the store's cache, the overlays, and the headers of all blocks. It does not grow with the number of payments.
 fn memory_max(stored: Stored) -> u64 {
     let limits = Limits::default();
-    // Recent blocks, orphans and changed coins have this limit each, and coins that were read have twice as much.
-    let limited = limits.mempool.bytes_max + 5 * limits.bodies_bytes_max + STORE_CACHE_BYTES;
+    // Recent blocks, orphans and changed coins may take as much as the longest block each, coins that were read twice that.
+    let limited = limits.mempool.bytes_max + 5 * BLOCK_BYTES_MAX + STORE_CACHE_BYTES + OVERLAY_BYTES;
     IDLE_BYTES + limited as u64 + stored.blocks * HEADER_BYTES
 }
 
@@ -205,6 +206,8 @@ fn memory_max(stored: Stored) -> u64 {
 const IDLE_BYTES: u64 = 40_000_000;
 /// The size of the store's page cache (`CACHE_BYTES_MAX` in `node/src/store.rs`).
 const STORE_CACHE_BYTES: usize = 16 << 20;
+/// An allowance for the records of all overlays together, whose limits count records and not bytes.
+const OVERLAY_BYTES: usize = 60 << 20;
 /// A header and its place in the block tree.
 const HEADER_BYTES: u64 = 1_000;
 

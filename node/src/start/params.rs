@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use synod_consensus::adversary::Behaviour;
-use synod_consensus::{Chain, light};
+use synod_consensus::{Chain, Limits, light};
 use synod_dht::{Identity as PublicIdentity, flood, mesh, neighbours};
-use synod_ledger::{Engine, SecretKey};
+use synod_ledger::{BLOCK_BYTES_MAX, Engine, SecretKey};
 use synod_machine::{Bytes, Rng};
 use synod_peer::{ChainNodeParams, GossipParams};
 
@@ -58,13 +58,23 @@ fn chain_node_params(config: &Config, chain: &Arc<Chain>, identity: &Identity) -
     let mining = mining.filter(|_| !chain.genesis().is_play());
     Ok(ChainNodeParams::Full(synod_consensus::Params {
         chain: Arc::clone(chain),
-        limits: synod_consensus::Limits::default(),
+        limits: limits(chain),
         miner: mining.map(|mining| mining.address),
         signer: Some(SecretKey::from_bytes(*identity.secret())),
         behaviour: check_adversary(config, chain).expect("`serve` has checked the adversary"),
         // Peers that mine for the same address must not build identical blocks.
         extra: seed_of(identity),
     }))
+}
+
+/// How much a replica keeps in memory. The limit on recent blocks also sets that on coins, which take several times as much:
+/// each recent block keeps its own version of them, and a snapshot copies them on its way to the disk.
+fn limits(chain: &Chain) -> Limits {
+    // Validators have up to 16 proposals open, and their votes wait for each snapshot.
+    if chain.pbft().is_some() {
+        return Limits::default();
+    }
+    Limits { bodies_bytes_max: BLOCK_BYTES_MAX, ..Limits::default() }
 }
 
 /// The chain's validators. Every peer stays connected to all of them, so that it can send a payment to all if the
