@@ -7,6 +7,9 @@ import { choose } from "./wallet.js";
 /** @typedef {import("./wallet.js").Wallet} Wallet */
 /** @typedef {{ id: string, height: number }} Block A block that was made on demand. */
 
+/** How often `pay` chooses coins. Payments at the same time choose the same ones, and only one gets them. */
+const ATTEMPTS = 100;
+
 /** A refusal. `code` does not change between releases. */
 export class ApiError extends Error {
   /**
@@ -77,7 +80,16 @@ export class Node {
   async pay(wallet, to, amount, fee) {
     const { chain } = await this.status();
     fee ??= BigInt(chain.fee_min);
-    return this.submit(wallet.pay(chain.id, choose(await this.coins(wallet.address), amount + fee), to, amount, fee));
+    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+      const coins = choose(await this.coins(wallet.address), amount + fee);
+      const { id, transaction } = wallet.pay(chain.id, coins, to, amount, fee);
+      try {
+        if (!(await this.send("POST", "/v1/transactions", { transaction })).known) return id;
+      } catch (error) {
+        if (!(error instanceof ApiError && ["tx_conflict", "tx_missing_coin"].includes(error.code))) throw error;
+      }
+    }
+    throw new ApiError(409, { code: "tx_conflict", message: `other payments took the chosen coins ${ATTEMPTS} times` });
   }
 
   /**
@@ -168,7 +180,7 @@ export class Node {
 
   /**
    * Replaces the last `depth` blocks by a longer branch. Their payments wait for a block again, unless `payment` spends
-   * the same coins.
+   * the same coins. With proof of stake, call a node that has made none of these blocks.
    * @param {number} depth
    * @param {Payment} [payment]
    * @returns {Promise<Block[]>}

@@ -53,6 +53,12 @@ test("the reason why a network does not start is told", async () => {
   await assert.rejects(Network.start({ nodes: 2, consensus: "pbft" }), /validators/);
 });
 
+test("equal payments at the same time are all made", async (context) => {
+  const network = await Network.forTest(context);
+  const pay = () => network.node.pay(network.wallet("alice"), network.wallet("bob").address, 77n);
+  assert.equal(new Set(await Promise.all(Array.from({ length: 8 }, pay))).size, 8);
+});
+
 test("refusals have a code", async (context) => {
   const network = await Network.forTest(context);
   const alice = network.wallet("alice");

@@ -16,6 +16,8 @@ from .wallet import Address, Coin, Payment, Wallet, choose
 
 PAGE = 10_000
 """The most coins that one answer lists."""
+ATTEMPTS = 100
+"""How often `pay` chooses coins. Payments at the same time choose the same ones, and only one gets them."""
 
 
 class ApiError(Exception):
@@ -89,8 +91,15 @@ class Node:
         """Pays `amount` base units, and returns the payment's id. The payment then waits for a block."""
         chain = self.status()["chain"]
         fee = chain["fee_min"] if fee is None else fee
-        spent = choose(self.coins(wallet.address), amount + fee)
-        return self.submit(wallet.pay(chain["id"], spent, to, amount, fee))
+        for _ in range(ATTEMPTS):
+            payment = wallet.pay(chain["id"], choose(self.coins(wallet.address), amount + fee), to, amount, fee)
+            try:
+                if not self.send("POST", "/v1/transactions", {"transaction": payment.transaction})["known"]:
+                    return payment.id
+            except ApiError as error:
+                if error.code not in ("tx_conflict", "tx_missing_coin"):
+                    raise
+        raise ApiError(409, "tx_conflict", f"other payments took the chosen coins {ATTEMPTS} times")
 
     def submit(self, payment: Payment) -> str:
         """Submits a payment and returns its id. The node has it on its disk then."""
@@ -159,7 +168,7 @@ class Node:
 
     def reorganise(self, depth: int, payment: Payment | None = None) -> list[Block]:
         """Replaces the last `depth` blocks by a longer branch. Their payments wait for a block again, unless `payment`
-        spends the same coins."""
+        spends the same coins. With proof of stake, call a node that has made none of these blocks."""
         parent = self.get(f"/v1/blocks/{self.height() - depth}")["id"]
         payments = [payment.transaction] if payment else []
         request = {"blocks": depth + 1, "parent": parent, "payments": payments}

@@ -2,6 +2,7 @@
 
 import json
 import re
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -44,17 +45,32 @@ def test_a_payment_survives_a_reorganisation(synod_network, number):
     print(payment, block.id)
 
 
+def four_nodes(consensus):
+    return pytest.param(consensus, marks=pytest.mark.synod(nodes=4, consensus=consensus))
+
+
 @pytest.mark.parametrize("number", range(10))
-@pytest.mark.parametrize("consensus", ["pow", "pos", "pbft"])
-def test_four_nodes_confirm_a_payment(consensus, number):
-    with Network(nodes=4, seed=number, consensus=consensus) as network:
-        bob = network.wallet("bob").address
-        before = network.node.balance(bob)
-        payment = network.node.pay(network.wallet("alice"), bob, coins(2))
-        network.node.mine()
-        for node in network.nodes:
-            node.wait(payment)
-            assert node.balance(bob) == before + coins(2)
+@pytest.mark.parametrize("consensus", [four_nodes("pow"), four_nodes("pos"), four_nodes("pbft")])
+def test_four_nodes_confirm_a_payment(synod_network, consensus, number):
+    first, shop = synod_network.node, Wallet.seeded(number, "shop")
+    assert (len(synod_network.nodes), first.status()["chain"]["engine"]) == (4, consensus)
+    payment = first.pay(synod_network.wallet("alice"), shop.address, coins(2))
+    first.mine()
+    if consensus != "pbft":
+        synod_network.synod("reorg", "--depth", 1)
+        assert first.balance(shop.address) == 0
+        first.mine()
+    for node in synod_network.nodes:
+        node.wait(payment)
+        assert node.balance(shop.address) == coins(2)
+
+
+def test_equal_payments_at_the_same_time_are_all_made(synod_network):
+    node, alice, shop = synod_network.node, synod_network.wallet("alice"), Wallet.seeded(1, "shop")
+    with ThreadPoolExecutor(8) as threads:
+        list(threads.map(lambda _: node.pay(alice, shop.address, 77), range(8)))
+    node.mine()
+    assert node.balance(shop.address) == 8 * 77
 
 
 def test_events_name_the_blocks_of_an_address(synod_network):
