@@ -60,6 +60,7 @@ impl From<&LocalnetError> for Exit {
             | E::UnknownPeer { .. }
             | E::InvalidRequest { .. }
             | E::SnapshotExists { .. }
+            | E::SnapshotName { .. }
             | E::UnknownSnapshot { .. } => Self::Usage,
             E::CoinsInUse { .. }
             | E::Funds { .. }

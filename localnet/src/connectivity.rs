@@ -15,7 +15,7 @@ use crate::network::Network;
 pub struct Connectivity {
     /// The number of peers that have enough connections and a settled tip.
     pub connected: usize,
-    /// Whether all peers have the same tip.
+    /// Whether all peers have the same tip, or tips of equal weight in a network to play with.
     pub agree: bool,
 }
 
@@ -30,12 +30,16 @@ impl Network {
     ) -> Result<(), LocalnetError> {
         let deadline = Instant::now() + limit;
         let connections_min = CONNECTIONS_MIN.min(indices.len() - 1);
+        // Only the next block breaks a tie, and in a network to play with nobody makes one unasked.
+        let settings = &self.manifest().settings;
+        let allows_ties = settings.play.is_some() && settings.validator_count() == 0;
+        let is_same = |(one, other): (&Tip, &Tip)| one.id == other.id || allows_ties && one.work == other.work;
         loop {
             let peers = join_all(indices.iter().map(|&index| self.connections(index))).await;
             let is_connected = |peer: &Connections| peer.others.len() >= connections_min && peer.tip.is_some();
             let connected = peers.iter().filter(|peer| is_connected(peer)).count();
-            let first = peers.first().and_then(|peer| peer.tip);
-            let agree = first.is_some() && peers.iter().all(|peer| peer.tip == first);
+            let first = peers.first().and_then(|peer| peer.tip.as_ref());
+            let agree = peers.iter().all(|peer| peer.tip.as_ref().zip(first).is_some_and(is_same));
             on_change(Connectivity { connected, agree });
             if connected == indices.len() && agree && is_one_network(&peers) {
                 return Ok(());
@@ -62,7 +66,7 @@ impl Network {
     async fn connections(&self, index: usize) -> Connections {
         let client = self.client(index);
         let (status, others) = futures::join!(client.status(), client.peers());
-        let tip = status.ok().filter(|status| status.settled).map(|status| status.tip);
+        let tip = status.ok().filter(|status| status.settled).map(|status| Tip { id: status.tip, work: status.work });
         Connections { peer_id: self.peers()[index].peer_id.clone(), others: others.unwrap_or_default(), tip }
     }
 }
@@ -72,7 +76,12 @@ struct Connections {
     peer_id: String,
     others: Vec<ConnectedPeer>,
     /// `None` while the peer does not answer or is changing its tip.
-    tip: Option<BlockId>,
+    tip: Option<Tip>,
+}
+
+struct Tip {
+    id: BlockId,
+    work: String,
 }
 
 /// The minimum number of connections of each peer. A random graph in which each node has three neighbours is almost

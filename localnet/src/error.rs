@@ -99,6 +99,12 @@ pub enum LocalnetError {
         /// The existing ones.
         known: String,
     },
+    /// A snapshot cannot have this name.
+    #[error("a snapshot cannot be called {name:?}")]
+    SnapshotName {
+        /// The name.
+        name: String,
+    },
     /// There is a snapshot with this name.
     #[error("there is a snapshot called {name} already")]
     SnapshotExists {
@@ -390,6 +396,7 @@ impl LocalnetError {
             Self::NoPlay => "no_play",
             Self::PortInUse { .. } => "port_in_use",
             Self::SnapshotExists { .. } => "snapshot_exists",
+            Self::SnapshotName { .. } => "snapshot_name",
             Self::UnknownSnapshot { .. } => "unknown_snapshot",
             Self::NoPeerAnswers { .. } => "no_peer_answers",
             Self::NoPorts { .. } => "no_ports",

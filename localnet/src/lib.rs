@@ -30,7 +30,7 @@ pub mod network;
 pub mod overlays;
 pub mod payments;
 pub mod play;
-mod ports;
+pub mod ports;
 pub mod process;
 pub mod reach;
 pub mod reservations;

@@ -67,6 +67,7 @@ impl Network {
         let existing = match Self::open(dir, program) {
             Err(LocalnetError::NoNetwork { .. }) => {
                 let settings = choose(None);
+                settings.check()?;
                 check_open_files(settings.nodes, process::raise_open_files())?;
                 match Self::create_locked(dir, &settings) {
                     // Another command has just created it.

@@ -27,6 +27,15 @@ pub struct Reorganised {
     pub double_spend: Option<TxId>,
 }
 
+/// The peers that can hear of the first one's blocks: all that no partition cuts off from it.
+pub async fn same_side(mut peers: Vec<ReachablePeer>) -> Vec<ReachablePeer> {
+    let Some(first) = peers.first() else { return peers };
+    // A peer that allows no faults has none.
+    let cut = first.client.faults().await.map(|faults| faults.cut).unwrap_or_default();
+    peers.retain(|peer| !cut.contains(&peer.status.peer_id));
+    peers
+}
+
 /// Makes blocks and waits until all `peers` have them. With validators, every peer lets the payments go that it holds.
 pub async fn mine(peers: &[ReachablePeer], request: &MineRequest) -> Result<Vec<MinedBlock>, LocalnetError> {
     let (mut blocks, mut refusal) = (Vec::new(), None);
@@ -54,6 +63,7 @@ pub async fn mine(peers: &[ReachablePeer], request: &MineRequest) -> Result<Vec<
 
 /// Moves the time of the next block forward on all `peers`, or on none. Returns the new time.
 pub async fn forward_time(network: &Network, by: Duration) -> Result<ChainTime, LocalnetError> {
+    let _lock = network.lock_play().await?;
     let mut peers = Vec::new();
     for index in network.indices() {
         peers.push(network.reach(index).await?);
@@ -96,6 +106,10 @@ pub async fn reorganise(
     replaced: Option<TxId>,
 ) -> Result<Reorganised, LocalnetError> {
     let first = peers.first().ok_or_else(|| LocalnetError::TooFewPeers { wanted: 1, running: 0 })?;
+    if first.status.chain.engine == "pbft" {
+        let what = "the blocks of pBFT are final; use `synod snapshot revert` to go back".to_owned();
+        return Err(LocalnetError::Check { what });
+    }
     let tip = first.client.status().await.map_err(|error| first.error(error))?;
     let block_at = async |height: u64| {
         let block = first.client.block(BlockRef::Height(Height(height))).await.map_err(|error| first.error(error))?;
@@ -165,8 +179,9 @@ pub async fn fund(
             Err(error) => return Err(error),
         }
     }
-    Err(refusal
-        .unwrap_or_else(|| LocalnetError::Check { what: "the network has no test wallet with coins".to_owned() }))
+    Err(refusal.unwrap_or_else(|| LocalnetError::Check {
+        what: "the network has no other test wallet that could pay".to_owned(),
+    }))
 }
 
 async fn confirm(

@@ -12,7 +12,7 @@ use crate::error::LocalnetError;
 use crate::settings::Transport;
 
 /// Finds distinct ports that are free for TCP and UDP on loopback, and not in `reserved`.
-pub(crate) fn free(count: usize, reserved: &BTreeSet<u16>) -> Result<Vec<u16>, LocalnetError> {
+pub fn free(count: usize, reserved: &BTreeSet<u16>) -> Result<Vec<u16>, LocalnetError> {
     let range = PORT_MIN..port_end();
     let mut found = Vec::with_capacity(count);
     let mut last = None;

@@ -237,13 +237,10 @@ impl LedgerSettings {
 }
 
 impl Settings {
-    /// Reads a settings file.
+    /// Reads a settings file. Options may override it, so it is checked only when a network gets the settings.
     pub fn load(path: &Path) -> Result<Self, LocalnetError> {
         let bytes = fs::read(path).map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
-        let settings: Self =
-            toml::from_str(&files::decode(path, &bytes)?).map_err(|error| LocalnetError::toml(path, &error))?;
-        settings.check()?;
-        Ok(settings)
+        toml::from_str(&files::decode(path, &bytes)?).map_err(|error| LocalnetError::toml(path, &error))
     }
 
     /// The number of full peers, which are the first ones.
@@ -277,7 +274,7 @@ impl Settings {
         }
         let max = self.full_count().min(VALIDATORS_MAX);
         if self.consensus == Consensus::Pbft && !(VALIDATORS_MIN..=max).contains(&self.validator_count()) {
-            return setting("validators", "from 4 to 128, and at most the number of full peers");
+            return setting("validators", "from 4 to 128, and at most the number of full peers (`--nodes`)");
         }
         if self.block_time < Duration::from_millis(100) || self.block_time > Duration::from_secs(86_400) {
             return setting("block_time", "from 100ms to 24h");

@@ -5,31 +5,23 @@
 //! would leave, and a store opens after any crash. To go back, the stores are replaced and the peers restart. An interrupted
 //! return is completed by the next command that starts the network.
 
-use std::collections::BTreeSet;
+mod stores;
+
 use std::fs::{self, File, TryLockError};
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use serde::{Deserialize, Serialize};
-use synod_consensus::Record as ReplicaRecord;
 use synod_ledger::{BlockId, Height, TxId};
-use synod_machine::Bytes;
-use synod_node::api::client::ClientError;
-use synod_node::api::types::{BlockInfo, BlockRef, ChainQuery, TreeQuery};
-use synod_node::api::{DROPPED, HISTORY_FILE};
-use synod_node::config::load_genesis;
-use synod_node::net::public_key_of;
-use synod_node::store::{Store, StoreError, StoreIdentity};
-use synod_peer::Record;
+use synod_node::api::HISTORY_FILE;
 
 use crate::create::{self, GENESIS, node_config, save_config};
 use crate::error::LocalnetError;
 use crate::lock::NetworkLock;
-use crate::manifest::{MANIFEST, Manifest};
+use crate::manifest::{MANIFEST, Manifest, PeerEntry};
 use crate::network::{Network, POLL, PeerState};
-use crate::reach::ReachablePeer;
 use crate::reservations::Reservations;
 use crate::{files, ports, wallets};
 
@@ -51,15 +43,6 @@ pub struct Snapshot {
     pub height: Height,
     /// The last block.
     pub tip: BlockId,
-}
-
-/// The file that describes a snapshot.
-#[derive(Serialize, Deserialize)]
-struct About {
-    #[serde(flatten)]
-    snapshot: Snapshot,
-    /// The last blocks of the main chain, the newest first. They tell where the present chain has left it.
-    blocks: Vec<BlockId>,
 }
 
 /// The result of [`Network::return_to`].
@@ -86,7 +69,7 @@ impl Network {
             if !path.join(ABOUT).exists() || is_hidden(&path) {
                 continue; // The copy was interrupted.
             }
-            snapshots.push(read_about(&path)?.snapshot);
+            snapshots.push(read_about(&path)?);
         }
         snapshots.sort_unstable_by(|left, right| left.name.cmp(&right.name));
         Ok(snapshots)
@@ -95,34 +78,27 @@ impl Network {
     /// Saves the state of all peers.
     pub async fn save_snapshot(&self, name: &str) -> Result<Snapshot, LocalnetError> {
         self.check_play()?;
-        wallets::check_name(name)?; // The name of a folder, too.
+        // Like a wallet's name, it becomes that of a file.
+        wallets::check_name(name).map_err(|_| LocalnetError::SnapshotName { name: name.to_owned() })?;
+        let _lock = self.lock_play().await?;
         let path = self.dir().join(FOLDER).join(name);
         if path.exists() {
             return Err(LocalnetError::SnapshotExists { name: name.to_owned() });
         }
         let draft = path.with_file_name(format!(".{name}"));
-        let _lock = self.lock_snapshots().await?;
         remove_folder(&draft)?;
         files::create_dir(&draft)?;
         let peer = self.reach_any().await?;
         let status = &peer.status;
         let snapshot = Snapshot { name: name.to_owned(), height: status.height, tip: status.tip };
-        let (mut blocks, mut before) = (Vec::new(), None);
-        while blocks.len() < KNOWN_BLOCKS_MAX && before != Some(0) {
-            let page = peer.client.chain(ChainQuery { before, limit: Some(200) }).await;
-            let page = page.map_err(|error| peer.error(error))?;
-            before = Some(page.last().map_or(0, |block| block.height.0));
-            blocks.extend(page.iter().map(|block| block.id));
-        }
         self.while_suspended(|| {
             for (index, entry) in self.peers().iter().enumerate() {
-                copy(&self.data_path(index).join(STORE), &draft.join(format!("{}.redb", entry.name)))?;
+                copy(&self.data_path(index).join(STORE), &saved_store(&draft, entry))?;
             }
             Ok(())
         })
         .await?;
-        let about = About { snapshot: snapshot.clone(), blocks };
-        let about = serde_json::to_string_pretty(&about).expect("a snapshot can be written as JSON");
+        let about = serde_json::to_string_pretty(&snapshot).expect("a snapshot can be written as JSON");
         files::write(&draft.join(ABOUT), about.as_bytes())?;
         fs::rename(&draft, &path).map_err(|error| LocalnetError::io(&path, error))?;
         Ok(snapshot)
@@ -142,54 +118,28 @@ impl Network {
     pub async fn return_to(&mut self, name: &str, limit: Duration) -> Result<Returned, LocalnetError> {
         self.check_play()?;
         let snapshot = self.find_snapshot(name)?;
-        let _lock = self.lock_snapshots().await?;
+        let _lock = self.lock_play().await?;
         let running: Vec<usize> =
             self.indices().into_iter().filter(|index| self.state(*index) != PeerState::Stopped).collect();
-        let blocks = if running.is_empty() {
-            Vec::new()
-        } else {
-            blocks_since(&self.reach_any().await?, &read_about(&self.dir().join(FOLDER).join(name))?).await?
-        };
-        let mut payments: BTreeSet<TxId> =
-            blocks.iter().flat_map(|block| block.transactions.iter().map(|tx| tx.id)).collect();
         for &index in &running {
             self.kill(index).await?;
         }
-        for index in self.indices() {
-            payments.extend(self.acknowledged(index)?);
-            let folder = self.data_path(index).join(DROPPED);
-            files::create_dir(&folder)?;
-            for block in &blocks {
-                let text = serde_json::to_vec(block).expect("a block can be written as JSON");
-                files::write(&folder.join(block.summary.id.to_string()), &text)?;
+        let folder = self.dir().join(FOLDER);
+        let dropped = self.record_dropped(&folder.join(name));
+        // If the snapshot cannot be read, the peers go on as they were.
+        if dropped.is_ok() {
+            files::write(&folder.join(RETURNING), name.as_bytes())?;
+            self.complete_return()?;
+        }
+        if !running.is_empty() {
+            self.wait_for_ports(&running).await;
+            for &index in &running {
+                self.start(index, false)?;
             }
+            self.wait_ready(&running, limit, |_| {}).await?;
+            self.wait_connected(&running, limit, |_| {}).await?;
         }
-        files::write(&self.dir().join(FOLDER).join(RETURNING), name.as_bytes())?;
-        self.complete_return()?;
-        if running.is_empty() {
-            return Ok(Returned { snapshot, dropped: Vec::new() });
-        }
-        self.wait_for_ports(&running).await;
-        for &index in &running {
-            self.start(index, false)?;
-        }
-        self.wait_ready(&running, limit, |_| {}).await?;
-        self.wait_connected(&running, limit, |_| {}).await?;
-        let peers: Vec<ReachablePeer> = self.reach_all().await?.into_iter().flatten().collect();
-        let mut dropped = Vec::new();
-        for id in payments {
-            let mut is_known = false;
-            for peer in &peers {
-                is_known |= match peer.client.transaction(id).await {
-                    Err(ClientError::Api(error)) if error.code == "unknown_transaction" => false,
-                    answer => answer.map(|_| true).map_err(|error| peer.error(error))?,
-                };
-            }
-            if !is_known {
-                dropped.push(id);
-            }
-        }
-        Ok(Returned { snapshot, dropped })
+        Ok(Returned { snapshot, dropped: dropped? })
     }
 
     /// Replaces the stores by those of the snapshot to which the network is returning, if it is. No peer may run.
@@ -208,12 +158,12 @@ impl Network {
         for (index, entry) in self.peers().iter().enumerate() {
             let data = self.data_path(index);
             let draft = data.join("store.draft");
-            copy(&folder.join(format!("{}.redb", entry.name)), &draft)?;
+            copy(&saved_store(&folder, entry), &draft)?;
             remove_file(&data.join(HISTORY_FILE))?;
             fs::rename(&draft, data.join(STORE)).map_err(|error| LocalnetError::io(&data, error))?;
         }
         // Coins that were being spent are free again.
-        remove_file(&Reservations::of(self.dir()).path())?;
+        remove_file(Reservations::of(self.dir()).path())?;
         remove_file(&marker)
     }
 
@@ -246,8 +196,9 @@ impl Network {
                     }
                 }
                 if let Some(snapshot) = snapshot {
-                    copy(&snapshot.join(format!("{}.redb", entry.name)), &new.join(STORE))?;
+                    copy(&saved_store(snapshot, entry), &new.join(STORE))?;
                 }
+                origin.forget_contacts(index, new.join(STORE))?;
                 save_config(&draft.join(&entry.name).join(create::CONFIG), &node_config(&manifest, index))?;
             }
             manifest.save(&draft.join(MANIFEST))
@@ -255,7 +206,7 @@ impl Network {
         let absolute = std::path::absolute(dir).map_err(|error| LocalnetError::io(dir, error))?;
         absolute.parent().map_or(Ok(()), files::create_dir)?;
         let mut lock = None;
-        let _lock = origin.lock_snapshots().await?;
+        let _lock = origin.lock_play().await?;
         origin
             .while_suspended(|| {
                 lock = Some(create::create_with(&absolute, fill)?);
@@ -280,29 +231,8 @@ impl Network {
         Err(LocalnetError::UnknownSnapshot { name: name.to_owned(), known })
     }
 
-    /// The payments that a peer has on its disk because its user submitted them. The peer must be stopped.
-    fn acknowledged(&self, index: usize) -> Result<Vec<TxId>, LocalnetError> {
-        let path = self.data_path(index).join(STORE);
-        if !path.exists() {
-            return Ok(Vec::new());
-        }
-        let genesis = load_genesis(&self.genesis_path())?;
-        let peer = create::load_identity(&self.data_path(index))?.peer();
-        let peer = Bytes(public_key_of(&peer).expect("a peer of a network has an ed25519 key"));
-        let owner = StoreIdentity { chain: genesis.name.clone(), genesis: genesis.digest(), peer };
-        let failed = |error: StoreError| LocalnetError::Check { what: format!("{}: {error}", path.display()) };
-        let store = Store::open(&path, &owner).map_err(failed)?;
-        let mut payments = Vec::new();
-        for record in store.hot::<Record>().map_err(failed)? {
-            if let (_, Record::Replica(ReplicaRecord::Payment(tx))) = record.map_err(failed)? {
-                payments.push(tx.id());
-            }
-        }
-        Ok(payments)
-    }
-
-    /// Keeps other commands from suspending peers, or from reading suspended ones.
-    async fn lock_snapshots(&self) -> Result<File, LocalnetError> {
+    /// Keeps other commands from suspending, restarting or changing all peers at the same time.
+    pub(crate) async fn lock_play(&self) -> Result<File, LocalnetError> {
         let folder = self.dir().join(FOLDER);
         files::create_dir(&folder)?;
         let failed = |error| LocalnetError::io(&folder, error);
@@ -351,41 +281,15 @@ impl Drop for Suspended<'_> {
     }
 }
 
-/// The number of block ids in a snapshot. Further back, a present chain is taken for another one.
-const KNOWN_BLOCKS_MAX: usize = 1_000;
 /// How long the system may take to suspend a process.
 const SUSPEND_TIME_MAX: Duration = Duration::from_secs(10);
 
-/// The blocks above those that the snapshot has, on all branches, the newest first.
-async fn blocks_since(peer: &ReachablePeer, about: &About) -> Result<Vec<BlockInfo>, LocalnetError> {
-    let mut common = Height(0);
-    for id in &about.blocks {
-        match peer.client.block(BlockRef::Id(*id)).await {
-            Ok(block) if block.active => {
-                common = block.summary.height;
-                break;
-            }
-            Ok(_) => {}
-            Err(ClientError::Api(error)) if error.code == "unknown_block" => {}
-            Err(error) => return Err(peer.error(error)),
-        }
-    }
-    let depth = u32::try_from(peer.status.height.0 - common.0.min(peer.status.height.0)).unwrap_or(u32::MAX);
-    let nodes = peer.client.tree(TreeQuery { depth: Some(depth.saturating_add(1)) }).await;
-    let mut blocks = Vec::new();
-    for node in nodes.map_err(|error| peer.error(error))? {
-        if node.height <= common || about.blocks.contains(&node.id) {
-            continue;
-        }
-        // Of some branches, a peer has the headers only.
-        if let Ok(block) = peer.client.block(BlockRef::Id(node.id)).await {
-            blocks.push(block);
-        }
-    }
-    Ok(blocks)
+/// A peer's store in the folder of a snapshot.
+fn saved_store(folder: &Path, peer: &PeerEntry) -> PathBuf {
+    folder.join(format!("{}.redb", peer.name))
 }
 
-fn read_about(folder: &Path) -> Result<About, LocalnetError> {
+fn read_about(folder: &Path) -> Result<Snapshot, LocalnetError> {
     let path = folder.join(ABOUT);
     serde_json::from_str(&files::read(&path)?).map_err(|error| LocalnetError::io(&path, error.into()))
 }

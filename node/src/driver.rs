@@ -18,6 +18,7 @@ mod play;
 mod prune;
 mod release;
 mod requests;
+mod submissions;
 mod waiting;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -25,7 +26,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use synod_consensus::{
-    Command as ReplicaCommand, Event as ReplicaEvent, GossipId, Message as ReplicaMessage, Solution, SubmitError,
+    Command as ReplicaCommand, Event as ReplicaEvent, GossipId, Message as ReplicaMessage, Solution,
 };
 use synod_dht::Contact;
 use synod_ledger::{State, Tx};
@@ -40,8 +41,9 @@ use self::disk::{Batch, Disk};
 use self::peer_table::PeerTable;
 pub(crate) use self::play::Play;
 pub use self::release::writes;
+use self::submissions::Submissions;
 use crate::config::OverlaysConfig;
-use crate::handle::{Acknowledged, EngineRequest, NodeHandle, NodeInfo};
+use crate::handle::{EngineRequest, NodeHandle, NodeInfo};
 use crate::miner::{Found, Miner};
 use crate::net::{MessageId, NetCommand, NetEvent, Network, PeerId};
 use crate::store::{Store, StoreError};
@@ -151,8 +153,7 @@ struct Engine {
     follow_up: VecDeque<Command>,
     /// Gossip messages that wait for the replica's verdict, each with the peer that forwarded it to this node.
     gossip: BTreeMap<GossipId, (MessageId, PeerId)>,
-    /// Callers that wait for a submitted payment, by ticket, and whether the payment was known before.
-    submits: BTreeMap<u64, (oneshot::Sender<Result<Acknowledged, SubmitError>>, bool)>,
+    submissions: Submissions,
     /// Requests that the overlays have not answered yet, by query.
     pending_queries: BTreeMap<u64, content_requests::PendingQuery>,
     /// The last number that was used as a ticket or query id.
@@ -203,7 +204,7 @@ impl Engine {
             coin_reads,
             follow_up: VecDeque::new(),
             gossip: BTreeMap::new(),
-            submits: BTreeMap::new(),
+            submissions: Submissions::default(),
             pending_queries: BTreeMap::new(),
             last_ticket: 0,
             ledger_sharing: ledger_sharing::LedgerSharing::default(),

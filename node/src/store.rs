@@ -35,8 +35,8 @@ use preview::Preview;
 /// The version of the tables' layout. Increment it when older programs cannot read the new layout.
 pub const SCHEMA: u32 = 5;
 
-/// The version without coins. A store has it until it gets coins or blocks, so that older programs can read it.
-const SCHEMA_WITHOUT_COINS: u32 = 2;
+/// The version without sorted runs. A store has it until it gets coins or blocks, so that older programs can read it.
+const SCHEMA_WITHOUT_RUNS: u32 = 2;
 
 /// The size of redb's page cache. With redb's default of 1 GiB, an idle peer could use more than its 40 MB of memory
 /// (see `idle` in `docs/benchmarks.md`). A small cache suffices: blocks are read rarely, and other records only at the
@@ -135,6 +135,12 @@ impl Store {
             store.merge_coin_records()?;
             Ok(store)
         })
+    }
+
+    /// Opens an existing file without changing it. Repairs and commits stay in memory.
+    pub fn preview(path: &Path, identity: &StoreIdentity) -> Result<Self, StoreError> {
+        check_file(path, identity)?;
+        Self::open_with_backend(Preview::open(path)?, identity)
     }
 
     /// Opens a store on `backend` instead of a file, for tests that inject faults. If the back-end is empty, the store
@@ -286,7 +292,7 @@ impl Store {
             meta.insert(META_CHAIN, identity.chain.as_bytes()).map_err(storage)?;
             meta.insert(META_GENESIS, identity.genesis.as_slice()).map_err(storage)?;
             meta.insert(META_PEER, identity.peer.as_slice()).map_err(storage)?;
-            meta.insert(META_SCHEMA, SCHEMA_WITHOUT_COINS.to_le_bytes().as_slice()).map_err(storage)?;
+            meta.insert(META_SCHEMA, SCHEMA_WITHOUT_RUNS.to_le_bytes().as_slice()).map_err(storage)?;
         }
         // Readers expect all tables to exist.
         transaction.open_table(RECORDS).map_err(storage)?;
@@ -347,8 +353,8 @@ fn check_identity(database: &impl ReadableDatabase, identity: &StoreIdentity) ->
         opened => opened.map_err(storage)?,
     };
     let schema = schema(&meta)?;
-    if schema < SCHEMA_WITHOUT_COINS {
-        return Err(StoreError::OlderSchema { expected: SCHEMA_WITHOUT_COINS, got: schema });
+    if schema < SCHEMA_WITHOUT_RUNS {
+        return Err(StoreError::OlderSchema { expected: SCHEMA_WITHOUT_RUNS, got: schema });
     }
     if schema > SCHEMA {
         return Err(StoreError::NewerSchema { expected: SCHEMA, got: schema });

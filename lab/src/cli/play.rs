@@ -167,7 +167,7 @@ pub(super) async fn snapshot(context: &Context, command: SnapshotCommand) -> Res
 /// The peers that answer, of a network to play with.
 async fn peers(context: &Context) -> Result<Vec<ReachablePeer>, CommandError> {
     context.network()?.check_play()?;
-    let peers = context.reachable().await?;
+    let peers = play::same_side(context.reachable().await?).await;
     if peers.is_empty() { Err(LocalnetError::TooFewPeers { wanted: 1, running: 0 }.into()) } else { Ok(peers) }
 }
 

@@ -308,6 +308,8 @@ fn welcome(context: &Context, network: &Network, started: &UpReport) -> String {
         network.manifest().chain_id,
         describe_consensus(settings),
     );
+    let first = &network.peers()[0];
+    text += &format!("The API of {} is at http://{}\n", first.name, first.api_address());
     if !started.new_ports.is_empty() {
         text += &format!("New ports, because other programs use the old ones: {}.\n", started.new_ports.join(", "));
     }

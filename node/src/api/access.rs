@@ -94,7 +94,7 @@ impl Access {
     pub(super) fn answer_preflight<B>(request: &Request<B>) -> Option<Response> {
         let allowed = [
             (header::ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, PUT, DELETE"),
-            (header::ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type"),
+            (header::ACCESS_CONTROL_ALLOW_HEADERS, "authorization, content-type, last-event-id"),
         ];
         is_preflight(request).then(|| (StatusCode::NO_CONTENT, allowed).into_response())
     }

@@ -15,6 +15,7 @@ use std::time::Duration;
 use axum::response::sse::Event;
 use futures::stream::{self, Stream};
 use synod_ledger::{Address, Block, BlockId, BlockNode, Tx, TxId};
+use synod_machine::wire;
 use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::watch;
@@ -22,7 +23,7 @@ use tokio::sync::watch;
 use super::Api;
 use super::error::Failure;
 use super::lookup::BlockPosition;
-use super::types::{ApiEvent, BlockInfo, BlockRef, BlockSummary, BlockTransaction, ChainEvent, ChangedBlock};
+use super::types::{ApiEvent, BlockRef, ChainEvent, ChangedBlock};
 use crate::handle::{ChainView, View};
 
 /// A block that joins or leaves the main chain.
@@ -42,7 +43,7 @@ struct Reader {
     /// Only transactions of this address are listed.
     address: Option<Address>,
     /// Blocks that a return to a snapshot has dropped, the last of the chain first.
-    dropped: VecDeque<BlockInfo>,
+    dropped: VecDeque<Block>,
     /// The next steps.
     steps: VecDeque<Step>,
     events: Receiver<ApiEvent>,
@@ -58,7 +59,7 @@ pub(super) async fn stream(
     // Subscribed before the first look at the chain, so that no new block is missed.
     let (events, stop) = (api.handle.subscribe(), api.stop.clone());
     let dropped = find_dropped(&api, after).await?;
-    let after = dropped.back().map(|block| BlockRef::Id(block.summary.parent)).or(after);
+    let after = dropped.back().map(|block| BlockRef::Id(block.header().parent)).or(after);
     let find = move |view: &View<'_>| match (&view.chain_view, after) {
         (ChainView::Light(_), _) => Err(Failure::light("the contents of blocks")),
         (ChainView::Full(_), None) => Ok(view.tip()),
@@ -91,8 +92,8 @@ impl Reader {
     /// The next event, or `None` at the end: the node stops, or a block was pruned. The reader learns which when it goes on.
     async fn next(&mut self) -> Option<ChainEvent> {
         if let Some(block) = self.dropped.pop_front() {
-            self.last = block.summary.parent;
-            return Some(ChainEvent::Disconnected(self.describe_dropped(&block)));
+            self.last = block.header().parent;
+            return Some(ChainEvent::Disconnected(self.describe(&block)));
         }
         loop {
             if let Some(Step { joins, block: position, tip }) = self.steps.pop_front() {
@@ -160,36 +161,19 @@ impl Reader {
     }
 }
 
-impl Reader {
-    fn describe_dropped(&self, block: &BlockInfo) -> ChangedBlock {
-        let concerns = |tx: &&BlockTransaction| {
-            self.address.is_none_or(|address| {
-                tx.payment.outputs.iter().any(|output| output.to == address)
-                    || tx.payment.inputs.iter().any(|input| input.key.address() == address)
-            })
-        };
-        let is_paid = |address| block.coinbase.outputs.iter().any(|output| output.to == address);
-        let coinbase = self.address.is_none_or(is_paid).then_some(block.coinbase.id);
-        let payments = block.transactions.iter().filter(concerns).map(|tx| tx.id);
-        let BlockSummary { id, height, parent, .. } = block.summary;
-        ChangedBlock { id, height, parent, transactions: coinbase.into_iter().chain(payments).collect() }
-    }
-}
-
 /// The blocks from `after` down to one that the peer knows, if a return to a snapshot has dropped them.
-async fn find_dropped(api: &Api, after: Option<BlockRef>) -> Result<VecDeque<BlockInfo>, Failure> {
+async fn find_dropped(api: &Api, after: Option<BlockRef>) -> Result<VecDeque<Block>, Failure> {
     let (mut dropped, mut next) = (VecDeque::new(), after);
     let Some(folder) = api.handle.archive().folder().map(|folder| folder.join(DROPPED)) else { return Ok(dropped) };
     while let Some(BlockRef::Id(id)) = next
         && !api.handle.query(move |view| view.tree.contains(&id)).await?
     {
         let path = folder.join(id.to_string());
-        let read =
-            move || Ok(std::fs::read(path).ok().and_then(|bytes| serde_json::from_slice::<BlockInfo>(&bytes).ok()));
+        let read = move || Ok(std::fs::read(path).ok().and_then(|bytes| wire::decode::<Block>(&bytes).ok()));
         let Some(block) = api.read(read).await? else {
             return Ok(VecDeque::new()); // The block is unknown.
         };
-        next = Some(BlockRef::Id(block.summary.parent));
+        next = Some(BlockRef::Id(block.header().parent));
         dropped.push_back(block);
     }
     Ok(dropped)
@@ -216,7 +200,7 @@ fn steps(view: &View<'_>, last: BlockId) -> VecDeque<Step> {
     steps
 }
 
-/// The folder in a peer's data folder with the blocks that returns to snapshots have dropped, as [`BlockInfo`] in JSON.
+/// The folder in a peer's data folder with the blocks that returns to snapshots have dropped, each under its id.
 pub const DROPPED: &str = "dropped";
 /// The number of steps that are looked up at once.
 const STEPS_MAX: usize = 64;

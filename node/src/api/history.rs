@@ -204,9 +204,10 @@ pub(super) async fn extend(api: &Api) -> Result<Option<BlockId>, Failure> {
 }
 
 /// The transactions of `address` before a place, and where the next page begins. `None` if a block is still on its way to
-/// the disk.
+/// the disk, or if another request has moved the index away from `tip`.
 pub(super) async fn page(
     api: &Api,
+    tip: BlockId,
     address: Address,
     before: Option<TxPlace>,
     count_max: usize,
@@ -215,7 +216,11 @@ pub(super) async fn page(
     let genesis = |view: &View<'_>| (view.chain.block().clone(), view.chain.genesis().time_unix_ms);
     let (genesis, start) = api.handle.query(genesis).await?;
     let read = move || {
-        let mut places = index.get().expect("the index was opened").page(&address, before, count_max + 1)?;
+        let index = index.get().expect("the index was opened");
+        let mut places = index.page(&address, before, count_max + 1)?;
+        if index.last()? != Some(tip) {
+            return Ok(None);
+        }
         let has_more = places.len() > count_max;
         places.truncate(count_max);
         let next = places.last().filter(|_| has_more).map(|(place, _)| *place);

@@ -1,6 +1,6 @@
 //! Makes blocks on demand, on a chain to play with.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use synod_consensus::play::{self, Draft, DraftError};
 use synod_consensus::{Command as ReplicaCommand, Replica, TxStatus};
@@ -21,8 +21,10 @@ pub(crate) struct Play {
     /// Who gets the rewards by default.
     reward_to: Option<Address>,
     /// When this node makes blocks. `None` if the chain is not for play.
-    pub(super) mine: Option<MineWhen>,
-    /// Whether a payment has arrived that wants a block.
+    mine: Option<MineWhen>,
+    /// The payments that get a block because they have arrived. Those that a reorganisation returns get none.
+    arrived: BTreeSet<TxId>,
+    /// Whether to try a block for them.
     pub(super) wants_block: bool,
     /// Callers by the last block that they wait for, with all of their blocks.
     made: BTreeMap<BlockId, (Vec<BlockId>, MineReply)>,
@@ -42,6 +44,19 @@ fn selected(replica: &Replica) -> Vec<Tx> {
 impl Play {
     pub(crate) fn new(reward_to: Option<Address>, mine: Option<MineWhen>) -> Self {
         Self { reward_to, mine, ..Self::default() }
+    }
+
+    /// A payment has entered the mempool.
+    pub(super) fn on_pooled(&mut self, id: TxId) {
+        if self.mine == Some(MineWhen::Payments) {
+            self.arrived.insert(id);
+            self.wants_block = true;
+        }
+    }
+
+    /// The chain has a new tip, which may have had no room for all payments.
+    pub(super) fn on_tip(&mut self) {
+        self.wants_block |= !self.arrived.is_empty();
     }
 
     /// A block is on disk.
@@ -107,9 +122,10 @@ impl Engine {
     /// Makes a block for the payments that wait, if that is configured. More than one may be needed for them.
     pub(super) fn make_wanted_block(&mut self) {
         self.parts.play.wants_block = false;
-        let has_payments = self.replica().is_ok_and(|replica| {
-            replica.chain().pbft().is_none() && replica.is_settled() && !selected(replica).is_empty()
-        });
+        let ChainNode::Full(replica) = self.host.protocol().chain_node() else { return };
+        let arrived = &mut self.parts.play.arrived;
+        arrived.retain(|id| replica.chain().pbft().is_none() && replica.mempool().contains(id));
+        let has_payments = !arrived.is_empty() && replica.is_settled() && !selected(replica).is_empty();
         if has_payments && let Err(error) = self.mine(MineOrder { blocks: 1, ..MineOrder::default() }) {
             tracing::warn!(%error, "no block can be made for a payment");
         }
@@ -129,7 +145,7 @@ impl Engine {
                 Some(TxStatus::Confirmed(height)) => Some(height),
                 Some(TxStatus::Conflicted(_) | TxStatus::Open) | None => None,
             });
-            let heights: std::collections::BTreeSet<_> = heights.collect();
+            let heights: BTreeSet<_> = heights.collect();
             let blocks = heights.into_iter().filter_map(|height| replica.tree().ancestor(&replica.tip(), height));
             let _ = reply.send(Ok(blocks.map(BlockNode::id).collect()));
         }

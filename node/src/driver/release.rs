@@ -13,8 +13,6 @@ use synod_peer::{Command, Event, Message, Peer, Record, codec};
 
 use super::{Engine, EngineError, peer_table};
 use crate::api::types::ApiEvent;
-use crate::config::MineWhen;
-use crate::handle::Acknowledged;
 use crate::miner::Job;
 use crate::net::{MessageAcceptance, NetCommand, Topic};
 use crate::store::Write;
@@ -128,7 +126,7 @@ impl Engine {
                 tracing::warn!(owner, height = evidence.height().0, "a wallet signed two blocks of one height");
             }
             ReplicaEvent::Pooled(id) => {
-                self.parts.play.wants_block |= self.parts.play.mine == Some(MineWhen::Payments);
+                self.parts.play.on_pooled(id);
                 self.parts.handle.publish(ApiEvent::Transaction { id });
             }
             ReplicaEvent::Primary { view, validator } => {
@@ -157,19 +155,14 @@ impl Engine {
             ReplicaEvent::Stuck { height, reason } => {
                 tracing::error!(height = height.0, %reason, "validators certified an invalid block");
             }
-            ReplicaEvent::Submitted { ticket, result } => {
-                if let Some((reply, is_known)) = self.submits.remove(&ticket) {
-                    // The caller may be gone. An accepted payment stays accepted.
-                    let _ = reply.send(result.map(|id| Acknowledged { id, is_known }));
-                }
-            }
+            ReplicaEvent::Submitted { ticket, result } => self.submissions.answer(ticket, result),
             ReplicaEvent::Tip { tip, height, depth } => {
                 if depth > 0 {
                     tracing::info!(%tip, height = height.0, depth, "reorganised");
                 } else {
                     tracing::debug!(%tip, height = height.0, "new tip");
                 }
-                self.parts.play.wants_block |= self.parts.play.mine == Some(MineWhen::Payments);
+                self.parts.play.on_tip();
                 self.answer_released();
                 self.share_ledger(tip, height)?;
                 self.prune()?;

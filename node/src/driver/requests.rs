@@ -55,7 +55,7 @@ impl Engine {
                     ChainNode::Light(_) => false,
                 };
                 self.last_ticket += 1;
-                self.submits.insert(self.last_ticket, (reply, is_known));
+                self.submissions.insert(self.last_ticket, tx.id(), is_known, reply);
                 self.command(Command::Replica(ReplicaCommand::Submit { ticket: self.last_ticket, tx }));
             }
         }

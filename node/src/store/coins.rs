@@ -46,6 +46,7 @@ impl Store {
                 runs::push_entry(&mut block, name, record.value());
                 Ok(block)
             });
+            // This also raises the schema.
             COINS.write_blocks(&transaction, 1, blocks)?;
             records.retain_in::<&[u8; 33], _>(&first..=&last, |_, _| false).map_err(storage)?;
         }

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use synod_machine::{Bytes, Key, Rng, Wire, wire};
 
 use super::{
-    META, META_SCHEMA, RECORDS, SCHEMA, SCHEMA_WITHOUT_COINS, Store, StoreError, StoreIdentity, StoreSizes, Write,
+    META, META_SCHEMA, RECORDS, SCHEMA, SCHEMA_WITHOUT_RUNS, Store, StoreError, StoreIdentity, StoreSizes, Write,
 };
 use disk::{Disk, Image};
 
@@ -191,9 +191,9 @@ fn stores_of_other_schemas_are_refused_and_not_changed() {
     set_schema(&path, SCHEMA + 1);
     let newer = refusal(&path);
     assert!(matches!(newer, StoreError::NewerSchema { expected: SCHEMA, got } if got == SCHEMA + 1), "{newer:?}");
-    set_schema(&path, SCHEMA_WITHOUT_COINS - 1);
+    set_schema(&path, SCHEMA_WITHOUT_RUNS - 1);
     let older = refusal(&path);
-    assert!(matches!(older, StoreError::OlderSchema { expected: SCHEMA_WITHOUT_COINS, got: 1 }), "{older:?}");
+    assert!(matches!(older, StoreError::OlderSchema { expected: SCHEMA_WITHOUT_RUNS, got: 1 }), "{older:?}");
 }
 
 #[test]

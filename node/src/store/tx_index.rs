@@ -15,7 +15,8 @@ type Name = [u8; 64];
 /// The transaction's position in the block, in little-endian order.
 type Position = [u8; 4];
 
-/// Entries are never deleted, so merging long runs would gain little. A run ends at 32 MB, which bounds the time of a commit.
+/// A run ends at 32 MB, or 467,000 entries, which bounds the time of a commit. The price is that a lookup reads one more
+/// page for each such run.
 const RUNS: MergeTree<64> = MergeTree { table: "txs", meta: "tx_runs", run_blocks_max: 8_192 };
 /// The entries from before schema 5.
 pub(super) const OLD_ENTRIES: TableDefinition<&Name, u32> = TableDefinition::new("tx_index");
@@ -41,6 +42,7 @@ impl Store {
         let mut lowest = BTreeSet::new();
         self.scan_index(first, last, |tx, _, _| {
             lowest.insert(tx);
+            // Once a transaction is not among the lowest, the rest of its run is not either.
             lowest.len() <= count_max || lowest.pop_last() != Some(tx)
         })?;
         Ok(lowest.into_iter().collect())

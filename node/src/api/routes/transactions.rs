@@ -310,7 +310,7 @@ pub(in crate::api) async fn history(
     let limit = query.limit.unwrap_or(LIST_DEFAULT).clamp(1, HISTORY_MAX) as usize;
     let deadline = Instant::now() + INDEXING_TIME_MAX;
     // The pending payments and the blocks must be of one moment, or a payment between them would be missing.
-    let (mut transactions, confirmed, next) = loop {
+    let (height, tip, mut transactions, confirmed, next) = loop {
         if Instant::now() > deadline {
             let message = "the node is still reading old blocks for this list";
             return Err(Failure::new(StatusCode::SERVICE_UNAVAILABLE, "indexing", message).hint("ask again"));
@@ -326,12 +326,12 @@ pub(in crate::api) async fn history(
                 views::history_entry(address, tx, &amounts)
             };
             let is_current = view.settled && view.tip() == last;
-            is_current.then(|| full.mempool.iter().filter_map(entry).collect::<Vec<HistoryEntry>>())
+            is_current.then(|| (view.height(), full.mempool.iter().filter_map(entry).collect::<Vec<HistoryEntry>>()))
         };
-        if let Some(pending) = api.handle.query(read_view).await?
-            && let Some((confirmed, next)) = history::page(&api, address, before, limit).await?
+        if let Some((height, pending)) = api.handle.query(read_view).await?
+            && let Some((confirmed, next)) = history::page(&api, last, address, before, limit).await?
         {
-            break (pending, confirmed, next);
+            break (height, last, pending, confirmed, next);
         }
         tokio::time::sleep(RETRY_INTERVAL).await;
     };
@@ -339,7 +339,7 @@ pub(in crate::api) async fn history(
         transactions.clear(); // They are on the first page.
     }
     transactions.extend(confirmed);
-    Ok(Json(HistoryPage { address, transactions, next: next.map(|place| place.to_string()) }))
+    Ok(Json(HistoryPage { address, height, tip, transactions, next: next.map(|place| place.to_string()) }))
 }
 
 pub(super) fn decode(text: &str) -> Result<Tx, Failure> {

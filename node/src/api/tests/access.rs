@@ -160,7 +160,7 @@ async fn pages_of_allowed_origins_can_read_answers_and_ask_for_permission() {
     let request = format!("OPTIONS /v1/transactions HTTP/1.1\r\n{page}\r\naccess-control-request-method: POST\r\n\r\n");
     let (head, _) = exchange(address, &request).await;
     assert!(head.starts_with("HTTP/1.1 204 ") && head.contains(allowed), "{head}");
-    assert!(head.contains("\r\naccess-control-allow-headers: authorization, content-type"), "{head}");
+    assert!(head.contains("\r\naccess-control-allow-headers: authorization, content-type, last-event-id"), "{head}");
     let (head, _) = exchange(address, "GET /health HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n").await;
     assert!(head.starts_with("HTTP/1.1 200 ") && !head.contains("access-control"), "{head}");
 }

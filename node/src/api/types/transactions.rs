@@ -438,7 +438,13 @@ pub struct HistoryPage {
     /// The address.
     #[schema(value_type = String)]
     pub address: Address,
-    /// The transactions, newest first. The first page begins with the pending ones.
+    /// The height of the chain when the list was made.
+    #[schema(value_type = u64)]
+    pub height: Height,
+    /// Its last block.
+    #[schema(value_type = String)]
+    pub tip: BlockId,
+    /// The transactions, newest first. The first page begins with all pending ones, whatever its limit is.
     pub transactions: Vec<HistoryEntry>,
     /// Where the next page begins, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]

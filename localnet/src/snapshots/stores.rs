@@ -1,0 +1,134 @@
+//! What snapshots need from the stores of stopped peers: what a return drops, and copies that know no addresses.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use synod_consensus::Record as ReplicaRecord;
+use synod_ledger::{Block, BlockId, Tx, TxId};
+use synod_machine::{Bytes, Key, wire};
+use synod_node::api::DROPPED;
+use synod_node::config::load_genesis;
+use synod_node::net::public_key_of;
+use synod_node::store::{Store, StoreError, StoreIdentity, Write};
+use synod_peer::Record;
+
+use super::{STORE, saved_store};
+use crate::error::LocalnetError;
+use crate::network::{Network, POLL};
+use crate::{create, files};
+
+impl Network {
+    /// Returns the payments that peers have and that the snapshot in `folder` lacks. Writes the blocks that a peer will
+    /// lack to the folder [`DROPPED`] of all peers, for readers of events. No peer may run.
+    pub(super) fn record_dropped(&self, folder: &Path) -> Result<Vec<TxId>, LocalnetError> {
+        let mut saved = Vec::new();
+        for (index, entry) in self.peers().iter().enumerate() {
+            saved.extend(self.open_store(index, saved_store(folder, entry), Store::preview)?);
+        }
+        let (mut blocks, mut payments) = (BTreeMap::new(), BTreeSet::new());
+        for index in self.indices() {
+            // A damaged store must not prevent the return that replaces it.
+            let Ok(Some(store)) = self.open_store(index, self.data_path(index).join(STORE), Store::preview) else {
+                continue;
+            };
+            for id in &store.blocks {
+                if !blocks.contains_key(id) && !saved.iter().all(|saved| saved.blocks.contains(id)) {
+                    blocks.extend(store.block(*id)?.map(|block| (*id, block)));
+                }
+            }
+            payments.extend(store.acknowledged);
+        }
+        for index in self.indices() {
+            let folder = self.data_path(index).join(DROPPED);
+            files::create_dir(&folder)?;
+            for (id, block) in &blocks {
+                let written = fs::write(folder.join(id.to_string()), wire::encode(block));
+                written.map_err(|error| LocalnetError::io(&folder, error))?;
+            }
+        }
+        payments.extend(blocks.values().flat_map(Block::payments).map(Tx::id));
+        saved.iter().try_fold(payments.into_iter().collect(), |payments, saved| saved.unknown(payments))
+    }
+
+    /// Removes the addresses of other peers from a copy of a peer's store. They lead to the original network, whose peers
+    /// have the same keys as those that the copy looks for.
+    pub(super) fn forget_contacts(&self, index: usize, copy: PathBuf) -> Result<(), LocalnetError> {
+        let Some(copy) = self.open_store(index, copy, Store::open)? else { return Ok(()) };
+        let writes: Vec<Write> = copy.contacts.iter().map(|&key| Write::Delete { key }).collect();
+        copy.store.commit(&writes).map_err(|error| failure(&copy.path, &error))
+    }
+
+    /// Opens a store of a peer, if the file exists.
+    fn open_store(
+        &self,
+        index: usize,
+        path: PathBuf,
+        open: fn(&Path, &StoreIdentity) -> Result<Store, StoreError>,
+    ) -> Result<Option<PeerStore>, LocalnetError> {
+        if !path.exists() {
+            return Ok(None);
+        }
+        let genesis = load_genesis(&self.genesis_path())?;
+        let peer = create::load_identity(&self.data_path(index))?.peer();
+        let peer = Bytes(public_key_of(&peer).expect("a peer of a network has an ed25519 key"));
+        let owner = StoreIdentity { chain: genesis.name.clone(), genesis: genesis.digest(), peer };
+        let deadline = Instant::now() + UNLOCK_TIME_MAX;
+        loop {
+            match open(&path, &owner).and_then(|store| PeerStore::read(store, &path)) {
+                Err(StoreError::Locked) if Instant::now() < deadline => std::thread::sleep(POLL / 10),
+                opened => return opened.map(Some).map_err(|error| failure(&path, &error)),
+            }
+        }
+    }
+}
+
+/// A killed process leaves the list of processes before its last thread has released its files.
+const UNLOCK_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// An open store, and what its hot records name.
+struct PeerStore {
+    store: Store,
+    path: PathBuf,
+    /// The payments that the peer's user has submitted.
+    acknowledged: BTreeSet<TxId>,
+    blocks: BTreeSet<BlockId>,
+    contacts: Vec<Key>,
+}
+
+impl PeerStore {
+    fn read(store: Store, path: &Path) -> Result<Self, StoreError> {
+        let (mut acknowledged, mut blocks, mut contacts) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
+        for record in store.hot()? {
+            match record? {
+                (key, Record::Neighbours(_)) => contacts.push(key),
+                (key, Record::Replica(ReplicaRecord::Header(_))) => _ = blocks.insert(BlockId(key.name)),
+                (_, Record::Replica(ReplicaRecord::Payment(tx))) => _ = acknowledged.insert(tx.id()),
+                (_, Record::Discovery(_) | Record::Replica(_)) => {}
+            }
+        }
+        Ok(Self { store, path: path.to_owned(), acknowledged, blocks, contacts })
+    }
+
+    /// A block. Of some branches, a peer has the headers only.
+    fn block(&self, id: BlockId) -> Result<Option<Block>, LocalnetError> {
+        let record = self.store.record(&ReplicaRecord::body_key(id)).map_err(|error| failure(&self.path, &error))?;
+        Ok(if let Some(Record::Replica(ReplicaRecord::Body(block))) = record { Some(block) } else { None })
+    }
+
+    /// Those of the `payments` that were neither submitted to this peer nor are in one of its blocks.
+    fn unknown(&self, payments: Vec<TxId>) -> Result<Vec<TxId>, LocalnetError> {
+        let mut unknown = Vec::new();
+        for id in payments.into_iter().filter(|id| !self.acknowledged.contains(id)) {
+            if self.store.tx_blocks(&id.0).map_err(|error| failure(&self.path, &error))?.is_empty() {
+                unknown.push(id);
+            }
+        }
+        Ok(unknown)
+    }
+}
+
+fn failure(path: &Path, error: &StoreError) -> LocalnetError {
+    LocalnetError::Check { what: format!("{}: {error}", path.display()) }
+}
