@@ -5,6 +5,8 @@
 
 #[path = "system/adversaries.rs"]
 mod adversaries;
+#[path = "system/applications.rs"]
+mod applications;
 #[path = "system/arguments.rs"]
 mod arguments;
 #[path = "system/attacker.rs"]
@@ -37,6 +39,8 @@ mod joining;
 mod light;
 #[path = "system/output.rs"]
 mod output;
+#[path = "system/outside.rs"]
+mod outside;
 #[path = "system/overlays.rs"]
 mod overlays;
 #[path = "system/partition.rs"]
@@ -49,6 +53,8 @@ mod play;
 mod reading;
 #[path = "system/readme.rs"]
 mod readme;
+#[path = "system/released.rs"]
+mod released;
 #[path = "system/selfish.rs"]
 mod selfish;
 #[path = "system/sim.rs"]

@@ -7,6 +7,7 @@ use synod_machine::Bytes;
 use synod_node::api::types::{BlockRef, HistoryQuery};
 use synod_node::config::MineWhen;
 
+use crate::outside::{NetDir, events, get};
 use crate::support::Net;
 
 fn on_demand(settings: &mut Settings) {
@@ -79,10 +80,67 @@ async fn a_snapshot_brings_back_coins_time_and_events() {
     let amounts: Vec<i64> = history.transactions.iter().map(|entry| entry.amount).collect();
     assert_eq!(amounts, [100_000_000, 1_000 * 100_000_000], "newest first, the genesis last");
     // A reader that knows the dropped block learns that it has left the chain.
-    let url = format!("http://{}/v1/events?after={last}", net.api_address(0));
-    let output = std::process::Command::new("curl").args(["-sN", "--max-time", "2", &url]).output();
-    let events = String::from_utf8(output.expect("curl is installed").stdout).expect("UTF-8 text");
-    assert!(events.contains("event: disconnected") && events.contains(&last.to_string()), "{events}");
+    let mut events = events(&net.api_address(0), &format!("/v1/events?after={last}"), "");
+    let event = events.next().expect("an event");
+    assert_eq!((text(&event, "/event"), text(&event, "/id")), ("disconnected", &*last.to_string()));
+}
+
+#[test]
+fn a_return_lists_dropped_payments_below_many_blocks_and_while_the_network_is_stopped() {
+    let net = NetDir::new();
+    net.up("--nodes 1 --seed 7");
+    net.run("snapshot save start");
+    for commands in [&[][..], &["mine 1000", "mine 10"], &["down"]] {
+        let paid = net.run("fund bob 5");
+        commands.iter().for_each(|command| drop(net.run(command)));
+        assert_eq!(net.run("snapshot revert start")["dropped"], serde_json::json!([paid["id"]]), "{commands:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn both_sides_of_a_partition_make_blocks_and_their_tie_can_be_saved() {
+    let net = network(2, Consensus::Pow).await;
+    net.synod_json(&["fault", "partition", "peer1"]);
+    net.synod_json(&["mine"]);
+    let mine = async || net.client(1).mine(&Default::default()).await.expect("a block").blocks[0].id.to_string();
+    mine().await;
+    net.synod_json(&["snapshot", "save", "tie"]);
+    let dropped = mine().await;
+    net.synod_json(&["snapshot", "revert", "tie"]);
+    let event = events(&net.api_address(1), &format!("/v1/events?after={dropped}"), "").next().expect("an event");
+    assert_eq!((text(&event, "/event"), text(&event, "/id")), ("disconnected", &*dropped));
+}
+
+#[test]
+fn a_payment_that_was_taken_back_gets_no_block_until_the_next_payment() {
+    let net = NetDir::new();
+    let api = net.up("--nodes 1 --mine payments").remove(0);
+    let path = format!("/v1/transactions/{}", text(&net.run("fund bob 5"), "/id"));
+    net.run("reorg --depth 1");
+    assert_eq!(get(&api, &path)["status"], "pending");
+    net.run("fund bob 1");
+    assert_eq!(get(&api, &path)["height"], 3);
+}
+
+#[test]
+fn commands_that_move_the_time_at_once_add_up() {
+    let net = NetDir::new();
+    let api = net.up("--nodes 2 --seed 7").remove(0);
+    let time = || get(&api, "/v1/time")["time_unix_ms"].as_u64().expect("a time");
+    let before = time();
+    std::thread::scope(|scope| (0..8).for_each(|_| drop(scope.spawn(|| net.run("time forward 1h")))));
+    assert_eq!(time() - before, 8 * 3_600_000);
+}
+
+#[test]
+fn a_file_with_keys_needs_no_section_for_play_if_an_option_asks_for_it() {
+    let net = NetDir::new();
+    let file = net.path.with_file_name("keys.toml");
+    let wallet = format!("[[wallets]]\nname = 'own'\namount = '10'\nkey = '{}'", "07".repeat(32));
+    std::fs::write(&file, wallet).expect("writable");
+    net.up(&format!("--nodes 1 --seed 7 --config {}", file.display()));
+    let address = SecretKey::from_bytes([7; 32]).address().to_string();
+    assert_eq!(text(&net.run("wallet balance own"), "/wallets/0/address"), address);
 }
 
 fn bob(net: &Net) -> synod_ledger::Address {
@@ -103,7 +161,7 @@ async fn a_payment_can_be_replaced_by_a_double_spend() {
 /// The copy has the same keys, and the same peers under other ports.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_copy_runs_beside_its_original_and_never_meets_it() {
-    let net = network(2, Consensus::Pow).await;
+    let net = network(4, Consensus::Pow).await;
     net.synod_json(&["mine", "2"]);
     let dir = net.folder.path().join("copy");
     let from = net.network.dir().to_str().expect("a path in UTF-8").to_owned();
@@ -116,6 +174,7 @@ async fn a_copy_runs_beside_its_original_and_never_meets_it() {
     let heights = [status(net.network.dir()), status(&dir)].map(|status| status["height_max"].clone());
     crate::support::synod_in(&dir, &["down"]);
     assert_eq!(heights, [Value::from(4), Value::from(3)]);
+    assert!(net.statuses().await.into_iter().flatten().all(|status| status.refused.is_empty()), "the copy has dialled");
 }
 
 #[tokio::test(flavor = "multi_thread")]

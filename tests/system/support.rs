@@ -1,7 +1,9 @@
 //! Helpers for tests: networks in temporary folders, and functions that wait until a peer reaches a state.
 
+use std::ffi::OsString;
 use std::path::Path;
 use std::process::{Child, Command, Output};
+use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
@@ -17,9 +19,10 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
 /// The time between two polls of a state.
 const POLL: Duration = Duration::from_millis(50);
 
-/// Returns the path of the `synod` program under test.
+/// Returns the path of the `synod` program under test: the one that was built, unless `SYNOD_TEST_PROGRAM` names another.
 pub(crate) fn program() -> &'static Path {
-    Path::new(env!("CARGO_BIN_EXE_synod"))
+    static OTHER: LazyLock<Option<OsString>> = LazyLock::new(|| std::env::var_os("SYNOD_TEST_PROGRAM"));
+    OTHER.as_ref().map_or(Path::new(env!("CARGO_BIN_EXE_synod")), Path::new)
 }
 
 /// A process that is killed when this value is dropped, also by a test that fails.

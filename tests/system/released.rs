@@ -1,0 +1,79 @@
+//! Networks that earlier releases have stored open whole. `tests/released` has a folder for each release, with archives of
+//! networks and what the release said about their blocks and balances.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use serde_json::Value;
+
+use crate::outside::{NetDir, get, list, text};
+use crate::support::{PATIENCE, Running, program};
+
+/// One test has both cases, because two copies of a network would find each other.
+#[test]
+fn networks_of_the_first_release_open_whole_even_if_their_migration_is_killed() {
+    for name in ["overlays", "pbft", "pos", "pow"] {
+        for kills in [0, 8] {
+            let net = unpack(name);
+            let store = net.path.join("peer1/data/store.redb");
+            let stored = fs::read(&store).expect("a store");
+            (1..=kills).for_each(|writes| kill_after_writes(&net.path.join("peer1"), writes));
+            assert_eq!(fs::read(&store).expect("a store") != stored, kills > 0, "killed peers have written");
+            assert_whole(&net, name);
+            net.run("tx send --from alice --to bob --amount 1 --wait 1");
+        }
+    }
+}
+
+/// Starts a peer and kills it once its store was seen to change so often, or once it is ready.
+fn kill_after_writes(peer: &Path, mut writes: usize) {
+    let changed_at = || fs::metadata(peer.join("data/store.redb")).and_then(|file| file.modified()).expect("a store");
+    let (mut last, ready, start) = (changed_at(), peer.join("data/run.json"), Instant::now());
+    let _ = fs::remove_file(&ready);
+    let mut command = Command::new(program());
+    command.args(["node", "--config"]).arg(peer.join("node.toml")).stdout(Stdio::null()).stderr(Stdio::inherit());
+    let mut node = Running(command.spawn().expect("the program can be started"));
+    // The peer ends by itself if another test uses its port. It has opened its store by then.
+    while writes > 0 && !ready.exists() && node.0.try_wait().expect("a child").is_none() {
+        assert!(start.elapsed() < PATIENCE, "the peer neither writes nor starts");
+        let now = changed_at();
+        writes -= usize::from(std::mem::replace(&mut last, now) != now);
+        std::thread::sleep(Duration::from_micros(100));
+    }
+}
+
+/// Starts the network, and compares it with what the release said.
+fn assert_whole(net: &NetDir, name: &str) {
+    let api = net.up("").remove(0);
+    let said = |what: &str| -> Value {
+        serde_json::from_slice(&fs::read(sample(&format!("{name}.{what}.json"))).expect("a sample")).expect("JSON")
+    };
+    for expected in list(&said("chain")["blocks"]) {
+        let block = get(&api, &format!("/v1/blocks/{}", text(&expected["id"])));
+        assert_eq!(block["height"], expected["height"], "{name}: {block}");
+        for tx in list(&block["transactions"]) {
+            assert_eq!(get(&api, &format!("/v1/transactions/{}", text(&tx["id"])))["status"], "confirmed", "{name}");
+        }
+    }
+    for wallet in
+        list(&said("balances")["wallets"]).iter().filter(|wallet| !text(&wallet["wallet"]).starts_with("miner"))
+    {
+        let now = get(&api, &format!("/v1/addresses/{}", text(&wallet["address"])));
+        assert_eq!(now["balance"], wallet["peers"][0]["balance"], "{name}: {}", wallet["wallet"]);
+    }
+}
+
+fn unpack(name: &str) -> NetDir {
+    let net = NetDir::new();
+    fs::create_dir(&net.path).expect("the folder can be created");
+    let mut tar = Command::new("tar");
+    tar.arg("-xzf").arg(sample(&format!("{name}.tar.gz"))).arg("--strip-components=1").current_dir(&net.path);
+    assert!(tar.status().expect("tar runs").success());
+    net
+}
+
+fn sample(file: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/released/157a69d").join(file)
+}
