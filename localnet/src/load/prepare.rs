@@ -1,6 +1,6 @@
 //! Chooses the coins that a load spends. If they are too few or too small, prepares them with a payment.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::{join_all, try_join_all};
@@ -8,7 +8,6 @@ use synod_ledger::{Amount, Height, OUTPUTS_MAX, OutPoint, PaymentBuilder};
 use synod_node::api::client::{Client, ClientError};
 use synod_node::api::types::{AddressInfo, AddressQuery, CoinInfo};
 use tokio::sync::watch;
-use tokio::time::timeout;
 
 use super::coins::{OwnCoin, group};
 use super::{LoadPlan, Target, is_usable};
@@ -33,8 +32,8 @@ pub(super) async fn reserve_coins(
     let reserve = async |groups_min| {
         let lists = coins_of(&peer.client, payers).await.map_err(|error| peer.error(error))?;
         let others = targets.iter().filter(|target| target.name != peer.name).take(OTHERS_MAX);
-        let others = others.map(|target| timeout(OTHERS_TIMEOUT, coins_of(&target.client, payers)));
-        let others = join_all(others).await.into_iter().flatten().flatten();
+        let others = others.map(|target| coins_of(&target.client, payers));
+        let others = join_all(others).await.into_iter().flatten();
         let unspent = unspent_everywhere(&lists, others);
         let lists: Vec<Vec<CoinInfo>> = lists.into_iter().map(|info| info.coins).collect();
         let choose = |reserved: &Reserved| {
@@ -145,16 +144,16 @@ async fn coins_of(client: &Client, payers: &[UnlockedWallet]) -> Result<Vec<Addr
 }
 
 /// The coins of each payer, without those that another peer knows to be spent. Payments may have been made at that peer while
-/// it was cut off, or just before the network stopped. To spend their coins again would undo them.
+/// it was cut off, or just before the network stopped. To spend their coins again would undo them. All peers list the
+/// largest coins, so few unspent ones are left out because they are beyond the end of a list.
 fn unspent_everywhere(lists: &[AddressInfo], others: impl Iterator<Item = Vec<AddressInfo>>) -> Vec<Vec<CoinInfo>> {
     let mut coins: Vec<Vec<CoinInfo>> = lists.iter().map(|info| info.coins.clone()).collect();
     for (payer, other) in others.flat_map(|infos| infos.into_iter().enumerate()) {
-        let is_complete = other.coins.len() as u64 == other.coins_total;
-        let unspent: BTreeSet<OutPoint> =
-            other.coins.iter().filter(|coin| !coin.spent_by_pending).map(outpoint).collect();
+        let is_unspent: BTreeMap<OutPoint, bool> =
+            other.coins.iter().map(|coin| (outpoint(coin), !coin.spent_by_pending)).collect();
         // A peer that is behind does not have the newest coins yet.
         let is_new = |coin: &CoinInfo| coin.height.is_none_or(|height| height > other.height);
-        coins[payer].retain(|coin| !is_complete || is_new(coin) || unspent.contains(&outpoint(coin)));
+        coins[payer].retain(|coin| is_unspent.get(&outpoint(coin)).copied().unwrap_or_else(|| is_new(coin)));
     }
     coins
 }
@@ -164,9 +163,8 @@ const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(60);
 /// The number of coins for each client after a division. As many payments can be on their way at once, and each coin can
 /// pay several times before a block.
 const COINS_PER_CLIENT: usize = 8;
-/// The number of other peers that are asked which coins are spent, and how long the load waits for their answers.
+/// The number of other peers that are asked which coins are spent.
 const OTHERS_MAX: usize = 16;
-const OTHERS_TIMEOUT: Duration = Duration::from_secs(2);
 /// How deep a reorganisation may be that moves the load's payments to blocks below its start.
 const REORG_MAX: u64 = 6;
 
@@ -219,6 +217,8 @@ mod tests {
         assert_eq!(numbers(&[info(8, &[coin(1, 3), spent])]), [1, 4], "that peer does not have block 9 yet");
         assert!(numbers(&[info(9, &[coin(1, 3), spent]), info(9, &[coin(4, 9)])]).is_empty());
         let part = AddressInfo { coins_total: 2, ..info(9, &[coin(1, 3)]) };
-        assert_eq!(numbers(&[part]), [1, 2, 3, 4], "other coins may be on the next page");
+        assert_eq!(numbers(&[part]), [1], "the first page of many coins counts, too");
+        let spent_new = CoinInfo { spent_by_pending: true, ..coin(4, 9) };
+        assert!(numbers(&[info(8, &[spent_new])]).is_empty(), "that peer has both payments in its mempool");
     }
 }
