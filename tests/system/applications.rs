@@ -17,7 +17,7 @@ async fn peer_at(height: u64) -> (NetDir, String) {
 }
 
 fn address(net: &NetDir, wallet: &str) -> String {
-    text(&net.run(&format!("wallet balance {wallet}"))["wallets"][0]["address"]).to_owned()
+    text(&net.run(&format!("wallet balance {wallet}"))["address"]).to_owned()
 }
 
 #[tokio::test]

@@ -17,7 +17,7 @@ fn on_demand(settings: &mut Settings) {
 async fn network(nodes: usize, consensus: Consensus) -> Net {
     Net::up(nodes, |settings| {
         on_demand(settings);
-        settings.consensus = consensus;
+        (settings.consensus, settings.block_time) = (consensus, Settings::default().block_time);
     })
     .await
 }
@@ -140,7 +140,7 @@ fn a_file_with_keys_needs_no_section_for_play_if_an_option_asks_for_it() {
     std::fs::write(&file, wallet).expect("writable");
     net.up(&format!("--nodes 1 --seed 7 --config {}", file.display()));
     let address = SecretKey::from_bytes([7; 32]).address().to_string();
-    assert_eq!(text(&net.run("wallet balance own"), "/wallets/0/address"), address);
+    assert_eq!(text(&net.run("wallet balance own"), "/address"), address);
 }
 
 fn bob(net: &Net) -> synod_ledger::Address {
