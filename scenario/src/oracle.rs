@@ -360,10 +360,10 @@ impl Oracles {
             let reason = format!("peer {} has {} heights in its log", peer.0, agreement.log_size().0);
             return Err(Verdict::OverBounds(reason));
         }
-        // Each payment that was submitted to the peer has one record. The limit is not exact: it counts the payments of
-        // all peers.
+        // Each payment that was submitted to the peer has one record, also if the peer crashed before it answered. The
+        // limit is not exact: it counts the payments of all peers.
         let trial = world.experiment();
-        let payments = trial.acknowledged().len() + self.model.payment_count();
+        let payments = trial.acknowledged().len() + trial.unanswered_count() + self.model.payment_count();
         let agreement_records = host.replica().agreement().map_or(0, |agreement| {
             RECORDS_PER_HEIGHT * (agreement.high_watermark().0 - agreement.low_watermark().0) as usize + RECORDS_OF_VIEW
         });

@@ -153,6 +153,11 @@ impl Trial {
         &self.observed
     }
 
+    /// The number of submitted payments that no peer has acknowledged or refused.
+    pub(crate) fn unanswered_count(&self) -> usize {
+        self.submitted.len()
+    }
+
     /// Payments that a peer acknowledged, by id.
     pub const fn acknowledged(&self) -> &BTreeMap<TxId, Acknowledged> {
         &self.acknowledged

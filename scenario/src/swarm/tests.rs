@@ -8,8 +8,9 @@ use crate::config::Action;
 
 /// Regression seeds. In 4959, a block is checked while its parent is being written to disk. In 7397, a payment is
 /// missing from a mempool because a conflicting one is in another mempool. In 22315 and 27871, clocks that were 40 minutes
-/// ahead are corrected, and the peers' time stands still for that long.
-const POW_REGRESSIONS: [u64; 4] = [4_959, 7_397, 22_315, 27_871];
+/// ahead are corrected, and the peers' time stands still for that long. In 37200010316, a peer stores many payments and
+/// crashes before it acknowledges them.
+const POW_REGRESSIONS: [u64; 5] = [4_959, 7_397, 22_315, 27_871, 37_200_010_316];
 const SEEDS: Range<u64> = 0..40;
 /// pBFT gets more seeds, because adversaries, view changes and partitions have many combinations.
 const PBFT_SEEDS: Range<u64> = 0..200;
