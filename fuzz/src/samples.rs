@@ -184,6 +184,7 @@ pub fn records() -> Vec<Record> {
         Record::Body(block()),
         Record::Header(stored),
         Record::Payment(tx()),
+        Record::PlayTime(Time(1_000_000_000)),
         Record::Signed(block()),
         Record::Undo(Arc::new(undo())),
     ];

@@ -105,7 +105,7 @@ pub async fn reorganise(
     depth: u64,
     replaced: Option<TxId>,
 ) -> Result<Reorganised, LocalnetError> {
-    let first = peers.first().ok_or_else(|| LocalnetError::TooFewPeers { wanted: 1, running: 0 })?;
+    let first = peers.first().ok_or(LocalnetError::TooFewPeers { wanted: 1, running: 0 })?;
     if first.status.chain.engine == "pbft" {
         let what = "the blocks of pBFT are final; use `synod snapshot revert` to go back".to_owned();
         return Err(LocalnetError::Check { what });

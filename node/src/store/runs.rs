@@ -29,6 +29,7 @@ type Run<const N: usize> = ReadOnlyTable<&'static [u8; N], &'static [u8]>;
 type RunTable<'a, const N: usize> = Table<'a, &'static [u8; N], &'static [u8]>;
 /// A name and its record.
 type Entry<'a, const N: usize> = (&'a [u8; N], &'a [u8]);
+type OwnedEntry<const N: usize> = ([u8; N], Vec<u8>);
 
 /// The maximum length of a block. A page of 4,096 bytes has room for one.
 const BLOCK_BYTES_MAX: usize = 4_000;
@@ -77,7 +78,7 @@ impl<const N: usize> Runs<N> {
     }
 
     /// The records that `is_wanted`, which only sees their bytes, in no particular order.
-    pub(super) fn find_all(&self, is_wanted: impl Fn(&[u8]) -> bool) -> Result<Vec<([u8; N], Vec<u8>)>, StoreError> {
+    pub(super) fn find_all(&self, is_wanted: impl Fn(&[u8]) -> bool) -> Result<Vec<OwnedEntry<N>>, StoreError> {
         let mut found = Vec::new();
         for (age, run) in self.0.iter().enumerate() {
             for block in run.iter().map_err(storage)? {
