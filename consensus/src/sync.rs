@@ -202,10 +202,13 @@ impl<P: Syncing> CatchUp<'_, P> {
         self.set_timer();
     }
 
-    /// Ends the pending request to a peer that has sent `count` headers.
+    /// Ends the request to a peer that has sent `count` headers. A late answer counts: the only link to a better chain may
+    /// be slower than [`ANSWER_TIME_MAX`].
     fn end_headers_request(&mut self, from: PeerId, count: usize) -> Result<(), Reject> {
-        let neighbour = self.state.neighbours.get_mut(from);
-        neighbour.and_then(|neighbour| neighbour.rare_mut().headers_requested_at.take()).ok_or(Reject::Unsolicited)?;
+        let rare = self.state.neighbours.get_mut(from).ok_or(Reject::Unsolicited)?.rare_mut();
+        if rare.headers_requested_at.take().is_none() && !core::mem::take(&mut rare.owes_headers) {
+            return Err(Reject::Unsolicited);
+        }
         if count > HEADERS_MAX { Err(Reject::TooMany) } else { Ok(()) }
     }
 
@@ -290,6 +293,7 @@ impl<P: Syncing> CatchUp<'_, P> {
         for neighbour in self.state.neighbours.iter_mut() {
             if neighbour.rare().headers_requested_at.is_some_and(|start| self.now.since(start) >= ANSWER_TIME_MAX) {
                 neighbour.rare_mut().headers_requested_at = None;
+                neighbour.rare_mut().owes_headers = true;
                 neighbour.note_failure(self.now);
             }
         }

@@ -43,6 +43,8 @@ pub(crate) struct RareState {
     unknown_tip: Option<ChainTip>,
     /// When the pending request for headers was sent.
     pub(crate) headers_requested_at: Option<Time>,
+    /// Whether a request for headers has expired, whose answer may still arrive.
+    pub(super) owes_headers: bool,
     /// The number of failures in a row.
     failures: u32,
     /// The neighbour gets no requests before this time.
@@ -64,6 +66,7 @@ impl Neighbour {
         const EMPTY: &RareState = &RareState {
             unknown_tip: None,
             headers_requested_at: None,
+            owes_headers: false,
             failures: 0,
             paused_until: Time::ZERO,
             free_headers: 0,

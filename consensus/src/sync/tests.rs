@@ -281,9 +281,9 @@ fn asks_two_peers_for_headers<P: Tested>() {
     assert_eq!(node.fire(P::SYNC), ["set Sync +1000 ms"]);
     node.wait_secs(1);
     assert_eq!(node.fire(P::SYNC), ["set Sync +1000 ms", "to p3: get headers genesis"]);
-    assert_eq!(node.receive(P1, headers(&blocks)), ["reject p1 unsolicited"], "a late answer must be rejected");
-    node.receive(P3, headers(&blocks));
-    assert_eq!(node.headers().tree.best_header().id(), blocks[2].id());
+    node.receive(P1, headers(&blocks));
+    assert_eq!(node.headers().tree.best_header().id(), blocks[2].id(), "a late answer counts");
+    assert_eq!(node.receive(P1, headers(&blocks)), ["reject p1 unsolicited"], "a request has one answer");
 }
 
 #[test]

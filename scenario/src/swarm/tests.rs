@@ -18,8 +18,9 @@ const PBFT_SEEDS: Range<u64> = 0..200;
 /// large rings, which lost several messages at once, and a peer that had lost the blocks of a branch refused them from
 /// others. In 5027, all stakes are rightly slashed, and no event is scheduled any more. In 27392, blocks need longer
 /// than a block time to reach all peers. In 40002229, a better branch arrives while a peer reads its blocks after a
-/// restart. In 111983052645, all stakers lose their disks.
-const POS_REGRESSIONS: [u64; 7] = [75, 76, 248, 5_027, 27_392, 40_002_229, 111_983_052_645];
+/// restart. In 111983052645, all stakers lose their disks. In 37100014197, the only link between two halves of the network
+/// is so slow that every answer is late.
+const POS_REGRESSIONS: [u64; 8] = [75, 76, 248, 5_027, 27_392, 40_002_229, 37_100_014_197, 111_983_052_645];
 /// Regression seeds. In 12, a proposal also arrives from a peer other than its primary. In 235, only one replica knows
 /// a payment. In 415, a primary has proposed a block in a view that was then abandoned. In 456, clients resend payments
 /// until the links are full. In 2059, only an adversary has the certificates on which a new view is based. In 2074, the
