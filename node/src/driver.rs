@@ -7,9 +7,9 @@
 
 mod archive;
 mod clock;
-mod coin_reads;
 mod content_requests;
 mod disk;
+mod early_reads;
 mod ledger_sharing;
 mod network;
 mod overlays;
@@ -36,8 +36,8 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 pub use self::archive::Records;
 use self::clock::Clock;
-use self::coin_reads::CoinReads;
 use self::disk::{Batch, Disk};
+use self::early_reads::EarlyReads;
 use self::peer_table::PeerTable;
 pub(crate) use self::play::Play;
 pub use self::release::writes;
@@ -148,7 +148,7 @@ struct Engine {
     disk: Disk,
     /// Effects that wait for the disk, in order.
     effects: Batch,
-    coin_reads: CoinReads,
+    early_reads: EarlyReads,
     /// Commands that resulted from released effects.
     follow_up: VecDeque<Command>,
     /// Gossip messages that wait for the replica's verdict, each with the peer that forwarded it to this node.
@@ -193,15 +193,15 @@ impl Engine {
             return Err(error.into());
         }
         parts.info.listen = parts.network.listen().iter().map(ToString::to_string).collect();
-        let (mut effects, mut coin_reads) = (Vec::new(), CoinReads::default());
-        let host = Host::start(peer, clock.now(), |effect| effects.extend(coin_reads.take(effect)));
+        let (mut effects, mut early_reads) = (Vec::new(), EarlyReads::default());
+        let host = Host::start(peer, clock.now(), |effect| effects.extend(early_reads.take(effect)));
         Ok(Self {
             disk: Disk::start(Arc::clone(&parts.store)),
             parts,
             host,
             peer_table,
             effects,
-            coin_reads,
+            early_reads,
             follow_up: VecDeque::new(),
             gossip: BTreeMap::new(),
             submissions: Submissions::default(),
@@ -219,8 +219,7 @@ impl Engine {
     async fn serve(&mut self) -> Result<(), EngineError> {
         let mut is_ready = false;
         loop {
-            let coins = self.coin_reads.next();
-            self.load(coins)?;
+            self.read_early()?;
             self.flush().await?;
             if self.parts.play.wants_block {
                 self.make_wanted_block();
@@ -369,14 +368,14 @@ impl Engine {
     }
 
     fn step(&mut self, input: Input<Peer>) {
-        let (effects, coin_reads) = (&mut self.effects, &mut self.coin_reads);
-        self.host.step(self.clock.now(), input, |effect| effects.extend(coin_reads.take(effect)));
+        let (effects, early_reads) = (&mut self.effects, &mut self.early_reads);
+        self.host.step(self.clock.now(), input, |effect| effects.extend(early_reads.take(effect)));
         self.note_settled_state();
     }
 
     fn fire_timers(&mut self) {
-        let (effects, coin_reads) = (&mut self.effects, &mut self.coin_reads);
-        self.host.fire(self.clock.now(), |effect| effects.extend(coin_reads.take(effect)));
+        let (effects, early_reads) = (&mut self.effects, &mut self.early_reads);
+        self.host.fire(self.clock.now(), |effect| effects.extend(early_reads.take(effect)));
         self.note_settled_state();
     }
 

@@ -65,7 +65,7 @@ impl Engine {
             Effect::Persist { record: Record::Replica(ReplicaRecord::PlayTime(_)), .. } => {
                 self.parts.play.on_time_stored();
             }
-            Effect::Persist { key, .. } => self.coin_reads.on_durable(&key),
+            Effect::Persist { key, .. } => self.early_reads.on_durable(&key),
             Effect::Forget(_) | Effect::Cancel(_) | Effect::Set { .. } => {}
         }
         Ok(())
