@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { after } from "node:test";
 import { Node } from "./node.js";
 import { Wallet } from "./wallet.js";
 
@@ -35,17 +36,13 @@ function readStart(child) {
 /** The program: `SYNOD` in the environment, or `synod` in `PATH`. */
 const PROGRAM = process.env.SYNOD ?? "synod";
 
-/** A network in a temporary folder. It also ends if this process is killed. */
+/** A network in a temporary folder. If this process is killed, the nodes end too, but the folder stays. */
 export class Network {
   /** @type {import("node:child_process").ChildProcess | undefined} */
   #process;
   #folder;
 
-  /**
-   * @param {string} folder
-   * @param {number} seed
-   */
-  constructor(folder, seed) {
+  constructor(/** @type {string} */ folder, /** @type {number} */ seed) {
     this.#folder = folder;
     this.dir = join(folder, "net");
     this.seed = seed;
@@ -83,6 +80,16 @@ export class Network {
     const seed = [...context.name].reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0)) % 2 ** 32, 7);
     const network = await Network.start({ seed, ...options });
     context.after(() => network.close());
+    return network;
+  }
+
+  /**
+   * Starts a network for all tests of a file, and ends it after the last. Await it before the file's first test.
+   * @param {Record<string, string | number>} [options]
+   */
+  static async forFile(options = {}) {
+    const network = await Network.start(options);
+    after(() => network.close());
     return network;
   }
 

@@ -1,10 +1,9 @@
 /** The HTTP API of a node. */
+import { spawnSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { choose } from "./wallet.js";
 
-/** @typedef {import("./wallet.js").Coin} Coin */
-/** @typedef {import("./wallet.js").Payment} Payment */
-/** @typedef {import("./wallet.js").Wallet} Wallet */
+/** @import { Coin, Payment, Wallet } from "./wallet.js" */
 /** @typedef {{ id: string, height: number }} Block A block that was made on demand. */
 
 /** How often `pay` chooses coins. Payments at the same time choose the same ones, and only one gets them. */
@@ -64,10 +63,9 @@ export class Node {
    * @returns {Promise<Coin[]>}
    */
   async coins(address) {
-    const { coins } = await this.send("GET", `/v1/addresses/${address}?coins=10000`);
-    return coins
-      .filter((/** @type {any} */ coin) => coin.mature && !coin.spent_by_pending)
-      .map((/** @type {any} */ coin) => ({ tx: coin.tx, index: coin.index, amount: BigInt(coin.amount) }));
+    const all = /** @type {any[]} */ ((await this.send("GET", `/v1/addresses/${address}?coins=10000`)).coins);
+    const free = all.filter((coin) => coin.mature && !coin.spent_by_pending);
+    return free.map(({ tx, index, amount }) => ({ tx, index, amount: BigInt(amount) }));
   }
 
   /**
@@ -143,11 +141,15 @@ export class Node {
 
   /**
    * The blocks that join (`connected`) and leave (`disconnected`) the chain since the block `after`, and then the new
-   * ones. Goes on after interruptions, without gaps. Ends with `signal`.
+   * ones. Goes on after interruptions, without gaps. Ends with `signal`. Without `after`, blocks until it has the tip.
    * @param {{ after?: string | number, address?: string, signal?: AbortSignal }} [options]
    */
-  async *events({ after, address, signal } = {}) {
-    let last = after ?? (await this.status()).tip;
+  events({ after, address, signal } = {}) {
+    return this.#follow(after ?? readTip(this.url), address, signal);
+  }
+
+  /** @type {(last: string | number, address?: string, signal?: AbortSignal) => AsyncGenerator<any, void>} */
+  async *#follow(last, address, signal) {
     while (!signal?.aborted) {
       const query = new URLSearchParams({ after: String(last), ...(address && { address }) });
       try {
@@ -191,4 +193,14 @@ export class Node {
     const payments = payment ? [payment.transaction] : [];
     return (await this.send("POST", "/v1/mine", { blocks: depth + 1, parent, payments })).blocks;
   }
+}
+
+/** Reads the tip synchronously, in a child process: the caller's next block could overtake a `fetch` in this one. */
+function readTip(/** @type {string} */ url) {
+  const script = "fetch(process.argv[1]).then(async (got) => console.log(`[${got.status}, ${await got.text()}]`))";
+  const child = spawnSync(process.execPath, ["-e", script, `${url}/v1/status`], { encoding: "utf8", timeout: 60_000 });
+  if (!child.stdout) throw new Error(`the node at ${url} did not answer`, { cause: child.error ?? child.stderr });
+  const [status, answer] = JSON.parse(child.stdout);
+  if (status !== 200) throw new ApiError(status, answer.error);
+  return answer.tip;
 }

@@ -85,11 +85,9 @@ export function choose(available, needed) {
 /** The most coins that one payment can spend. */
 const INPUTS_MAX = 512;
 
-/** @param {Coin[]} list */
-const sum = (list) => list.reduce((total, coin) => total + coin.amount, 0n);
+const sum = (/** @type {Coin[]} */ list) => list.reduce((total, coin) => total + coin.amount, 0n);
 
-/** @param {bigint} value */
-function number(value) {
+function number(/** @type {bigint} */ value) {
   if (value < 251n) return Buffer.from([Number(value)]);
   const [mark, size] = value < 1n << 16n ? [251, 2] : value < 1n << 32n ? [252, 4] : [253, 8];
   const all = Buffer.alloc(8);
@@ -97,16 +95,11 @@ function number(value) {
   return Buffer.concat([Buffer.from([mark]), all.subarray(0, size)]);
 }
 
-/** @param {Uint8Array} value */
-const bytes = (value) => Buffer.concat([number(BigInt(value.length)), value]);
+const bytes = (/** @type {Uint8Array} */ value) => Buffer.concat([number(BigInt(value.length)), value]);
 
-/** @param {Uint8Array[][]} items */
-const list = (items) => Buffer.concat([number(BigInt(items.length)), ...items.flat()]);
+const list = (/** @type {Uint8Array[][]} */ items) => Buffer.concat([number(BigInt(items.length)), ...items.flat()]);
 
-/**
- * @param {string} domain
- * @param {Uint8Array} value
- */
+/** @type {(domain: string, value: Uint8Array) => Buffer} */
 const digest = (domain, value) => createHash("sha256").update(bytes(Buffer.from(domain))).update(value).digest();
 
 const CHARACTERS = "qpzry9x8gf2tvdw0s3jn54khce6mua7l";
@@ -129,21 +122,16 @@ export function encodeAddress(payload) {
  * @param {string} address
  */
 export function decodeAddress(address) {
-  const split = address.lastIndexOf("1");
-  const digits = [...address.slice(split + 1)].map((character) => CHARACTERS.indexOf(character));
-  if (address.slice(0, split) !== PREFIX || digits.includes(-1) || checksum(digits) !== BECH32M) {
+  const text = /^[A-Z0-9]+$/.test(address) ? address.toLowerCase() : address;
+  const digits = [...text.slice(PREFIX.length + 1)].map((character) => CHARACTERS.indexOf(character));
+  if (!text.startsWith(`${PREFIX}1`) || text.length !== 42 || digits.includes(-1) || checksum(digits) !== BECH32M) {
     throw new RangeError(`${JSON.stringify(address)} is not an address; check for typing errors`);
   }
   return Buffer.from(regroup(digits.slice(0, -6), 5, 8));
 }
 
-/**
- * Regroups bits. The last group is filled with zeros if groups become smaller.
- * @param {number[]} values
- * @param {number} size
- * @param {number} newSize
- */
-function regroup(values, size, newSize) {
+/** Regroups bits. The last group is filled with zeros if groups become smaller. */
+function regroup(/** @type {number[]} */ values, /** @type {number} */ size, /** @type {number} */ newSize) {
   let bits = values.map((value) => value.toString(2).padStart(size, "0")).join("");
   if (newSize < size) bits = bits.padEnd(Math.ceil(bits.length / newSize) * newSize, "0");
   const groups = [];
@@ -151,8 +139,7 @@ function regroup(values, size, newSize) {
   return groups;
 }
 
-/** @param {number[]} digits */
-function checksum(digits) {
+function checksum(/** @type {number[]} */ digits) {
   const letters = [...PREFIX].map((letter) => letter.charCodeAt(0));
   let check = 1;
   for (const digit of [...letters.map((code) => code >> 5), 0, ...letters.map((code) => code & 31), ...digits]) {

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
-import { ApiError, Network, Wallet, coins, decodeAddress, encodeAddress } from "../src/index.js";
+import { ApiError, Network, Node, Wallet, coins, decodeAddress, encodeAddress } from "../src/index.js";
 
 test("the example of the manual is reproduced", async () => {
   const page = await readFile(new URL("../../../docs/wallet.md", import.meta.url), "utf8");
@@ -18,6 +19,9 @@ test("amounts and addresses are checked", () => {
   assert.throws(() => coins("0.123456789"), RangeError);
   const { address } = new Wallet();
   assert.equal(encodeAddress(decodeAddress(address)), address);
+  assert.equal(encodeAddress(decodeAddress(address.toUpperCase())), address);
+  assert.throws(() => decodeAddress(`syn1${address.slice(4).toUpperCase()}`), RangeError);
+  assert.throws(() => decodeAddress(encodeAddress(Buffer.alloc(25))), RangeError);
   assert.throws(() => decodeAddress(address.replace(/.$/, (last) => (last === "q" ? "p" : "q"))), RangeError);
 });
 
@@ -26,11 +30,10 @@ test("a payment survives a reorganisation", async (context) => {
   const { node } = network;
   const shop = new Wallet();
   const events = node.events({ address: shop.address, signal: AbortSignal.timeout(20_000) });
-  const first = events.next();
   const payment = await node.pay(network.wallet("alice"), shop.address, coins("1.5"));
   const [block] = await node.mine();
   assert.equal((await node.transaction(payment)).block, block.id);
-  assert.deepEqual((await first).value.transactions, [payment]);
+  assert.deepEqual((await events.next()).value.transactions, [payment]);
   await node.reorganise(1);
   assert.equal((await node.transaction(payment)).confirmations, 0);
   assert.equal((await events.next()).value.event, "disconnected");
@@ -38,6 +41,25 @@ test("a payment survives a reorganisation", async (context) => {
   await node.mine();
   assert.equal(await node.balance(shop.address), coins("1.5"));
   assert.equal((await node.history(shop.address).next()).value.id, payment);
+});
+
+test("events begin at the call, whoever makes the next block", async (context) => {
+  const network = await Network.forTest(context);
+  await network.node.mine();
+  const events = network.node.events({ signal: AbortSignal.timeout(20_000) });
+  // Synchronous, so that a request which `events` has only begun would come too late.
+  execFileSync(process.env.SYNOD ?? "synod", ["mine", "--dir", network.dir]);
+  await network.node.mine();
+  assert.equal((await events.next()).value?.height, 2);
+  assert.equal((await events.next()).value?.height, 3);
+  await events.return(undefined);
+});
+
+test("events fail at the call if the tip cannot be read", async (context) => {
+  const network = await Network.forTest(context);
+  assert.throws(() => new Node(`${network.node.url}/wrong`).events(), { status: 404 });
+  await network.close();
+  assert.throws(() => network.node.events(), /did not answer/);
 });
 
 for (const consensus of ["pow", "pos", "pbft"]) {

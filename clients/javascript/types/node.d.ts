@@ -1,0 +1,110 @@
+/** A refusal. `code` does not change between releases. */
+export class ApiError extends Error {
+    /**
+     * @param {number} status
+     * @param {{ code: string, message: string, hint?: string }} error
+     */
+    constructor(status: number, { code, message, hint }: {
+        code: string;
+        message: string;
+        hint?: string;
+    });
+    status: number;
+    code: string;
+}
+/** A node, at an address such as `127.0.0.1:8001`. */
+export class Node {
+    /** @param {string} address */
+    constructor(address: string);
+    url: string;
+    /**
+     * Sends a request to any route, and returns the parsed answer.
+     * @param {string} method
+     * @param {string} path
+     * @param {object} [body]
+     * @returns {Promise<any>}
+     */
+    send(method: string, path: string, body?: object): Promise<any>;
+    /** The chain, its height and tip, and the state of the node. */
+    status(): Promise<any>;
+    /**
+     * The confirmed balance in base units.
+     * @param {string} address
+     */
+    balance(address: string): Promise<bigint>;
+    /**
+     * The coins that can be spent now, with those of pending payments.
+     * @param {string} address
+     * @returns {Promise<Coin[]>}
+     */
+    coins(address: string): Promise<Coin[]>;
+    /**
+     * Pays `amount` base units, and returns the payment's id. The payment then waits for a block.
+     * @param {Wallet} wallet
+     * @param {string} to
+     * @param {bigint} amount
+     * @param {bigint} [fee]
+     */
+    pay(wallet: Wallet, to: string, amount: bigint, fee?: bigint): Promise<string>;
+    /**
+     * Submits a payment and returns its id. The node has it on its disk then.
+     * @param {Payment} payment
+     * @returns {Promise<string>}
+     */
+    submit({ transaction }: Payment): Promise<string>;
+    /**
+     * Whether the node would accept a payment (`accepted`), and why not (`reason`).
+     * @param {Payment} payment
+     */
+    check({ transaction }: Payment): Promise<any>;
+    /**
+     * The status, the confirmations and the content of a transaction.
+     * @param {string} id
+     */
+    transaction(id: string): Promise<any>;
+    /**
+     * The transactions of an address, newest first.
+     * @param {string} address
+     */
+    history(address: string): AsyncGenerator<any, void, any>;
+    /**
+     * Waits for the confirmations of a payment, and returns the transaction.
+     * @param {string} id
+     */
+    wait(id: string, confirmations?: number, timeoutMs?: number): Promise<any>;
+    /**
+     * The blocks that join (`connected`) and leave (`disconnected`) the chain since the block `after`, and then the new
+     * ones. Goes on after interruptions, without gaps. Ends with `signal`. Without `after`, blocks until it has the tip.
+     * @param {{ after?: string | number, address?: string, signal?: AbortSignal }} [options]
+     */
+    events({ after, address, signal }?: {
+        after?: string | number;
+        address?: string;
+        signal?: AbortSignal;
+    }): AsyncGenerator<any, void, any>;
+    /**
+     * Makes blocks at once, on a network that was created with `--mine`.
+     * @param {string} [to] who gets the rewards
+     * @returns {Promise<Block[]>}
+     */
+    mine(blocks?: number, to?: string): Promise<Block[]>;
+    /**
+     * Replaces the last `depth` blocks by a longer branch. Their payments wait for a block again, unless `payment` spends
+     * the same coins. With proof of stake, call a node that has made none of these blocks.
+     * @param {number} depth
+     * @param {Payment} [payment]
+     * @returns {Promise<Block[]>}
+     */
+    reorganise(depth: number, payment?: Payment): Promise<Block[]>;
+    #private;
+}
+/**
+ * A block that was made on demand.
+ */
+export type Block = {
+    id: string;
+    height: number;
+};
+import type { Coin } from "./wallet.js";
+import type { Wallet } from "./wallet.js";
+import type { Payment } from "./wallet.js";
