@@ -131,9 +131,9 @@ def encode_address(payload: bytes) -> Address:
 
 def decode_address(address: Address) -> bytes:
     """Reads the 20 bytes of an address, and refuses mistyped ones."""
-    prefix, _, text = address.rpartition("1")
+    prefix, _, text = (address.lower() if address.isascii() and address.isupper() else address).rpartition("1")
     digits = [_CHARACTERS.find(character) for character in text]
-    if prefix != _PREFIX or -1 in digits or _checksum(digits) != _BECH32M:
+    if prefix != _PREFIX or len(address) != 42 or -1 in digits or _checksum(digits) != _BECH32M:
         raise ValueError(f"{address!r} is not an address; check for typing errors")
     return bytes(_regroup(digits[:-6], 5, 8))
 

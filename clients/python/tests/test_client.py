@@ -25,6 +25,10 @@ def test_the_example_of_the_manual_is_reproduced():
 def test_a_mistyped_address_is_refused():
     address = Wallet.seeded(1, "alice").address
     assert encode_address(decode_address(address)) == address
+    assert decode_address(address.upper()) == decode_address(address)
+    for wrong in (address.capitalize(), encode_address(bytes(19)), encode_address(bytes(21))):
+        with pytest.raises(ValueError, match="is not an address"):
+            decode_address(wrong)
     for place in range(len(address)):
         wrong = address[:place] + ("q" if address[place] != "q" else "p") + address[place + 1 :]
         with pytest.raises(ValueError, match="is not an address"):
