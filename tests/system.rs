@@ -37,6 +37,8 @@ mod gossip;
 mod joining;
 #[path = "system/light.rs"]
 mod light;
+#[path = "system/metrics.rs"]
+mod metrics;
 #[path = "system/output.rs"]
 mod output;
 #[path = "system/outside.rs"]
@@ -59,6 +61,8 @@ mod released;
 mod selfish;
 #[path = "system/sim.rs"]
 mod sim;
+#[path = "system/strained_overlays.rs"]
+mod strained_overlays;
 #[path = "system/supervisor.rs"]
 mod supervisor;
 #[path = "system/support.rs"]

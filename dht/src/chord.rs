@@ -13,7 +13,8 @@
 //! Smaller rings and rings that were split are repaired by a mechanism of this implementation (`merge.rs`).
 //!
 //! The entries under a key are replicated on its owner and the following nodes (ToN, section IV-E.3). Owners regularly
-//! offer the entries to their replicas, and nodes offer entries that do not belong to them to the owner.
+//! offer the entries to their replicas, and nodes offer entries that do not belong to them to the owner. Entries are
+//! on disk and never expire, except provider records, which are soft state.
 
 mod api;
 mod fingers;
@@ -24,10 +25,8 @@ mod merge;
 mod message;
 mod quorum;
 mod recursive;
-mod requests;
 mod ring;
 mod stabilise;
-mod store;
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -44,13 +43,11 @@ use self::lookup::{Lookup, OWN_LOOKUPS_MAX};
 pub use self::merge::LOST_NODES_MAX;
 pub use self::message::{AVOIDED_MAX, FINGERS_SENT_MAX, HOPS_MAX, Message, OFFERED_MAX, Record, SUCCESSORS_MAX};
 use self::recursive::{Route, Routed};
-use self::requests::{PendingRequest, PendingRequests, RequestKind};
 use self::ring::Ring;
 use self::stabilise::{RoundState, Stable};
-pub use self::store::KEYS_MAX;
-use self::store::Store;
 pub use crate::compat::chord::*;
-use crate::overlay::{Entry, Id, Node};
+use crate::overlay::requests::{PendingRequest, PendingRequests};
+use crate::overlay::{Entry, Id, Lease, Node, Read, Store};
 
 /// The node's relation to the ring.
 #[derive(Debug)]
@@ -65,12 +62,41 @@ enum State {
     Outside,
 }
 
+/// What a request asks for, and the lookup that it belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum RequestKind {
+    /// `Ping` a finger: its predecessor may be a better finger.
+    CheckFinger,
+    /// `Fetch` a replica's entries, for the lookup with this id.
+    Fetch(u32),
+    /// `Store` entries that are handed over. The number is the index of their key in the batch.
+    HandOver(u8),
+    /// `Offer` keys that the node may lack.
+    Offer,
+    /// `Ping` the owner of a key, for the lookup with this id.
+    PingOwner(u32),
+    /// `Ping` the predecessor.
+    PingPredecessor,
+    /// `Store` entries on a replica that a read found to lack them.
+    ReadRepair,
+    /// `Route` a recursive lookup: its id and its token. Any node that knows the token may answer.
+    Route(u32, u64),
+    /// `Stabilise` with a successor.
+    Stabilise,
+    /// `Step`, for the lookup with this id.
+    Step(u32),
+    /// `Store` entries on a replica, for the lookup with this id.
+    Store(u32),
+    /// `Table`: the fingers of a successor.
+    Table,
+}
+
 /// The state machine of a Chord node.
 #[derive(Debug)]
 pub struct Chord {
     ring: Ring,
     state: State,
-    requests: PendingRequests,
+    requests: PendingRequests<RequestKind>,
     lookups: Vec<Lookup>,
     /// The id of the lookup that was started last.
     last_lookup: u32,
@@ -78,9 +104,9 @@ pub struct Chord {
     rounds: RoundState,
     /// Nodes that may be on another ring, the next to be queried first (see `merge.rs`).
     lost: Vec<Node>,
-    store: Store,
+    pub(crate) store: Store,
     handover: Handover,
-    request_timeout: Duration,
+    pub(crate) request_timeout: Duration,
     /// The rest of the configuration. It is boxed because it is rarely read.
     config: Box<Config>,
 }
@@ -134,7 +160,7 @@ impl Chord {
 
     fn on_command(&mut self, now: Time, command: Command, out: &mut Out<Self>) {
         match command {
-            Command::Get { query, key, quorum } => self.on_get(now, query, key, quorum, out),
+            Command::Get { query, key, quorum } => self.read(now, query, Read::first(key, quorum), out),
             Command::Join { via } => self.on_join(now, via, out),
             Command::Leave => self.on_leave_command(now, out),
             Command::Lookup { query, key, style } => self.on_lookup(now, query, key, style, out),
@@ -145,7 +171,8 @@ impl Chord {
     fn on_message(&mut self, now: Time, from: PeerId, message: Message, out: &mut Out<Self>) {
         match message {
             Message::Between { node } => self.on_between(now, from, node, out),
-            Message::Fetch { number, key } => self.on_fetch(from, number, key, out),
+            Message::Fetch { number, key } => self.on_fetch(now, from, number, key, None, out),
+            Message::FetchAfter { number, key, after } => self.on_fetch(now, from, number, key, Some(after), out),
             Message::Fetched { number, entries } => self.on_fetched(now, from, number, entries, out),
             Message::Hello { node } => self.on_hello(now, from, node, out),
             Message::Helpless { number } => self.on_helpless(now, from, number, out),
@@ -167,7 +194,7 @@ impl Chord {
             }
             Message::Stabilise { number, node, seen } => self.on_stabilise(now, from, number, node, seen, out),
             Message::Step { number, key, count, avoid } => self.on_step(from, number, key, count, &avoid, out),
-            Message::Store { number, key, entries } => self.on_store(from, number, key, &entries, out),
+            Message::Store { number, key, entries } => self.on_store(now, from, number, key, &entries, out),
             Message::Stored { number, kept } => self.on_stored(now, from, number, kept, out),
             Message::Table { number } => self.on_table(from, number, out),
             Message::Tabled { number, fingers } => self.on_tabled(now, from, number, &fingers, out),
@@ -203,13 +230,9 @@ impl Chord {
         self.set_expire_timer(out);
     }
 
-    /// Sets the timer to the next deadline, unless it already expires by then. The timer is not cancelled when a
-    /// request is answered.
     fn set_expire_timer(&mut self, out: &mut Out<Self>) {
-        let Some(deadline) = self.requests.next_deadline() else { return };
-        if self.requests.timer_at.is_none_or(|at| deadline < at) {
-            self.requests.timer_at = Some(deadline);
-            out.set(Timer::Expire, deadline);
+        if let Some(at) = self.requests.timer_to_set() {
+            out.set(Timer::Expire, at);
         }
     }
 
@@ -223,14 +246,20 @@ impl Chord {
 
     fn on_peer_down(&mut self, now: Time, peer: PeerId, out: &mut Out<Self>) {
         // The first of these calls removes the peer from all tables, so that no new request is sent to it.
-        for _ in 0..self.requests.len() {
+        for _ in 0..self.requests.all().len() {
             let Some(request) = self.requests.pop_to(peer) else { return };
             self.on_unanswered(now, &request, false, out);
         }
     }
 
     /// A request was not answered: either it timed out, or its receiver cannot be reached.
-    fn on_unanswered(&mut self, now: Time, request: &PendingRequest, timed_out: bool, out: &mut Out<Self>) {
+    fn on_unanswered(
+        &mut self,
+        now: Time,
+        request: &PendingRequest<RequestKind>,
+        timed_out: bool,
+        out: &mut Out<Self>,
+    ) {
         // Three kinds of request are sent a second time, because a lost message must change neither the ring nor the
         // owner that a lookup returns.
         if timed_out && request.retries == 0 {
@@ -257,7 +286,13 @@ impl Chord {
     }
 
     /// A request failed: either it was not answered (`is_unanswered`), or the answer did not help.
-    fn on_request_failed(&mut self, now: Time, request: &PendingRequest, is_unanswered: bool, out: &mut Out<Self>) {
+    fn on_request_failed(
+        &mut self,
+        now: Time,
+        request: &PendingRequest<RequestKind>,
+        is_unanswered: bool,
+        out: &mut Out<Self>,
+    ) {
         let node = request.node;
         match request.kind {
             RequestKind::CheckFinger => self.on_finger_failed(now, node, out),
@@ -302,12 +337,13 @@ impl Protocol for Chord {
         let version = params.rng.next_u64() as u32;
         let mut store = Store::default();
         for (key, Record(entries)) in disk {
-            store.insert(key.name.into(), entries);
+            let lease = Lease { expires_at: Time::MAX, replicas: params.replicas, sender: params.own.peer };
+            entries.iter().for_each(|entry| _ = store.put(key.name.into(), entry, lease));
         }
         Self {
             ring: Ring::new(params.own, params.successors, params.shortcut, version),
             state: State::Outside,
-            requests: PendingRequests::default(),
+            requests: PendingRequests::new(),
             lookups: Vec::new(),
             last_lookup: 0,
             fixing: FixFingers::default(),
@@ -375,8 +411,7 @@ impl Protocol for Chord {
         if let State::Outside = self.state {
             assert!(self.ring.successors().is_empty(), "a node outside the ring must have no successors");
         }
-        let is_timed = |deadline| self.requests.timer_at.is_some_and(|at| at <= deadline);
-        assert!(self.requests.next_deadline().is_none_or(is_timed), "a timer must be set for each pending request");
+        self.requests.check();
         assert!(self.lookups.len() <= HOST_REQUESTS_MAX + OWN_LOOKUPS_MAX, "too many lookups: {}", self.lookups.len());
         assert!(self.handover.transfer_count() <= TRANSFERS_MAX, "there must be at most {TRANSFERS_MAX} transfers");
         assert!(self.lost.len() <= LOST_NODES_MAX, "there must be at most {LOST_NODES_MAX} lost nodes");

@@ -38,6 +38,9 @@ pub(crate) mod chord {
     /// The maximum number of messages of one lookup.
     #[deprecated(note = "renamed to `LOOKUP_MESSAGES_MAX`")]
     pub const STEPS_MAX: u32 = LOOKUP_MESSAGES_MAX;
+    /// The maximum number of keys that a node stores entries under.
+    #[deprecated(note = "use `overlay::STORED_MAX`")]
+    pub const KEYS_MAX: usize = crate::overlay::STORED_MAX;
     /// How a lookup travels.
     #[deprecated(note = "renamed to `LookupStyle`")]
     pub type Style = LookupStyle;
@@ -113,6 +116,11 @@ pub(crate) mod kademlia {
     /// The maximum number of open requests of the host.
     #[deprecated(note = "renamed to `HOST_REQUESTS_MAX`")]
     pub const TASKS_MAX: usize = HOST_REQUESTS_MAX;
+    #[expect(deprecated, reason = "both tables have the same store")]
+    pub use super::chord::KEYS_MAX;
+    /// The maximum number of bytes of all stored values together.
+    #[deprecated(note = "follows from `overlay::STORED_MAX`")]
+    pub const VALUES_BYTES_MAX: usize = crate::overlay::STORED_MAX * crate::overlay::ENTRY_BYTES_MAX;
     /// A contact in a k-bucket.
     #[deprecated(note = "renamed to `BucketContact`")]
     pub type Contact = BucketContact;

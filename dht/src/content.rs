@@ -39,7 +39,7 @@ pub const LOADS_MAX: usize = 256;
 
 /// The time after which a download gives up a holder that has not sent the requested piece.
 const PIECE_TIMEOUT: Duration = Duration::from_secs(5);
-/// The time after which a [`Command::Ask`] ends, even if some peers have not answered.
+/// The default time after which a [`Command::Ask`] ends, even if some peers have not answered.
 const ASK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns the SHA-256 hash of some content.
@@ -171,6 +171,7 @@ pub struct ContentExchange {
     last_number: u32,
     /// When [`Timer::Expire`] fires, if it is set.
     timer_at: Option<Time>,
+    pub(crate) ask_timeout: Duration,
 }
 
 #[derive(Debug)]
@@ -211,7 +212,7 @@ impl ContentExchange {
                 let result = self.add(item.clone(), &bytes, out);
                 out.emit(Event::Added { ticket, item, result });
             }
-            Command::Ask { query, question, whom } => self.on_ask_command(now, query, question, whom, out),
+            Command::Ask { query, question, whom } => self.ask(now, query, question, whom, usize::MAX, out),
             Command::Fetch { query, item, holders } => self.on_fetch(now, query, item, holders, out),
             Command::Loaded { ticket, bytes } => self.on_loaded(ticket, bytes, out),
             Command::Offer(item) => self.offer(item),
@@ -250,7 +251,15 @@ impl Protocol for ContentExchange {
         });
         let mut shared: Vec<SharedItem> = items.collect();
         shared.sort_by_key(|shared| shared.item.hash);
-        Self { own, shared, requests: Vec::new(), loads: Vec::new(), last_number: 0, timer_at: None }
+        Self {
+            own,
+            shared,
+            requests: Vec::new(),
+            loads: Vec::new(),
+            last_number: 0,
+            timer_at: None,
+            ask_timeout: ASK_TIMEOUT,
+        }
     }
 
     fn start(&mut self, _: Time, _: &mut Out<Self>) {}

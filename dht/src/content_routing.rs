@@ -6,7 +6,8 @@
 //! - A distributed hash table stores *provider records*, as in IPFS (libp2p/specs, `kad-dht/README.md`, "Content
 //!   provider advertisement and discovery"). A record contains the public key and addresses of a peer that shares an
 //!   item, and is stored under the item's hash, its name and each of its keywords. A search reads the records under one
-//!   of these keys, and then asks the providers for matching items.
+//!   of these keys, and then asks the providers for matching items. Records are signed and expire; see
+//!   [`PROVIDER_LIFETIME`](crate::overlay::PROVIDER_LIFETIME).
 //! - The other searches (by flooding, superpeers or a central index) find the items directly.
 
 mod api;
@@ -16,10 +17,11 @@ mod message;
 mod parents;
 mod publish;
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use synod_machine::{Input, Key, Out, Parent, PeerId, Protocol, Time};
+use synod_machine::{Input, Key, Out, Parent, PeerId, Protocol, Reject, Time};
 
 pub use self::api::{Command, Event};
 use self::find::Searches;
@@ -29,6 +31,7 @@ use self::publish::Publisher;
 pub use self::publish::{OPEN_PUTS_MAX, provider_keys, search_key};
 pub use crate::compat::content_routing::*;
 pub use crate::content::Source;
+use crate::overlay::provider::ProviderRules;
 use crate::overlay::{Node, Quorum};
 use crate::search::{FloodSearch, Index, Item, Superpeer, flood, index, superpeer};
 use crate::{Chord, Contact, ContentExchange, Kademlia, chord, content, kademlia};
@@ -107,11 +110,11 @@ pub enum Timer {
     Join,
     /// A timer of Kademlia.
     Kademlia(kademlia::Timer),
-    /// A provider record is due to be published or withdrawn.
+    /// A provider record is due to be published.
     Publish,
     /// A timer of superpeers.
     Superpeer(superpeer::Timer),
-    /// The known peers must be reported to Chord again, which checks whether they are on another ring.
+    /// This peer must check whether a known peer is in another part of the overlays.
     Tell,
 }
 
@@ -128,6 +131,8 @@ pub struct ContentRouting {
     searches: Searches,
     joining: Joining,
     publisher: Publisher,
+    /// Records of tables that earlier releases stored. They are soft state, which all publishers write again.
+    obsolete: Vec<Key>,
 }
 
 impl ContentRouting {
@@ -161,7 +166,7 @@ impl ContentRouting {
         self.superpeer.as_ref()
     }
 
-    /// Returns the number of provider records that must still be published or withdrawn.
+    /// Returns the number of provider records that must still be published.
     pub fn unpublished(&self) -> usize {
         self.publisher.unpublished()
     }
@@ -171,7 +176,8 @@ impl ContentRouting {
             Command::Add { ticket, item, bytes } => {
                 self.step_content(now, Input::Command(content::Command::Add { ticket, item, bytes }), out);
             }
-            Command::Ask { query, question, whom } => self.on_ask(now, query, question, whom, out),
+            Command::Ask { query, question, whom } => self.on_ask(now, query, question, whom, u16::MAX, out),
+            Command::AskUntil { query, question, whom, wanted } => self.on_ask(now, query, question, whom, wanted, out),
             Command::Fetch { query, item, holders } => {
                 self.step_content(now, Input::Command(content::Command::Fetch { query, item, holders }), out);
             }
@@ -187,14 +193,34 @@ impl ContentRouting {
             }
             Command::Providers { query, nodes } => self.on_providers(now, query, nodes, out),
             Command::Remove(hash) => self.on_remove(now, hash, out),
-            Command::Unreachable(peer) => self.on_peer_down(now, peer, out),
+            Command::SetTimeouts { hop, request } => self.set_timeouts(hop, request),
+            Command::SignWith(key) => self.set_provider_rules(ProviderRules(Some(*key))),
+            Command::Unreachable(peer) => self.on_unreachable(now, peer, out),
         }
+    }
+
+    fn set_timeouts(&mut self, hop: Duration, request: Duration) {
+        assert!(!hop.is_zero() && !request.is_zero(), "timeouts must be longer than 0");
+        self.chord.iter_mut().for_each(|chord| chord.request_timeout = request);
+        self.content.ask_timeout = request;
+        self.flood.iter_mut().for_each(|flood| flood.params.hop_wait = hop);
+        self.index.iter_mut().for_each(|index| index.params.answer_wait = request);
+        self.kademlia.iter_mut().for_each(|kademlia| kademlia.request_timeout = request);
+        self.superpeer.iter_mut().for_each(|superpeer| superpeer.params.hop_wait = hop);
+    }
+
+    fn set_provider_rules(&mut self, rules: ProviderRules) {
+        self.chord.iter_mut().for_each(|chord| chord.store.providers = Some(Box::new(rules.clone())));
+        self.kademlia.iter_mut().for_each(|kademlia| kademlia.store.providers = Some(Box::new(rules.clone())));
+        self.publisher.rules = rules;
     }
 
     /// Passes a message to its component. A message for a disabled component is ignored: its sender cannot know which
     /// components are enabled.
     fn on_message(&mut self, now: Time, from: PeerId, message: Message, out: &mut Out<Self>) {
         match message {
+            // Peers make no recursive lookups, whose answers go to whichever peer the request names.
+            Message::Chord(chord::Message::Route { .. }) => out.reject(from, Reject::Unsolicited),
             Message::Chord(message) => self.step_chord(now, Input::Message { from, message }, out),
             Message::Content(message) => self.step_content(now, Input::Message { from, message }, out),
             Message::Flood(message) => self.step_flood(now, Input::Message { from, message }, out),
@@ -204,7 +230,12 @@ impl ContentRouting {
         }
     }
 
-    fn on_peer_down(&mut self, now: Time, peer: PeerId, out: &mut Out<Self>) {
+    fn on_peer_down(&mut self, peer: PeerId) {
+        self.flood.iter_mut().for_each(|flood| flood.on_disconnected(peer));
+        self.superpeer.iter_mut().for_each(|superpeer| superpeer.on_disconnected(peer));
+    }
+
+    fn on_unreachable(&mut self, now: Time, peer: PeerId, out: &mut Out<Self>) {
         self.step_chord(now, Input::PeerDown(peer), out);
         self.step_content(now, Input::PeerDown(peer), out);
         self.step_flood(now, Input::PeerDown(peer), out);
@@ -228,14 +259,18 @@ impl ContentRouting {
             Timer::Kademlia(timer) => self.step_kademlia(now, Input::Timer(timer), out),
             Timer::Publish => self.publish(now, out),
             Timer::Superpeer(timer) => self.step_superpeer(now, Input::Timer(timer), out),
-            Timer::Tell => self.check_chord_rings(now, out),
+            Timer::Tell => self.check_known_peer(now, out),
         }
     }
 
     fn step_chord(&mut self, now: Time, input: Input<Chord>, out: &mut Out<Self>) {
-        for event in step(self.chord.as_mut(), now, input, out) {
+        self.with_chord(now, out, |chord, out| chord.handle(now, input, out));
+    }
+
+    fn with_chord(&mut self, now: Time, out: &mut Out<Self>, act: impl FnOnce(&mut Chord, &mut Out<Chord>)) {
+        for event in step(self.chord.as_mut(), out, act) {
             match event {
-                chord::Event::Got { query, result, cost } => self.on_got(query, result, cost, out),
+                chord::Event::Got { query, result, cost } => self.on_got(now, query, result, cost, out),
                 chord::Event::Joined { result, .. } => self.on_joined(now, Dht::Chord, result, out),
                 chord::Event::Left => {}
                 chord::Event::LookedUp { query, result, cost } => {
@@ -247,7 +282,16 @@ impl ContentRouting {
     }
 
     fn step_content(&mut self, now: Time, input: Input<ContentExchange>, out: &mut Out<Self>) {
-        for event in step(Some(&mut self.content), now, input, out) {
+        self.with_content(now, out, |content, out| content.handle(now, input, out));
+    }
+
+    fn with_content(
+        &mut self,
+        now: Time,
+        out: &mut Out<Self>,
+        act: impl FnOnce(&mut ContentExchange, &mut Out<ContentExchange>),
+    ) {
+        for event in step(Some(&mut self.content), out, act) {
             match event {
                 content::Event::Added { ticket, item, result } => {
                     if result.is_ok() {
@@ -255,7 +299,7 @@ impl ContentRouting {
                     }
                     out.emit(Event::Added { ticket, result });
                 }
-                content::Event::Answered { query, result, cost } => self.on_answered(query, result, cost, out),
+                content::Event::Answered { query, result, cost } => self.on_answered(now, query, result, cost, out),
                 content::Event::Fetched { query, result, cost } => out.emit(Event::Fetched { query, result, cost }),
                 content::Event::Load { ticket, source } => out.emit(Event::Load { ticket, source }),
             }
@@ -263,22 +307,26 @@ impl ContentRouting {
     }
 
     fn step_flood(&mut self, now: Time, input: Input<FloodSearch>, out: &mut Out<Self>) {
-        for event in step(self.flood.as_mut(), now, input, out) {
+        for event in step(self.flood.as_mut(), out, |flood, out| flood.handle(now, input, out)) {
             self.on_search(event, out);
         }
     }
 
     fn step_index(&mut self, now: Time, input: Input<Index>, out: &mut Out<Self>) {
-        for event in step(self.index.as_mut(), now, input, out) {
+        for event in step(self.index.as_mut(), out, |index, out| index.handle(now, input, out)) {
             self.on_search(event, out);
         }
     }
 
     fn step_kademlia(&mut self, now: Time, input: Input<Kademlia>, out: &mut Out<Self>) {
-        for event in step(self.kademlia.as_mut(), now, input, out) {
+        self.with_kademlia(now, out, |kademlia, out| kademlia.handle(now, input, out));
+    }
+
+    fn with_kademlia(&mut self, now: Time, out: &mut Out<Self>, act: impl FnOnce(&mut Kademlia, &mut Out<Kademlia>)) {
+        for event in step(self.kademlia.as_mut(), out, act) {
             match event {
                 kademlia::Event::Found { query, result, cost } => out.emit(Event::LookedUp { query, result, cost }),
-                kademlia::Event::Got { query, result, cost } => self.on_got(query, result, cost, out),
+                kademlia::Event::Got { query, result, cost } => self.on_got(now, query, result, cost, out),
                 kademlia::Event::Joined { result, .. } => self.on_joined(now, Dht::Kademlia, result, out),
                 kademlia::Event::Stored { query, result, .. } => self.on_put(now, query, result.is_ok(), out),
             }
@@ -286,18 +334,17 @@ impl ContentRouting {
     }
 
     fn step_superpeer(&mut self, now: Time, input: Input<Superpeer>, out: &mut Out<Self>) {
-        for event in step(self.superpeer.as_mut(), now, input, out) {
+        for event in step(self.superpeer.as_mut(), out, |superpeer, out| superpeer.handle(now, input, out)) {
             self.on_search(event, out);
         }
     }
 }
 
-/// Passes an input to a component, if it is enabled. Returns its events.
+/// Lets a component act, if it is enabled. Returns its events.
 fn step<P: Protocol>(
     component: Option<&mut P>,
-    now: Time,
-    input: Input<P>,
     out: &mut Out<ContentRouting>,
+    act: impl FnOnce(&mut P, &mut Out<P>),
 ) -> Vec<P::Event>
 where
     ContentRouting: Parent<P>,
@@ -305,7 +352,7 @@ where
     let mut events = Vec::new();
     if let Some(component) = component {
         let mut effects = Out::new();
-        component.handle(now, input, &mut effects);
+        act(component, &mut effects);
         out.adopt(&mut effects, |event, _| events.push(event));
     }
     events
@@ -316,10 +363,8 @@ fn start<P: Protocol>(component: Option<&mut P>, now: Time, out: &mut Out<Conten
 where
     ContentRouting: Parent<P>,
 {
-    let Some(component) = component else { return };
-    let mut effects = Out::new();
-    component.start(now, &mut effects);
-    out.adopt(&mut effects, |_, _| panic!("a component must not emit events before its first input"));
+    let events = step(component, out, |component, out| component.start(now, out));
+    assert!(events.is_empty(), "a component must not emit events before its first input");
 }
 
 impl Protocol for ContentRouting {
@@ -331,35 +376,34 @@ impl Protocol for ContentRouting {
     type Record = Record;
 
     fn restore(params: Params, disk: impl Iterator<Item = (Key, Record)>) -> Self {
-        let (mut chord_records, mut content_records, mut kademlia_records) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut items, mut obsolete) = (Vec::new(), Vec::new());
         for (key, record) in disk {
-            let component_key = |offset: u8| Key::new(key.shelf.saturating_sub(offset), key.name);
             match record {
-                Record::Chord(record) => chord_records.push((component_key(<Self as Parent<Chord>>::KEYSPACE), record)),
                 Record::Content(record) => {
-                    content_records.push((component_key(<Self as Parent<ContentExchange>>::KEYSPACE), record))
+                    items.push((Key::new(key.shelf - <Self as Parent<ContentExchange>>::KEYSPACE, key.name), record))
                 }
-                Record::Kademlia(record) => {
-                    kademlia_records.push((component_key(<Self as Parent<Kademlia>>::KEYSPACE), record))
-                }
+                Record::Chord(_) | Record::Kademlia(_) => obsolete.push(key),
             }
         }
-        let content = ContentExchange::restore(params.own, content_records.into_iter());
-        Self {
+        let mut routing = Self {
             own: params.own,
-            chord: params.chord.map(|params| Chord::restore(params, chord_records.into_iter())),
-            content,
+            chord: params.chord.map(|params| Chord::restore(params, core::iter::empty())),
+            content: ContentExchange::restore(params.own, items.into_iter()),
             flood: params.flood.map(|params| FloodSearch::restore(params, core::iter::empty())),
             index: params.index.map(|params| Index::restore(params, core::iter::empty())),
-            kademlia: params.kademlia.map(|params| Kademlia::restore(params, kademlia_records.into_iter())),
+            kademlia: params.kademlia.map(|params| Kademlia::restore(params, core::iter::empty())),
             superpeer: params.superpeer.map(|params| Superpeer::restore(params, core::iter::empty())),
             searches: Searches::default(),
             joining: Joining::new(params.begin_after),
             publisher: Publisher::new(params.contact, params.records),
-        }
+            obsolete,
+        };
+        routing.set_provider_rules(ProviderRules::default());
+        routing
     }
 
     fn start(&mut self, now: Time, out: &mut Out<Self>) {
+        core::mem::take(&mut self.obsolete).into_iter().for_each(|key| out.forget(key));
         start(self.chord.as_mut(), now, out);
         start(Some(&mut self.content), now, out);
         start(self.flood.as_mut(), now, out);
@@ -377,7 +421,7 @@ impl Protocol for ContentRouting {
         match input {
             Input::Command(command) => self.on_command(now, command, out),
             Input::Message { from, message } => self.on_message(now, from, message, out),
-            Input::PeerDown(peer) => self.on_peer_down(now, peer, out),
+            Input::PeerDown(peer) => self.on_peer_down(peer),
             Input::PeerUp(peer) => self.on_peer_up(now, peer, out),
             Input::Timer(timer) => self.on_timer(now, timer, out),
         }

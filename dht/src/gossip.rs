@@ -184,6 +184,11 @@ pub(crate) const fn varint_len(number: u64) -> usize {
     1 + 2 * (number >= 251) as usize + 2 * (number >= 0x1_0000) as usize + 4 * (number >= 0x1_0000_0000) as usize
 }
 
+/// Returns the length of a list's encoding, in bytes.
+pub(crate) fn list_len<T: Wire>(values: &[T]) -> usize {
+    varint_len(values.len() as u64) + values.iter().map(T::encoded_len).sum::<usize>()
+}
+
 /// Moves `count` random elements to the front of a slice, in random order: a partial Fisher-Yates shuffle.
 pub(crate) fn shuffle_front<T>(rng: &mut Rng, items: &mut [T], count: usize) {
     for chosen in 0..count.min(items.len()) {

@@ -3,7 +3,7 @@
 //!
 //! Comments cite the sections of this paper. A node knows up to k contacts in each subtree that it is not in
 //! (`routing_table.rs`). It finds the k closest nodes to a target by querying the closest known ones, α at a time
-//! (`lookup.rs`), and stores entries for others until they expire (`store.rs`). Where the paper leaves a choice, this
+//! (`lookup.rs`), and stores entries for others until they expire. Where the paper leaves a choice, this
 //! implementation follows libp2p (libp2p/specs, `kad-dht/README.md`). Three parts of the paper are not implemented: the
 //! relaxed splitting of buckets in unbalanced trees (section 2.4), lookups by b bits per hop (section 4.2), and random
 //! request ids against forged addresses (section 2.3). Request ids need not be random, because the transport
@@ -12,14 +12,14 @@
 //! A node answers requests from the start, but joins only on command. The values that it publishes are on disk, and are
 //! published again after a restart. The routing table and the entries that it stores for others are not on disk.
 
+mod answers;
 mod api;
+mod handover;
 mod lookup;
 mod message;
 mod operation;
 mod republish;
-mod requests;
 mod routing_table;
-mod store;
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -28,18 +28,18 @@ use core::time::Duration;
 use synod_machine::{CompactRng, Input, Key, Out, PeerId, PrefetchHint, Protocol, Reject, Time, cache_lines};
 
 pub use self::api::{Command, Event, Params, Timer};
+pub use self::handover::HANDOVER_ENTRIES_MAX;
+use self::handover::Handover;
 pub use self::lookup::{CANDIDATES_MAX, HOPS_MAX, LOOKUP_REQUESTS_MAX};
 pub use self::message::{Message, NODES_MAX, Record, StoredEntry};
 use self::operation::{LookupPurpose, Operation};
 use self::republish::Publication;
-pub use self::republish::{HANDOVER_ENTRIES_MAX, PUBLICATIONS_MAX, REPUBLISHING_MAX};
-use self::requests::{PendingRequest, PendingRequests, RequestKind};
+pub use self::republish::{PUBLICATIONS_MAX, REPUBLISHING_MAX};
 pub use self::routing_table::{Bucket, BucketContact};
 use self::routing_table::{BucketParams, RoutingTable, Seen};
-use self::store::Store;
-pub use self::store::{KEYS_MAX, VALUES_BYTES_MAX};
 pub use crate::compat::kademlia::*;
-use crate::overlay::{Cost, ENTRIES_MAX, Entry, Failure, Id, Node};
+use crate::overlay::requests::{PendingRequest, PendingRequests};
+use crate::overlay::{Cost, ENTRIES_MAX, Entry, Failure, Id, Node, Read, Store};
 
 /// The state machine of a Kademlia node. The fields that most messages need come first, so that they share cache lines.
 #[derive(Debug)]
@@ -48,20 +48,20 @@ pub struct Kademlia {
     table: RoutingTable,
     bucket_params: BucketParams,
     node: Node,
-    requests: PendingRequests,
+    requests: PendingRequests<RequestKind>,
     operations: Vec<Operation>,
-    request_timeout: Duration,
+    pub(crate) request_timeout: Duration,
     is_joined: bool,
     /// Whether [`republish`](Self::republish) is running.
     is_republishing: bool,
     is_refreshing: bool,
-    /// Whether [`Timer::Request`] is set.
-    is_request_timer_set: bool,
     /// The number of running lookups that republish entries.
     republish_lookups: u8,
     /// The id of the operation that was started last.
     last_operation: u32,
-    store: Store,
+    pub(crate) store: Store,
+    /// The contacts that are being sent the entries that they must store. The first is in progress.
+    handovers: Vec<Handover>,
     /// Sorted by key.
     publications: Vec<Publication>,
     /// When [`Timer::Keep`] fires, or [`Time::MAX`] if it is not set.
@@ -77,6 +77,21 @@ struct Config {
     publish: Duration,
     republish: Duration,
     rng: CompactRng,
+}
+
+/// What a request asks for, and the operation that it belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum RequestKind {
+    /// `FindNode`, for the operation with this id.
+    FindNode(u32),
+    /// `FindValue`, for the operation with this id.
+    FindValue(u32),
+    /// `Ping`, to check whether a contact is alive.
+    Ping,
+    /// `Store`, to replicate an entry. No operation waits for the answer.
+    Replicate,
+    /// `Store`, for the operation with this id.
+    Store(u32),
 }
 
 /// With this many operations, a node refuses further requests of the host. Refreshes and republishing count as well.
@@ -97,7 +112,7 @@ impl Kademlia {
 
     /// Returns the entries that this node stores under a key, sorted by publisher, including withdrawals.
     pub fn entries(&self, now: Time, key: Id) -> impl Iterator<Item = &Entry> {
-        self.store.entries(now, key)
+        self.store.live(now, key, None).map(|(entry, _)| entry)
     }
 
     /// Whether the node has joined the overlay.
@@ -107,7 +122,7 @@ impl Kademlia {
 
     /// Whether the node has neither operations nor pending requests.
     pub fn is_idle(&self) -> bool {
-        self.operations.is_empty() && self.requests.is_empty()
+        self.operations.is_empty() && self.requests.all().is_empty()
     }
 
     /// Returns this node.
@@ -123,7 +138,7 @@ impl Kademlia {
 
     fn on_command(&mut self, now: Time, command: Command, out: &mut Out<Self>) {
         match command {
-            Command::Get { query, key, quorum } => self.on_get(now, query, key, quorum, out),
+            Command::Get { query, key, quorum } => self.read(now, query, Read::first(key, quorum), out),
             Command::Join { via } => self.on_join(now, via, out),
             Command::Lookup { query, key } => {
                 if let Some(failure) = self.refusal() {
@@ -141,7 +156,7 @@ impl Kademlia {
         if !self.is_joined {
             return Some(Failure::Apart);
         }
-        let is_busy = self.operations.len() >= HOST_REQUESTS_MAX || self.requests.len() >= PENDING_REQUESTS_MAX;
+        let is_busy = self.operations.len() >= HOST_REQUESTS_MAX || self.requests.all().len() >= PENDING_REQUESTS_MAX;
         is_busy.then_some(Failure::Busy)
     }
 
@@ -175,14 +190,16 @@ impl Kademlia {
         match message {
             Message::FindNode { request, node, target } => {
                 if self.accept_sender(now, from, node, out) {
+                    // Only a node that joins looks up its own identifier. If it has restarted, its entries are gone.
+                    if target == node.id {
+                        self.hand_over(now, node, out);
+                    }
                     out.send(from, Message::Nodes { request, nodes: self.closest_for(node, target) });
                 }
             }
-            Message::FindValue { request, node, key } => {
-                if self.accept_sender(now, from, node, out) {
-                    let values = self.store.stored_entries(now, key);
-                    out.send(from, Message::Values { request, values, nodes: self.closest_for(node, key) });
-                }
+            Message::FindValue { request, node, key } => self.on_find_value(now, from, request, node, (key, None), out),
+            Message::FindValueAfter { request, node, key, after } => {
+                self.on_find_value(now, from, request, node, (key, Some(*after)), out);
             }
             Message::Nodes { request, nodes } => self.on_nodes(now, from, request, &nodes, out),
             Message::Ping { request, node } => {
@@ -190,21 +207,45 @@ impl Kademlia {
                     out.send(from, Message::Pong { request });
                 }
             }
-            Message::Pong { request } => match self.requests.take(request, from, |kind| kind == RequestKind::Ping) {
+            Message::Pong { request } => match self.take_request(request, from, |kind| kind == RequestKind::Ping) {
                 Some(request) => self.on_contact_seen(now, request.node, out),
                 None => out.reject(from, Reject::Unsolicited),
             },
             Message::Store { request, node, key, held } => {
-                if !held.is_valid() {
+                if self.has_fault(key, None, core::slice::from_ref(&held)) {
                     return out.reject(from, Reject::ValueForm);
                 }
                 if self.accept_sender(now, from, node, out) {
-                    let is_kept = self.store_entry(now, key, *held, out);
+                    let is_kept = self.store_entry(now, from, key, &held, out);
                     out.send(from, Message::Stored { request, is_kept });
                 }
             }
             Message::Stored { request, is_kept } => self.on_stored(now, from, request, is_kept, out),
             Message::Values { request, values, nodes } => self.on_values(now, from, request, values, &nodes, out),
+        }
+    }
+
+    fn on_find_value(
+        &mut self,
+        now: Time,
+        from: PeerId,
+        request: u32,
+        node: Node,
+        page: (Id, Option<Id>),
+        out: &mut Out<Self>,
+    ) {
+        if self.accept_sender(now, from, node, out) {
+            let values = self.stored_entries(now, page.0, page.1).take(ENTRIES_MAX).collect();
+            out.send(from, Message::Values { request, values, nodes: self.closest_for(node, page.0) });
+        }
+    }
+
+    /// Pings a peer that has connected, if this node has too few contacts to do without it, or took it for failed.
+    pub(crate) fn meet(&mut self, now: Time, node: Node, out: &mut Out<Self>) {
+        let contacts = || self.buckets().flat_map(Bucket::contacts);
+        let has_few = contacts().filter(|contact| contact.failures == 0).count() < usize::from(self.bucket_params.k);
+        if contacts().find(|contact| contact.id == node.id).map_or(has_few, |contact| contact.failures > 0) {
+            self.ping(now, node, out);
         }
     }
 
@@ -235,74 +276,6 @@ impl Kademlia {
         self.table.closest(target, usize::from(self.bucket_params.k), is_wanted)
     }
 
-    fn on_nodes(&mut self, now: Time, from: PeerId, request: u32, nodes: &[Node], out: &mut Out<Self>) {
-        let Some(request) = self.requests.take(request, from, |kind| matches!(kind, RequestKind::FindNode(_))) else {
-            return out.reject(from, Reject::Unsolicited);
-        };
-        if let RequestKind::FindNode(id) = request.kind
-            && self.add_nodes(now, &request, id, nodes, out)
-        {
-            self.continue_lookup(now, id, out);
-        }
-    }
-
-    fn on_values(
-        &mut self,
-        now: Time,
-        from: PeerId,
-        request: u32,
-        values: Vec<StoredEntry>,
-        nodes: &[Node],
-        out: &mut Out<Self>,
-    ) {
-        let Some(request) = self.requests.take(request, from, |kind| matches!(kind, RequestKind::FindValue(_))) else {
-            return out.reject(from, Reject::Unsolicited);
-        };
-        let is_sorted = values.is_sorted_by(|a, b| a.entry.publisher < b.entry.publisher);
-        if values.len() > ENTRIES_MAX || !is_sorted || !values.iter().all(StoredEntry::is_valid) {
-            out.reject(from, Reject::ValueForm);
-            return self.on_request_failed(now, &request, false, out);
-        }
-        if let RequestKind::FindValue(id) = request.kind
-            && self.add_nodes(now, &request, id, nodes, out)
-        {
-            self.on_reply(now, id, request.node, values, out);
-            self.continue_lookup(now, id, out);
-        }
-    }
-
-    /// Adds the nodes of an answer to the lookup that sent the request. Returns false if that lookup has ended or the
-    /// nodes are invalid.
-    fn add_nodes(&mut self, now: Time, request: &PendingRequest, id: u32, nodes: &[Node], out: &mut Out<Self>) -> bool {
-        let own = self.node;
-        let Some(operation) = self.operations.iter_mut().find(|operation| operation.id == id) else {
-            self.on_contact_seen(now, request.node, out);
-            return false;
-        };
-        let target = operation.lookup.target();
-        let is_other = |node: &Node| node.id != own.id && node.peer != own.peer && node.id != request.node.id;
-        let is_sorted = nodes.is_sorted_by(|a, b| a.id.is_closer(b.id, target));
-        if nodes.len() > NODES_MAX || !is_sorted || !nodes.iter().all(is_other) {
-            out.reject(request.node.peer, Reject::QueryList);
-            self.on_request_failed(now, request, false, out);
-            return false;
-        }
-        operation.lookup.on_answered(request.node.id, nodes);
-        self.on_contact_seen(now, request.node, out);
-        true
-    }
-
-    fn on_stored(&mut self, now: Time, from: PeerId, request: u32, is_kept: bool, out: &mut Out<Self>) {
-        let is_store = |kind| matches!(kind, RequestKind::Replicate | RequestKind::Store(_));
-        let Some(request) = self.requests.take(request, from, is_store) else {
-            return out.reject(from, Reject::Unsolicited);
-        };
-        self.on_contact_seen(now, request.node, out);
-        if let RequestKind::Store(id) = request.kind {
-            self.on_write_answered(id, is_kept, false, out);
-        }
-    }
-
     /// Sends a request to a node.
     fn send_request(
         &mut self,
@@ -312,17 +285,15 @@ impl Kademlia {
         message: impl FnOnce(u32) -> Message,
         out: &mut Out<Self>,
     ) {
-        let deadline = now + self.request_timeout;
-        let number = self.requests.add(to, deadline, kind);
+        let number = self.requests.add(to, kind, 0, now + self.request_timeout);
         out.send(to.peer, message(number));
-        if !self.is_request_timer_set {
-            self.is_request_timer_set = true;
-            out.set(Timer::Request, deadline);
+        if let Some(at) = self.requests.timer_to_set() {
+            out.set(Timer::Request, at);
         }
     }
 
     fn ping(&mut self, now: Time, node: Node, out: &mut Out<Self>) {
-        if self.requests.len() < PENDING_REQUESTS_MAX && !self.requests.is_pinging(node) {
+        if self.requests.all().len() < PENDING_REQUESTS_MAX && !self.requests.is_pending(&node, RequestKind::Ping) {
             let own = self.node;
             self.send_request(now, node, RequestKind::Ping, |request| Message::Ping { request, node: own }, out);
         }
@@ -332,48 +303,10 @@ impl Kademlia {
     fn replicate(&mut self, now: Time, node: Node, key: Id, entry: &StoredEntry, out: &mut Out<Self>) {
         let own = self.node;
         if node.id == own.id {
-            self.store_entry(now, key, entry.clone(), out);
-        } else if self.requests.len() < PENDING_REQUESTS_MAX {
+            self.store_entry(now, own.peer, key, entry, out);
+        } else if self.requests.all().len() < PENDING_REQUESTS_MAX {
             let message = |request| Message::Store { request, node: own, key, held: entry.clone().into() };
             self.send_request(now, node, RequestKind::Replicate, message, out);
-        }
-    }
-
-    /// A request has failed: it timed out, its receiver cannot be reached, or the answer was invalid.
-    fn on_request_failed(&mut self, now: Time, request: &PendingRequest, timed_out: bool, out: &mut Out<Self>) {
-        if let Some(contact) = self.table.on_failed(request.node, &self.bucket_params) {
-            self.ping(now, contact, out);
-        }
-        match request.kind {
-            RequestKind::FindNode(id) | RequestKind::FindValue(id) => {
-                if let Some(operation) = self.operation(id) {
-                    operation.lookup.on_failed(request.node.id, timed_out);
-                    self.continue_lookup(now, id, out);
-                }
-            }
-            RequestKind::Ping | RequestKind::Replicate => {}
-            RequestKind::Store(id) => self.on_write_answered(id, false, timed_out, out),
-        }
-    }
-
-    fn on_request_timer(&mut self, now: Time, out: &mut Out<Self>) {
-        // `is_request_timer_set` stays true until the end, so that new requests do not set the timer as well.
-        while let Some(request) = self.requests.pop_expired(now) {
-            self.on_request_failed(now, &request, true, out);
-        }
-        self.is_request_timer_set = false;
-        if let Some(deadline) = self.requests.next_deadline() {
-            self.is_request_timer_set = true;
-            out.set(Timer::Request, deadline);
-        }
-    }
-
-    /// A peer cannot be reached: all requests to it have failed.
-    fn on_peer_down(&mut self, now: Time, peer: PeerId, out: &mut Out<Self>) {
-        // The loop is bounded, because a failure can cause a new request to the same peer.
-        for _ in 0..self.requests.len() {
-            let Some(request) = self.requests.pop_to(peer) else { return };
-            self.on_request_failed(now, &request, false, out);
         }
     }
 
@@ -385,7 +318,7 @@ impl Kademlia {
         let Some((index, due)) = self.table.next_refresh() else {
             return out.set(Timer::Refresh, now + self.bucket_params.refresh);
         };
-        if due > now || self.requests.len() >= PENDING_REQUESTS_MAX {
+        if due > now || self.requests.all().len() >= PENDING_REQUESTS_MAX {
             return out.set(Timer::Refresh, due.max(now + self.request_timeout));
         }
         self.is_refreshing = true;
@@ -420,10 +353,10 @@ impl Protocol for Kademlia {
             is_joined: false,
             is_republishing: false,
             is_refreshing: false,
-            is_request_timer_set: false,
             republish_lookups: 0,
             last_operation: 0,
-            store: Store::new(node.id),
+            store: Store::default(),
+            handovers: Vec::new(),
             publications,
             keep_timer_at: Time::MAX,
             config: Box::new(Config { alpha, expire, publish, republish, rng: rng.to_compact() }),
@@ -458,15 +391,19 @@ impl Protocol for Kademlia {
                     self.requests.lines().for_each(fetch);
                 }
                 PrefetchHint::Second => {
-                    if let Some(node) = self.requests.node(*request) {
-                        self.table.prefetch_bucket(node.id, &mut fetch);
+                    if let Some(pending) = self.requests.all().iter().find(|pending| pending.number == *request) {
+                        self.table.prefetch_bucket(pending.node.id, &mut fetch);
                     }
                     if let Some(operation) = self.operations.first() {
                         operation.lookup.lines().for_each(fetch);
                     }
                 }
             },
-            Message::Ping { .. } | Message::Pong { .. } | Message::Store { .. } | Message::Stored { .. } => {}
+            Message::FindValueAfter { .. }
+            | Message::Ping { .. }
+            | Message::Pong { .. }
+            | Message::Store { .. }
+            | Message::Stored { .. } => {}
         }
     }
 
@@ -486,9 +423,9 @@ impl Protocol for Kademlia {
         assert!(operations <= operations_max, "too many operations: {operations}");
         // `PENDING_REQUESTS_MAX` prevents only new operations. Those that are running still send requests.
         let requests_max = PENDING_REQUESTS_MAX + 2 * NODES_MAX * (operations + 1) + NODES_MAX;
-        assert!(self.requests.len() <= requests_max, "too many pending requests: {}", self.requests.len());
-        assert!(operations == 0 || !self.requests.is_empty(), "operations must wait for a pending request");
-        assert!(self.requests.is_empty() || self.is_request_timer_set, "a timer must be set for pending requests");
+        assert!(self.requests.all().len() <= requests_max, "too many pending requests: {}", self.requests.all().len());
+        assert!(operations == 0 || !self.requests.all().is_empty(), "operations must wait for a pending request");
+        self.requests.check();
         if let Some(operation) = self.operations.last() {
             operation.lookup.check();
         }

@@ -44,7 +44,8 @@ pub struct Contact {
 pub const ADDRESSES_MAX: usize = 8;
 /// The maximum length of an address, in bytes. Longer addresses are ignored.
 pub const ADDRESS_BYTES_MAX: usize = 256;
-/// The maximum number of known peers. If there are more, the unconnected peer with the most failed dials is forgotten.
+/// The maximum number of known peers. If there are more, the unconnected peer with the most failed dials is forgotten,
+/// first among those that were never connected: any peer can invent those.
 pub const CONTACTS_MAX: usize = 1_000;
 
 /// A dial without a result after this time counts as failed.
@@ -157,7 +158,8 @@ impl Neighbours {
         match command {
             Command::Connected(contact) => self.on_connected(now, contact, out),
             Command::Disconnected(identity) => self.on_disconnected(now, identity),
-            Command::Discovered(contact) => self.on_discovered(now, contact, out),
+            // Reports may be false, so they cannot displace the addresses at which a peer was reached last.
+            Command::Discovered(contact) => self.add_addresses(now, contact, ADDRESSES_MAX / 2, out),
             Command::Failed(identity) => self.on_failed(now, identity),
             Command::Refused(identity) => {
                 if self.known.remove(&identity).is_some_and(|known| known.stored) {
@@ -165,12 +167,13 @@ impl Neighbours {
                 }
             }
         }
+        self.evict(out);
         self.dial_more(now, out);
     }
 
     fn on_connected(&mut self, now: Time, contact: Contact, out: &mut Out<Self>) {
         let identity = contact.identity;
-        self.on_discovered(now, contact, out);
+        self.add_addresses(now, contact, 0, out);
         let Some(known) = self.known.get_mut(&identity) else { return };
         known.state = State::Connected;
         known.failures = 0;
@@ -180,8 +183,9 @@ impl Neighbours {
         }
     }
 
-    /// Adds new addresses. If the peer's record is on disk and its addresses changed, the record is written again.
-    fn on_discovered(&mut self, now: Time, contact: Contact, out: &mut Out<Self>) {
+    /// Adds new addresses in front, but keeps the first `kept` of a peer whose record is on disk. If its addresses
+    /// changed, the record is written again.
+    fn add_addresses(&mut self, now: Time, contact: Contact, kept: usize, out: &mut Out<Self>) {
         let Contact { identity, mut addresses } = contact;
         if identity == self.params.own {
             return;
@@ -193,11 +197,10 @@ impl Neighbours {
             state: State::Idle { not_before: now },
             stored: false,
         });
-        for address in &known.addresses {
-            if !addresses.contains(address) {
-                addresses.push(address.clone());
-            }
-        }
+        let (first, others) = known.addresses.split_at(if known.stored { kept.min(known.addresses.len()) } else { 0 });
+        let mut seen = BTreeSet::new();
+        let mut addresses = [first, &addresses, others].concat();
+        addresses.retain(|address| seen.insert(address.clone()));
         addresses.truncate(ADDRESSES_MAX);
         if known.addresses != addresses {
             known.addresses = addresses;
@@ -205,7 +208,6 @@ impl Neighbours {
                 out.persist(key(identity), Contact { identity, addresses: known.addresses.clone() });
             }
         }
-        self.evict(out);
     }
 
     fn on_failed(&mut self, now: Time, identity: Identity) {
@@ -230,7 +232,7 @@ impl Neighbours {
                 .known
                 .iter()
                 .filter(|(identity, known)| matches!(known.state, State::Idle { .. }) && !self.is_permanent(identity))
-                .max_by_key(|(_, known)| known.failures)
+                .max_by_key(|(_, known)| (!known.stored, known.failures))
                 .map(|(&identity, known)| (identity, known.stored));
             let Some((identity, stored)) = evicted else { return };
             self.known.remove(&identity);
@@ -395,6 +397,20 @@ mod tests {
         // The timer for the time limit of the first dial is still set.
         assert_eq!(host.next_deadline(), Some(Time::from_secs(15)));
         assert_eq!(dials(&mut host, 2, Command::Disconnected(contact(1).identity)), [3]);
+    }
+
+    #[test]
+    fn invented_peers_and_addresses_do_not_displace_those_that_were_reached() {
+        let mut host = host(0);
+        dials(&mut host, 0, Command::Connected(contact(255)));
+        dials(&mut host, 0, Command::Disconnected(contact(255).identity));
+        let addresses: Vec<Address> = (0..ADDRESSES_MAX as u8).map(|byte| Address(vec![byte])).collect();
+        dials(&mut host, 0, Command::Discovered(Contact { addresses, ..contact(255) }));
+        for number in 1..=CONTACTS_MAX {
+            let identity = Identity(crate::testing::numbered_id(number).into());
+            dials(&mut host, 0, Command::Discovered(Contact { identity, ..contact(1) }));
+        }
+        assert_eq!(host.protocol().known[&contact(255).identity].addresses[0], Address(vec![255]));
     }
 
     #[test]

@@ -8,6 +8,9 @@
 
 mod entry;
 mod id;
+pub(crate) mod provider;
+pub(crate) mod requests;
+pub(crate) mod store;
 
 use core::fmt;
 
@@ -16,6 +19,8 @@ use synod_machine::{Bytes, PeerId, Wire};
 
 pub use self::entry::{ENTRIES_MAX, ENTRY_BYTES_MAX, Entry, Quorum, QuorumError};
 pub use self::id::{Distance, Id};
+pub use self::provider::{PROVIDER_INTERVAL, PROVIDER_LIFETIME, ProviderKey};
+pub use self::store::{Lease, PUBLISHERS_MAX, PutResult, STORED_MAX, Store};
 pub use crate::compat::overlay::*;
 use crate::content::CONTENT_BYTES_MAX;
 use crate::gossip::varint_len;
@@ -78,6 +83,33 @@ pub struct Cost {
     pub timeouts: u32,
 }
 
+impl Cost {
+    /// Adds the cost of a further step of the same request. The hops remain those of this step.
+    pub const fn add(&mut self, other: Self) {
+        self.messages += other.messages;
+        self.asked += other.asked;
+        self.timeouts += other.timeouts;
+    }
+}
+
+/// A read of one page of the entries under a key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Read {
+    pub(crate) key: Id,
+    /// The last publisher of the previous page.
+    pub(crate) after: Option<Id>,
+    pub(crate) quorum: Quorum,
+    /// Whether the read waits for all replicas that answer, even if the quorum needs fewer.
+    pub(crate) is_complete: bool,
+}
+
+impl Read {
+    /// A read of the first page, which ends as early as its quorum allows.
+    pub(crate) const fn first(key: Id, quorum: Quorum) -> Self {
+        Self { key, after: None, quorum, is_complete: false }
+    }
+}
+
 /// Why a request of the host failed. Every request ends, with a result or with one of these.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Failure {
@@ -117,6 +149,14 @@ impl fmt::Display for Failure {
             ),
         }
     }
+}
+
+/// The 64-bit FNV-1a hash of no bytes.
+pub(crate) const FNV_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
+
+/// Continues an FNV-1a hash with more bytes.
+pub(crate) fn fnv(hash: u64, bytes: &[u8]) -> u64 {
+    bytes.iter().fold(hash, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3))
 }
 
 #[cfg(test)]

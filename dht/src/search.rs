@@ -23,6 +23,7 @@ use serde::{Deserialize, Serialize};
 use synod_machine::{Bytes, Wire, cache_lines};
 
 pub use self::active_searches::SEARCHES_MAX;
+pub(crate) use self::catalogue::hash_prefix;
 pub use self::flood::FloodSearch;
 pub use self::index::Index;
 pub use self::neighbours::Sampling;
@@ -226,7 +227,7 @@ impl SharedItems {
 
     /// A digest of the hashes of all shared items. If a server has the same digest, all items are registered there.
     fn digest(&self) -> u64 {
-        self.0.iter().fold(0, |digest, item| digest ^ catalogue::hash_prefix(&item.hash))
+        self.0.iter().fold(0, |digest, item| digest ^ hash_prefix(&item.hash))
     }
 }
 
@@ -235,14 +236,6 @@ impl SharedItems {
 fn hits_encoded_len<N: Wire>(hits: &[Hit<N>]) -> usize {
     let len = |hit: &Hit<N>| hit.item.encoded_len() + hit.holder.encoded_len();
     varint_len(hits.len() as u64) + hits.iter().map(len).sum::<usize>()
-}
-
-fn items_encoded_len(items: &[Item]) -> usize {
-    varint_len(items.len() as u64) + items.iter().map(Wire::encoded_len).sum::<usize>()
-}
-
-fn nodes_encoded_len<N: Wire>(nodes: &[N]) -> usize {
-    varint_len(nodes.len() as u64) + nodes.iter().map(Wire::encoded_len).sum::<usize>()
 }
 
 fn descriptors_encoded_len<N: Wire>(descriptors: &[Descriptor<N>]) -> usize {

@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use synod_machine::{Bytes, Effect, Input, Out, Protocol, Time, Wire};
 
+use crate::Id;
 use crate::gossip::{GossipItem, ItemId};
 
 /// A gossip item that consists of a number.
@@ -34,6 +35,13 @@ impl GossipItem for Note {
 /// Returns the id of the note with this number.
 pub(crate) const fn id(number: u8) -> ItemId {
     Bytes([number; 32])
+}
+
+/// Returns the identifier that begins with this number.
+pub(crate) fn numbered_id(number: usize) -> Id {
+    let mut bytes = Bytes::ZERO;
+    bytes.0[..4].copy_from_slice(&(number as u32).to_be_bytes());
+    bytes.into()
 }
 
 /// Takes one step and returns its effects as text.

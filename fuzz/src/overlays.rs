@@ -71,6 +71,7 @@ pub fn chord() -> Vec<chord::Message> {
     vec![
         Message::Between { node },
         Message::Fetch { number, key },
+        Message::FetchAfter { number, key, after: key },
         Message::Fetched { number, entries: vec![entry()] },
         Message::Hello { node },
         Message::Helpless { number },
@@ -141,6 +142,7 @@ pub fn kademlia() -> Vec<kademlia::Message> {
     vec![
         Message::FindNode { request, node, target: key },
         Message::FindValue { request, node, key },
+        Message::FindValueAfter { request, node, key, after: key.into() },
         Message::Nodes { request, nodes: vec![node] },
         Message::Ping { request, node },
         Message::Pong { request },

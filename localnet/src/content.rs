@@ -119,8 +119,9 @@ pub async fn fetch(peer: &ReachablePeer, hits: &[HitInfo]) -> Result<(Vec<u8>, S
 async fn search_traffic(mode: FindMode, all: &[ReachablePeer]) -> TrafficInfo {
     let overlays = join_all(all.iter().map(|peer| peer.client.overlays())).await;
     let mut sum = TrafficInfo::default();
-    for traffic in overlays.iter().flatten().map(|overlays| &overlays.traffic) {
-        for sent in search_message_kinds(mode).iter().filter_map(|kind| traffic.get(*kind)) {
+    for overlays in overlays.iter().flatten() {
+        let steps = (mode == FindMode::Chord).then_some(&overlays.chord_search_steps);
+        for sent in search_message_kinds(mode).iter().filter_map(|kind| overlays.traffic.get(*kind)).chain(steps) {
             sum.messages += sent.messages;
             sum.bytes += sent.bytes;
         }

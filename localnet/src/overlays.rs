@@ -11,19 +11,11 @@ use synod_node::api::types::{FindMode, NodeRef, OverlaysInfo};
 
 use crate::error::LocalnetError;
 
-/// The kinds of the messages that searches send. Chord and Kademlia also use some of them for maintenance.
+/// The kinds of the messages that only searches send. Those of Chord also take steps, which their peers count as
+/// [`OverlaysInfo::chord_search_steps`].
 pub const fn search_message_kinds(mode: FindMode) -> &'static [&'static str] {
     match mode {
-        FindMode::Chord => &[
-            "chord_step",
-            "chord_next",
-            "chord_owner",
-            "chord_helpless",
-            "chord_fetch",
-            "chord_fetched",
-            "content_ask",
-            "content_have",
-        ],
+        FindMode::Chord => &["chord_fetch", "chord_fetched", "content_ask", "content_have"],
         FindMode::Flood => &["flood_query", "flood_hit", "flood_walk", "flood_check", "flood_checked"],
         FindMode::Index => &["index_ask", "index_answer"],
         FindMode::Kademlia => &["content_ask", "content_have"],

@@ -12,7 +12,7 @@ use synod_ledger::{
 };
 use synod_machine::Bytes;
 use synod_node::config::{
-    ConfigError, DhtKind, GRINDER, GossipKind, MULTI_MINTER, MineWhen, SELFISH_MINER, SearchKind,
+    ConfigError, DhtKind, GRINDER, GossipKind, MULTI_MINTER, MineWhen, SABOTEUR, SELFISH_MINER, SearchKind,
 };
 
 use crate::error::LocalnetError;
@@ -300,6 +300,9 @@ impl Settings {
         if self.light > 0 {
             return setting("light", "0 in a network to play with");
         }
+        if self.prune {
+            return setting("prune", "false in a network to play with, which can return to any block");
+        }
         if !self.adversaries.is_empty() {
             return setting("adversaries", "none in a network to play with");
         }
@@ -321,7 +324,14 @@ impl Settings {
             Consensus::Pow => (self.full_count(), "miners", &[SELFISH_MINER]),
         };
         let names_allowed: Vec<String> = (0..count).map(peer_name).collect();
+        let has_overlays = !self.dht.is_empty() || !self.search.is_empty();
         for (peer, behaviour) in &self.adversaries {
+            if behaviour == SABOTEUR && (0..self.nodes).any(|index| peer_name(index) == *peer) {
+                if has_overlays {
+                    continue;
+                }
+                return Err(LocalnetError::Setting { name: "dht", expected: "an overlay for the saboteur" });
+            }
             if !names_allowed.contains(peer) {
                 let expected = format!("the {role} {} to {}", names_allowed[0], names_allowed[names_allowed.len() - 1]);
                 return Err(LocalnetError::Adversary { expected, got: peer.clone() });

@@ -29,6 +29,9 @@ pub const GRINDER: &str = "grinder";
 /// The adversary that mints on every branch of a proof-of-stake chain.
 pub const MULTI_MINTER: &str = "multi-minter";
 
+/// The adversary that stays in the overlays' tables, but loses records and queries, and forges what it passes on.
+pub const SABOTEUR: &str = "saboteur";
+
 /// The adversary that withholds its blocks on a proof-of-work chain.
 pub const SELFISH_MINER: &str = "selfish-miner";
 
@@ -63,7 +66,7 @@ pub struct Config {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mining: Option<MiningConfig>,
     /// The name of an adversary, for experiments: a validator's behaviour, [`GRINDER`],
-    /// [`MULTI_MINTER`] or [`SELFISH_MINER`]. Honest by default.
+    /// [`MULTI_MINTER`], [`SABOTEUR`] or [`SELFISH_MINER`]. Honest by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub adversary: Option<String>,
     /// Whether it is a light peer, which stores headers only and fetches blocks and payments from others.

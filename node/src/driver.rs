@@ -8,6 +8,7 @@
 mod archive;
 mod clock;
 mod content_requests;
+mod dialler;
 mod disk;
 mod early_reads;
 mod ledger_sharing;
@@ -19,6 +20,7 @@ mod prune;
 mod release;
 mod requests;
 mod submissions;
+mod traffic;
 mod waiting;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -28,7 +30,8 @@ use std::time::{Duration, Instant};
 use synod_consensus::{
     Command as ReplicaCommand, Event as ReplicaEvent, GossipId, Message as ReplicaMessage, Solution,
 };
-use synod_dht::Contact;
+use synod_dht::overlay::ProviderKey;
+use synod_dht::{content_routing, gossip};
 use synod_ledger::{State, Tx};
 use synod_machine::{Effect, Host, Input, Protocol, Reject, WireError};
 use synod_peer::{ChainNode, Command, Event, Message, Peer, Record, codec};
@@ -36,16 +39,19 @@ use tokio::sync::{mpsc, oneshot, watch};
 
 pub use self::archive::Records;
 use self::clock::Clock;
+use self::dialler::Dialler;
 use self::disk::{Batch, Disk};
 use self::early_reads::EarlyReads;
 use self::peer_table::PeerTable;
 pub(crate) use self::play::Play;
 pub use self::release::writes;
 use self::submissions::Submissions;
+pub use self::traffic::OverlayTraffic;
 use crate::config::OverlaysConfig;
 use crate::handle::{EngineRequest, NodeHandle, NodeInfo};
+use crate::metrics::ChainHistograms;
 use crate::miner::{Found, Miner};
-use crate::net::{MessageId, NetCommand, NetEvent, Network, PeerId};
+use crate::net::{self, MessageId, NetCommand, NetEvent, Network, PeerId};
 use crate::store::{Store, StoreError};
 
 /// The maximum number of inputs in one batch. Without a bound, effects could wait for ever behind new input.
@@ -81,6 +87,8 @@ pub(crate) struct EngineParts {
     pub(crate) requests: mpsc::UnboundedReceiver<EngineRequest>,
     /// Publishes events to the API's subscribers.
     pub(crate) handle: NodeHandle,
+    /// The metrics that the engine fills.
+    pub(crate) histograms: ChainHistograms,
     /// The miner threads.
     pub(crate) miner: Miner,
     /// Nonces that the miner has found.
@@ -89,6 +97,10 @@ pub(crate) struct EngineParts {
     pub(crate) info: NodeInfo,
     /// The overlays that the node takes part in.
     pub(crate) overlays: OverlaysConfig,
+    /// The key with which the node signs its provider records.
+    pub(crate) provider_key: ProviderKey,
+    /// The network's limit on connections.
+    pub(crate) connections_max: usize,
     /// Whether the node was started without bootstrap addresses.
     pub(crate) is_first: bool,
     /// The seed of the overlays' random choices.
@@ -145,6 +157,8 @@ struct Engine {
     parts: EngineParts,
     host: Host<Peer>,
     peer_table: PeerTable,
+    dialler: Dialler,
+    traffic: OverlayTraffic,
     disk: Disk,
     /// Effects that wait for the disk, in order.
     effects: Batch,
@@ -175,6 +189,8 @@ pub(crate) fn run(parts: EngineParts) -> Result<(), EngineError> {
     let runtime = runtime.expect("a runtime without I/O needs nothing from the system");
     runtime.block_on(async {
         let mut engine = Engine::start(parts)?;
+        let key = Box::new(engine.parts.provider_key.clone());
+        engine.command(Command::Discovery(content_routing::Command::SignWith(key)));
         engine.start_play();
         engine.serve().await
     })
@@ -195,7 +211,10 @@ impl Engine {
         parts.info.listen = parts.network.listen().iter().map(ToString::to_string).collect();
         let (mut effects, mut early_reads) = (Vec::new(), EarlyReads::default());
         let host = Host::start(peer, clock.now(), |effect| effects.extend(early_reads.take(effect)));
+        let validators = parts.params.neighbours.kept.iter().filter_map(|key| net::peer_of(&key.0.0)).collect();
         Ok(Self {
+            dialler: Dialler::new(Instant::now(), parts.overlays.is_on(), parts.connections_max, validators),
+            traffic: OverlayTraffic::default(),
             disk: Disk::start(Arc::clone(&parts.store)),
             parts,
             host,
@@ -247,12 +266,14 @@ impl Engine {
                 input => self.process_batch(input),
             }
             self.fire_timers();
+            self.tend_overlays();
         }
     }
 
     async fn next(&mut self) -> EngineInput {
         let now = self.clock.now();
         let wait = self.host.next_deadline().map_or(SLEEP_MAX, |at| at.since(now).min(SLEEP_MAX));
+        let wait = self.dialler.tick_at.map_or(wait, |at| wait.min(at.saturating_duration_since(Instant::now())));
         let has_room = self.has_room();
         let parts = &mut self.parts;
         tokio::select! {
@@ -317,28 +338,14 @@ impl Engine {
     /// Decodes the input if it is a frame from a peer. Returns other inputs unchanged.
     fn decode(&mut self, input: EngineInput) -> EngineInput {
         match input {
-            EngineInput::Net(NetEvent::Frame { peer, bytes }) => match codec::decode_message(&bytes) {
-                Ok(message) => self.resolve_nodes(peer, message),
-                Err(error) => EngineInput::InvalidBytes { peer, reason: reject_reason(error) },
-            },
+            EngineInput::Net(NetEvent::Frame { peer, bytes }) => {
+                let message = codec::decode_message(&bytes).map_err(reject_reason);
+                match message.and_then(|message| self.resolve_nodes(peer, message, bytes.len())) {
+                    Ok(message) => EngineInput::Message { peer, message },
+                    Err(reason) => EngineInput::InvalidBytes { peer, reason },
+                }
+            }
             other => other,
-        }
-    }
-
-    /// Replaces the contacts in a message by overlay nodes, with the handles that the peers have in this process.
-    fn resolve_nodes(&mut self, peer: PeerId, message: Message<Contact>) -> EngineInput {
-        let mut is_valid = true;
-        let own = self.peer_table.own();
-        let message = message.map(&mut |contact| {
-            self.peer_table.node_of(&contact).unwrap_or_else(|| {
-                is_valid = false;
-                own
-            })
-        });
-        if is_valid {
-            EngineInput::Message { peer, message }
-        } else {
-            EngineInput::InvalidBytes { peer, reason: Reject::Malformed }
         }
     }
 
@@ -351,6 +358,9 @@ impl Engine {
             EngineInput::Message { peer, message } => {
                 if let Message::Replica(ReplicaMessage::Missing(missing)) = &message {
                     self.log_missing(&peer, missing);
+                }
+                if let Message::Gossip(gossip::Message::Push(synod_peer::Item::Block(block))) = &message {
+                    self.measure_delay(block);
                 }
                 if let Some(from) = self.peer_table.connected_handle(&peer) {
                     self.step(Input::Message { from, message });

@@ -4,7 +4,6 @@
 //! be short. Longer work, such as reading blocks or iterating over all coins, uses a cheap clone or the
 //! [`Archive`] on another thread.
 
-use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -16,11 +15,12 @@ use synod_dht::{ContentRouting, Node};
 use synod_ledger::{
     Address, Block, BlockId, BlockTree, Coin, Height, Mempool, OutPoint, Snapshot, State, Tx, TxId, Undo,
 };
-use synod_machine::{Counters, MessageCount, PeerId as Handle, Time};
+use synod_machine::{Counters, PeerId as Handle, Time};
 use tokio::sync::{Semaphore, broadcast, oneshot};
 
 use crate::api::types::{ApiEvent, ClockWait, RefusedPeer, WaitingInfo};
 use crate::content_requests::ContentRequest;
+use crate::driver::OverlayTraffic;
 use crate::net::{Faults, PeerId};
 use crate::play::PlayRequest;
 use crate::store::{StoreError, StoreSizes};
@@ -203,13 +203,12 @@ pub struct OverlaysView<'a> {
     pub libp2p: bool,
     /// The peers behind the protocol's handles.
     pub names: &'a dyn PeerNames,
+    /// The overlays' messages.
+    pub traffic: &'a OverlayTraffic,
 }
 
-/// Resolves the protocols' handles for peers, and counts the overlays' messages.
+/// Resolves the protocols' handles for peers.
 pub trait PeerNames {
-    /// The number and size of the overlay messages that this peer has sent, by kind.
-    fn traffic(&self) -> &BTreeMap<&'static str, MessageCount>;
-
     /// This peer's overlay node.
     fn own(&self) -> Node;
 

@@ -3,27 +3,52 @@
 //! Most figures are read when `/metrics` is requested: a query to the engine gives a [`Snapshot`], which is
 //! encoded after the registry that libp2p fills.
 
+mod format;
+
 use std::collections::BTreeMap;
-use std::fmt::{self, Write as _};
+use std::fmt;
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric, text};
 use prometheus_client::metrics::counter::{ConstCounter, Counter};
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::ConstGauge;
+use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::metrics::{MetricType, TypedMetric};
 use prometheus_client::registry::{Registry, Unit};
 use synod_ledger::SignatureCount;
 use synod_machine::{Counters, MessageCount, Traffic};
+use sysinfo::{ProcessRefreshKind, ProcessesToUpdate, System};
 
+pub use self::format::Format;
 use crate::handle::{ChainView, FullChainView, View};
 use crate::store::StoreSizes;
 
 /// The content type of the page that [`encode`] returns.
-pub const CONTENT_TYPE: &str = "application/openmetrics-text; version=1.0.0; charset=utf-8";
+pub const CONTENT_TYPE: &str = Format::OpenMetrics.content_type();
 
 /// Submitted payments by result: `accepted`, or the code of the refusal.
 pub type Submits = Family<[(&'static str, String); 1], Counter>;
+
+/// The histograms that the engine fills as blocks arrive.
+#[derive(Clone, Debug)]
+pub(crate) struct ChainHistograms {
+    pub(crate) block_delay: Histogram,
+    pub(crate) reorganisation_depth: Histogram,
+}
+
+impl ChainHistograms {
+    pub(crate) fn new(registry: &mut Registry) -> Self {
+        // From 5 ms to 41 s, and from 1 to 128 blocks.
+        let block_delay = Histogram::new(exponential_buckets(0.005, 2.0, 14));
+        let reorganisation_depth = Histogram::new(exponential_buckets(1.0, 2.0, 8));
+        let help = "Time from the date in a block's header to its first arrival by gossip";
+        registry.register_with_unit("synod_block_delay", help, Unit::Seconds, block_delay.clone());
+        let help = "Reorganisations, by the number of blocks that left the main chain";
+        registry.register("synod_reorganisation_depth", help, reorganisation_depth.clone());
+        Self { block_delay, reorganisation_depth }
+    }
+}
 
 /// The engine's figures at one time.
 #[derive(Clone, Debug)]
@@ -74,8 +99,19 @@ impl Snapshot {
     }
 }
 
-/// Encodes the page: libp2p's `registry`, `submits`, the snapshot and the store's size.
+/// Encodes the page as OpenMetrics: libp2p's `registry`, `submits`, the snapshot and the store's size.
 pub fn encode(
+    registry: &Registry,
+    submits: &Submits,
+    snapshot: Snapshot,
+    sizes: StoreSizes,
+) -> Result<String, fmt::Error> {
+    encode_as(Format::OpenMetrics, registry, submits, snapshot, sizes)
+}
+
+/// Like [`encode`], in the given format.
+pub fn encode_as(
+    format: Format,
     registry: &Registry,
     submits: &Submits,
     snapshot: Snapshot,
@@ -87,8 +123,7 @@ pub fn encode(
     let mut page = String::new();
     text::encode_registry(&mut page, registry)?;
     text::encode_registry(&mut page, &own_registry)?;
-    page.write_str("# EOF\n")?;
-    Ok(page)
+    Ok(format.page(&page))
 }
 
 #[derive(Debug)]
@@ -152,6 +187,13 @@ impl SnapshotCollector {
         writer.counter("synod_signatures_checked", help, signatures.checked)?;
         writer.counter("synod_hashes", "Hashes tried since the start", snapshot.hashes_total)?;
         writer.gauge("synod_hash_rate", "Hashes per second over the last five seconds", None, snapshot.hash_rate)?;
+        if let Some((cpu_seconds, memory_bytes)) = process_usage() {
+            let help = "Processor time of the process since the start";
+            let cpu =
+                writer.0.encode_descriptor("synod_process_cpu", help, Some(&Unit::Seconds), MetricType::Counter)?;
+            ConstCounter::new(cpu_seconds).encode(cpu)?;
+            writer.gauge("synod_process_memory", "Resident memory of the process", Some(&Unit::Bytes), memory_bytes)?;
+        }
         let help = "Time since the start";
         writer.gauge("synod_uptime", help, Some(&Unit::Seconds), snapshot.uptime_seconds)?;
         writer.gauge("synod_store_file", "Size of the store's file", Some(&Unit::Bytes), self.sizes.file_bytes)?;
@@ -159,6 +201,14 @@ impl SnapshotCollector {
         let help = "Entries in the store's index of transactions";
         writer.gauge("synod_store_index_entries", help, None, self.sizes.index_entries)
     }
+}
+
+/// The processor time of this process in seconds, and its resident memory in bytes.
+fn process_usage() -> Option<(f64, u64)> {
+    let (pid, mut system) = (sysinfo::get_current_pid().ok()?, System::new());
+    let kind = ProcessRefreshKind::nothing().with_cpu().with_memory().without_tasks();
+    system.refresh_processes_specifics(ProcessesToUpdate::Some(&[pid]), true, kind);
+    system.process(pid).map(|process| (process.accumulated_cpu_time() as f64 / 1_000.0, process.memory()))
 }
 
 /// Selects the count of the messages sent, or of those received, from the traffic of one kind.

@@ -16,10 +16,12 @@ mod event_queue;
 pub mod frame;
 mod guard;
 mod identity;
+mod kademlia;
 mod metrics;
 mod peer_discovery;
 mod peers;
 mod provide;
+mod provider_store;
 mod session;
 mod shape;
 mod subscriptions;
@@ -49,6 +51,7 @@ pub use identity::{Identity, IdentityError, peer_of, public_key_of};
 use metrics::Metrics;
 use peer_discovery::{Bootstrap, RandomWalks};
 use peers::Peers;
+pub(crate) use peers::is_dialable;
 use provide::Queries;
 use shape::Links;
 use table::Table;
@@ -135,8 +138,11 @@ pub enum NetCommand {
         query: u64,
         /// The key.
         key: Bytes<32>,
+        /// Whether to ask all closest nodes. Otherwise the first node with records ends the lookup.
+        is_complete: bool,
     },
-    /// Publish or withdraw this node's provider record of a key in the chain's Kademlia.
+    /// Begin or end to publish this node's provider record of a key in the chain's Kademlia. A key that was provided
+    /// several times is published until it has been withdrawn as often.
     Provide {
         /// The key.
         key: Bytes<32>,
@@ -194,6 +200,8 @@ pub enum NetEvent {
         peer: PeerId,
         /// The reason.
         error: String,
+        /// Whether a limit on connections has refused it, here or at the peer. The peer is then probably alive.
+        is_refused: bool,
     },
     /// The network has learned the addresses of a peer.
     Discovered {
@@ -201,6 +209,8 @@ pub enum NetEvent {
         peer: PeerId,
         /// Its addresses.
         addresses: Vec<Multiaddr>,
+        /// Whether another node has named the addresses, so that they may be false.
+        is_hearsay: bool,
     },
     /// A peer disconnected. No more frames arrive from it until its next [`NetEvent::Up`].
     Down {
@@ -450,7 +460,7 @@ pub async fn start(
         requested_peers: BTreeSet::new(),
         cut_off_peers: BTreeMap::new(),
         queued_gossip: VecDeque::new(),
-        queries: Queries::default(),
+        queries: Queries::new(Instant::now()),
         config,
     };
     task.begin(listening.early_events);

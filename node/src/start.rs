@@ -23,9 +23,10 @@ use tokio::sync::{mpsc, oneshot, watch};
 pub use self::params::mesh_params;
 use self::params::{check_adversary, params};
 use crate::api;
-use crate::config::{Config, ConfigError, DhtKind, MiningConfig, RunFile, load_genesis};
+use crate::config::{Config, ConfigError, DhtKind, MiningConfig, RunFile, SABOTEUR, load_genesis};
 use crate::driver::{self, EngineError, Records};
 use crate::handle::{NodeHandle, NodeInfo, Stopped};
+use crate::metrics::ChainHistograms;
 use crate::miner::Miner;
 use crate::net::{self, Identity, IdentityError, NetConfig, NetError, Network};
 use crate::store::{Store, StoreError, StoreIdentity, Write};
@@ -184,17 +185,24 @@ pub fn run(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), StartE
     runtime.block_on(serve(config, on_ready))
 }
 
+/// Opens the node's key and its store, and creates them at the first start.
+fn open_data(config: &Config, chain: &Chain, key_path: &Path) -> Result<(Identity, Arc<Store>), StartError> {
+    let data_error = |source| StartError::Data { path: config.data.clone(), source };
+    std::fs::create_dir_all(&config.data).map_err(data_error)?;
+    let identity = Identity::load_or_create(key_path)?;
+    let store = open_store(config, chain, &identity, Identity::is_unused(key_path))?;
+    Identity::use_up(key_path).map_err(data_error)?;
+    Ok((identity, Arc::new(store)))
+}
+
 async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), StartError> {
     let genesis = load_genesis(&config.genesis)?;
     let chain = Chain::real(genesis).map_err(|source| StartError::Chain { path: config.genesis.clone(), source })?;
     check_adversary(&config, &chain)?;
     play::check(&config, &chain)?;
     let data_error = |source| StartError::Data { path: config.data.clone(), source };
-    std::fs::create_dir_all(&config.data).map_err(data_error)?;
     let key_path = config.data.join("identity.key");
-    let identity = Identity::load_or_create(&key_path)?;
-    let store = Arc::new(open_store(&config, &chain, &identity, Identity::is_unused(&key_path))?);
-    Identity::use_up(&key_path).map_err(data_error)?;
+    let (identity, store) = open_data(&config, &chain, &key_path)?;
     let listener = bind(config.api).await?;
     let access = api::Access::load(&config).map_err(data_error)?;
     let (stop_sender, stop) = watch::channel(false);
@@ -219,6 +227,7 @@ async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), St
         net_events,
         requests,
         handle: handle.clone(),
+        histograms: ChainHistograms::new(&mut registry),
         miner: miner(config.mining.as_ref(), &identity, move |found| {
             // This fails only if the engine has ended.
             let _ = found_sender.send(found);
@@ -226,6 +235,8 @@ async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), St
         found_nonces: found,
         info: info(&config, &identity),
         overlays: config.overlays.clone(),
+        provider_key: synod_dht::overlay::ProviderKey::new(identity.secret(), chain.genesis().digest()),
+        connections_max: config.network.connections_max,
         is_first: config.bootstrap.is_empty(),
         play: play::start(&config, &chain),
         seed: (seed_of(&identity), unix_ms()),
@@ -359,7 +370,8 @@ fn net_config(config: &Config, chain: &Chain, identity: &Identity) -> Result<Net
         gossip_subscribed: !config.light,
         gossip_signed: config.network.gossip_signed,
         kad_public: config.network.kad_public,
-        kad_providers: config.overlays.dht.contains(&DhtKind::Kademlia),
+        kad_providers: config.overlays.dht.contains(&DhtKind::Kademlia)
+            && config.adversary.as_deref() != Some(SABOTEUR),
         frame_bytes_max: synod_peer::Message::<synod_dht::Contact>::BYTES_MAX,
         blocks_bytes_max: BLOCK_BYTES_MAX,
         transactions_bytes_max: TX_BYTES_MAX,

@@ -7,7 +7,10 @@
 use alloc::vec::Vec;
 
 use synod_consensus::Message as ReplicaMessage;
+use synod_dht::content_routing::Message as OverlayMessage;
 use synod_dht::gossip::Message as GossipMessage;
+use synod_dht::search::{flood, index, superpeer};
+use synod_dht::{chord, content, kademlia};
 use synod_ledger::{Block, BlockId, Signature, Tx};
 use synod_machine::{Bytes, Effect, Out};
 
@@ -47,6 +50,9 @@ pub enum Behaviour {
     /// Which blocks are secret is not stored on disk. After a restart the peer publishes all blocks that it has, and
     /// withholds only new ones.
     Selfish,
+    /// Keeps its place in the overlays' tables, but answers searches with nothing, forwards no queries, and forges the
+    /// provider records that it passes on.
+    Sabotage,
 }
 
 /// How many times [`Behaviour::Repeat`] sends each message.
@@ -64,6 +70,7 @@ impl Behaviour {
             | Self::Honest
             | Self::Mute
             | Self::Repeat
+            | Self::Sabotage
             | Self::Selfish => false,
         }
     }
@@ -84,6 +91,7 @@ impl Behaviour {
             Self::MultiMint if matches!(message, Message::Replica(ReplicaMessage::Evidence(_))) => Vec::new(),
             Self::Mute => Vec::new(),
             Self::Repeat => alloc::vec![message; REPEATS],
+            Self::Sabotage => sabotage(message).into_iter().collect(),
             Self::Accuse | Self::Deny | Self::Grind | Self::Hoard | Self::Honest | Self::MultiMint | Self::Selfish => {
                 alloc::vec![message]
             }
@@ -149,6 +157,32 @@ fn corrupt(message: Message) -> Message {
         }
         Message::Discovery(_) | Message::Gossip(_) | Message::Replica(_) => message,
     }
+}
+
+fn sabotage(mut message: Message) -> Option<Message> {
+    let Message::Discovery(overlay_message) = &mut message else { return Some(message) };
+    match &mut **overlay_message {
+        OverlayMessage::Chord(chord::Message::Fetched { entries, .. }) => entries.clear(),
+        OverlayMessage::Chord(chord::Message::Store { entries, .. }) => {
+            entries.iter_mut().for_each(|entry| entry.version ^= 1)
+        }
+        OverlayMessage::Content(content::Message::Have { items, .. }) => items.clear(),
+        OverlayMessage::Flood(flood::Message::Hit { .. } | flood::Message::Query { .. })
+        | OverlayMessage::Superpeer(superpeer::Message::Hit { hops: 1.., .. } | superpeer::Message::Query { .. }) => {
+            return None;
+        }
+        OverlayMessage::Index(index::Message::Answer { hits, .. })
+        | OverlayMessage::Superpeer(superpeer::Message::Hit { hits, .. }) => hits.clear(),
+        OverlayMessage::Kademlia(kademlia::Message::Store { held, .. }) => held.entry.version ^= 1,
+        OverlayMessage::Kademlia(kademlia::Message::Values { values, .. }) => values.clear(),
+        OverlayMessage::Chord(_)
+        | OverlayMessage::Content(_)
+        | OverlayMessage::Flood(_)
+        | OverlayMessage::Index(_)
+        | OverlayMessage::Kademlia(_)
+        | OverlayMessage::Superpeer(_) => {}
+    }
+    Some(message)
 }
 
 fn with_wrong_root(block: &Block) -> Block {

@@ -2,6 +2,7 @@
 
 use synod_localnet::settings::Gossip;
 
+use crate::outside::{NetDir, get, text};
 use crate::support::{Net, metric, wait};
 
 /// Checks that payments are confirmed with this gossip protocol and that its messages are counted by kind.
@@ -45,4 +46,21 @@ async fn gossipsub_messages_are_counted_by_topic() {
     })
     .await;
     assert_eq!(metric(&url, "synod_messages_", "kind=\"push").await, 0.0, "our own gossip protocols must be off");
+}
+
+/// Peers that start together often dial each other at once. Nobody mines, so only gossip can spread a payment.
+/// `SYNOD_SMALL_NETWORKS` sets the number of networks.
+#[tokio::test]
+async fn every_peer_of_a_small_network_hears_every_other() {
+    let networks = std::env::var("SYNOD_SMALL_NETWORKS").map_or(6, |count| count.parse().expect("a number"));
+    for number in 0..networks {
+        let net = NetDir::new();
+        let apis = net.up(&format!("--nodes {} --hash-rate 0", 2 + number % 3));
+        for (peer, payer) in (1..=apis.len()).zip(["alice", "bob", "carol", "dave"]) {
+            let sent = net.run(&format!("tx send --from {payer} --to erin --amount 1 --peer peer{peer}"));
+            let path = format!("/v1/transactions/{}", text(&sent["id"]));
+            let state = format!("all peers of network {number} to hear peer{peer}");
+            wait(&state, async || apis.iter().all(|api| get(api, &path)["status"].is_string())).await;
+        }
+    }
 }

@@ -47,6 +47,11 @@ pub(crate) fn get(api: &str, path: &str) -> Value {
     request(api, path, "").ok().and_then(|body| serde_json::from_reader(body).ok()).unwrap_or_default()
 }
 
+/// The text at a path of the API. Each line of `headers` ends with CR LF.
+pub(crate) fn page(api: &str, path: &str, headers: &str) -> String {
+    request(api, path, headers).and_then(io::read_to_string).expect("the peer answers")
+}
+
 /// The data of the server-sent events at a path. Each line of `headers` ends with CR LF.
 pub(crate) fn events(api: &str, path: &str, headers: &str) -> impl Iterator<Item = Value> + use<> {
     let lines = request(api, path, headers).expect("the peer answers").lines().map_while(Result::ok);

@@ -4,9 +4,9 @@
 use synod_machine::{Out, PeerId, Reject, Time};
 
 use super::Chord;
+use super::RequestKind;
 use super::lookup::LookupPurpose;
 use super::message::{FINGERS_SENT_MAX, Message};
-use super::requests::RequestKind;
 use super::ring::Ring;
 use crate::overlay::{Id, Node};
 

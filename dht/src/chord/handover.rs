@@ -9,12 +9,12 @@ use core::mem;
 
 use synod_machine::{Out, PeerId, Reject, Time};
 
+use super::RequestKind;
 use super::lookup::{LookupPurpose, Replicas};
 use super::message::{Message, OFFERED_MAX, Record};
-use super::requests::RequestKind;
-use super::store::{MergeResult, digest, fault};
 use super::{Chord, State, Timer, record_key};
-use crate::overlay::{Entry, Id, Node};
+use crate::overlay::provider::provider_expiry;
+use crate::overlay::{ENTRIES_MAX, Entry, FNV_BASIS, Id, Lease, Node, PutResult, fnv};
 
 /// The transfer of an arc's entries to one node.
 #[derive(Debug)]
@@ -35,8 +35,10 @@ pub(super) struct Handover {
     transfers: Vec<Transfer>,
     /// The keys of the current offer.
     batch: Vec<Id>,
-    /// The number of keys in the batch whose entries were sent and not confirmed yet.
-    unconfirmed: u8,
+    /// The number of pages of entries that were sent and not confirmed yet.
+    unconfirmed: u16,
+    /// One bit for each key of the batch, which is set if the receiver has not stored all its entries.
+    refused: u32,
     /// The beginning of the arc that is searched for misplaced keys, while the search is in progress.
     misplaced_from: Option<Id>,
     /// When the replicas are checked next.
@@ -68,9 +70,14 @@ impl Chord {
         self.start_transfer(now, out);
     }
 
+    /// Returns the first stored key after `begin` on the circle, if it lies in the arc (`begin`, `end`].
+    fn next_key(&self, begin: Id, end: Id) -> Option<Id> {
+        self.store.keys_after(Some(begin)).chain(self.store.keys()).next().filter(|key| key.in_arc(begin, end))
+    }
+
     fn add_transfer(&mut self, new: Transfer) {
         let is_same = |other: &Transfer| other.to == new.to && other.cursor == new.cursor && other.end == new.end;
-        let is_empty = new.cursor == new.end || self.store.next(new.cursor, new.end).is_none();
+        let is_empty = new.cursor == new.end || self.next_key(new.cursor, new.end).is_none();
         let is_to_self = new.to.id == self.ring.own.id;
         let transfers = &mut self.handover.transfers;
         if !is_to_self && !is_empty && transfers.len() < TRANSFERS_MAX && !transfers.iter().any(is_same) {
@@ -101,7 +108,7 @@ impl Chord {
             let mut keys = Vec::new();
             while keys.len() < OFFERED_MAX
                 && cursor != transfer.end
-                && let Some(key) = self.store.next(cursor, transfer.end)
+                && let Some(key) = self.next_key(cursor, transfer.end)
             {
                 keys.push((key, digest(self.store.get(key))));
                 cursor = key;
@@ -150,16 +157,14 @@ impl Chord {
             self.handover.batch = batch;
             return self.abort_transfer(now, out);
         }
-        for (index, key) in (0_u8..).zip(&batch) {
-            if wanted >> index & 1 == 0 {
-                // The receiver has the same entries.
-                self.delete_if_moved(*key, out);
-                continue;
+        self.handover.refused = 0;
+        for (index, &key) in (0_u8..).zip(&batch).filter(|(index, _)| wanted >> index & 1 == 1) {
+            let pages: Vec<Vec<Entry>> = self.store.get(key).chunks(ENTRIES_MAX).map(<[Entry]>::to_vec).collect();
+            for entries in pages {
+                self.handover.unconfirmed += 1;
+                let store = |number| Message::Store { number, key, entries };
+                self.send_request(now, request.node, RequestKind::HandOver(index), out, store);
             }
-            self.handover.unconfirmed += 1;
-            let (key, entries) = (*key, self.store.get(*key).to_vec());
-            let store = |number| Message::Store { number, key, entries };
-            self.send_request(now, request.node, RequestKind::HandOver(index), out, store);
         }
         self.handover.batch = batch;
         if self.handover.unconfirmed == 0 {
@@ -169,26 +174,24 @@ impl Chord {
 
     /// The receiver has stored or refused the entries of the batch's key at `index`, or did not answer.
     pub(super) fn on_handed_over(&mut self, now: Time, index: u8, is_stored: bool, out: &mut Out<Self>) {
-        let key = self.handover.batch.get(usize::from(index)).copied();
-        if let Some(key) = key.filter(|_| is_stored) {
-            self.delete_if_moved(key, out);
-        }
+        self.handover.refused |= u32::from(!is_stored) << index;
         self.handover.unconfirmed = self.handover.unconfirmed.saturating_sub(1);
         if self.handover.unconfirmed == 0 {
             self.end_batch(now, out);
         }
     }
 
-    fn delete_if_moved(&mut self, key: Id, out: &mut Out<Self>) {
-        let deletes = self.handover.transfers.first().is_some_and(|transfer| transfer.deletes);
-        if deletes && self.store.remove(key) {
-            out.forget(record_key(key));
-        }
-    }
-
+    /// Moves on to the next keys. Misplaced keys that the receiver has are deleted.
     fn end_batch(&mut self, now: Time, out: &mut Out<Self>) {
-        if let (Some(transfer), Some(last)) = (self.handover.transfers.first_mut(), self.handover.batch.last()) {
-            transfer.cursor = *last;
+        let Handover { transfers, batch, refused, .. } = &mut self.handover;
+        if let Some(transfer) = transfers.first_mut() {
+            for (index, &key) in batch.iter().enumerate() {
+                transfer.cursor = key;
+                let is_moved = transfer.deletes && *refused >> index & 1 == 0;
+                if is_moved && self.store.remove_key(key) {
+                    out.forget(record_key(key));
+                }
+            }
         }
         self.send_offer(now, out);
     }
@@ -203,7 +206,7 @@ impl Chord {
 
     /// Schedules a repair soon, because this node's neighbours have changed.
     pub(super) fn repair_soon(&mut self, now: Time, out: &mut Out<Self>) {
-        if self.store.len() == 0 || !self.is_member() {
+        if self.store.is_empty() || !self.is_member() {
             return;
         }
         let at = now + self.request_timeout * REPAIR_DELAY_FACTOR;
@@ -213,11 +216,12 @@ impl Chord {
         }
     }
 
-    /// Offers this node's keys to their replicas, and starts a search for misplaced keys.
+    /// Sweeps out expired entries, offers this node's keys to their replicas, and starts a search for misplaced keys.
     pub(super) fn on_repair(&mut self, now: Time, out: &mut Out<Self>) {
         self.handover.repair_at = now + self.random_interval(self.config.repair);
         out.set(Timer::Repair, self.handover.repair_at);
-        if !self.is_member() || self.store.len() == 0 {
+        self.store.sweep(now);
+        if !self.is_member() || self.store.is_empty() {
             return;
         }
         if let Some(predecessor) = self.ring.predecessor() {
@@ -241,7 +245,7 @@ impl Chord {
         if from == predecessor.id || self.has_lookup(|purpose| matches!(purpose, LookupPurpose::Misplaced)) {
             return;
         }
-        let Some(key) = self.store.next(from, predecessor.id) else { return };
+        let Some(key) = self.next_key(from, predecessor.id) else { return };
         self.handover.misplaced_from = Some(from);
         let id = self.new_lookup(key, self.config.replicas, None, LookupPurpose::Misplaced);
         self.continue_lookup(now, id, out);
@@ -259,7 +263,8 @@ impl Chord {
             self.handover.misplaced_from = None;
             return;
         }
-        let deletes = more.iter().all(|node| node.id != own);
+        // Provider records are left to expire, because the answer may be a lie.
+        let deletes = self.store.providers.is_none() && more.iter().all(|node| node.id != own);
         self.add_transfer(Transfer { to: owner, cursor, end: owner.id, deletes });
         self.start_transfer(now, out);
         let has_more = self.ring.predecessor().is_some_and(|node| owner.id.is_between(cursor, node.id));
@@ -267,20 +272,53 @@ impl Chord {
         self.find_misplaced(now, out);
     }
 
-    pub(super) fn on_store(&mut self, from: PeerId, number: u32, key: Id, entries: &[Entry], out: &mut Out<Self>) {
-        if let Some(reason) = fault(entries) {
+    pub(super) fn on_store(
+        &mut self,
+        now: Time,
+        from: PeerId,
+        number: u32,
+        key: Id,
+        entries: &[Entry],
+        out: &mut Out<Self>,
+    ) {
+        if let Some(reason) = self.store.fault(key, None, entries.iter()) {
             return out.reject(from, reason);
         }
-        let kept = self.is_member() && self.store_entries(key, entries, out);
+        let kept = self.is_member() && self.store_entries(now, from, key, entries, out);
         out.send(from, Message::Stored { number, kept });
     }
 
-    /// Stores entries, and writes changes to disk before any message reports them. Returns whether there was room.
-    pub(super) fn store_entries(&mut self, key: Id, entries: &[Entry], out: &mut Out<Self>) -> bool {
-        let result = self.store.merge(key, entries);
-        if result == MergeResult::Changed {
+    /// Stores entries, and writes changes to disk before any message reports them. Returns whether this node has all
+    /// of them, or later ones.
+    pub(super) fn store_entries(
+        &mut self,
+        now: Time,
+        sender: PeerId,
+        key: Id,
+        entries: &[Entry],
+        out: &mut Out<Self>,
+    ) -> bool {
+        let (is_soft, replicas) = (self.store.providers.is_some(), self.config.replicas);
+        let (mut is_changed, mut has_all) = (false, true);
+        for entry in entries {
+            let expiry = if is_soft { provider_expiry(now, entry) } else { Some(Time::MAX) };
+            let result = expiry.map(|expires_at| self.store.put(key, entry, Lease { expires_at, replicas, sender }));
+            is_changed |= result == Some(PutResult::Added);
+            has_all &= result.is_some_and(|result| result != PutResult::Full);
+        }
+        if is_changed && !is_soft {
             out.persist(record_key(key), Record(self.store.get(key).to_vec()));
         }
-        result != MergeResult::Full
+        has_all
     }
+}
+
+/// Returns a hash of the entries, by which replicas find out whether they store the same. It does not resist deliberate
+/// collisions, and need not: only honest replicas rely on it.
+pub(super) fn digest(entries: &[Entry]) -> u64 {
+    entries.iter().fold(FNV_BASIS, |hash, entry| {
+        let hash = fnv(hash, synod_machine::Bytes::from(entry.publisher).as_slice());
+        let hash = fnv(fnv(hash, &entry.version.to_le_bytes()), &(entry.value.len() as u64).to_le_bytes());
+        fnv(hash, &entry.value)
+    })
 }

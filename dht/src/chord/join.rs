@@ -4,11 +4,11 @@ use alloc::vec::Vec;
 
 use synod_machine::{Out, PeerId, Time};
 
+use super::RequestKind;
 use super::fingers::FixFingers;
 use super::lookup::LookupPurpose;
 use super::merge::LOST_NODES_MAX;
 use super::message::Message;
-use super::requests::RequestKind;
 use super::stabilise::RoundState;
 use super::{Chord, Event, State, Timer};
 use crate::overlay::{Cost, Failure, Node};
@@ -73,9 +73,7 @@ impl Chord {
         let State::Joining(joining) = &mut self.state else { return };
         let sum = &mut joining.cost;
         sum.hops = cost.hops;
-        sum.messages += cost.messages;
-        sum.asked += cost.asked;
-        sum.timeouts += cost.timeouts;
+        sum.add(cost);
         let Ok(node) = found else { return self.join_via_next(now, out) };
         joining.successor = Some(node);
         sum.messages += 1;

@@ -8,9 +8,9 @@ use core::mem;
 
 use synod_machine::{Out, PeerId, Reject, Time};
 
+use super::RequestKind;
 use super::message::{AVOIDED_MAX, HOPS_MAX, Message};
 use super::quorum::QuorumState;
-use super::requests::RequestKind;
 use super::ring::NextHop;
 use super::{Chord, Event, LookupStyle};
 use crate::overlay::{Cost, Failure, Id, Node, QueryId, Quorum};
@@ -37,8 +37,6 @@ pub(super) struct Lookup {
 pub(super) enum LookupPurpose {
     /// Finds the finger for `2^exponent`.
     Finger(u32),
-    /// Reads entries for the host.
-    Get(QueryId, QuorumState),
     /// Finds this node's successor in order to join.
     Join,
     /// Finds a key's owner for the host.
@@ -47,8 +45,8 @@ pub(super) enum LookupPurpose {
     MergeRings,
     /// Finds the owner of entries that are stored on this node by mistake.
     Misplaced,
-    /// Writes an entry for the host.
-    Put(QueryId, QuorumState),
+    /// Reads or writes entries for the host.
+    Quorum(QuorumState),
     /// Finds a key's owner for the host recursively, after this number of failed attempts.
     Recursive(QueryId, u8),
 }
@@ -67,7 +65,7 @@ pub(super) type Replicas = (Node, Vec<Node>);
 impl LookupPurpose {
     const fn is_for_host(&self) -> bool {
         match self {
-            Self::Get(..) | Self::Lookup(_) | Self::Put(..) | Self::Recursive(..) => true,
+            Self::Lookup(_) | Self::Quorum(_) | Self::Recursive(..) => true,
             Self::Finger(_) | Self::Join | Self::MergeRings | Self::Misplaced => false,
         }
     }
@@ -103,15 +101,8 @@ impl Chord {
         self.last_lookup = self.last_lookup.wrapping_add(1);
         // Other nodes may know this node from an earlier time on the ring. They must not return it as its own
         // successor.
-        let avoid = match purpose {
-            LookupPurpose::Join | LookupPurpose::MergeRings => [self.ring.own.id].to_vec(),
-            LookupPurpose::Finger(_)
-            | LookupPurpose::Get(..)
-            | LookupPurpose::Lookup(_)
-            | LookupPurpose::Misplaced
-            | LookupPurpose::Put(..)
-            | LookupPurpose::Recursive(..) => Vec::new(),
-        };
+        let is_own = matches!(purpose, LookupPurpose::Join | LookupPurpose::MergeRings);
+        let avoid = if is_own { [self.ring.own.id].to_vec() } else { Vec::new() };
         let path = Vec::with_capacity(PATH_CAPACITY);
         let cost = Cost::default();
         if self.lookups.is_empty() {
@@ -276,7 +267,7 @@ impl Chord {
     pub(super) fn on_path_end(&mut self, now: Time, id: u32, result: Result<Replicas, Failure>, out: &mut Out<Self>) {
         let Some(index) = self.lookup_index(id) else { return };
         match (&self.lookups[index].purpose, &result) {
-            (LookupPurpose::Get(..) | LookupPurpose::Put(..), _) => self.on_replicas(now, index, result, out),
+            (LookupPurpose::Quorum(_), _) => self.on_replicas(now, index, result, out),
             (LookupPurpose::Lookup(_) | LookupPurpose::Recursive(..), Ok((owner, _)))
                 if owner.id != self.ring.own.id =>
             {
@@ -342,7 +333,7 @@ impl Chord {
             LookupPurpose::Finger(exponent) => {
                 self.on_finger_found(now, exponent, result.ok().map(|(node, _)| node), out);
             }
-            LookupPurpose::Get(..) | LookupPurpose::Put(..) => unreachable!("reads and writes end in `end_quorum`"),
+            LookupPurpose::Quorum(_) => unreachable!("reads and writes end in `end_quorum`"),
             LookupPurpose::Join => self.on_successor_found(now, lookup.cost, result.map(|(node, _)| node), out),
             LookupPurpose::Lookup(query) | LookupPurpose::Recursive(query, _) => {
                 let result = result.map(|(node, _)| node);
@@ -378,19 +369,10 @@ impl Chord {
                 | LookupPurpose::Join
                 | LookupPurpose::MergeRings
                 | LookupPurpose::Misplaced => {}
-                LookupPurpose::Get(query, state) => {
-                    if !state.is_answered {
-                        out.emit(Event::Got { query, result: Err(failure), cost });
-                    }
-                }
                 LookupPurpose::Lookup(query) | LookupPurpose::Recursive(query, _) => {
                     out.emit(Event::LookedUp { query, result: Err(failure), cost });
                 }
-                LookupPurpose::Put(query, state) => {
-                    if !state.is_answered {
-                        out.emit(Event::Put { query, result: Err(failure), cost });
-                    }
-                }
+                LookupPurpose::Quorum(mut state) => state.answer(Err(failure), cost, out),
             }
         }
     }

@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use synod_machine::Wire;
 
-use crate::gossip::varint_len;
-use crate::overlay::{ENTRIES_MAX, Entry, Id, Node, Quorum};
+use crate::gossip::{list_len, varint_len};
+use crate::overlay::{ENTRIES_MAX, Entry, Id, Node, PUBLISHERS_MAX, Quorum};
 
 /// A message between Chord nodes. `N` is the type that represents a node. Each request has a number, which its answer
 /// repeats.
@@ -17,14 +17,14 @@ pub enum Message<N = Node> {
         /// The node that may lie between them.
         node: N,
     },
-    /// Requests the entries under a key.
+    /// Requests the first page of the entries under a key.
     Fetch {
         /// The request's number.
         number: u32,
         /// The key.
         key: Id,
     },
-    /// Answers `Fetch`.
+    /// Answers `Fetch` or `FetchAfter`.
     Fetched {
         /// The request's number.
         number: u32,
@@ -176,6 +176,15 @@ pub enum Message<N = Node> {
         /// One bit per offered key, the lowest for the first. It is set if the sender lacks the entries.
         keys: u32,
     },
+    /// Requests a further page of the entries under a key.
+    FetchAfter {
+        /// The request's number.
+        number: u32,
+        /// The key.
+        key: Id,
+        /// The last publisher of the previous page.
+        after: Id,
+    },
 }
 
 /// The maximum length of a successor list.
@@ -197,6 +206,7 @@ impl<N> Message<N> {
         match self {
             Self::Between { node } => Message::Between { node: f(node) },
             Self::Fetch { number, key } => Message::Fetch { number, key },
+            Self::FetchAfter { number, key, after } => Message::FetchAfter { number, key, after },
             Self::Fetched { number, entries } => Message::Fetched { number, entries },
             Self::Hello { node } => Message::Hello { node: f(node) },
             Self::Helpless { number } => Message::Helpless { number },
@@ -252,7 +262,7 @@ impl<N: Wire> Wire for Message<N> {
     fn kind(&self) -> &'static str {
         match self {
             Self::Between { .. } => "chord_between",
-            Self::Fetch { .. } => "chord_fetch",
+            Self::Fetch { .. } | Self::FetchAfter { .. } => "chord_fetch",
             Self::Fetched { .. } => "chord_fetched",
             Self::Hello { .. } => "chord_hello",
             Self::Helpless { .. } => "chord_helpless",
@@ -283,6 +293,7 @@ impl<N: Wire> Wire for Message<N> {
         1 + match self {
             Self::Between { node } | Self::Hello { node } => node.encoded_len(),
             Self::Fetch { number, .. } => int(number) + ID_BYTES,
+            Self::FetchAfter { number, .. } => int(number) + 2 * ID_BYTES,
             Self::Fetched { number, entries } => int(number) + list_len(entries),
             Self::Helpless { number } | Self::Ping { number } | Self::Same { number } | Self::Table { number } => {
                 int(number)
@@ -312,17 +323,13 @@ impl<N: Wire> Wire for Message<N> {
     }
 }
 
-fn list_len<T: Wire>(values: &[T]) -> usize {
-    varint_len(values.len() as u64) + values.iter().map(T::encoded_len).sum::<usize>()
-}
-
 /// The record on disk: all entries under one key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Record(pub Vec<Entry>);
 
 impl Wire for Record {
-    const BYTES_MAX: usize = 1 + ENTRIES_MAX * Entry::BYTES_MAX;
+    const BYTES_MAX: usize = 1 + PUBLISHERS_MAX * Entry::BYTES_MAX;
 
     fn kind(&self) -> &'static str {
         "chord_entries"

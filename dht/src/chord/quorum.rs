@@ -7,28 +7,24 @@ use synod_machine::{Out, PeerId, Reject, Time};
 
 use super::lookup::{LookupPurpose, Replicas};
 use super::message::Message;
-use super::requests::RequestKind;
-use super::store::{fault, merge};
-use super::{Chord, Event};
-use crate::overlay::{Cost, ENTRY_BYTES_MAX, Entry, Failure, Id, Node, QueryId, Quorum};
+use super::{Chord, Event, RequestKind};
+use crate::overlay::store::combine_pages;
+use crate::overlay::{Cost, ENTRIES_MAX, ENTRY_BYTES_MAX, Entry, Failure, Id, Node, QueryId, Quorum, Read};
 
 /// The state of a read or write.
 #[derive(Debug)]
 pub(super) struct QuorumState {
+    query: QueryId,
     quorum: Quorum,
+    /// What to read, or `None` for a write.
+    read: Option<Read>,
     /// The entry to write, or the latest entries that were read.
     entries: Vec<Entry>,
-    replicas: Vec<Replica>,
+    replicas: Vec<(Node, Reply)>,
     /// How often replicas were looked up.
     lookups: u8,
     /// Whether the host has received the result.
-    pub(super) is_answered: bool,
-}
-
-#[derive(Debug)]
-struct Replica {
-    node: Node,
-    reply: Reply,
+    is_answered: bool,
 }
 
 /// What is known of a replica's answer.
@@ -48,42 +44,31 @@ enum Reply {
 const LOOKUPS_MAX: u8 = 3;
 
 impl QuorumState {
-    const fn new(quorum: Quorum, entries: Vec<Entry>) -> Self {
-        Self { quorum, entries, replicas: Vec::new(), lookups: 0, is_answered: false }
+    const fn new(query: QueryId, quorum: Quorum, read: Option<Read>, entries: Vec<Entry>) -> Self {
+        Self { query, quorum, read, entries, replicas: Vec::new(), lookups: 0, is_answered: false }
     }
 
-    fn done_count(&self) -> u8 {
-        self.replicas.iter().filter(|replica| matches!(replica.reply, Reply::Done(_))).count() as u8
+    /// Returns the replicas whose replies match.
+    fn nodes(&self, is_match: impl Fn(&Reply) -> bool) -> impl Iterator<Item = Node> {
+        self.replicas.iter().filter(move |(_, reply)| is_match(reply)).map(|(node, _)| *node)
     }
 
-    fn is_pending(&self) -> bool {
-        self.replicas.iter().any(|replica| replica.reply == Reply::Pending)
-    }
-
-    fn failed(&self) -> Vec<Id> {
-        let failed = self.replicas.iter().filter(|replica| replica.reply == Reply::Failed);
-        failed.map(|replica| replica.node.id).collect()
-    }
-
-    fn set_reply(&mut self, node: Node, reply: Reply) {
-        if let Reply::Done(entries) = &reply {
-            // `merge` drops the entries of new publishers if there are too many.
-            merge(&mut self.entries, entries);
+    /// Reports the result to the host, unless it has one already: the number of replicas that answered, or a failure.
+    pub(super) fn answer(&mut self, result: Result<u8, Failure>, cost: Cost, out: &mut Out<Chord>) {
+        if core::mem::replace(&mut self.is_answered, true) {
+            return;
         }
-        if let Some(replica) = self.replicas.iter_mut().find(|replica| replica.node == node) {
-            replica.reply = reply;
-        }
+        let query = self.query;
+        out.emit(match self.read {
+            Some(_) => Event::Got { query, result: result.map(|_| self.entries.clone()), cost },
+            None => Event::Put { query, result, cost },
+        });
     }
 }
 
 impl Chord {
-    pub(super) fn on_get(&mut self, now: Time, query: QueryId, key: Id, quorum: Quorum, out: &mut Out<Self>) {
-        if let Err(failure) = self.admit_request() {
-            return out.emit(Event::Got { query, result: Err(failure), cost: Cost::default() });
-        }
-        let purpose = LookupPurpose::Get(query, QuorumState::new(quorum, Vec::new()));
-        let id = self.new_lookup(key, quorum.replicas(), None, purpose);
-        self.continue_lookup(now, id, out);
+    pub(crate) fn read(&mut self, now: Time, query: QueryId, read: Read, out: &mut Out<Self>) {
+        self.start_quorum(now, read.key, QuorumState::new(query, read.quorum, Some(read), Vec::new()), out);
     }
 
     pub(super) fn on_put(
@@ -95,13 +80,16 @@ impl Chord {
         quorum: Quorum,
         out: &mut Out<Self>,
     ) {
-        let is_too_long = entry.value.len() > ENTRY_BYTES_MAX;
-        let admitted = self.admit_request().and(if is_too_long { Err(too_few(0, quorum)) } else { Ok(()) });
-        if let Err(failure) = admitted {
-            return out.emit(Event::Put { query, result: Err(failure), cost: Cost::default() });
+        self.start_quorum(now, key, QuorumState::new(query, quorum, None, [entry].into()), out);
+    }
+
+    fn start_quorum(&mut self, now: Time, key: Id, mut state: QuorumState, out: &mut Out<Self>) {
+        let is_too_long = state.entries.iter().any(|entry| entry.value.len() > ENTRY_BYTES_MAX);
+        let too_few = Failure::TooFew { got: 0, expected: state.quorum.needed() };
+        if let Some(failure) = self.admit_request().err().or(is_too_long.then_some(too_few)) {
+            return state.answer(Err(failure), Cost::default(), out);
         }
-        let purpose = LookupPurpose::Put(query, QuorumState::new(quorum, [entry].to_vec()));
-        let id = self.new_lookup(key, quorum.replicas(), None, purpose);
+        let id = self.new_lookup(key, state.quorum.replicas(), None, LookupPurpose::Quorum(state));
         self.continue_lookup(now, id, out);
     }
 
@@ -115,8 +103,8 @@ impl Chord {
     ) {
         let lookup = &mut self.lookups[index];
         let (id, key) = (lookup.id, lookup.key);
-        let (LookupPurpose::Get(_, state) | LookupPurpose::Put(_, state)) = &mut lookup.purpose else { return };
-        let (owner, more) = match result {
+        let LookupPurpose::Quorum(state) = &mut lookup.purpose else { return };
+        let (owner, mut new) = match result {
             Ok(replicas) => replicas,
             Err(failure) if state.lookups == 0 => return self.end_quorum(index, failure, out),
             Err(_) => {
@@ -126,77 +114,57 @@ impl Chord {
             }
         };
         state.lookups += 1;
-        let mut new = Vec::new();
-        for node in core::iter::once(owner).chain(more) {
-            if !state.replicas.iter().any(|replica| replica.node == node) {
-                state.replicas.push(Replica { node, reply: Reply::Pending });
-                new.push(node);
-            }
-        }
-        let written = match &lookup.purpose {
-            LookupPurpose::Put(_, state) => Some(state.entries.clone()),
-            LookupPurpose::Finger(_)
-            | LookupPurpose::Get(..)
-            | LookupPurpose::Join
-            | LookupPurpose::Lookup(_)
-            | LookupPurpose::MergeRings
-            | LookupPurpose::Misplaced
-            | LookupPurpose::Recursive(..) => None,
-        };
+        new.insert(0, owner);
+        new.retain(|node| state.replicas.iter().all(|(known, _)| known != node));
+        state.replicas.extend(new.iter().map(|node| (*node, Reply::Pending)));
+        let own = self.ring.own.id;
+        let remote = new.iter().filter(|node| node.id != own).count() as u32;
+        lookup.cost.add(Cost { messages: remote, asked: remote, ..Cost::default() });
+        let (read, written) = (state.read, state.entries.clone());
         for node in new {
-            self.query_replica(now, id, key, node, written.as_deref(), out);
+            match read {
+                Some(read) if node.id == own => self.set_reply(id, node, Reply::Done(self.page(now, key, read.after))),
+                Some(read) => self.send_request(now, node, RequestKind::Fetch(id), out, |number| match read.after {
+                    Some(after) => Message::FetchAfter { number, key, after },
+                    None => Message::Fetch { number, key },
+                }),
+                None if node.id == own => {
+                    let is_stored = self.store_entries(now, node.peer, key, &written, out);
+                    self.set_reply(id, node, write_reply(is_stored));
+                }
+                None => {
+                    let store = |number| Message::Store { number, key, entries: written.clone() };
+                    self.send_request(now, node, RequestKind::Store(id), out, store);
+                }
+            }
         }
         self.check_quorum(now, id, out);
     }
 
-    /// Reads the entries of one replica, or writes to it if `written` is given.
-    fn query_replica(
-        &mut self,
+    fn set_reply(&mut self, id: u32, node: Node, reply: Reply) {
+        let Some(LookupPurpose::Quorum(state)) = self.lookup(id).map(|lookup| &mut lookup.purpose) else { return };
+        if let Reply::Done(entries) = &reply {
+            state.entries = combine_pages([&state.entries[..], entries].concat(), |entry| entry);
+        }
+        if let Some(replica) = state.replicas.iter_mut().find(|(replica, _)| *replica == node) {
+            replica.1 = reply;
+        }
+    }
+
+    fn page(&self, now: Time, key: Id, after: Option<Id>) -> Vec<Entry> {
+        self.store.live(now, key, after).take(ENTRIES_MAX).map(|(entry, _)| entry.clone()).collect()
+    }
+
+    pub(super) fn on_fetch(
+        &self,
         now: Time,
-        id: u32,
+        from: PeerId,
+        number: u32,
         key: Id,
-        node: Node,
-        written: Option<&[Entry]>,
+        after: Option<Id>,
         out: &mut Out<Self>,
     ) {
-        if node.id == self.ring.own.id {
-            let reply = match written {
-                None => Reply::Done(self.store.get(key).to_vec()),
-                Some(entries) if self.store_entries(key, entries, out) => Reply::Done(Vec::new()),
-                Some(_) => Reply::Refused,
-            };
-            if let Some(state) = self.quorum_state(id) {
-                state.set_reply(node, reply);
-            }
-            return;
-        }
-        if let Some(lookup) = self.lookup(id) {
-            lookup.cost.messages += 1;
-            lookup.cost.asked += 1;
-        }
-        match written.map(<[Entry]>::to_vec) {
-            None => self.send_request(now, node, RequestKind::Fetch(id), out, |number| Message::Fetch { number, key }),
-            Some(entries) => {
-                let store = |number| Message::Store { number, key, entries };
-                self.send_request(now, node, RequestKind::Store(id), out, store);
-            }
-        }
-    }
-
-    fn quorum_state(&mut self, id: u32) -> Option<&mut QuorumState> {
-        match &mut self.lookup(id)?.purpose {
-            LookupPurpose::Get(_, state) | LookupPurpose::Put(_, state) => Some(state),
-            LookupPurpose::Finger(_)
-            | LookupPurpose::Join
-            | LookupPurpose::Lookup(_)
-            | LookupPurpose::MergeRings
-            | LookupPurpose::Misplaced
-            | LookupPurpose::Recursive(..) => None,
-        }
-    }
-
-    pub(super) fn on_fetch(&mut self, from: PeerId, number: u32, key: Id, out: &mut Out<Self>) {
-        out.send(from, Message::Fetched { number, entries: self.store.get(key).to_vec() });
+        out.send(from, Message::Fetched { number, entries: self.page(now, key, after) });
     }
 
     pub(super) fn on_fetched(
@@ -212,17 +180,16 @@ impl Chord {
         };
         let request = self.requests.remove(index);
         let RequestKind::Fetch(id) = request.kind else { return };
-        let reply = match fault(&entries) {
-            Some(reason) => {
-                out.reject(from, reason);
-                Reply::Failed
-            }
-            None => Reply::Done(entries),
+        let Some(LookupPurpose::Quorum(QuorumState { read: Some(read), .. })) =
+            self.lookup(id).map(|lookup| &lookup.purpose)
+        else {
+            return;
         };
-        if let Some(state) = self.quorum_state(id) {
-            state.set_reply(request.node, reply);
-            self.check_quorum(now, id, out);
-        }
+        let Read { key, after, .. } = *read;
+        let fault = self.store.fault(key, after, entries.iter());
+        fault.into_iter().for_each(|reason| out.reject(from, reason));
+        self.set_reply(id, request.node, if fault.is_some() { Reply::Failed } else { Reply::Done(entries) });
+        self.check_quorum(now, id, out);
     }
 
     pub(super) fn on_stored(&mut self, now: Time, from: PeerId, number: u32, kept: bool, out: &mut Out<Self>) {
@@ -233,11 +200,9 @@ impl Chord {
         };
         let request = self.requests.remove(index);
         if let RequestKind::HandOver(index) = request.kind {
-            return self.on_handed_over(now, index, kept, out);
-        }
-        let RequestKind::Store(id) = request.kind else { return };
-        if let Some(state) = self.quorum_state(id) {
-            state.set_reply(request.node, if kept { Reply::Done(Vec::new()) } else { Reply::Refused });
+            self.on_handed_over(now, index, kept, out);
+        } else if let RequestKind::Store(id) = request.kind {
+            self.set_reply(id, request.node, write_reply(kept));
             self.check_quorum(now, id, out);
         }
     }
@@ -253,10 +218,8 @@ impl Chord {
         if let Some(lookup) = self.lookup(id) {
             lookup.cost.timeouts += u32::from(is_unanswered);
         }
-        if let Some(state) = self.quorum_state(id) {
-            state.set_reply(node, Reply::Failed);
-            self.check_quorum(now, id, out);
-        }
+        self.set_reply(id, node, Reply::Failed);
+        self.check_quorum(now, id, out);
     }
 
     /// Reports the result to the host as soon as the quorum is reached, and ends the lookup when no answer is
@@ -264,83 +227,59 @@ impl Chord {
     fn check_quorum(&mut self, now: Time, id: u32, out: &mut Out<Self>) {
         let Some(index) = self.lookup_index(id) else { return };
         let lookup = &mut self.lookups[index];
-        let cost = lookup.cost;
-        let (is_read, query, state) = match &mut lookup.purpose {
-            LookupPurpose::Get(query, state) => (true, *query, state),
-            LookupPurpose::Put(query, state) => (false, *query, state),
-            LookupPurpose::Finger(_)
-            | LookupPurpose::Join
-            | LookupPurpose::Lookup(_)
-            | LookupPurpose::MergeRings
-            | LookupPurpose::Misplaced
-            | LookupPurpose::Recursive(..) => return,
-        };
-        let (done_count, is_pending, quorum) = (state.done_count(), state.is_pending(), state.quorum);
-        let is_enough = done_count >= quorum.needed();
+        let LookupPurpose::Quorum(state) = &mut lookup.purpose else { return };
+        let done = state.nodes(|reply| matches!(reply, Reply::Done(_))).count() as u8;
+        let is_pending = state.nodes(|reply| *reply == Reply::Pending).next().is_some();
+        let expected = state.quorum.needed();
         // A read that has found nothing waits for all replicas: one of the others may have an entry.
-        if is_enough && !state.is_answered && !(is_read && state.entries.is_empty()) {
-            state.is_answered = true;
-            out.emit(if is_read {
-                Event::Got { query, result: Ok(state.entries.clone()), cost }
-            } else {
-                Event::Put { query, result: Ok(done_count), cost }
-            });
+        let waits = state.read.is_some_and(|read| state.entries.is_empty() || read.is_complete && is_pending);
+        if done >= expected && !waits {
+            state.answer(Ok(done), lookup.cost, out);
         }
         if is_pending {
             return;
         }
-        let failed = state.failed();
-        let may_replace = !state.is_answered && !is_enough && state.lookups < LOOKUPS_MAX && !failed.is_empty();
+        let failed: Vec<Id> = state.nodes(|reply| *reply == Reply::Failed).map(|node| node.id).collect();
+        let may_replace = done < expected && state.lookups < LOOKUPS_MAX && !failed.is_empty();
         if may_replace && self.replace_replicas(now, index, &failed, out) {
             return;
         }
-        let failure = if is_enough { Failure::NotFound } else { too_few(done_count, quorum) };
         self.read_repair(now, index, out);
-        self.end_quorum(index, failure, out);
+        self.end_quorum(
+            index,
+            if done < expected { Failure::TooFew { got: done, expected } } else { Failure::NotFound },
+            out,
+        );
     }
 
     /// Sends the latest entries to the replicas that answered without them (read repair; Dynamo, section 5).
     fn read_repair(&mut self, now: Time, index: usize, out: &mut Out<Self>) {
-        let lookup = &self.lookups[index];
-        let key = lookup.key;
-        let LookupPurpose::Get(_, state) = &lookup.purpose else { return };
-        let is_outdated =
-            |replica: &&Replica| matches!(&replica.reply, Reply::Done(entries) if *entries != state.entries);
-        let outdated: Vec<Node> = state.replicas.iter().filter(is_outdated).map(|replica| replica.node).collect();
-        let entries = state.entries.clone();
+        let LookupPurpose::Quorum(state @ QuorumState { read: Some(Read { key, .. }), .. }) =
+            &self.lookups[index].purpose
+        else {
+            return;
+        };
+        let (key, entries) = (*key, state.entries.clone());
+        let outdated: Vec<Node> = state.nodes(|reply| matches!(reply, Reply::Done(own) if *own != entries)).collect();
         for node in outdated {
             if node.id == self.ring.own.id {
-                self.store_entries(key, &entries, out);
-                continue;
+                self.store_entries(now, node.peer, key, &entries, out);
+            } else {
+                let store = |number| Message::Store { number, key, entries: entries.clone() };
+                self.send_request(now, node, RequestKind::ReadRepair, out, store);
             }
-            let entries = entries.clone();
-            let store = |number| Message::Store { number, key, entries };
-            self.send_request(now, node, RequestKind::ReadRepair, out, store);
         }
     }
 
     /// Ends a read or write. Reports the failure if the host has no result yet.
     fn end_quorum(&mut self, index: usize, failure: Failure, out: &mut Out<Self>) {
         let lookup = self.remove_lookup(index);
-        match lookup.purpose {
-            LookupPurpose::Get(query, state) if !state.is_answered => {
-                out.emit(Event::Got { query, result: Err(failure), cost: lookup.cost });
-            }
-            LookupPurpose::Put(query, state) if !state.is_answered => {
-                out.emit(Event::Put { query, result: Err(failure), cost: lookup.cost });
-            }
-            LookupPurpose::Finger(_)
-            | LookupPurpose::Get(..)
-            | LookupPurpose::Join
-            | LookupPurpose::Lookup(_)
-            | LookupPurpose::MergeRings
-            | LookupPurpose::Misplaced
-            | LookupPurpose::Put(..)
-            | LookupPurpose::Recursive(..) => {}
+        if let LookupPurpose::Quorum(mut state) = lookup.purpose {
+            state.answer(Err(failure), lookup.cost, out);
         }
     }
 }
 
-const fn too_few(got: u8, quorum: Quorum) -> Failure {
-    Failure::TooFew { got, expected: quorum.needed() }
+const fn write_reply(is_stored: bool) -> Reply {
+    if is_stored { Reply::Done(Vec::new()) } else { Reply::Refused }
 }

@@ -8,9 +8,9 @@ use alloc::vec::Vec;
 use synod_machine::{Out, PeerId, Reject, Rng, Time};
 
 use super::Chord;
+use super::RequestKind;
 use super::lookup::{LookupPurpose, replicas_fault};
 use super::message::{HOPS_MAX, Message};
-use super::requests::RequestKind;
 use super::ring::NextHop;
 use crate::overlay::{Failure, Id, Node, Quorum};
 
@@ -74,7 +74,11 @@ impl Chord {
         let hops = hops + 1;
         let hop = self.ring.next_hop(key, count, &[]);
         if let NextHop::Forward(node) = hop {
-            return out.send(node.peer, Message::Route { token, origin, key, count, hops });
+            // The next node would blame this one for a path that is too long.
+            if hops < HOPS_MAX {
+                out.send(node.peer, Message::Route { token, origin, key, count, hops });
+            }
+            return;
         }
         if let Some((node, more)) = self.ring.replicas(hop, count, &[]) {
             out.send(origin.peer, Message::Routed { token, hops, node, more });
@@ -83,7 +87,10 @@ impl Chord {
 
     pub(super) fn on_routed(&mut self, now: Time, from: PeerId, routed: Routed, out: &mut Out<Self>) {
         let Routed { token, hops, node, more } = routed;
-        let Some(request) = self.requests.take_route(token) else { return out.reject(from, Reject::Unsolicited) };
+        let index =
+            self.requests.position(|request| matches!(request.kind, RequestKind::Route(_, sent) if sent == token));
+        let Some(index) = index else { return out.reject(from, Reject::Unsolicited) };
+        let request = self.requests.remove(index);
         let RequestKind::Route(id, _) = request.kind else { return };
         let Some(lookup) = self.lookups.iter_mut().find(|lookup| lookup.id == id) else { return };
         let reason = replicas_fault(&node, &more, lookup.count, |node| self.ring.is_inconsistent(node));

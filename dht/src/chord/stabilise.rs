@@ -9,8 +9,8 @@ use core::time::Duration;
 
 use synod_machine::{Out, PeerId, Reject, Time};
 
+use super::RequestKind;
 use super::message::{Message, SUCCESSORS_MAX};
-use super::requests::RequestKind;
 use super::{Chord, State, Timer};
 use crate::overlay::{Id, Node};
 

@@ -86,7 +86,7 @@ impl TestHost {
 
     /// Returns the number of the request that the node sent last.
     fn last_number(&self) -> u32 {
-        self.chord().requests.last_number()
+        self.chord().requests.last_number
     }
 
     fn step(&mut self, input: Input<Chord>) -> Vec<String> {

@@ -7,8 +7,8 @@ use synod_machine::{Out, PeerId, Reject, Time};
 
 use super::serve::piece_count;
 use super::{
-    ASK_TIMEOUT, CONTENT_BYTES_MAX, ContentExchange, Event, HOLDERS_MAX, Message, PIECE_BYTES, PIECE_TIMEOUT,
-    REQUESTS_MAX, Timer, hash_of,
+    CONTENT_BYTES_MAX, ContentExchange, Event, HOLDERS_MAX, Message, PIECE_BYTES, PIECE_TIMEOUT, REQUESTS_MAX, Timer,
+    hash_of,
 };
 use crate::overlay::{Cost, Failure, Node, QueryId};
 use crate::search::{HITS_MAX, Hit, Item, Question};
@@ -30,6 +30,7 @@ enum RequestKind {
     Ask {
         question: Question,
         hits: Vec<Hit>,
+        wanted: usize,
         /// The peers that have not answered yet.
         pending: Vec<Node>,
         /// Whether a peer has sent a valid answer.
@@ -62,12 +63,14 @@ impl ContentExchange {
         }
     }
 
-    pub(super) fn on_ask_command(
+    /// Asks peers for their items, until all have answered or there are `wanted` hits.
+    pub(crate) fn ask(
         &mut self,
         now: Time,
         query: QueryId,
         question: Question,
         mut peers: Vec<Node>,
+        wanted: usize,
         out: &mut Out<Self>,
     ) {
         peers.retain(|node| node.id != self.own.id);
@@ -81,8 +84,8 @@ impl ContentExchange {
         let to = peers.iter().map(|node| node.peer).collect();
         out.broadcast(to, Message::Ask { request: number, question: question.clone() });
         let cost = Cost { hops: 1, messages: peer_count, asked: peer_count, timeouts: 0 };
-        let kind = RequestKind::Ask { question, hits: Vec::new(), pending: peers, has_answer: false };
-        self.requests.push(Request { query, number, deadline: now + ASK_TIMEOUT, cost, kind });
+        let kind = RequestKind::Ask { question, hits: Vec::new(), wanted, pending: peers, has_answer: false };
+        self.requests.push(Request { query, number, deadline: now + self.ask_timeout, cost, kind });
         self.set_timer(out);
     }
 
@@ -124,7 +127,7 @@ impl ContentExchange {
         let RequestKind::Fetch { item, holder, bytes, .. } = &request.kind else { return };
         let piece = (bytes.len() / PIECE_BYTES) as u32;
         request.number = number;
-        request.deadline = now + PIECE_TIMEOUT;
+        request.deadline = now + PIECE_TIMEOUT.max(self.ask_timeout);
         request.cost.messages += 1;
         request.cost.asked += u32::from(piece == 0);
         out.send(holder.peer, Message::Get { request: number, hash: item.hash, piece });
@@ -190,7 +193,7 @@ impl ContentExchange {
             return out.reject(from, Reject::Unsolicited);
         };
         let kind = &mut self.requests[index].kind;
-        let RequestKind::Ask { question, hits, pending, has_answer } = kind else { return };
+        let RequestKind::Ask { question, hits, wanted, pending, has_answer } = kind else { return };
         let position = pending.iter().position(|node| node.peer == from).expect("`is_answered` has found the peer");
         let holder = pending.swap_remove(position);
         if items.len() > HITS_MAX || !items.iter().all(|item| question.is_answered_by(item)) {
@@ -199,12 +202,15 @@ impl ContentExchange {
             *has_answer = true;
             hits.extend(items.into_iter().map(|item| Hit { item, holder }));
         }
+        if hits.len() >= *wanted {
+            pending.clear();
+        }
         if pending.is_empty() {
             self.end_ask(index, out);
         }
     }
 
-    /// Ends an `Ask` request, because all peers have answered or its time is up.
+    /// Ends an `Ask` request, because it needs no more answers or its time is up.
     fn end_ask(&mut self, index: usize, out: &mut Out<Self>) {
         let Request { query, mut cost, kind, .. } = self.requests.remove(index);
         let RequestKind::Ask { hits, pending, has_answer, .. } = kind else { return };

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use synod_machine::{Bytes, Wire};
 
 use super::PIECE_BYTES;
-use crate::gossip::varint_len;
+use crate::gossip::{list_len, varint_len};
 use crate::search::{HITS_MAX, Item, Question};
 
 /// A message between peers. Each request has a number, which its answer repeats.
@@ -69,10 +69,7 @@ impl Wire for Message {
         1 + match self {
             Self::Ask { request, question } => int(request) + question.encoded_len(),
             Self::Get { request, piece, .. } => int(request) + HASH_BYTES + int(piece),
-            Self::Have { request, items } => {
-                let items_len: usize = items.iter().map(Wire::encoded_len).sum();
-                int(request) + varint_len(items.len() as u64) + items_len
-            }
+            Self::Have { request, items } => int(request) + list_len(items),
             Self::Piece { request, bytes } => int(request) + varint_len(bytes.len() as u64) + bytes.len(),
         }
     }

@@ -1,13 +1,15 @@
 //! The host's interface to content routing: commands and events.
 
+use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use synod_machine::{Bytes, PeerId};
 
 use super::{Dht, SearchMode, Source};
 use crate::Contact;
 use crate::content::AddError;
-use crate::overlay::{Cost, Failure, Id, Node, QueryId};
+use crate::overlay::{Cost, Failure, Id, Node, ProviderKey, QueryId};
 use crate::search::{Hit, Item, Question};
 
 /// A command from the host. The id of each request must be new.
@@ -32,6 +34,17 @@ pub enum Command {
         /// The peers to ask.
         whom: Vec<Node>,
     },
+    /// Like [`Command::Ask`], but ends as soon as these peers have sent enough hits.
+    AskUntil {
+        /// The request's id.
+        query: QueryId,
+        /// What to search for.
+        question: Question,
+        /// The peers to ask.
+        whom: Vec<Node>,
+        /// The number of hits that is enough.
+        wanted: u16,
+    },
     /// Download an item's content. Answered by [`Event::Fetched`].
     Fetch {
         /// The request's id.
@@ -49,7 +62,7 @@ pub enum Command {
         mode: SearchMode,
         /// What to search for.
         question: Question,
-        /// The number of different items after which the search may end early.
+        /// The number of hits at other peers after which the search may end early.
         wanted: u16,
     },
     /// Answer an [`Event::Load`].
@@ -81,7 +94,18 @@ pub enum Command {
     },
     /// Stop sharing the item with this hash.
     Remove(Bytes<32>),
-    /// The given peer cannot be reached.
+    /// Wait this long for answers from now on, instead of the times in the parameters.
+    SetTimeouts {
+        /// The longest delay from one peer to the next.
+        hop: Duration,
+        /// The time after which an unanswered request has failed.
+        request: Duration,
+    },
+    /// Sign this peer's provider records with its key, and take only signed records from others. A host whose peers are
+    /// not all trusted gives this command before any other input.
+    SignWith(Box<ProviderKey>),
+    /// The given peer cannot be reached. A closed connection alone does not mean that, because a host may close idle
+    /// ones and dial again.
     Unreachable(PeerId),
 }
 

@@ -5,31 +5,33 @@
 //! merge later. After a longer time any peer starts an overlay, because the peer with the smallest identifier may have
 //! failed.
 //!
-//! After it has joined, a peer reports newly connected peers to both overlays. Chord checks whether they are on another
-//! ring, as after a network partition, and merges the two rings (`chord/merge.rs`). Kademlia looks up this peer's
-//! identifier again via the new peers.
+//! Now and then a peer that has joined asks a random known peer for its own successor in Chord. If the two are on
+//! different rings, as after a network partition, the rings merge (`chord/merge.rs`). It also looks up its neighbours in
+//! Kademlia. A new connection causes neither: lookups open connections themselves, so joining would cost the more, the
+//! more peers join.
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use synod_machine::{Input, Out, Time};
+use synod_machine::{Bytes, Input, Out, Rng, Time};
 
 use super::{ContentRouting, Dht, Timer};
 use crate::overlay::{Failure, Node};
 use crate::{chord, kademlia, search};
 
 /// The maximum number of connected peers that are remembered.
-const KNOWN_MAX: usize = 16;
+const KNOWN_MAX: usize = 256;
+/// The maximum number of peers via which this peer tries to join. While it knows fewer, it checks each new one soon.
+const VIA_MAX: usize = chord::LOST_NODES_MAX;
 /// The delay between a new connection and the attempt to join, so that several new connections are used together.
 const GATHER_DELAY: Duration = Duration::from_millis(100);
 /// The delay before a failed attempt to join is repeated.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// The delay between joining Chord and the first check whether known peers are on another ring. Each further delay is
-/// three times as long as the last.
-const RING_CHECK_DELAY: Duration = Duration::from_secs(1);
-/// The number of these checks. The last one takes place two minutes after joining.
-const RING_CHECKS_MAX: u32 = 5;
+/// The shortest interval between two checks for other parts of the overlays. It doubles while the ring stays the same.
+const CHECK_INTERVAL_MIN: Duration = Duration::from_secs(1);
+/// The longest such interval.
+const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(32);
 
 /// The progress of joining the overlays.
 #[derive(Debug)]
@@ -40,14 +42,14 @@ pub(super) struct Joining {
     begin_at: Time,
     /// The most recently connected peers, the latest last.
     known: Vec<Node>,
-    /// The number of peers at the end of `known` that must still be reported to the overlays.
-    unreported: usize,
     /// Whether [`Timer::Join`] is set for an attempt to join, and not only for `begin_at`.
     is_timer_set: bool,
     chord: Membership,
     kademlia: Membership,
-    /// The number of checks for other rings so far.
-    ring_checks: u32,
+    /// The time between the last check for other parts of the overlays and the next one.
+    check_interval: Duration,
+    /// This peer's successor in Chord at the last check.
+    successor: Option<Node>,
 }
 
 /// The state of this peer in one overlay.
@@ -67,11 +69,11 @@ impl Joining {
             begin_after,
             begin_at: Time::ZERO,
             known: Vec::new(),
-            unreported: 0,
             is_timer_set: false,
             chord: Membership::Outside { has_failed: false },
             kademlia: Membership::Outside { has_failed: false },
-            ring_checks: 0,
+            check_interval: CHECK_INTERVAL_MIN,
+            successor: None,
         }
     }
 }
@@ -80,6 +82,7 @@ impl ContentRouting {
     pub(super) fn start_joining(&mut self, now: Time, out: &mut Out<Self>) {
         self.joining.begin_at = now + self.joining.begin_after;
         out.set(Timer::Join, self.joining.begin_at);
+        out.set(Timer::Tell, now + CHECK_INTERVAL_MIN);
     }
 
     /// A connection to a peer has opened.
@@ -89,46 +92,50 @@ impl ContentRouting {
         }
         self.step_flood(now, Input::Command(search::Command::Meet(node)), out);
         self.step_superpeer(now, Input::Command(search::Command::Meet(node)), out);
+        if self.joining.kademlia == Membership::Member {
+            self.with_kademlia(now, out, |kademlia, out| kademlia.meet(now, node, out));
+        }
         let joining = &mut self.joining;
+        if joining.known.len() < VIA_MAX
+            && !joining.known.contains(&node)
+            && joining.check_interval > CHECK_INTERVAL_MIN
+        {
+            joining.check_interval = CHECK_INTERVAL_MIN;
+            out.set(Timer::Tell, now + CHECK_INTERVAL_MIN);
+        }
         joining.known.retain(|known| known.id != node.id);
         if joining.known.len() >= KNOWN_MAX {
             joining.known.remove(0);
         }
         joining.known.push(node);
-        joining.unreported = (joining.unreported + 1).min(joining.known.len());
         if !joining.is_timer_set {
             joining.is_timer_set = true;
             out.set(Timer::Join, now + GATHER_DELAY);
         }
     }
 
-    /// Tries to join each overlay, or reports new peers to it if this peer has joined already.
+    /// Tries to join each overlay that this peer is not in.
     pub(super) fn join(&mut self, now: Time, out: &mut Out<Self>) {
         let joining = &mut self.joining;
         joining.is_timer_set = false;
-        let unreported = joining.known[joining.known.len() - joining.unreported..].to_vec();
-        joining.unreported = 0;
         if joining.known.is_empty() && now < joining.begin_at {
             return out.set(Timer::Join, joining.begin_at);
         }
         let own = self.own.id;
         let is_late = joining.known.is_empty() || now >= joining.begin_at + joining.begin_after;
         let has_smallest_id = joining.known.iter().all(|known| own < known.id);
-        // Returns the peers to join via or to report, or `None` if there is nothing to do. An empty list starts a new
-        // overlay.
-        let via = |membership: Membership| match membership {
-            Membership::Joining => None,
-            Membership::Member => (!unreported.is_empty()).then(|| unreported.clone()),
-            Membership::Outside { has_failed } if is_late || (has_failed && has_smallest_id) => Some(Vec::new()),
-            Membership::Outside { .. } => Some(joining.known.clone()),
+        let recent: Vec<Node> = joining.known.iter().rev().take(VIA_MAX).copied().collect();
+        // Returns the peers to join via, or `None` if there is nothing to do. An empty list starts a new overlay.
+        let via = |membership: &mut Membership| {
+            let Membership::Outside { has_failed } = *membership else { return None };
+            *membership = Membership::Joining;
+            Some(if is_late || (has_failed && has_smallest_id) { Vec::new() } else { recent.clone() })
         };
-        let (chord, kademlia) = (via(joining.chord), via(joining.kademlia));
+        let (chord, kademlia) = (via(&mut joining.chord), via(&mut joining.kademlia));
         if let Some(via) = chord {
-            self.joining.chord.on_join_started();
             self.step_chord(now, Input::Command(chord::Command::Join { via }), out);
         }
         if let Some(via) = kademlia {
-            self.joining.kademlia.on_join_started();
             self.step_kademlia(now, Input::Command(kademlia::Command::Join { via }), out);
         }
     }
@@ -144,9 +151,6 @@ impl ContentRouting {
         }
         if result.is_ok() {
             *membership = Membership::Member;
-            if table == Dht::Chord {
-                out.set(Timer::Tell, now + RING_CHECK_DELAY);
-            }
             return self.publish_waiting(now, table, out);
         }
         *membership = Membership::Outside { has_failed: true };
@@ -156,23 +160,26 @@ impl ContentRouting {
         }
     }
 
-    /// Reports all known peers to Chord again. This peer has joined via one of them, but the others may be on another
-    /// ring, or may join one soon.
-    pub(super) fn check_chord_rings(&mut self, now: Time, out: &mut Out<Self>) {
-        self.joining.ring_checks += 1;
-        if self.joining.ring_checks < RING_CHECKS_MAX {
-            out.set(Timer::Tell, now + RING_CHECK_DELAY * 3_u32.pow(self.joining.ring_checks));
+    /// Checks whether a random known peer is in another part of the overlays.
+    pub(super) fn check_known_peer(&mut self, now: Time, out: &mut Out<Self>) {
+        let successor = self.chord.as_ref().and_then(|chord| chord.successors().first().copied());
+        let joining = &mut self.joining;
+        let is_stable = core::mem::replace(&mut joining.successor, successor) == successor;
+        joining.check_interval =
+            if is_stable { CHECK_INTERVAL_MAX.min(2 * joining.check_interval) } else { CHECK_INTERVAL_MIN };
+        out.set(Timer::Tell, now + joining.check_interval);
+        let seed = search::hash_prefix(&Bytes::from(self.own.id));
+        let Some(&node) = Rng::new(seed, now.0, "known peer").pick(&joining.known) else { return };
+        // While the ring is changing, checks are frequent. Kademlia needs fewer, and each costs many requests.
+        let is_kademlia_due = joining.kademlia == Membership::Member && is_stable;
+        if joining.chord == Membership::Member {
+            self.step_chord(now, Input::Command(chord::Command::Join { via: [node].into() }), out);
         }
-        let via = self.joining.known.clone();
-        self.step_chord(now, Input::Command(chord::Command::Join { via }), out);
-    }
-}
-
-impl Membership {
-    /// Records that a join was started. A member remains a member, because it only reports new peers.
-    fn on_join_started(&mut self) {
-        if *self != Self::Member {
-            *self = Self::Joining;
+        if is_kademlia_due {
+            self.with_kademlia(now, out, |kademlia, out| {
+                kademlia.meet(now, node, out);
+                kademlia.refresh_neighbourhood(now, out);
+            });
         }
     }
 }

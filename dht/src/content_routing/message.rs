@@ -85,11 +85,11 @@ impl<N: Wire> Wire for Message<N> {
 /// A record on disk.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Record {
-    /// Entries that Chord stores.
+    /// Entries that Chord stored in release 157a69d.
     Chord(chord::Record),
     /// A shared item, or a piece of its content.
     Content(content::Record),
-    /// A value that this peer publishes in Kademlia.
+    /// A value that this peer published in Kademlia in release 157a69d.
     Kademlia(kademlia::Record),
 }
 

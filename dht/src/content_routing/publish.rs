@@ -5,18 +5,16 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use synod_machine::{Bytes, Input, Out, Time, wire};
+use synod_machine::{Bytes, Input, Out, Time};
 
 use super::{ContentRouting, Dht, Timer};
-use crate::overlay::{Entry, Id, QueryId, Quorum};
+use crate::overlay::provider::ProviderRules;
+use crate::overlay::{Id, PROVIDER_INTERVAL, QueryId, Quorum};
 use crate::search::{Item, Question};
-use crate::{Contact, chord, content, kademlia, search};
+use crate::{Contact, chord, content, search};
 
 /// The maximum number of provider records that are written at the same time.
 pub const OPEN_PUTS_MAX: usize = 8;
-/// The interval at which records in Chord are written again, in case all their replicas have failed. Kademlia
-/// republishes records itself.
-const REPUBLISH_INTERVAL: Duration = Duration::from_secs(600);
 /// A write that has failed n times in a row is repeated after 2^n times this delay.
 const RETRY_DELAY_BASE: Duration = Duration::from_millis(500);
 /// The maximum of n.
@@ -48,14 +46,12 @@ fn keyword_key(keyword: &str) -> Id {
     Id::of(&[b"word:", keyword.as_bytes()].concat())
 }
 
-/// A provider record that must be published or withdrawn.
-#[derive(Debug)]
+/// A provider record that this peer publishes.
+#[derive(Debug, Default)]
 struct ProviderRecord {
     /// The time of the next write, if one is scheduled.
     due: Option<Time>,
-    /// Whether a shared item needs the record. Otherwise the record must be withdrawn.
-    is_needed: bool,
-    /// Whether the record was successfully published or, if it is not needed, withdrawn.
+    /// Whether the record has been published successfully.
     is_written: bool,
     /// The number of consecutive failures, up to [`DOUBLINGS_MAX`].
     failures: u32,
@@ -66,7 +62,10 @@ struct ProviderRecord {
 pub(super) struct Publisher {
     /// This peer's public key and addresses, which are the content of each record.
     contact: Contact,
+    pub(super) rules: ProviderRules,
     quorum: Quorum,
+    /// The keys of each shared item, by its hash.
+    items: BTreeMap<Bytes<32>, Vec<Id>>,
     /// The number of shared items for each key.
     keys: BTreeMap<Id, u32>,
     records: BTreeMap<(Dht, Id), ProviderRecord>,
@@ -83,7 +82,9 @@ impl Publisher {
     pub(super) const fn new(contact: Contact, quorum: Quorum) -> Self {
         Self {
             contact,
+            rules: ProviderRules(None),
             quorum,
+            items: BTreeMap::new(),
             keys: BTreeMap::new(),
             records: BTreeMap::new(),
             due: BTreeSet::new(),
@@ -102,74 +103,71 @@ impl Publisher {
         assert!(self.due.len() <= self.records.len(), "a record must not have two due times");
     }
 
-    fn pop_due(&mut self, now: Time) -> Option<(Dht, Id)> {
-        let &(at, table, key) = self.due.first()?;
-        (at <= now).then(|| {
-            self.due.pop_first();
-            (table, key)
-        })
-    }
-
-    /// Schedules a record to be published if it is needed, or else withdrawn. This replaces the previous schedule.
-    fn schedule(&mut self, table: Dht, key: Id, is_needed: bool, at: Time) {
-        let new = ProviderRecord { due: None, is_needed, is_written: false, failures: 0 };
-        let record = self.records.entry((table, key)).or_insert(new);
-        record.is_written &= record.is_needed == is_needed;
-        record.is_needed = is_needed;
-        if let Some(due) = record.due.replace(at) {
+    /// Sets or clears the time of a record's next write.
+    fn schedule(&mut self, table: Dht, key: Id, at: Option<Time>) {
+        let record = self.records.entry((table, key)).or_default();
+        if let Some(due) = core::mem::replace(&mut record.due, at) {
             self.due.remove(&(due, table, key));
         }
-        self.due.insert((at, table, key));
+        self.due.extend(at.map(|at| (at, table, key)));
     }
 }
 
 impl ContentRouting {
-    /// Makes an item known.
+    /// Makes an item known, in place of one with the same hash.
     pub(super) fn share(&mut self, now: Time, item: Item, out: &mut Out<Self>) {
         for key in provider_keys(&item) {
             let count = self.publisher.keys.entry(key).or_default();
             *count += 1;
             if *count == 1 {
-                self.tables().for_each(|table| self.publisher.schedule(table, key, true, now));
+                self.tables().for_each(|table| self.publisher.schedule(table, key, Some(now)));
             }
         }
+        let replaced = self.publisher.items.insert(item.hash, provider_keys(&item).collect());
+        self.release(replaced.unwrap_or_default());
         self.step_flood(now, Input::Command(search::Command::Share(item.clone())), out);
         self.step_index(now, Input::Command(search::Command::Share(item.clone())), out);
         self.step_superpeer(now, Input::Command(search::Command::Share(item)), out);
         self.publish(now, out);
     }
 
+    /// Stops sharing an item. Its records stay in the tables until they expire, and this peer denies having it.
     pub(super) fn on_remove(&mut self, now: Time, hash: Bytes<32>, out: &mut Out<Self>) {
-        let Some(item) = self.content.items().find(|item| item.hash == hash).cloned() else { return };
+        let Some(keys) = self.publisher.items.remove(&hash) else { return };
+        self.release(keys);
         self.step_content(now, Input::Command(content::Command::Remove(hash)), out);
-        for key in provider_keys(&item) {
+        self.step_flood(now, Input::Command(search::Command::Unshare(hash)), out);
+        self.step_index(now, Input::Command(search::Command::Unshare(hash)), out);
+        self.step_superpeer(now, Input::Command(search::Command::Unshare(hash)), out);
+    }
+
+    /// Stops publishing the keys of an item, unless other items have them.
+    fn release(&mut self, keys: Vec<Id>) {
+        for key in keys {
             let Some(count) = self.publisher.keys.get_mut(&key) else { continue };
             *count -= 1;
             if *count == 0 {
                 self.publisher.keys.remove(&key);
-                self.tables().for_each(|table| self.publisher.schedule(table, key, false, now));
+                for table in self.tables() {
+                    self.publisher.schedule(table, key, None);
+                    self.publisher.records.remove(&(table, key));
+                }
             }
         }
-        self.step_flood(now, Input::Command(search::Command::Unshare(hash)), out);
-        self.step_index(now, Input::Command(search::Command::Unshare(hash)), out);
-        self.step_superpeer(now, Input::Command(search::Command::Unshare(hash)), out);
-        self.publish(now, out);
     }
 
     /// Returns the enabled distributed hash tables.
-    fn tables(&self) -> impl Iterator<Item = Dht> + use<> {
+    pub(super) fn tables(&self) -> impl Iterator<Item = Dht> + use<> {
         let chord = self.chord.is_some().then_some(Dht::Chord);
         chord.into_iter().chain(self.kademlia.is_some().then_some(Dht::Kademlia))
     }
 
     /// Immediately writes the records that have waited for this peer to join the table.
     pub(super) fn publish_waiting(&mut self, now: Time, table: Dht, out: &mut Out<Self>) {
-        let waiting = |(&(record_table, key), record): (&(Dht, Id), &ProviderRecord)| {
-            (record_table == table && !record.is_written && record.due.is_some()).then_some((key, record.is_needed))
-        };
-        let waiting: Vec<(Id, bool)> = self.publisher.records.iter().filter_map(waiting).collect();
-        for (key, is_needed) in waiting {
-            self.publisher.schedule(table, key, is_needed, now);
+        let is_waiting = |record: &ProviderRecord| !record.is_written && record.due.is_some();
+        let waiting = self.publisher.records.iter().filter(|((of, _), record)| *of == table && is_waiting(record));
+        for key in waiting.map(|((_, key), _)| *key).collect::<Vec<Id>>() {
+            self.publisher.schedule(table, key, Some(now));
         }
         self.publish(now, out);
     }
@@ -180,64 +178,43 @@ impl ContentRouting {
             return;
         }
         while self.publisher.open.len() < OPEN_PUTS_MAX
-            && let Some((table, key)) = self.publisher.pop_due(now)
+            && let Some(&(at, table, key)) = self.publisher.due.first()
         {
+            if at > now {
+                out.set(Timer::Publish, at);
+                break;
+            }
             self.write_record(now, table, key, out);
-        }
-        if let Some(&(at, ..)) = self.publisher.due.first()
-            && self.publisher.open.len() < OPEN_PUTS_MAX
-        {
-            out.set(Timer::Publish, at);
         }
         self.publisher.is_running = false;
     }
 
     fn write_record(&mut self, now: Time, table: Dht, key: Id, out: &mut Out<Self>) {
         let publisher = &mut self.publisher;
-        let record = publisher.records.get_mut(&(table, key)).expect("each due time belongs to a record");
-        record.due = None;
-        // An empty value withdraws the record.
-        let value = if record.is_needed { wire::encode(&publisher.contact) } else { Vec::new() };
+        publisher.schedule(table, key, None);
+        let entry = publisher.rules.publish(now, key, &publisher.contact);
         publisher.last_query += 1;
         let query = QueryId(publisher.last_query);
         publisher.open.insert(query, (table, key));
         let quorum = publisher.quorum;
         match table {
-            Dht::Chord => {
-                let entry = Entry { publisher: self.own.id, version: now.0, value };
-                self.step_chord(now, Input::Command(chord::Command::Put { query, key, entry, quorum }), out);
-            }
+            Dht::Chord => self.step_chord(now, Input::Command(chord::Command::Put { query, key, entry, quorum }), out),
             Dht::Kademlia => {
-                let put = kademlia::Command::Put { query, key, value, quorum };
-                self.step_kademlia(now, Input::Command(put), out);
+                self.with_kademlia(now, out, |kademlia, out| kademlia.provide(now, query, key, entry, quorum, out))
             }
         }
     }
 
-    /// A write has ended. It is repeated later if it has failed, or if Chord needs the record to be written regularly.
+    /// A write has ended. It is repeated soon if it has failed, and otherwise before the record expires.
     pub(super) fn on_put(&mut self, now: Time, query: QueryId, is_written: bool, out: &mut Out<Self>) {
         let publisher = &mut self.publisher;
         let Some((table, key)) = publisher.open.remove(&query) else { return };
-        let Some(record) = publisher.records.get_mut(&(table, key)) else { return };
-        // A record with a due time has changed since the write started, and is written again anyway.
-        if record.due.is_none() {
-            if is_written {
-                record.is_written = true;
-                record.failures = 0;
-            } else {
-                record.failures = (record.failures + 1).min(DOUBLINGS_MAX);
-            }
-            let delay = match (is_written, table, record.is_needed) {
-                (false, ..) => Some(RETRY_DELAY_BASE * 2_u32.pow(record.failures)),
-                (true, Dht::Chord, true) => Some(REPUBLISH_INTERVAL),
-                (true, Dht::Kademlia, _) | (true, Dht::Chord, false) => None,
-            };
-            let is_needed = record.is_needed;
-            match delay {
-                Some(delay) => publisher.schedule(table, key, is_needed, now + delay),
-                None if !is_needed => drop(publisher.records.remove(&(table, key))),
-                None => {}
-            }
+        // The item may have been removed meanwhile.
+        if let Some(record) = publisher.records.get_mut(&(table, key)) {
+            record.is_written |= is_written;
+            record.failures = if is_written { 0 } else { (record.failures + 1).min(DOUBLINGS_MAX) };
+            let delay = if is_written { PROVIDER_INTERVAL } else { RETRY_DELAY_BASE * 2_u32.pow(record.failures) };
+            publisher.schedule(table, key, Some(now + delay));
         }
         self.publish(now, out);
     }

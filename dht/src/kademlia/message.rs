@@ -6,7 +6,7 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use synod_machine::Wire;
 
-use crate::gossip::varint_len;
+use crate::gossip::{list_len, varint_len};
 use crate::overlay::{ENTRIES_MAX, ENTRY_BYTES_MAX, Entry, Id, Node, Quorum};
 
 /// A message between Kademlia nodes: one of the paper's four requests (section 2.3) or an answer to one. `N` is the
@@ -23,7 +23,7 @@ pub enum Message<N = Node> {
         /// The target.
         target: Id,
     },
-    /// Requests the entries under a key, and the nodes closest to the key.
+    /// Requests the first page of the entries under a key, and the nodes closest to the key.
     FindValue {
         /// The request's number.
         request: u32,
@@ -66,7 +66,7 @@ pub enum Message<N = Node> {
     Stored {
         /// The request's number.
         request: u32,
-        /// Whether the sender stores the entry, or an entry that supersedes it.
+        /// Whether the sender stores the entry. It does not if it has a later one of the same publisher.
         is_kept: bool,
     },
     /// Answers `FindValue`. Unlike the paper's answer, and like that of libp2p's `GET_VALUE`, it has both entries and
@@ -78,6 +78,17 @@ pub enum Message<N = Node> {
         values: Vec<StoredEntry>,
         /// The closest nodes, as in `Nodes`.
         nodes: Vec<N>,
+    },
+    /// Like `FindValue`, for a further page of the entries.
+    FindValueAfter {
+        /// The request's number.
+        request: u32,
+        /// The sender.
+        node: N,
+        /// The key.
+        key: Id,
+        /// The last publisher of the previous page. It is boxed to keep the other messages small.
+        after: Box<Id>,
     },
 }
 
@@ -92,13 +103,6 @@ pub struct StoredEntry {
     pub secs: u32,
 }
 
-impl StoredEntry {
-    /// Whether the value's length and the number of replicas are within their bounds.
-    pub(super) fn is_valid(&self) -> bool {
-        self.entry.value.len() <= ENTRY_BYTES_MAX && (1..=Quorum::REPLICAS_MAX).contains(&self.replicas)
-    }
-}
-
 /// The maximum number of nodes in an answer: the greatest k, because the sender's own k is not known.
 pub const NODES_MAX: usize = Quorum::REPLICAS_MAX as usize;
 
@@ -108,6 +112,9 @@ impl<N> Message<N> {
         match self {
             Self::FindNode { request, node, target } => Message::FindNode { request, node: f(node), target },
             Self::FindValue { request, node, key } => Message::FindValue { request, node: f(node), key },
+            Self::FindValueAfter { request, node, key, after } => {
+                Message::FindValueAfter { request, node: f(node), key, after }
+            }
             Self::Nodes { request, nodes } => Message::Nodes { request, nodes: nodes.into_iter().map(f).collect() },
             Self::Ping { request, node } => Message::Ping { request, node: f(node) },
             Self::Pong { request } => Message::Pong { request },
@@ -148,7 +155,7 @@ impl<N: Wire> Wire for Message<N> {
     fn kind(&self) -> &'static str {
         match self {
             Self::FindNode { .. } => "kad_find_node",
-            Self::FindValue { .. } => "kad_find_value",
+            Self::FindValue { .. } | Self::FindValueAfter { .. } => "kad_find_value",
             Self::Nodes { .. } => "kad_nodes",
             Self::Ping { .. } => "kad_ping",
             Self::Pong { .. } => "kad_pong",
@@ -164,6 +171,7 @@ impl<N: Wire> Wire for Message<N> {
             Self::FindNode { request, node, .. } | Self::FindValue { request, node, .. } => {
                 number_len(*request) + node.encoded_len() + ID_BYTES
             }
+            Self::FindValueAfter { request, node, .. } => number_len(*request) + node.encoded_len() + 2 * ID_BYTES,
             Self::Nodes { request, nodes } => number_len(*request) + list_len(nodes),
             Self::Ping { request, node } => number_len(*request) + node.encoded_len(),
             Self::Pong { request } => number_len(*request),
@@ -174,10 +182,6 @@ impl<N: Wire> Wire for Message<N> {
             Self::Values { request, values, nodes } => number_len(*request) + list_len(values) + list_len(nodes),
         }
     }
-}
-
-fn list_len<T: Wire>(list: &[T]) -> usize {
-    varint_len(list.len() as u64) + list.iter().map(Wire::encoded_len).sum::<usize>()
 }
 
 /// The record on disk: the value that this node publishes under a key. It is published again after a restart.
@@ -235,7 +239,7 @@ mod tests {
         concat(&[&[32], &[byte; 32]])
     }
 
-    fn every_message() -> [(Message, Vec<u8>); 8] {
+    fn every_message() -> [(Message, Vec<u8>); 9] {
         let (node_7, key) = (concat(&[&id_bytes(7), &[7]]), Id::from(Bytes([3; 32])));
         let entry_bytes = concat(&[&id_bytes(5), &[2, 2, 9, 9, 20, 251, 44, 1]]);
         let nodes = vec![node(7), node(8)];
@@ -259,6 +263,10 @@ mod tests {
                 Message::Values { request: 1, values: vec![stored_entry()], nodes },
                 concat(&[&[7, 1, 1], &entry_bytes, &nodes_bytes]),
             ),
+            (
+                Message::FindValueAfter { request: 1, node: node(7), key, after: key.into() },
+                concat(&[&[8, 1], &node_7, &id_bytes(3), &id_bytes(3)]),
+            ),
         ]
     }
 
@@ -269,13 +277,13 @@ mod tests {
             assert_eq!(message.encoded_len(), bytes.len(), "{message:?}");
             assert_eq!(wire::decode(&bytes), Ok(message));
         }
-        assert!(wire::decode::<Message>(&[8]).is_err(), "no message may have the tag 8");
+        assert!(wire::decode::<Message>(&[9]).is_err(), "no message may have the tag 9");
     }
 
     #[test]
-    fn every_message_has_its_own_kind() {
+    fn messages_have_the_expected_kinds() {
         let kinds = every_message().map(|(message, _)| message.kind());
-        let expected = ["find_node", "find_value", "nodes", "ping", "pong", "store", "stored", "values"];
+        let expected = ["find_node", "find_value", "nodes", "ping", "pong", "store", "stored", "values", "find_value"];
         assert_eq!(kinds.map(|kind| kind.strip_prefix("kad_")), expected.map(Some));
     }
 

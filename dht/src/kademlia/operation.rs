@@ -1,5 +1,6 @@
 //! Operations: lookups with their purpose, and what happens when a lookup ends.
 
+use alloc::boxed::Box;
 use alloc::vec;
 use alloc::vec::Vec;
 
@@ -7,9 +8,9 @@ use synod_machine::{Out, Time};
 
 use super::lookup::{Lookup, Next};
 use super::message::{Message, StoredEntry};
-use super::requests::RequestKind;
-use super::{Event, Kademlia};
-use crate::overlay::{Cost, Entry, Failure, Id, Node, QueryId, Quorum};
+use super::{Event, Kademlia, RequestKind};
+use crate::overlay::store::combine_pages;
+use crate::overlay::{Cost, ENTRIES_MAX, Entry, Failure, Id, Node, QueryId, Quorum, Read};
 
 /// The entries that one replica returned to a read.
 #[derive(Clone, Debug)]
@@ -22,7 +23,7 @@ pub(super) struct Reply {
 #[derive(Clone, Debug)]
 pub(super) enum LookupPurpose {
     /// Reads entries for the host.
-    Get { query: QueryId, quorum: Quorum, replies: Vec<Reply> },
+    Get { query: QueryId, read: Box<Read>, replies: Vec<Reply> },
     /// Joins the overlay.
     Join,
     /// Finds the closest nodes for the host.
@@ -53,6 +54,9 @@ pub(super) struct Operation {
     pub(super) lookup: Lookup,
 }
 
+/// The width of a lookup for provider records or for this node's neighbours.
+const NARROW_WIDTH: u8 = 8;
+
 impl Kademlia {
     /// Starts a lookup with these nodes, which are sorted by their distance to the target.
     pub(super) fn start_lookup(
@@ -66,9 +70,34 @@ impl Kademlia {
         self.table.postpone_refresh(target, now + self.bucket_params.refresh);
         self.last_operation = self.last_operation.wrapping_add(1);
         let id = self.last_operation;
-        let lookup = Lookup::new(target, nodes, self.config.alpha, self.bucket_params.k);
+        let width = self.lookup_width(target, &purpose).min(self.bucket_params.k);
+        let lookup = Lookup::new(target, nodes, self.config.alpha, width);
         self.operations.push(Operation { id, purpose, lookup });
         self.continue_lookup(now, id, out);
+    }
+
+    /// Returns the number of closest nodes that must have answered before a lookup ends. The paper has k. A table of
+    /// provider records takes fewer: each node that is asked costs a connection, and a record has few replicas.
+    fn lookup_width(&self, target: Id, purpose: &LookupPurpose) -> u8 {
+        match purpose {
+            _ if self.store.providers.is_none() => self.bucket_params.k,
+            LookupPurpose::Get { read, .. } => read.quorum.replicas().max(NARROW_WIDTH),
+            LookupPurpose::Lookup { .. } => self.bucket_params.k,
+            LookupPurpose::Put { quorum, .. } => quorum.replicas().max(NARROW_WIDTH),
+            LookupPurpose::Refresh if target != self.table.neighbourhood() => self.config.alpha,
+            LookupPurpose::Join
+            | LookupPurpose::Refresh
+            | LookupPurpose::Republish { .. }
+            | LookupPurpose::Store { .. } => NARROW_WIDTH,
+        }
+    }
+
+    /// Looks up this node's neighbours, unless a bucket is being refreshed.
+    pub(crate) fn refresh_neighbourhood(&mut self, now: Time, out: &mut Out<Self>) {
+        if !core::mem::replace(&mut self.is_refreshing, true) {
+            let target = self.table.neighbourhood();
+            self.start_lookup(now, target, LookupPurpose::Refresh, &self.starting_nodes(target), out);
+        }
     }
 
     /// Returns the contacts to start a lookup with: the k closest ones without failures, or if there are none, the k
@@ -89,11 +118,14 @@ impl Kademlia {
         loop {
             let Some(operation) = self.operation(id) else { return };
             let (next, target) = (operation.lookup.next(), operation.lookup.target());
-            let is_read = matches!(operation.purpose, LookupPurpose::Get { .. });
+            let page = if let LookupPurpose::Get { read, .. } = &operation.purpose { Some(read.after) } else { None };
             match next {
                 Next::Done => return self.on_lookup_ended(now, id, out),
-                Next::Query(node) if is_read => {
-                    let message = |request| Message::FindValue { request, node: own, key: target };
+                Next::Query(node) if page.is_some() => {
+                    let message = |request| match page.flatten() {
+                        Some(after) => Message::FindValueAfter { request, node: own, key: target, after: after.into() },
+                        None => Message::FindValue { request, node: own, key: target },
+                    };
                     self.send_request(now, node, RequestKind::FindValue(id), message, out);
                 }
                 Next::Query(node) => {
@@ -120,8 +152,8 @@ impl Kademlia {
         let cost = lookup.cost();
         let result = lookup_result(&lookup);
         match purpose {
-            LookupPurpose::Get { query, quorum, replies } => {
-                let result = result.and_then(|()| self.finish_read(now, &lookup, quorum, &replies, out));
+            LookupPurpose::Get { query, read, replies } => {
+                let result = result.and_then(|()| self.finish_read(now, &lookup, read.quorum, &replies, out));
                 out.emit(Event::Got { query, result, cost });
             }
             LookupPurpose::Join => self.on_joined(now, result, cost, out),
@@ -161,17 +193,17 @@ impl Kademlia {
     }
 
     /// Starts a read. The entries that this node stores itself are the first reply.
-    pub(super) fn on_get(&mut self, now: Time, query: QueryId, key: Id, quorum: Quorum, out: &mut Out<Self>) {
+    pub(crate) fn read(&mut self, now: Time, query: QueryId, read: Read, out: &mut Out<Self>) {
         if let Some(failure) = self.refusal() {
             return out.emit(Event::Got { query, result: Err(failure), cost: Cost::default() });
         }
-        let entries = self.store.stored_entries(now, key);
-        if quorum.needed() == 1 && !entries.is_empty() {
+        let entries: Vec<StoredEntry> = self.stored_entries(now, read.key, read.after).take(ENTRIES_MAX).collect();
+        if ends_early(&read) && !entries.is_empty() {
             return out.emit(Event::Got { query, result: without_withdrawals(entries), cost: Cost::default() });
         }
         let replies = vec![Reply { node: self.node.id, entries }];
-        let nodes = self.starting_nodes(key);
-        self.start_lookup(now, key, LookupPurpose::Get { query, quorum, replies }, &nodes, out);
+        let nodes = self.starting_nodes(read.key);
+        self.start_lookup(now, read.key, LookupPurpose::Get { query, read: read.into(), replies }, &nodes, out);
     }
 
     /// Handles the entries in an answer to `FindValue`. The nodes in the answer belong to the lookup already.
@@ -180,9 +212,9 @@ impl Kademlia {
     /// answered without them (section 2.3).
     pub(super) fn on_reply(&mut self, now: Time, id: u32, from: Node, entries: Vec<StoredEntry>, out: &mut Out<Self>) {
         let Some(operation) = self.operation(id) else { return };
-        let LookupPurpose::Get { query, quorum, replies } = &mut operation.purpose else { return };
+        let LookupPurpose::Get { query, read, replies } = &mut operation.purpose else { return };
         let query = *query;
-        if quorum.needed() > 1 || entries.is_empty() {
+        if !ends_early(read) || entries.is_empty() {
             replies.push(Reply { node: from.id, entries });
             return;
         }
@@ -210,14 +242,8 @@ impl Kademlia {
         if nodes.len() < usize::from(quorum.needed()) {
             return Err(Failure::TooFew { got: nodes.len() as u8, expected: quorum.needed() });
         }
-        let mut latest: Vec<StoredEntry> = Vec::new();
-        for stored in replies.iter().flat_map(|reply| &reply.entries) {
-            match latest.binary_search_by_key(&stored.entry.publisher, |known| known.entry.publisher) {
-                Ok(index) if stored.entry.supersedes(&latest[index].entry) => latest[index] = stored.clone(),
-                Ok(_) => {}
-                Err(index) => latest.insert(index, stored.clone()),
-            }
-        }
+        let latest =
+            combine_pages(replies.iter().flat_map(|reply| reply.entries.clone()).collect(), |stored| &stored.entry);
         for node in nodes {
             let replied = replies.iter().find(|reply| reply.node == node.id).map_or(&[][..], |reply| &reply.entries);
             let missing = latest.iter().filter(|stored| !replied.iter().any(|old| old.entry == stored.entry));
@@ -249,7 +275,7 @@ impl Kademlia {
         }
         if usize::from(pending) < nodes.len() {
             // This node is one of the replicas.
-            confirmed = u8::from(self.store_entry(now, key, entry, out));
+            confirmed = u8::from(self.store_entry(now, self.node.peer, key, &entry, out));
         }
         lookup.add_messages(u32::from(pending));
         let purpose = LookupPurpose::Store { query, needed: quorum.needed(), confirmed, pending };
@@ -284,6 +310,11 @@ impl Kademlia {
         self.remove_operation(id);
         out.emit(Event::Stored { query, result, cost });
     }
+}
+
+/// Whether a read ends with the first entries that it finds.
+const fn ends_early(read: &Read) -> bool {
+    read.quorum.needed() == 1 && !read.is_complete
 }
 
 /// Returns an error if a lookup has failed.

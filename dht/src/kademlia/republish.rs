@@ -1,16 +1,16 @@
-//! Publishing and replication (section 2.5): a node publishes its own values regularly, republishes the entries that it
-//! stores for others, and replicates entries to new nodes that are closer to their keys.
+//! Publishing and replication (section 2.5): a node publishes its own values regularly, and republishes the entries
+//! that it stores for others.
 
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use synod_machine::{Key, Out, Time};
+use synod_machine::{Key, Out, PeerId, Time};
 
-use super::message::{NODES_MAX, Record, StoredEntry};
+use super::message::{Record, StoredEntry};
 use super::operation::LookupPurpose;
-use super::store::KEYS_MAX;
 use super::{Config, Event, Kademlia, PENDING_REQUESTS_MAX, Timer};
-use crate::overlay::{Cost, ENTRY_BYTES_MAX, Entry, Failure, Id, Node, QueryId, Quorum};
+use crate::overlay::provider::provider_expiry;
+use crate::overlay::{Cost, ENTRY_BYTES_MAX, Entry, Failure, Id, Lease, PutResult, QueryId, Quorum};
 
 /// A value that this node publishes.
 #[derive(Clone, Debug)]
@@ -22,15 +22,15 @@ pub(super) struct Publication {
 }
 
 /// The maximum number of values that a node publishes.
-pub const PUBLICATIONS_MAX: usize = KEYS_MAX;
+pub const PUBLICATIONS_MAX: usize = 16_384;
 /// The maximum number of keys that a node republishes at the same time.
 pub const REPUBLISHING_MAX: u8 = 4;
-/// The maximum number of entries that a node sends to a new contact at once. The contact receives the others when they
-/// are republished.
-pub const HANDOVER_ENTRIES_MAX: usize = 64;
 
 /// Entries that would expire sooner are not stored.
 const LIFETIME_MIN: Duration = Duration::from_secs(1);
+
+/// The shortest time after which an expired entry causes a sweep, which is a pass over all entries.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
 const KEYSPACE_PUBLICATION: u8 = 0x00;
 
@@ -66,6 +66,31 @@ impl Kademlia {
         self.start_lookup(now, key, LookupPurpose::Put { query, quorum, entry }, &nodes, out);
     }
 
+    /// Stores a provider record on the closest nodes, once. The caller publishes it again.
+    pub(crate) fn provide(
+        &mut self,
+        now: Time,
+        query: QueryId,
+        key: Id,
+        entry: Entry,
+        quorum: Quorum,
+        out: &mut Out<Self>,
+    ) {
+        if let Some(failure) = self.refusal() {
+            return out.emit(Event::Stored { query, result: Err(failure), cost: Cost::default() });
+        }
+        let entry = StoredEntry { entry, replicas: quorum.replicas(), secs: 0 };
+        self.start_lookup(now, key, LookupPurpose::Put { query, quorum, entry }, &self.starting_nodes(key), out);
+    }
+
+    /// Returns the entries under a key whose publishers come after `after`, in the form in which they are sent.
+    pub(super) fn stored_entries(&self, now: Time, key: Id, after: Option<Id>) -> impl Iterator<Item = StoredEntry> {
+        self.store.live(now, key, after).map(move |(entry, Lease { expires_at, replicas, .. })| {
+            let secs = u32::try_from(expires_at.since(now).as_secs()).unwrap_or(u32::MAX);
+            StoredEntry { entry: entry.clone(), replicas, secs }
+        })
+    }
+
     /// Returns a published value as the entry that replicas store.
     fn published_entry(&self, publication: &Publication) -> StoredEntry {
         let Record { version, replicas, ref value, .. } = publication.record;
@@ -77,52 +102,40 @@ impl Kademlia {
     ///
     /// The lifetime of the entry is halved for each contact that is closer to the key, beyond the first k. It is
     /// "exponentially inversely proportional" to the number of closer nodes (section 2.3); the exact rule is libp2p's.
-    pub(super) fn store_entry(&mut self, now: Time, key: Id, entry: StoredEntry, out: &mut Out<Self>) -> bool {
+    pub(super) fn store_entry(
+        &mut self,
+        now: Time,
+        sender: PeerId,
+        key: Id,
+        stored: &StoredEntry,
+        out: &mut Out<Self>,
+    ) -> bool {
         let beyond_k = self.table.count_closer(key).saturating_sub(usize::from(self.bucket_params.k));
         let lifetime = self.config.expire / 2_u32.saturating_pow(u32::try_from(beyond_k).unwrap_or(u32::MAX));
-        let lifetime = lifetime.min(Duration::from_secs(u64::from(entry.secs)));
+        let lifetime = lifetime.min(match self.store.providers {
+            // `secs` is not signed, so it must not decide.
+            Some(_) => provider_expiry(now, &stored.entry).map_or(Duration::ZERO, |at| at.since(now)),
+            None => Duration::from_secs(u64::from(stored.secs)),
+        });
         let republish = self.config.republish;
         // The replicas republish at different times, because the others need not do so after the first (section 2.5).
         let delay = self.config.rng.draw(|rng| rng.below(republish.as_nanos() as u64 / 4 + 1));
         let republish_at = now + republish + Duration::from_nanos(delay);
-        if lifetime < LIFETIME_MIN || !self.store.put(key, entry, now + lifetime, republish_at) {
+        let lease = Lease { expires_at: now + lifetime, replicas: stored.replicas, sender };
+        let result = (lifetime >= LIFETIME_MIN).then(|| self.store.put(key, &stored.entry, lease));
+        if !matches!(result, Some(PutResult::Added | PutResult::Known)) {
             return false;
         }
-        self.set_keep_timer(republish_at.min(now + lifetime), out);
+        // A node that receives an entry assumes that the other closest nodes have received it as well (section 2.5).
+        self.store.postpone(key, republish_at);
+        self.set_keep_timer(republish_at.min(now + lifetime.max(SWEEP_INTERVAL)), out);
         true
-    }
-
-    /// Sends a new contact the entries that it must store, because it is one of the closest nodes to their keys
-    /// (section 2.5). Of the nodes that store an entry, only the closest to the key sends it.
-    pub(super) fn hand_over(&mut self, now: Time, node: Node, out: &mut Out<Self>) {
-        if self.store.is_empty() {
-            return;
-        }
-        let own = self.node.id;
-        // Whether this node is closer to the key than all contacts, except perhaps the new one.
-        let is_closest = |key: &Id| {
-            let is_new_closer = node.id.xor(*key) < own.xor(*key);
-            self.table.count_closer(*key) == usize::from(is_new_closer)
-        };
-        let keys: Vec<Id> = self.store.keys().filter(is_closest).collect();
-        let mut entries_left = HANDOVER_ENTRIES_MAX;
-        for key in keys {
-            let closest = self.table.closest(key, NODES_MAX, |contact| contact.failures == 0);
-            let Some(rank) = closest.iter().position(|contact| contact.id == node.id) else { continue };
-            // `closest` does not contain this node, which comes first, or second if the new contact is closer.
-            let rank = if rank == 0 && node.id.xor(key) < own.xor(key) { 0 } else { rank + 1 };
-            for entry in self.store.stored_entries(now, key) {
-                if rank < usize::from(entry.replicas) && entries_left > 0 {
-                    entries_left -= 1;
-                    self.replicate(now, node, key, &entry, out);
-                }
-            }
-        }
     }
 
     pub(super) fn on_keep_timer(&mut self, now: Time, out: &mut Out<Self>) {
         self.keep_timer_at = Time::MAX;
-        self.store.expire(now);
+        self.store.sweep(now);
+        self.continue_handover(now, out);
         self.republish(now, out);
     }
 
@@ -132,7 +145,9 @@ impl Kademlia {
         if core::mem::replace(&mut self.is_republishing, true) {
             return;
         }
-        while self.is_joined && self.republish_lookups < REPUBLISHING_MAX && self.requests.len() < PENDING_REQUESTS_MAX
+        while self.is_joined
+            && self.republish_lookups < REPUBLISHING_MAX
+            && self.requests.all().len() < PENDING_REQUESTS_MAX
         {
             let Some((key, entries)) = self.take_due(now, out) else { break };
             self.republish_lookups += 1;
@@ -140,7 +155,9 @@ impl Kademlia {
             self.start_lookup(now, key, LookupPurpose::Republish { entries }, &nodes, out);
         }
         let next_publication = self.publications.iter().map(|publication| publication.due).min();
-        if let Some(at) = next_publication.into_iter().chain(self.store.next_due()).min() {
+        let next_stored =
+            self.store.next_due().map(|(expiry, republish)| republish.min(expiry.max(now + SWEEP_INTERVAL)));
+        if let Some(at) = next_publication.into_iter().chain(next_stored).min() {
             // What is still due is tried again when a running lookup ends, or after a while.
             let is_still_due = at <= now;
             self.set_keep_timer(if is_still_due { now + self.request_timeout } else { at }, out);
@@ -164,12 +181,13 @@ impl Kademlia {
             let publication = &self.publications[index];
             return Some((publication.key, [self.published_entry(publication)].into()));
         }
-        let key = self.store.take_due(now, republish)?;
-        Some((key, self.store.stored_entries(now, key)))
+        let key = self.store.due_key(now)?;
+        self.store.postpone(key, now + republish);
+        Some((key, self.stored_entries(now, key, None).collect()))
     }
 
     /// Sets [`Timer::Keep`] to `at`, unless it is already set to an earlier time.
-    fn set_keep_timer(&mut self, at: Time, out: &mut Out<Self>) {
+    pub(super) fn set_keep_timer(&mut self, at: Time, out: &mut Out<Self>) {
         if at < self.keep_timer_at {
             self.keep_timer_at = at;
             out.set(Timer::Keep, at);

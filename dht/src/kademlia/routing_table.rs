@@ -277,11 +277,16 @@ impl RoutingTable {
         all.min_by_key(|&(_, at)| at)
     }
 
+    /// Returns the identifier next to the node's own. A lookup of its own would tell its neighbours that it joins.
+    pub(super) fn neighbourhood(&self) -> Id {
+        self.own.with_flipped_bit(Id::BITS - 1)
+    }
+
     /// Returns the target of a lookup that refreshes a bucket: a random identifier in its range or, for the last
-    /// bucket, the node's own identifier, because its closest neighbours matter most.
+    /// bucket, the node's neighbourhood, because its closest neighbours matter most.
     pub(super) fn refresh_target(&self, index: usize, rng: &mut Rng) -> Id {
         if index + 1 >= self.buckets.len() {
-            return self.own;
+            return self.neighbourhood();
         }
         let prefix = Bytes::from(self.own.with_flipped_bit(index as u32));
         let mut target = Bytes::from(Id::random(rng));

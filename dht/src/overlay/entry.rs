@@ -28,7 +28,7 @@ pub struct Entry {
 /// The maximum length of an entry's value, in bytes. The value is meant to be a reference to an item (its name, hash
 /// and provider), not the item's content.
 pub const ENTRY_BYTES_MAX: usize = 1_024;
-/// The maximum number of entries under one key. More providers are not needed to find an item.
+/// The maximum number of entries in one message, and in the result of one read: a page of the entries under a key.
 pub const ENTRIES_MAX: usize = 20; // As many as Kademlia's k.
 
 impl Entry {

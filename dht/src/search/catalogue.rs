@@ -7,7 +7,7 @@ use alloc::vec::Vec;
 use synod_machine::{Bytes, PeerId, Reject, Time};
 
 use super::{HITS_MAX, Hit, ITEMS_MAX, Item, Question};
-use crate::overlay::Node;
+use crate::overlay::{FNV_BASIS, Node, fnv};
 
 /// Registered items by hash, name, word and holder.
 #[derive(Debug, Default)]
@@ -166,7 +166,7 @@ impl Catalogue {
 }
 
 /// The first 8 bytes of a hash, from which digests are made.
-pub(super) const fn hash_prefix(hash: &Bytes<32>) -> u64 {
+pub(crate) const fn hash_prefix(hash: &Bytes<32>) -> u64 {
     let b = &hash.0;
     u64::from_le_bytes([b[0], b[1], b[2], b[3], b[4], b[5], b[6], b[7]])
 }
@@ -189,8 +189,7 @@ fn terms_of_item(item: &Item) -> impl Iterator<Item = u64> + use<'_> {
 /// The FNV-1a hash of a search term and its kind: 0 for a hash, 1 for a name, 2 for a word. Different terms may have
 /// the same hash, so a search also compares the text of each hit.
 fn term(kind: u8, text: &[u8]) -> u64 {
-    let step = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
-    text.iter().fold(step(0xcbf2_9ce4_8422_2325, &kind), step)
+    fnv(fnv(FNV_BASIS, &[kind]), text)
 }
 
 #[cfg(test)]

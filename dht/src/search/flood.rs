@@ -130,7 +130,7 @@ pub struct FloodSearch {
     searches: ActiveSearches<SearchState>,
     waiting_walkers: Vec<WaitingWalker>,
     /// Boxed, so that the fields that every step reads stay close together.
-    params: Box<Params>,
+    pub(crate) params: Box<Params>,
 }
 
 /// The strategy and the progress of one of the host's searches.
@@ -161,6 +161,11 @@ impl FloodSearch {
     /// The peers that searches are sent to.
     pub fn neighbours(&self) -> Vec<PeerId> {
         self.neighbours.peers(None)
+    }
+
+    /// A connection has closed. The peer stays in the view, because it can be dialled again.
+    pub(crate) fn on_disconnected(&mut self, peer: PeerId) {
+        self.neighbours.on_disconnected(peer);
     }
 
     fn on_command(&mut self, now: Time, command: Command, out: &mut Out<Self>) {
@@ -323,8 +328,9 @@ impl FloodSearch {
         if hops == 0 && names_other_holder(from, &hits) {
             return out.reject(from, Reject::NodeForeign);
         }
-        // Without a sender, the query was this peer's own, and its search has ended.
-        if let Some(sender) = sender {
+        // Without a sender, the query was this peer's own, and its search has ended. The sender would blame this peer
+        // for hits that have come too far.
+        if let Some(sender) = sender.filter(|_| hops + 1 < u16::from(self.params.ttl_max)) {
             out.send(sender, Message::Hit { id, hops: hops + 1, hits });
         }
     }

@@ -88,7 +88,7 @@ pub struct Index {
     /// The number of the last request to a server.
     last_request: u32,
     heartbeats: TickSchedule,
-    params: Box<Params>,
+    pub(crate) params: Box<Params>,
 }
 
 /// The role of a peer.

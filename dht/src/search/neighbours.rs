@@ -95,8 +95,12 @@ impl SearchNeighbours {
         self.connections.insert(peer);
     }
 
-    pub(super) fn on_peer_down(&mut self, peer: PeerId) {
+    pub(super) fn on_disconnected(&mut self, peer: PeerId) {
         self.connections.remove(peer);
+    }
+
+    pub(super) fn on_peer_down(&mut self, peer: PeerId) {
+        self.on_disconnected(peer);
         if let Some(sampled) = &mut self.sampled {
             sampled.view.retain(|node| node.peer != peer);
         }

@@ -131,7 +131,7 @@ pub struct Superpeer {
     /// When this leaf becomes a superpeer, unless it has found one by then.
     promote_at: Option<Time>,
     heartbeats: TickSchedule,
-    params: Box<Params>,
+    pub(crate) params: Box<Params>,
 }
 
 /// The role of a peer.
@@ -175,6 +175,11 @@ impl Superpeer {
             }
             Role::Superpeer(_) => true,
         }
+    }
+
+    /// A connection has closed. A leaf or superpeer stays one, because it can be dialled again.
+    pub(crate) fn on_disconnected(&mut self, peer: PeerId) {
+        self.contacts.on_disconnected(peer);
     }
 
     fn on_command(&mut self, now: Time, command: Command, out: &mut Out<Self>) {

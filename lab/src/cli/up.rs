@@ -65,7 +65,7 @@ pub(super) struct UpArgs {
     validators: Option<usize>,
     /// Make a peer dishonest until a later `up` changes its behaviour; can be repeated. With pow: selfish-miner. With
     /// pos: grinder, multi-minter. With pbft: colluder, equivocating-primary, equivocating-voter, equivocator, forger,
-    /// lying-changer, lying-donor, replayer, selective, silent, slow. `honest` ends the behaviour
+    /// lying-changer, lying-donor, replayer, selective, silent, slow. With overlays: saboteur. `honest` ends the behaviour
     #[arg(long = "adversary", value_name = "PEER=BEHAVIOUR", value_parser = adversary)]
     adversaries: Vec<(String, String)>,
     /// The hash rate of each peer in hashes per second, with --consensus pow [default: 50k]

@@ -14,7 +14,7 @@ use synod_ledger::{GenesisError, VersionedGenesis};
 use synod_machine::text::{self, TextError};
 use toml::de::DeTable;
 
-use super::{Config, GRINDER, MULTI_MINTER, NAME_BYTES_MAX, SELFISH_MINER, THREADS_MAX};
+use super::{Config, GRINDER, MULTI_MINTER, NAME_BYTES_MAX, SABOTEUR, SELFISH_MINER, THREADS_MAX};
 
 /// An error in a configuration or genesis file.
 #[derive(Debug, thiserror::Error)]
@@ -135,7 +135,7 @@ impl Config {
 
 /// The names of all adversaries, and `honest`.
 pub fn adversaries() -> impl Iterator<Item = &'static str> {
-    Behaviour::NAMES.into_iter().chain([GRINDER, MULTI_MINTER, SELFISH_MINER])
+    Behaviour::NAMES.into_iter().chain([GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER])
 }
 
 /// Reads and checks the genesis file at `path`.

@@ -1,6 +1,11 @@
 //! Passes requests for content to the overlays, and their answers back.
 
-use synod_dht::content_routing::{Command as DiscoveryCommand, Event as DiscoveryEvent, provider_keys};
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use synod_dht::content_routing::{
+    Command as DiscoveryCommand, Dht, Event as DiscoveryEvent, SearchMode, provider_keys, search_key,
+};
 use synod_dht::overlay::{Cost, Failure, QueryId};
 use synod_dht::search::{Hit, Item, Question};
 use synod_dht::{Id, Node};
@@ -17,17 +22,43 @@ use crate::net::{NetCommand, PeerId};
 pub(super) enum PendingQuery {
     Add {
         item: Item,
+        /// The item with the same hash that was shared before.
+        replaced: Option<Item>,
         reply: oneshot::Sender<Result<(), synod_dht::content::AddError>>,
     },
     Fetch(oneshot::Sender<FetchResult>),
-    /// `spent` is the cost of finding the providers in libp2p's Kademlia. The cost of asking them is added to it.
     Find {
-        question: Question,
-        spent: Cost,
+        /// The key of the provider records, if the search reads them in Chord.
+        chord_key: Option<Id>,
         reply: oneshot::Sender<FindResult>,
     },
+    FindInLibp2p(Libp2pSearch),
     Lookup(oneshot::Sender<LookupResult>),
 }
+
+impl PendingQuery {
+    /// Whether this is a search that reads the key in Chord.
+    pub(super) fn reads_in_chord(&self, key: Id) -> bool {
+        matches!(self, Self::Find { chord_key, .. } if *chord_key == Some(key))
+    }
+}
+
+/// A search in libp2p's Kademlia. It looks up providers and asks them, again and again while it has too few hits: an
+/// answer names only some providers, and libp2p has no pages.
+pub(super) struct Libp2pSearch {
+    question: Question,
+    wanted: u16,
+    hits: Vec<Hit>,
+    cost: Cost,
+    asked: BTreeSet<PeerId>,
+    lookups: u8,
+    /// When the search starts no further lookups.
+    ends_at: Instant,
+    reply: oneshot::Sender<FindResult>,
+}
+
+/// The time in which a search in libp2p's Kademlia may start lookups.
+const LIBP2P_SEARCH_TIME: Duration = Duration::from_secs(10);
 
 impl Engine {
     pub(super) fn on_content_request(&mut self, request: ContentRequest) {
@@ -36,20 +67,24 @@ impl Engine {
         let (pending, command) = match request {
             ContentRequest::Add { item, bytes, reply } => {
                 let command = DiscoveryCommand::Add { ticket: query.0, item: item.clone(), bytes };
-                (PendingQuery::Add { item, reply }, command)
+                (PendingQuery::Add { replaced: self.shared_item(item.hash), item, reply }, command)
             }
             ContentRequest::Fetch { item, holders, reply } => {
                 let holders = self.nodes(holders);
                 (PendingQuery::Fetch(reply), DiscoveryCommand::Fetch { query, item, holders })
             }
-            ContentRequest::Find { backend: SearchBackend::Libp2p, question, reply, .. } => {
-                let key = synod_dht::content_routing::search_key(&question);
-                self.pending_queries.insert(query.0, PendingQuery::Find { question, spent: Cost::default(), reply });
-                return self.queue_command(NetCommand::FindProviders { query: query.0, key: Bytes::from(key) });
+            ContentRequest::Find { backend: SearchBackend::Libp2p, question, wanted, reply } => {
+                let key = search_key(&question).into();
+                let (hits, cost, asked, ends_at) =
+                    (Vec::new(), Cost::default(), BTreeSet::new(), Instant::now() + LIBP2P_SEARCH_TIME);
+                let search =
+                    Libp2pSearch { question, wanted: wanted.max(1), hits, cost, asked, lookups: 0, ends_at, reply };
+                self.pending_queries.insert(query.0, PendingQuery::FindInLibp2p(search));
+                return self.queue_command(NetCommand::FindProviders { query: query.0, key, is_complete: false });
             }
             ContentRequest::Find { backend: SearchBackend::Ours(mode), question, wanted, reply } => {
-                let command = DiscoveryCommand::Find { query, mode, question: question.clone(), wanted };
-                (PendingQuery::Find { question, spent: Cost::default(), reply }, command)
+                let chord_key = matches!(mode, SearchMode::Table(Dht::Chord, _)).then(|| search_key(&question));
+                (PendingQuery::Find { chord_key, reply }, DiscoveryCommand::Find { query, mode, question, wanted })
             }
             ContentRequest::Lookup { table: None, key, reply } => {
                 self.pending_queries.insert(query.0, PendingQuery::Lookup(reply));
@@ -72,11 +107,13 @@ impl Engine {
         self.remove(hash);
     }
 
+    fn shared_item(&self, hash: Bytes<32>) -> Option<Item> {
+        self.host.protocol().content_routing()?.content().items().find(|item| item.hash == hash).cloned()
+    }
+
     /// Stops sharing an item.
     pub(super) fn remove(&mut self, hash: Bytes<32>) {
-        let discovery = self.host.protocol().content_routing();
-        let item = discovery.and_then(|discovery| discovery.content().items().find(|item| item.hash == hash).cloned());
-        if let Some(item) = item {
+        if let Some(item) = self.shared_item(hash) {
             self.follow_up.push_back(Command::Discovery(DiscoveryCommand::Remove(hash)));
             self.provide(&item, false);
         }
@@ -116,15 +153,24 @@ impl Engine {
         peers.into_iter().filter_map(node).collect()
     }
 
-    /// Handles the providers that libp2p's Kademlia has found: asks them for matching items.
-    pub(super) fn on_providers(&mut self, query: u64, providers: Vec<PeerId>, requests: u32) {
-        let Some(PendingQuery::Find { question, spent, .. }) = self.pending_queries.get_mut(&query) else { return };
+    /// Handles the providers that libp2p's Kademlia has found: asks the new ones for matching items.
+    pub(super) fn on_providers(&mut self, query: u64, mut providers: Vec<PeerId>, requests: u32) {
+        let own = self.peer_table.own();
+        let Some(PendingQuery::FindInLibp2p(search)) = self.pending_queries.get_mut(&query) else { return };
         // libp2p counts requests, but not hops.
-        *spent = Cost { hops: 0, messages: requests, asked: requests, timeouts: 0 };
-        let question = question.clone();
-        let providers = self.nodes(providers);
-        let query = QueryId(query);
-        self.command(Command::Discovery(DiscoveryCommand::Ask { query, question, whom: providers }));
+        search.cost.messages += requests;
+        search.cost.asked += requests;
+        search.lookups += 1;
+        // The first lookup ends early if it finds anything.
+        let is_complete = search.lookups > 1 || providers.is_empty();
+        providers.retain(|provider| search.asked.insert(*provider));
+        if is_complete && providers.is_empty() || search.lookups == u8::MAX {
+            search.ends_at = Instant::now();
+        }
+        let found = search.hits.iter().filter(|hit| hit.holder != own).count();
+        let (question, wanted) = (search.question.clone(), search.wanted.saturating_sub(found as u16));
+        let whom = self.nodes(providers);
+        self.command(Command::Discovery(DiscoveryCommand::AskUntil { query: QueryId(query), question, whom, wanted }));
     }
 
     /// Answers a lookup with the peers closest to the key, which libp2p's Kademlia has found.
@@ -139,9 +185,10 @@ impl Engine {
     pub(super) fn on_discovery(&mut self, event: DiscoveryEvent) -> Result<(), EngineError> {
         match event {
             DiscoveryEvent::Added { ticket, result } => {
-                if let Some(PendingQuery::Add { item, reply }) = self.pending_queries.remove(&ticket) {
+                if let Some(PendingQuery::Add { item, replaced, reply }) = self.pending_queries.remove(&ticket) {
                     if result.is_ok() {
                         self.provide(&item, true);
+                        replaced.iter().for_each(|item| self.provide(item, false));
                     }
                     let _ = reply.send(result);
                 }
@@ -175,18 +222,26 @@ impl Engine {
     }
 
     fn on_found(&mut self, query: QueryId, result: Result<Vec<Hit>, Failure>, cost: Cost) {
-        let Some(PendingQuery::Find { spent, reply, .. }) = self.pending_queries.remove(&query.0) else { return };
-        let with_peer_id = |hit: Hit| {
-            let peer = self.peer_table.peer_id(hit.holder.peer)?;
-            Some(FindHit { item: hit.item, peer })
+        let (result, cost, reply) = match self.pending_queries.remove(&query.0) {
+            Some(PendingQuery::Find { reply, .. }) => (result, cost, reply),
+            Some(PendingQuery::FindInLibp2p(mut search)) => {
+                search.cost.add(cost);
+                let own = self.peer_table.own();
+                let failure = result.as_ref().err().copied().unwrap_or(Failure::NotFound);
+                // Each answer begins with this peer's own items.
+                search.hits.extend(result.into_iter().flatten().filter(|hit| search.lookups == 1 || hit.holder != own));
+                let found = search.hits.iter().filter(|hit| hit.holder != own).count();
+                if found < usize::from(search.wanted) && Instant::now() < search.ends_at {
+                    let key = search_key(&search.question).into();
+                    self.pending_queries.insert(query.0, PendingQuery::FindInLibp2p(search));
+                    return self.queue_command(NetCommand::FindProviders { query: query.0, key, is_complete: true });
+                }
+                (if search.hits.is_empty() { Err(failure) } else { Ok(search.hits) }, search.cost, search.reply)
+            }
+            Some(PendingQuery::Add { .. } | PendingQuery::Fetch(_) | PendingQuery::Lookup(_)) | None => return,
         };
+        let with_peer_id = |hit: Hit| Some(FindHit { peer: self.peer_table.peer_id(hit.holder.peer)?, item: hit.item });
         let result = result.map(|hits| hits.into_iter().filter_map(with_peer_id).collect());
-        let cost = Cost {
-            hops: cost.hops.max(spent.hops),
-            messages: cost.messages + spent.messages,
-            asked: cost.asked + spent.asked,
-            timeouts: cost.timeouts + spent.timeouts,
-        };
         let _ = reply.send(FindResult { result, cost });
     }
 }

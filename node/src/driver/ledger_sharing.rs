@@ -3,9 +3,10 @@
 //! Every full peer has the whole ledger, but three holders of each item are enough. All peers choose the same
 //! holders by highest random weight (Thaler and Ravishankar 1998, "Using name-based mappings to increase hit
 //! rates"). Here the peers with the smallest hashes of their identifier and the item's id are the holders. A peer
-//! that knows few others shares more than its part, never less.
+//! that knows few others shares more than its part. Under load, items wait for their turn, and old ones are left out.
 
 use std::collections::VecDeque;
+use std::time::{Duration, Instant};
 
 use synod_dht::Id;
 use synod_dht::content_routing::Command as DiscoveryCommand;
@@ -27,6 +28,11 @@ const PAST_BLOCKS: u64 = 256;
 /// The maximum number of payments of one block that a peer shares. To publish hundreds of payments a second would cost
 /// more than to make them. Payments that are not shared can be found in their block.
 const PAYMENTS_MAX: usize = 8;
+/// Under load, a peer shares one block in this time on average, and one payment in twice that. Each item has three or
+/// four provider records in every table, and all peers publish as many.
+const SHARING_INTERVAL: Duration = Duration::from_secs(1);
+/// The number of blocks, and of payments, that a peer shares beyond that rate.
+const BURST: u32 = PAST_BLOCKS as u32;
 
 /// The items of the ledger that this peer shares.
 #[derive(Default)]
@@ -35,6 +41,33 @@ pub(super) struct LedgerSharing {
     seen: Option<BlockId>,
     /// The hashes of shared items, oldest first.
     hashes: VecDeque<Bytes<32>>,
+    blocks: Backlog,
+    payments: Backlog,
+}
+
+/// Items that wait to be shared at a limited rate.
+#[derive(Default)]
+struct Backlog {
+    items: VecDeque<Item>,
+    /// When the items so far would have been shared at the permitted rate.
+    until: Option<Instant>,
+}
+
+impl Backlog {
+    fn push(&mut self, item: Option<Item>) {
+        self.items.extend(item);
+        if self.items.len() > BURST as usize {
+            self.items.pop_front();
+        }
+    }
+
+    /// Takes the newest item, if one may be shared now. One is allowed in each `interval`.
+    fn pop(&mut self, now: Instant, interval: Duration) -> Option<Item> {
+        let until = self.until.map_or(now, |until| until.max(now)) + interval;
+        let item = (until <= now + BURST * interval).then(|| self.items.pop_back())??;
+        self.until = Some(until);
+        Some(item)
+    }
 }
 
 impl LedgerSharing {
@@ -91,17 +124,27 @@ impl Engine {
         let own = self.peer_table.own().id;
         peers.push(own);
         if is_holder(own, &peers, &block.id().0) {
-            self.offer(block_item(block));
+            self.ledger_sharing.blocks.push(block_item(block));
         }
         let held = (0..block.payments().len()).filter(|index| is_holder(own, &peers, &block.payments()[*index].id().0));
         for index in held.take(PAYMENTS_MAX) {
             let shared = SharedPayment::of(block, index).expect("the index is within the block");
-            self.offer(payment_item(block, &shared));
+            self.ledger_sharing.payments.push(payment_item(block, &shared));
+        }
+        self.share_waiting(Instant::now());
+    }
+
+    /// Shares as many of the waiting blocks and payments as the rate allows.
+    pub(super) fn share_waiting(&mut self, now: Instant) {
+        while let Some(item) = self.ledger_sharing.blocks.pop(now, SHARING_INTERVAL) {
+            self.offer(item);
+        }
+        while let Some(item) = self.ledger_sharing.payments.pop(now, 2 * SHARING_INTERVAL) {
+            self.offer(item);
         }
     }
 
-    fn offer(&mut self, item: Option<Item>) {
-        let Some(item) = item else { return };
+    fn offer(&mut self, item: Item) {
         if !self.ledger_sharing.add(item.hash) {
             return;
         }
@@ -135,6 +178,18 @@ mod tests {
         }
         assert!(sharing.add(hash(SHARED_ITEMS_MAX)));
         assert_eq!((sharing.pop_excess(), sharing.pop_excess()), (Some(hash(0)), None));
+    }
+
+    #[test]
+    fn after_a_burst_one_item_is_shared_in_each_interval_and_the_newest_first() {
+        let (mut backlog, start) = (Backlog::default(), Instant::now());
+        let mut shared_at = |secs: u32| {
+            (0..1_000).for_each(|bytes| backlog.push(Item::new(Bytes::ZERO, "block", "", bytes).ok()));
+            let shared = std::iter::from_fn(|| backlog.pop(start + secs * SHARING_INTERVAL, SHARING_INTERVAL));
+            shared.map(|item| item.bytes).collect::<Vec<_>>()
+        };
+        assert_eq!([0, 0].map(|secs| shared_at(secs).len()), [BURST as usize, 0]);
+        assert_eq!(shared_at(3), [999, 998, 997]);
     }
 
     #[test]

@@ -1,29 +1,39 @@
 //! Handles events from the network.
 
+use std::time::Instant;
+
 use synod_consensus::{Command as ReplicaCommand, GossipItem};
 use synod_dht::content_routing::Command as DiscoveryCommand;
 use synod_dht::neighbours::Command as NeighboursCommand;
-use synod_ledger::PublicKey;
+use synod_ledger::{Block, PublicKey};
 use synod_machine::{Input, Reject};
 use synod_peer::{Command, codec};
 
 use super::{Engine, FAULTS_LOGGED_MAX, FAULTS_MAX, REFUSED_MAX, peer_table, reject_reason};
 use crate::api::types::{ApiEvent, RefusedPeer};
-use crate::net::{FrameRefusal, GossipRefusal, MessageAcceptance, MessageId, Multiaddr, NetEvent, PeerId, Topic};
+use crate::net::{
+    FrameRefusal, GossipRefusal, MessageAcceptance, MessageId, Multiaddr, NetCommand, NetEvent, PeerId, Topic,
+};
 
 impl Engine {
     pub(super) fn on_net(&mut self, event: NetEvent) {
         match event {
-            NetEvent::DialFailed { peer, error } => {
-                tracing::debug!(%peer, %error, "dial failed");
+            NetEvent::DialFailed { peer, error, is_refused } => {
+                tracing::debug!(%peer, %error, is_refused, "dial failed");
                 self.command_with_identity(peer, NeighboursCommand::Failed);
-                if let Some(handle) = self.peer_table.drop_frames(&peer) {
+                if self.dialler.on_dial_failed(&peer, is_refused) {
+                    let handle = self.peer_table.handle_for(peer);
                     self.command(Command::Discovery(DiscoveryCommand::Unreachable(handle)));
                 }
             }
             NetEvent::Closest { query, peers, requests } => self.on_closest(query, peers, requests),
-            NetEvent::Discovered { peer, addresses } => {
-                self.peer_table.add_addresses(&peer, &addresses);
+            NetEvent::Discovered { peer, addresses, is_hearsay } => {
+                if is_hearsay {
+                    let handle = self.peer_table.handle_for(peer);
+                    self.peer_table.add_hearsay(handle, addresses.iter().map(AsRef::as_ref));
+                } else {
+                    self.peer_table.add_addresses(&peer, &addresses);
+                }
                 self.command_with_contact(peer, &addresses, NeighboursCommand::Discovered);
             }
             NetEvent::Down { peer } => self.on_down(peer),
@@ -48,18 +58,25 @@ impl Engine {
             }
             NetEvent::Providers { query, peers, requests } => self.on_providers(query, peers, requests),
             NetEvent::Refused { peer, reason } => self.on_refused(peer, reason),
-            NetEvent::Rtt { .. } => {}
+            NetEvent::Rtt { peer, rtt } => self.dialler.on_round_trip(&peer, rtt),
             NetEvent::Up { peer, address, outbound, .. } => self.on_up(peer, &address, outbound),
         }
     }
 
     pub(super) fn on_up(&mut self, peer: PeerId, address: &Multiaddr, outbound: bool) {
-        tracing::info!(%peer, %address, outbound, "connected");
+        // Overlays open and close connections all the time.
+        if self.parts.overlays.is_on() {
+            tracing::debug!(%peer, %address, outbound, "connected");
+        } else {
+            tracing::info!(%peer, %address, outbound, "connected");
+        }
         // An inbound peer connects from a temporary port, at which it does not listen.
         let addresses = if outbound { vec![address.clone()] } else { Vec::new() };
         self.command_with_contact(peer, &addresses, NeighboursCommand::Connected);
         self.peer_table.add_addresses(&peer, &addresses);
         let (handle, was_up) = self.peer_table.up(peer);
+        let frames = self.dialler.on_up(Instant::now(), peer, outbound);
+        self.peer_table.commands.extend(frames.into_iter().map(|frame| NetCommand::Send { to: vec![peer], frame }));
         if was_up {
             // The protocols must see the old connection end before the new one begins.
             self.step(Input::PeerDown(handle));
@@ -76,7 +93,12 @@ impl Engine {
     }
 
     pub(super) fn on_down(&mut self, peer: PeerId) {
-        tracing::info!(%peer, "disconnected");
+        if self.parts.overlays.is_on() {
+            tracing::debug!(%peer, "disconnected");
+        } else {
+            tracing::info!(%peer, "disconnected");
+        }
+        self.dialler.on_down(&peer);
         self.command_with_identity(peer, NeighboursCommand::Disconnected);
         if let Some(handle) = self.peer_table.down(&peer) {
             self.step(Input::PeerDown(handle));
@@ -138,10 +160,24 @@ impl Engine {
                 return;
             }
         };
+        if let GossipItem::Block(block) = &item {
+            self.measure_delay(block);
+        }
         let Some(gossip_id) = peer_table::gossip_id(&id) else { return };
         self.gossip.insert(gossip_id, (id, source));
+        self.dialler.on_used(Instant::now(), &source);
         let from = self.peer_table.handle_or_unknown(&source);
         self.command(Command::Replica(ReplicaCommand::Gossip { id: gossip_id, from, item }));
+    }
+
+    /// Records how long a gossiped block has taken, if it is new and extends a known one.
+    pub(super) fn measure_delay(&mut self, block: &Block) {
+        let chain_node = self.host.protocol().chain_node();
+        let is_new = !chain_node.tree().contains(&block.id()) && chain_node.tree().contains(&block.header().parent);
+        // The time of a chain to play with does not follow the clock.
+        if is_new && !chain_node.chain().genesis().is_play() {
+            self.parts.histograms.block_delay.observe(self.clock.now().since(block.header().time).as_secs_f64());
+        }
     }
 
     /// Counts a message that cannot be decoded. The protocol counts all other rejected messages.

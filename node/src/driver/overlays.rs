@@ -1,26 +1,29 @@
-//! The parameters of a node's overlays.
+//! Drives a node's overlays: their parameters, their messages, and what the [`Dialler`](super::dialler::Dialler) decides.
 
-use std::time::Duration;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use libp2p::multiaddr::Protocol;
+use synod_consensus::Message as ChainMessage;
 use synod_dht::overlay::Quorum;
 use synod_dht::search::superpeer::{Election, ElectionRule};
 use synod_dht::search::{Sampling, flood, index, superpeer};
-use synod_dht::{Node, chord, content_routing, kademlia};
-use synod_machine::Rng;
+use synod_dht::{Contact, Node, chord, content_routing, kademlia};
+use synod_machine::{PeerId as Handle, Reject, Rng};
+use synod_peer::{Command, Message, codec};
 
+use super::Engine;
+use super::dialler::Timeouts;
 use super::peer_table::PeerTable;
 use crate::config::{DhtKind, OverlaysConfig, SearchKind};
-use crate::net::Multiaddr;
+use crate::net::{Multiaddr, NetCommand, PeerId};
 
 /// A node with bootstrap addresses starts an overlay itself if it has no connection after this time, or has not been
 /// admitted to the overlay after twice this time.
 const BEGIN_AFTER: Duration = Duration::from_secs(5);
-/// The longest time that a message between two peers of a testbed takes. A flood of seven hops times out after 1.4 s.
-const HOP_TIMEOUT: Duration = Duration::from_millis(100);
-/// The timeout of a request. A request to a peer that must be dialled first takes four round trips, which may last half
-/// a second each.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+/// The maximum number of nodes that a message names: Chord's fingers.
+const NODES_MAX: usize = chord::FINGERS_SENT_MAX;
 /// The interval of maintenance rounds. In Chord's paper it is 30 s, but the user of a testbed waits for the repair.
 const ROUND: Duration = Duration::from_secs(1);
 /// Five nodes store a provider record, and it counts as published when one of them has it. If five of twenty peers
@@ -56,40 +59,144 @@ pub(super) fn params(
     let own = peer_table.own();
     let rng = |purpose| Rng::new(seed.0, seed.1, purpose);
     let servers: Vec<Node> = config.index.iter().filter_map(|address| index_server(address, peer_table)).collect();
-    let sampling = || Sampling { period: Duration::from_secs(2), ..Sampling::new(Vec::new()) };
+    let sampling = || Sampling::new(Vec::new());
     let has = |kind| config.dht.contains(&kind);
     let searches = |kind| config.search.contains(&kind);
     Some(Box::new(content_routing::Params {
         begin_after: if is_first { Duration::ZERO } else { BEGIN_AFTER },
         chord: has(DhtKind::Chord).then(|| chord::Params {
-            fingers_per_round: 8,
-            repair: 5 * ROUND,
+            fingers_per_round: 2,
             replicas: RECORD_QUORUM.replicas(),
             round: ROUND,
-            time_out: REQUEST_TIMEOUT,
+            time_out: Timeouts::MIN.request,
             ..chord::Params::new(own, rng("chord"))
         }),
         contact: peer_table.contact(own.peer).expect("the table contains this peer"),
         flood: searches(SearchKind::Flood).then(|| flood::Params {
-            hop_wait: HOP_TIMEOUT,
+            hop_wait: Timeouts::MIN.hop,
             sampling: Some(sampling()),
             ..flood::Params::new(own, rng("flood"))
         }),
         index: searches(SearchKind::Index)
             .then(|| index::Params { beat: 5 * ROUND, ..index::Params::new(own, servers, rng("index")) }),
-        kademlia: has(DhtKind::KademliaLab)
-            .then(|| kademlia::Params { request_time: REQUEST_TIMEOUT, ..kademlia::Params::new(own, rng("kademlia")) }),
+        kademlia: has(DhtKind::KademliaLab).then(|| kademlia::Params {
+            request_time: Timeouts::MIN.request,
+            ..kademlia::Params::new(own, rng("kademlia"))
+        }),
         own,
         records: RECORD_QUORUM,
         superpeer: searches(SearchKind::Superpeer).then(|| superpeer::Params {
             beat: 2 * ROUND,
             election: Election::ByCapacity(ELECTION),
-            hop_wait: HOP_TIMEOUT,
+            hop_wait: Timeouts::MIN.hop,
             leaves_max: LEAVES_MAX,
             sampling: Some(sampling()),
             ..superpeer::Params::new(own, config.capacity, rng("superpeer"))
         }),
     }))
+}
+
+impl Engine {
+    /// Sends a message of an overlay. Receivers that are not connected are dialled.
+    pub(super) fn send_to_nodes(&mut self, to: &[Handle], message: content_routing::Message) -> Option<NetCommand> {
+        let mut are_nodes_known = true;
+        let own = self.peer_table.own().peer;
+        let message = message.map(&mut |node: Node| {
+            let contact = self.peer_table.contact(node.peer);
+            are_nodes_known &= contact.is_some();
+            contact.or_else(|| self.peer_table.contact(own)).expect("the table contains this peer")
+        });
+        // If the table no longer knows a node in the message, the message is dropped. Protocols tolerate losses.
+        let message = are_nodes_known.then(|| Message::Discovery(message.into()))?;
+        let frame: Arc<[u8]> = Arc::from(codec::encode_message(&message));
+        if let Message::Discovery(message) = &message {
+            let is_searched = |key| self.pending_queries.values().any(|query| query.reads_in_chord(key));
+            self.traffic.on_sent(message, to.len(), frame.len(), is_searched);
+        }
+        let (now, mut connected) = (Instant::now(), Vec::new());
+        for &handle in to {
+            if let Some(peer) = self.peer_table.connected_peer(handle) {
+                self.dialler.on_used(now, &peer);
+                connected.push(peer);
+            } else if let Some(peer) = self.peer_table.peer_id(handle)
+                && self.dialler.queue(now, peer, &frame)
+            {
+                self.dial(peer);
+            }
+        }
+        (!connected.is_empty()).then_some(NetCommand::Send { to: connected, frame })
+    }
+
+    fn dial(&mut self, peer: PeerId) {
+        let addresses = self.peer_table.addresses(&peer);
+        self.peer_table.commands.push(NetCommand::Dial { peer, addresses });
+    }
+
+    /// Replaces the contacts in a message of `bytes` bytes by overlay nodes, with the handles that the peers have in
+    /// this process.
+    pub(super) fn resolve_nodes(
+        &mut self,
+        peer: PeerId,
+        message: Message<Contact>,
+        bytes: usize,
+    ) -> Result<Message, Reject> {
+        if let Message::Discovery(message) = &message {
+            self.dialler.on_used(Instant::now(), &peer);
+            self.traffic.on_received(message, bytes);
+        } else if let Message::Replica(ChainMessage::GetBlocks(_) | ChainMessage::GetHeaders(_)) = &message {
+            self.dialler.on_used(Instant::now(), &peer);
+        }
+        let (mut count, mut fault) = (0, None);
+        let own = self.peer_table.own();
+        let message = message.map(&mut |contact| {
+            count += 1;
+            let node = if count > NODES_MAX {
+                Err(Reject::QueryList)
+            } else {
+                self.peer_table.node_of(&contact).ok_or(Reject::Malformed)
+            };
+            node.inspect_err(|reason| fault = Some(*reason)).unwrap_or(own)
+        });
+        fault.map_or(Ok(message), Err)
+    }
+
+    /// Repeats refused dials, closes idle connections, adapts the timeouts and makes room for handles, as far as due.
+    pub(super) fn tend_overlays(&mut self) {
+        if self.peer_table.is_full() {
+            let in_use = self.handles_in_use();
+            self.peer_table.evict(&in_use);
+        }
+        let now = Instant::now();
+        if self.dialler.tick_at.is_none_or(|at| now < at) {
+            return;
+        }
+        self.share_waiting(now);
+        let due = self.dialler.tick(now);
+        due.to_dial.into_iter().for_each(|peer| self.dial(peer));
+        for peer in due.to_close {
+            self.peer_table.to_disconnect.push(peer);
+        }
+        if let Some(Timeouts { hop, request }) = due.timeouts {
+            self.command(Command::Discovery(content_routing::Command::SetTimeouts { hop, request }));
+        }
+    }
+
+    /// The peers that the overlays' tables name.
+    fn handles_in_use(&self) -> BTreeSet<Handle> {
+        let Some(routing) = self.host.protocol().content_routing() else { return BTreeSet::new() };
+        let mut nodes: Vec<Node> = routing.superpeer().map(|superpeer| superpeer.superpeers()).unwrap_or_default();
+        if let Some(chord) = routing.chord() {
+            nodes.extend(chord.predecessor().iter().chain(chord.successors()).chain(chord.fingers()));
+        }
+        if let Some(kademlia) = routing.kademlia() {
+            nodes.extend(kademlia.buckets().flat_map(kademlia::Bucket::contacts).map(|contact| contact.node()));
+        }
+        if let Some(index) = self.parts.params.discovery.as_ref().and_then(|params| params.index.as_ref()) {
+            nodes.extend(&index.servers);
+        }
+        let neighbours = routing.flood().map(|flood| flood.neighbours()).unwrap_or_default();
+        nodes.into_iter().map(|node| node.peer).chain(neighbours).collect()
+    }
 }
 
 /// The overlay node of an address that ends with a peer id.

@@ -1,13 +1,12 @@
 //! The table of known peers: libp2p peer ids, the protocol's handles for them, and their addresses.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
 
 use synod_consensus::GossipId;
 use synod_dht::neighbours::{ADDRESSES_MAX, Address, Contact, Identity};
 use synod_dht::{Id, Node};
 use synod_ledger::Height;
-use synod_machine::{Bytes, MessageCount, PeerId as Handle};
+use synod_machine::{Bytes, PeerId as Handle};
 use tokio::sync::oneshot;
 
 use crate::handle::{PeerInfo, PeerNames};
@@ -17,14 +16,10 @@ use crate::net::{self, Faults, MessageAcceptance, MessageId, Multiaddr, NetComma
 const UNKNOWN_PEER: Handle = Handle(0);
 /// The handle of this peer.
 const SELF: Handle = Handle(1);
-/// The maximum number of peers in the table. The overlays of one node refer to fewer.
+/// The number of peers at which the table forgets half of them. The overlays of one node refer to fewer.
 const KNOWN_MAX: usize = 16_384;
 /// The maximum number of addresses in a contact that is sent to other peers.
 const CONTACT_ADDRESSES_MAX: usize = 3; // One for TCP, one for QUIC, and one to spare.
-/// The maximum number of frames that wait for one dial.
-const WAITING_FRAMES_MAX: usize = 64;
-/// The maximum number of dials that frames wait for.
-const DIALS_MAX: usize = 256;
 
 /// All known peers by handle, and the commands that the engine has queued for the network.
 ///
@@ -36,13 +31,7 @@ pub(super) struct PeerTable {
     identities: BTreeMap<Identity, Handle>,
     /// The number of faults of each connected peer, if there were any.
     faults: BTreeMap<PeerId, u32>,
-    /// The number and size of the overlay messages that this peer has sent, by kind.
-    traffic: BTreeMap<&'static str, MessageCount>,
     last_handle: u32,
-    /// Frames for peers that are being dialled.
-    waiting: BTreeMap<PeerId, Vec<Arc<[u8]>>>,
-    /// Frames whose receivers have connected in the meantime.
-    pub(super) ready: Vec<(PeerId, Vec<Arc<[u8]>>)>,
     /// Peers to disconnect.
     pub(super) to_disconnect: Vec<PeerId>,
     /// Other commands for the network.
@@ -62,6 +51,8 @@ struct KnownPeer {
     identity: Option<(Identity, Id)>,
     /// The addresses at which it listens, the most reliable first.
     addresses: Vec<Multiaddr>,
+    /// The number of addresses at the beginning that are not hearsay. Other peers cannot displace them.
+    confirmed: usize,
     is_up: bool,
 }
 
@@ -73,10 +64,7 @@ impl PeerTable {
             handles: BTreeMap::new(),
             identities: BTreeMap::new(),
             faults: BTreeMap::new(),
-            traffic: BTreeMap::new(),
             last_handle: UNKNOWN_PEER.0,
-            waiting: BTreeMap::new(),
-            ready: Vec::new(),
             to_disconnect: Vec::new(),
             commands: Vec::new(),
             shape: None,
@@ -94,13 +82,10 @@ impl PeerTable {
         if let Some(handle) = self.handles.get(&peer) {
             return *handle;
         }
-        if self.known.len() >= KNOWN_MAX {
-            self.evict_one();
-        }
         self.last_handle = self.last_handle.checked_add(1).expect("a process meets fewer than 2^32 peers");
         let handle = Handle(self.last_handle);
         let identity = identity_of(&peer).map(|identity| (identity, identity.id()));
-        self.known.insert(handle, KnownPeer { peer, identity, addresses: Vec::new(), is_up: false });
+        self.known.insert(handle, KnownPeer { peer, identity, addresses: Vec::new(), confirmed: 0, is_up: false });
         self.handles.insert(peer, handle);
         if let Some((identity, _)) = identity {
             self.identities.insert(identity, handle);
@@ -108,27 +93,63 @@ impl PeerTable {
         handle
     }
 
-    /// Removes the disconnected peer that has been known for the longest time.
-    fn evict_one(&mut self) {
-        let evicted = self.known.iter().find(|(handle, known)| **handle != SELF && !known.is_up);
-        let Some((&handle, known)) = evicted else { return };
-        self.handles.remove(&known.peer);
-        if let Some((identity, _)) = known.identity {
-            self.identities.remove(&identity);
+    /// Whether [`evict`](Self::evict) must be called.
+    pub(super) fn is_full(&self) -> bool {
+        self.known.len() >= KNOWN_MAX
+    }
+
+    /// Forgets half of all peers, but none that is connected or `in_use`. Those that are only known from hearsay go first,
+    /// because any peer can invent them, and then those that have been known for the longest time.
+    pub(super) fn evict(&mut self, in_use: &BTreeSet<Handle>) {
+        let unused =
+            self.known.iter().filter(|(handle, known)| **handle != SELF && !known.is_up && !in_use.contains(handle));
+        let mut unused: Vec<(bool, Handle)> = unused.map(|(handle, known)| (known.confirmed > 0, *handle)).collect();
+        unused.sort_unstable();
+        for (_, handle) in unused.into_iter().take(self.known.len() / 2) {
+            let known = self.known.remove(&handle).expect("the handle was just found");
+            self.handles.remove(&known.peer);
+            if let Some((identity, _)) = known.identity {
+                self.identities.remove(&identity);
+            }
         }
-        self.known.remove(&handle);
     }
 
     /// Adds addresses that a peer announced or was reached at, in front of those already known.
     pub(super) fn add_addresses(&mut self, peer: &PeerId, addresses: &[Multiaddr]) {
         let handle = self.handle_for(*peer);
         let known = self.known.get_mut(&handle).expect("`handle_for` adds missing peers");
+        // The peer's own word replaces that of others.
+        known.addresses.truncate(if addresses.is_empty() { ADDRESSES_MAX } else { known.confirmed });
         for address in addresses.iter().rev() {
             let address = without_peer_id(address.clone());
             known.addresses.retain(|other| *other != address);
             known.addresses.insert(0, address);
+            known.addresses.truncate(ADDRESSES_MAX);
+            // Room remains for hearsay, in case the peer has moved.
+            known.confirmed = known.addresses.len().min(ADDRESSES_MAX - CONTACT_ADDRESSES_MAX);
         }
-        known.addresses.truncate(ADDRESSES_MAX);
+    }
+
+    /// Adds addresses that another peer has named, behind the confirmed ones. They are ignored for connected peers,
+    /// which announce their own.
+    pub(super) fn add_hearsay<'a>(&mut self, handle: Handle, addresses: impl DoubleEndedIterator<Item = &'a [u8]>) {
+        let Some(known) = self.known.get_mut(&handle).filter(|known| handle != SELF && !known.is_up) else { return };
+        for bytes in addresses.rev() {
+            // An address that cannot be dialled is not passed on either, because it could make messages too long.
+            if known.addresses.iter().all(|address| address.as_ref() != bytes)
+                && let Some(address) =
+                    Multiaddr::try_from(bytes.to_vec()).ok().filter(net::is_dialable).map(without_peer_id)
+                && !known.addresses.contains(&address)
+            {
+                known.addresses.insert(known.confirmed, address);
+                known.addresses.truncate(ADDRESSES_MAX);
+            }
+        }
+    }
+
+    /// The addresses at which to dial a peer.
+    pub(super) fn addresses(&self, peer: &PeerId) -> Vec<Multiaddr> {
+        self.handles.get(peer).map(|handle| self.known[handle].addresses.clone()).unwrap_or_default()
     }
 
     /// Marks a peer as connected. Returns its handle, and whether it was connected already. If so, the protocols
@@ -136,11 +157,7 @@ impl PeerTable {
     pub(super) fn up(&mut self, peer: PeerId) -> (Handle, bool) {
         let handle = self.handle_for(peer);
         let known = self.known.get_mut(&handle).expect("`handle_for` adds missing peers");
-        let was_up = std::mem::replace(&mut known.is_up, true);
-        if let Some(frames) = self.waiting.remove(&peer) {
-            self.ready.push((peer, frames));
-        }
-        (handle, was_up)
+        (handle, std::mem::replace(&mut known.is_up, true))
     }
 
     /// Marks a peer as disconnected. Returns its handle if it was connected.
@@ -151,29 +168,7 @@ impl PeerTable {
         std::mem::replace(&mut known.is_up, false).then_some(handle)
     }
 
-    /// Stores a frame for a peer that is not connected. Returns the peer and its addresses if it must be dialled.
-    pub(super) fn queue_frame(&mut self, handle: Handle, frame: Arc<[u8]>) -> Option<(PeerId, Vec<Multiaddr>)> {
-        let known = self.known.get(&handle).filter(|known| !known.is_up)?;
-        let must_dial = !self.waiting.contains_key(&known.peer);
-        if must_dial && self.waiting.len() >= DIALS_MAX {
-            return None;
-        }
-        let frames = self.waiting.entry(known.peer).or_default();
-        if frames.len() < WAITING_FRAMES_MAX {
-            frames.push(frame);
-        }
-        must_dial.then(|| (known.peer, known.addresses.clone()))
-    }
-
-    /// Drops the frames for a peer that could not be dialled. Returns the peer's handle if frames were waiting.
-    pub(super) fn drop_frames(&mut self, peer: &PeerId) -> Option<Handle> {
-        self.waiting.remove(peer)?;
-        self.handles.get(peer).copied()
-    }
-
     /// The overlay node of a contact, or `None` if its key is invalid or it has too many addresses.
-    ///
-    /// The addresses are ignored for connected peers, which announce their own.
     pub(super) fn node_of(&mut self, contact: &Contact) -> Option<Node> {
         if contact.addresses.len() > ADDRESSES_MAX {
             return None;
@@ -182,15 +177,8 @@ impl PeerTable {
             Some(handle) => *handle,
             None => self.handle_for(net::peer_of(&contact.identity.0.0)?),
         };
-        let known = &self.known[&handle];
-        let (peer, node) = (known.peer, Node { id: known.identity?.1, peer: handle });
-        if handle != SELF && !known.is_up {
-            let valid_addresses =
-                contact.addresses.iter().filter_map(|address| Multiaddr::try_from(address.0.clone()).ok());
-            let addresses: Vec<Multiaddr> = valid_addresses.collect();
-            self.add_addresses(&peer, &addresses);
-        }
-        Some(node)
+        self.add_hearsay(handle, contact.addresses.iter().map(|address| address.0.as_slice()));
+        self.node(handle)
     }
 
     /// The overlay node of a known peer.
@@ -206,11 +194,6 @@ impl PeerTable {
         Some(Contact { identity: known.identity?.0, addresses })
     }
 
-    /// Counts an overlay message of `bytes` bytes that was sent to `receivers` peers.
-    pub(super) fn count(&mut self, kind: &'static str, receivers: usize, bytes: usize) {
-        self.traffic.entry(kind).or_default().add(receivers as u64, (receivers * bytes) as u64);
-    }
-
     /// The overlay node of this peer.
     pub(super) fn own(&self) -> Node {
         self.node(SELF).expect("this peer's key is an ed25519 key")
@@ -219,7 +202,6 @@ impl PeerTable {
     /// Whether commands for the network are queued.
     pub(super) const fn has_commands(&self) -> bool {
         !self.to_disconnect.is_empty()
-            || !self.ready.is_empty()
             || !self.commands.is_empty()
             || self.shape.is_some()
             || !self.shape_replies.is_empty()
@@ -289,10 +271,6 @@ impl PeerTable {
 }
 
 impl PeerNames for PeerTable {
-    fn traffic(&self) -> &BTreeMap<&'static str, MessageCount> {
-        &self.traffic
-    }
-
     fn own(&self) -> Node {
         self.own()
     }
@@ -408,37 +386,27 @@ mod tests {
     }
 
     #[test]
-    fn frames_wait_for_a_dial_and_are_dropped_when_it_fails() {
+    fn other_peers_cannot_displace_the_addresses_that_a_peer_announced_or_add_long_ones() {
         let mut peer_table = peer_table();
         peer_table.add_addresses(&peer(2), &[address(2)]);
-        let frame: Arc<[u8]> = Arc::from([7].as_slice());
-        assert_eq!(peer_table.queue_frame(Handle(2), Arc::clone(&frame)), Some((peer(2), vec![address(2)])));
-        for _ in 0..WAITING_FRAMES_MAX {
-            assert_eq!(
-                peer_table.queue_frame(Handle(2), Arc::clone(&frame)),
-                None,
-                "the peer must not be dialled twice"
-            );
-        }
-        assert_eq!(peer_table.drop_frames(&peer(2)), Some(Handle(2)));
-        assert_eq!(peer_table.drop_frames(&peer(2)), None);
-        peer_table.queue_frame(Handle(2), Arc::clone(&frame));
-        peer_table.up(peer(2));
-        assert!(peer_table.has_commands());
-        assert_eq!(peer_table.ready, [(peer(2), vec![Arc::clone(&frame)])]);
-        assert_eq!(peer_table.queue_frame(Handle(2), frame), None, "a connected peer must not be dialled");
+        let false_addresses: Vec<Multiaddr> = (100..100 + ADDRESSES_MAX as u16).map(address).collect();
+        peer_table.node_of(&contact_of(&peer(2), &false_addresses).expect("an ed25519 key"));
+        assert_eq!(peer_table.addresses(&peer(2))[..2], [address(2), address(100)]);
+        let long = format!("/ip4/127.0.0.1/udp/9/quic-v1{}", "/tcp/9".repeat(100)).parse().expect("an address");
+        peer_table.node_of(&contact_of(&peer(3), &[long]).expect("an ed25519 key"));
+        assert_eq!(peer_table.addresses(&peer(3)), []);
     }
 
     #[test]
-    fn the_oldest_disconnected_peer_is_evicted_first() {
+    fn invented_peers_are_evicted_first_and_peers_in_use_never() {
         let mut peer_table = peer_table();
         peer_table.up(peer(2));
-        let disconnected = peer_table.handle_for(peer(3));
-        let others: Vec<Handle> = (10..14).map(|number| peer_table.handle_for(peer(number))).collect();
-        peer_table.evict_one();
-        assert_eq!((peer_table.peer_id(disconnected), peer_table.peer_id(SELF)), (None, Some(peer(1))));
-        assert_eq!(peer_table.connected_peer(Handle(2)), Some(peer(2)));
-        assert!(others.iter().all(|handle| peer_table.peer_id(*handle).is_some()), "only one peer must be evicted");
-        assert_ne!(peer_table.handle_for(peer(3)), disconnected, "a handle must not be reused");
+        peer_table.add_addresses(&peer(3), &[address(3)]);
+        let in_use = peer_table.handle_for(peer(4));
+        let invented: Vec<Handle> = (10..14).map(|number| peer_table.handle_for(peer(number))).collect();
+        peer_table.evict(&[in_use].into());
+        let known: Vec<PeerId> = peer_table.known.values().map(|known| known.peer).collect();
+        assert_eq!(known, [peer(1), peer(2), peer(3), peer(4)]);
+        assert!(!invented.contains(&peer_table.handle_for(peer(10))), "a handle must not be reused");
     }
 }

@@ -5,10 +5,9 @@ use std::sync::Arc;
 use synod_consensus::{
     Command as ReplicaCommand, Event as ReplicaEvent, GossipItem, GossipVerdict, Record as ReplicaRecord,
 };
-use synod_dht::Node;
-use synod_dht::neighbours::{self, Contact, Identity};
+use synod_dht::neighbours;
 use synod_ledger::{Block, Tx};
-use synod_machine::{Bytes, Effect, Key, PeerId as Handle, Wire, wire};
+use synod_machine::{Effect, Key, PeerId as Handle, wire};
 use synod_peer::{Command, Event, Message, Peer, Record, codec};
 
 use super::{Engine, EngineError, peer_table};
@@ -72,39 +71,17 @@ impl Engine {
     }
 
     async fn send_message(&mut self, to: &[Handle], message: Message) -> Result<(), EngineError> {
-        let overlay_kind = matches!(message, Message::Discovery(_)).then(|| message.kind());
-        let mut are_nodes_known = true;
-        let message = message.map(&mut |node: Node| {
-            self.peer_table.contact(node.peer).unwrap_or_else(|| {
-                are_nodes_known = false;
-                Contact { identity: Identity(Bytes::ZERO), addresses: Vec::new() }
-            })
-        });
-        // If the table no longer knows a node in the message, the message is dropped. Protocols tolerate losses.
-        if !are_nodes_known {
-            return Ok(());
+        let command = if let Message::Discovery(message) = message {
+            self.send_to_nodes(to, *message)
+        } else {
+            let to: Vec<_> = to.iter().filter_map(|&handle| self.peer_table.connected_peer(handle)).collect();
+            let message = message.map(&mut |_| unreachable!("only messages of overlays name nodes"));
+            (!to.is_empty()).then(|| NetCommand::Send { to, frame: Arc::from(codec::encode_message(&message)) })
+        };
+        match command {
+            Some(command) => self.send(command).await,
+            None => Ok(()),
         }
-        let frame: Arc<[u8]> = Arc::from(codec::encode_message(&message));
-        if let Some(kind) = overlay_kind {
-            self.peer_table.count(kind, to.len(), frame.len());
-            self.dial_disconnected(to, &frame).await?;
-        }
-        let to: Vec<_> = to.iter().filter_map(|&handle| self.peer_table.connected_peer(handle)).collect();
-        if !to.is_empty() {
-            self.send(NetCommand::Send { to, frame }).await?;
-        }
-        Ok(())
-    }
-
-    /// Dials the receivers that are not connected, and queues the frame for them. Overlays send to all nodes in their
-    /// tables, connected or not.
-    async fn dial_disconnected(&mut self, to: &[Handle], frame: &Arc<[u8]>) -> Result<(), EngineError> {
-        for &handle in to {
-            if let Some((peer, addresses)) = self.peer_table.queue_frame(handle, Arc::clone(frame)) {
-                self.send(NetCommand::Dial { peer, addresses }).await?;
-            }
-        }
-        Ok(())
     }
 
     async fn on_replica_event(&mut self, event: ReplicaEvent) -> Result<(), EngineError> {
@@ -158,6 +135,7 @@ impl Engine {
             ReplicaEvent::Submitted { ticket, result } => self.submissions.answer(ticket, result),
             ReplicaEvent::Tip { tip, height, depth } => {
                 if depth > 0 {
+                    self.parts.histograms.reorganisation_depth.observe(depth as f64);
                     tracing::info!(%tip, height = height.0, depth, "reorganised");
                 } else {
                     tracing::debug!(%tip, height = height.0, "new tip");
@@ -209,11 +187,6 @@ impl Engine {
     pub(super) async fn release_queued(&mut self) -> Result<(), EngineError> {
         for (id, source, acceptance) in std::mem::take(&mut self.peer_table.verdicts) {
             self.send(NetCommand::Verdict { id, source, acceptance }).await?;
-        }
-        for (peer, frames) in std::mem::take(&mut self.peer_table.ready) {
-            for frame in frames {
-                self.send(NetCommand::Send { to: vec![peer], frame }).await?;
-            }
         }
         for command in std::mem::take(&mut self.peer_table.commands) {
             self.send(command).await?;

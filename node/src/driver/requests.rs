@@ -20,8 +20,12 @@ impl Engine {
                 let now = self.clock.now();
                 let peer = self.host.protocol();
                 let libp2p = self.parts.overlays.dht.contains(&DhtKind::Kademlia);
-                let overlays =
-                    peer.content_routing().map(|machine| OverlaysView { machine, libp2p, names: &self.peer_table });
+                let overlays = peer.content_routing().map(|machine| OverlaysView {
+                    machine,
+                    libp2p,
+                    names: &self.peer_table,
+                    traffic: &self.traffic,
+                });
                 let view = match peer.chain_node() {
                     ChainNode::Full(replica) => View::full(replica, self.host.counters(), &self.parts.info)
                         .at_last_settled(self.settled_state.as_ref()),

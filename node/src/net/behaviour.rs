@@ -1,7 +1,7 @@
 //! The libp2p behaviours of a node and their configuration.
 
 use std::collections::HashSet;
-use std::net::{Ipv4Addr, Ipv6Addr};
+use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,15 +10,15 @@ use libp2p::gossipsub::{
     self, IdentTopic, MaxCountSubscriptionFilter, MessageAuthenticity, MessageId, PeerScoreParams, PeerScoreThresholds,
     TopicHash, TopicScoreParams, ValidationMode, WhitelistSubscriptionFilter,
 };
-use libp2p::kad::store::{MemoryStore, MemoryStoreConfig};
 use libp2p::swarm::NetworkBehaviour;
 use libp2p::swarm::behaviour::toggle::Toggle;
 use libp2p::{PeerId, StreamProtocol, allow_block_list, identify, kad, memory_connection_limits, ping};
 use prometheus_client::registry::Registry;
 use sha2::{Digest as _, Sha256};
-use synod_dht::overlay::ENTRIES_MAX;
 
 use super::guard::Guard;
+use super::kademlia::Kademlia;
+use super::provider_store::{ProviderStore, REPLICAS};
 use super::shape::Links;
 use super::{NetConfig, NetError, Topic};
 use crate::config::GossipKind;
@@ -37,8 +37,8 @@ pub(super) struct Behaviour {
     pub(super) guard: Guard,
     pub(super) identify: identify::Behaviour,
     pub(super) ping: ping::Behaviour,
-    pub(super) kad: kad::Behaviour<MemoryStore>,
-    pub(super) kad_public: Toggle<kad::Behaviour<MemoryStore>>,
+    pub(super) kad: Kademlia,
+    pub(super) kad_public: Toggle<Kademlia>,
     pub(super) gossipsub: Toggle<Gossipsub>,
     pub(super) streams: libp2p_stream::Behaviour,
 }
@@ -157,17 +157,10 @@ fn limits(connections_max: usize) -> ConnectionLimits {
 }
 
 /// A Kademlia behaviour, with or without a store for provider records.
-fn kademlia(
-    local: PeerId,
-    protocol: StreamProtocol,
-    discover: bool,
-    stores_providers: bool,
-) -> kad::Behaviour<MemoryStore> {
+fn kademlia(local: PeerId, protocol: StreamProtocol, discover: bool, stores_providers: bool) -> Kademlia {
     let mut config = kad::Config::new(protocol);
     config
         .set_query_timeout(QUERY_TIMEOUT)
-        // This is about provider records. Values are never stored (`max_records` is 0), because other protocols
-        // transfer content.
         .set_record_filtering(if stores_providers {
             kad::StoreInserts::Unfiltered
         } else {
@@ -175,22 +168,19 @@ fn kademlia(
         })
         .set_replication_interval(None)
         .set_publication_interval(None)
-        .set_provider_publication_interval(stores_providers.then_some(PROVIDE_INTERVAL))
+        .set_provider_publication_interval(None)
+        .set_replication_factor(NonZeroUsize::new(REPLICAS.into()).expect("a record has replicas"))
         .disjoint_query_paths(true)
-        // The network task schedules random walks itself. `kad` still starts one after each of the first twenty peers
-        // that it learns of.
+        // The network task schedules random walks itself.
         .set_periodic_bootstrap_interval(None);
     if !discover {
         // Lookups ask the peers in the routing table for further peers and dial those, so the table must stay empty.
         config.set_kbucket_inserts(kad::BucketInserts::Manual);
     }
-    let (max_providers_per_key, max_provided_keys) =
-        if stores_providers { (ENTRIES_MAX, synod_dht::kademlia::KEYS_MAX) } else { (0, 0) };
-    let store = MemoryStoreConfig { max_records: 0, max_value_bytes: 0, max_providers_per_key, max_provided_keys };
-    let mut kad = kad::Behaviour::with_config(local, MemoryStore::with_config(local, store), config);
+    let mut kad = kad::Behaviour::with_config(local, ProviderStore::new(&local), config);
     // The automatic mode waits for a confirmed external address, which nodes on loopback never have.
     kad.set_mode(Some(kad::Mode::Server));
-    kad
+    Kademlia(kad)
 }
 
 fn gossipsub(config: &NetConfig, names: &ProtocolNames, registry: &mut Registry) -> Result<Gossipsub, NetError> {
@@ -201,6 +191,8 @@ fn gossipsub(config: &NetConfig, names: &ProtocolNames, registry: &mut Registry)
         .heartbeat_initial_delay(HEARTBEAT_INITIAL_DELAY)
         .flood_publish(false)
         .validate_messages()
+        .max_control_messages_sent(CONTROL_IDS_MAX)
+        .max_control_message_size(CONTROL_BYTES_MAX)
         .message_id_fn(message_id)
         // The limit applies to the whole read buffer, which can contain the beginning of the next message.
         .max_transmit_size(message_bytes_max.saturating_add(GOSSIP_SLACK_BYTES));
@@ -259,15 +251,16 @@ fn score(topics: [TopicHash; 2]) -> PeerScoreParams {
     PeerScoreParams {
         topics: topics.into_iter().map(|hash| (hash, topic.clone())).collect(),
         // By default, the score falls quadratically with the number of peers that share an IP address. All nodes on one
-        // machine do.
-        ip_colocation_factor_whitelist: HashSet::from([Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()]),
+        // machine or behind one router do.
+        ip_colocation_factor_weight: 0.0,
         ..PeerScoreParams::default()
     }
 }
 
 /// The version of the messages between peers. Raise it when older programs would misunderstand or punish newer ones.
-/// Version 1, of release 157a69d, had validators that introduced themselves by a message.
-pub(super) const MESSAGES_VERSION: &str = "2";
+/// Version 1, of release 157a69d, had validators that introduced themselves by a message. Version 2 had provider records
+/// without signatures.
+pub(super) const MESSAGES_VERSION: &str = "3";
 /// The beginning of every node's identify version. The genesis's digest, the gossip protocol and [`MESSAGES_VERSION`]
 /// follow, separated by slashes.
 pub(super) const VERSION_PREFIX: &str = "/synod/";
@@ -286,14 +279,16 @@ const PING_INTERVAL: Duration = Duration::from_secs(5);
 const PING_TIMEOUT: Duration = Duration::from_secs(10);
 /// A sixth of libp2p's default, because peers of a testbed are near and failed lookups are repeated.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
-/// The interval at which provider records are republished. It is short because peers of a testbed join and leave within
-/// minutes, and because a peer that has just started does not know any others that could store its records.
-const PROVIDE_INTERVAL: Duration = Duration::from_secs(30);
+/// The maximum number of message ids in an IHAVE or IWANT. Gossipsub's default is 5,000, but its receivers close the
+/// stream if control messages exceed 16 KiB. An id takes 34 bytes, and one RPC may carry an IHAVE and an IWANT.
+const CONTROL_IDS_MAX: usize = 200;
+/// The maximum size of the control messages in one received RPC: 5,000 ids, which other programs send by default.
+const CONTROL_BYTES_MAX: usize = 176 * 1_024;
 /// The delay before the first heartbeat, which builds the mesh. Gossipsub's default of 5 s is too long for
 /// local processes.
 const HEARTBEAT_INITIAL_DELAY: Duration = Duration::from_millis(200);
 /// Room in the read buffer for gossipsub's control messages and for the beginning of the next message.
-const GOSSIP_SLACK_BYTES: usize = 128 * 1_024;
+const GOSSIP_SLACK_BYTES: usize = CONTROL_BYTES_MAX + 64 * 1_024;
 /// Twice the size of a message's author, sequence number, signature, key and topic.
 const GOSSIP_ENVELOPE_BYTES: usize = 1_024;
 /// The maximum number of subscriptions in one request: libp2p's default. Strangers may subscribe to other topics.

@@ -92,6 +92,11 @@ impl RandomWalks {
         self.due.get_or_insert(now + WALK_DELAY);
     }
 
+    /// Whether no walk has begun yet.
+    pub(super) const fn is_first(&self) -> bool {
+        self.quick_walks_left == QUICK_WALKS
+    }
+
     /// Whether a walk is due. If so, schedules the next one, depending on the number of known peers.
     pub(super) fn begin_if_due(&mut self, now: Instant, known_peer_count: usize) -> bool {
         if known_peer_count == 0 || self.due.is_none_or(|due| now < due) {

@@ -180,6 +180,19 @@ impl Peers {
         connections.map(|(id, connection)| (*id, connection))
     }
 
+    /// The oldest connections that only lookups have used and that are older than `opened_before`, as many as there are
+    /// connections above `count_max`.
+    pub(super) fn spare(&self, count_max: usize, opened_before: Instant) -> Vec<ConnectionId> {
+        let open = || self.connections.iter().filter(|(_, connection)| connection.closing_since.is_none());
+        let is_spare = |connection: &Connection| {
+            let peer = &self.peers[&connection.peer];
+            peer.kind == Kind::Peer && !peer.is_persistent && connection.since < opened_before
+        };
+        // Ids ascend with time.
+        let spare = open().filter(|(_, connection)| is_spare(connection)).map(|(id, _)| *id);
+        spare.take(open().count().saturating_sub(count_max)).collect()
+    }
+
     /// The redundant connections to a peer that this node must close.
     ///
     /// If two nodes dial each other at the same time, there are two connections. The nodes keep the connection that the
@@ -203,7 +216,7 @@ pub(super) fn usable_addresses(info: &Info, remote_address: &Multiaddr) -> Vec<M
 }
 
 /// Whether an address is a TCP or QUIC address with a definite IP address and port.
-pub(super) fn is_dialable(address: &Multiaddr) -> bool {
+pub(crate) fn is_dialable(address: &Multiaddr) -> bool {
     use libp2p::multiaddr::Protocol;
     let mut parts = address.iter();
     let has_ip = match parts.next() {
@@ -216,7 +229,7 @@ pub(super) fn is_dialable(address: &Multiaddr) -> bool {
         (Some(Protocol::Udp(port)), Some(Protocol::QuicV1)) => port > 0,
         _ => false,
     };
-    has_ip && has_port
+    has_ip && has_port && address.len() <= synod_dht::neighbours::ADDRESS_BYTES_MAX
 }
 
 fn is_loopback(address: &Multiaddr) -> bool {

@@ -1,32 +1,84 @@
 //! Provider records and lookups in libp2p's Kademlia, on the engine's behalf.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::time::Duration;
 
+use libp2p::core::Endpoint;
+use libp2p::kad::store::RecordStore as _;
+use libp2p::swarm::{ConnectionId, NetworkBehaviour as _};
 use libp2p::{PeerId, kad};
+use synod_dht::overlay::PROVIDER_INTERVAL;
 use synod_machine::Bytes;
+use tokio::time::Instant;
 
 use super::NetEvent;
 use super::task::Task;
 
-/// The maximum number of provider records that are published at once.
-const PUBLICATIONS_MAX: usize = 8;
+/// The maximum number of provider records that are published at once. A node that starts has hundreds, and each opens a
+/// stream to many peers. All at once would hold up everything else on these connections for a minute.
+const PUBLICATIONS_MAX: usize = 4;
+/// The shortest time after which a provider record is published again.
+const PROVIDER_INTERVAL_MIN: Duration = Duration::from_secs(10);
+/// How long new keys may delay one that is due. It is shorter than the rest of the record's lifetime.
+const OVERDUE_MAX: Duration = Duration::from_secs(5 * 60);
+/// The interval at which expired provider records are removed.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The engine's lookups in progress, by libp2p's id of the lookup.
-#[derive(Default)]
+/// The engine's lookups in progress, by libp2p's id of the lookup, and this node's provider records.
 pub(super) struct Queries {
     /// The engine's ids of lookups for the closest peers.
     pub(super) closest: HashMap<kad::QueryId, u64>,
     providers: HashMap<kad::QueryId, Search>,
-    publications: HashSet<kad::QueryId>,
-    /// The provider records to publish. The last one is next, because users wait for what they have just shared.
+    publications: HashMap<kad::QueryId, Bytes<32>>,
+    /// How often each key is provided.
+    provided: BTreeMap<Bytes<32>, u32>,
+    /// The keys that have never been published. The last one is next, because users wait for what they have just shared.
     unpublished: Vec<Bytes<32>>,
+    /// When keys are published again. Those that are no longer provided by then are skipped.
+    due: BTreeSet<(Instant, Bytes<32>)>,
+    /// The keys in `unpublished`, `publications` and `due`. Each is in one of them, once.
+    scheduled: BTreeSet<Bytes<32>>,
+    started_at: Instant,
+    swept_at: Instant,
+}
+
+impl Queries {
+    pub(super) fn new(now: Instant) -> Self {
+        Self {
+            closest: HashMap::new(),
+            providers: HashMap::new(),
+            publications: HashMap::new(),
+            provided: BTreeMap::new(),
+            unpublished: Vec::new(),
+            due: BTreeSet::new(),
+            scheduled: BTreeSet::new(),
+            started_at: now,
+            swept_at: now,
+        }
+    }
+
+    /// Takes the next key to publish.
+    fn pop_due(&mut self, now: Instant) -> Option<Bytes<32>> {
+        loop {
+            let due_at = self.due.first().map(|(at, _)| *at);
+            let patience = if self.unpublished.is_empty() { Duration::ZERO } else { OVERDUE_MAX };
+            let is_due = due_at.is_some_and(|at| at + patience <= now);
+            let key = if is_due { self.due.pop_first()?.1 } else { self.unpublished.pop()? };
+            if self.provided.contains_key(&key) {
+                return Some(key);
+            }
+            self.scheduled.remove(&key);
+        }
+    }
 }
 
 /// A search for providers.
 struct Search {
     /// The engine's id of the search.
     query: u64,
+    key: kad::RecordKey,
     found: BTreeSet<PeerId>,
+    is_complete: bool,
 }
 
 impl Task {
@@ -35,37 +87,51 @@ impl Task {
         self.queries.closest.insert(id, query);
     }
 
-    pub(super) fn on_find_providers(&mut self, query: u64, key: &Bytes<32>) {
+    pub(super) fn on_find_providers(&mut self, query: u64, key: &Bytes<32>, is_complete: bool) {
         let id = self.swarm.behaviour_mut().kad.get_providers(record_key(key));
-        self.queries.providers.insert(id, Search { query, found: BTreeSet::new() });
+        self.queries.providers.insert(id, Search { query, key: record_key(key), found: BTreeSet::new(), is_complete });
     }
 
-    /// Publishes or withdraws a provider record. Kademlia repeats failed publications.
+    /// Counts one item more or less that needs a provider record. Other nodes keep a withdrawn record until it expires.
     pub(super) fn on_provide(&mut self, key: &Bytes<32>, is_provided: bool) {
-        self.queries.unpublished.retain(|other| other != key);
-        if is_provided {
-            self.queries.unpublished.push(*key);
-            self.publish();
-        } else {
-            self.swarm.behaviour_mut().kad.stop_providing(&record_key(key));
+        let queries = &mut self.queries;
+        let count = queries.provided.entry(*key).or_default();
+        *count = if is_provided { *count + 1 } else { count.saturating_sub(1) };
+        if *count == 0 {
+            queries.provided.remove(key);
+            // Publishing may be slower than sharing for a long time, and would never come to this key.
+            if let Some(index) = queries.unpublished.iter().position(|other| other == key) {
+                queries.unpublished.remove(index);
+                queries.scheduled.remove(key);
+            }
+        } else if queries.scheduled.insert(*key) {
+            queries.unpublished.push(*key);
+            self.publish_providers(Instant::now());
         }
     }
 
-    pub(super) fn on_published(&mut self, id: kad::QueryId) {
-        if self.queries.publications.remove(&id) {
-            self.publish();
-        }
+    pub(super) fn on_published(&mut self, id: kad::QueryId, stats: &kad::QueryStats) {
+        let Some(key) = self.queries.publications.remove(&id) else { return };
+        let now = Instant::now();
+        // libp2p does not pass records to nodes that join later, and a young network is still growing.
+        let age = if stats.num_successes() == 0 { Duration::ZERO } else { now - self.queries.started_at };
+        self.queries.due.insert((now + (3 * age).clamp(PROVIDER_INTERVAL_MIN, PROVIDER_INTERVAL), key));
+        self.publish_providers(now);
     }
 
-    /// Publishes the next provider records. A node that starts has hundreds, and each opens a stream to many peers. All at
-    /// once would hold up everything else on these connections for a minute.
-    fn publish(&mut self) {
+    /// Publishes the provider records that are due, and sweeps out those of others that have expired.
+    pub(super) fn publish_providers(&mut self, now: Instant) {
+        let kad = &mut self.swarm.behaviour_mut().kad;
+        if now >= self.queries.swept_at + SWEEP_INTERVAL {
+            self.queries.swept_at = now;
+            kad.store_mut().sweep(now.into_std());
+        }
         while self.queries.publications.len() < PUBLICATIONS_MAX
-            && let Some(key) = self.queries.unpublished.pop()
+            && let Some(key) = self.queries.pop_due(now)
         {
-            match self.swarm.behaviour_mut().kad.start_providing(record_key(&key)) {
-                Ok(id) => _ = self.queries.publications.insert(id),
-                Err(error) => tracing::warn!(%error, "a provider record cannot be stored"),
+            match kad.start_providing(record_key(&key)) {
+                Ok(id) => _ = self.queries.publications.insert(id, key),
+                Err(_) => _ = self.queries.due.insert((now + PROVIDER_INTERVAL_MIN, key)),
             }
         }
     }
@@ -87,18 +153,27 @@ impl Task {
         is_last: bool,
     ) {
         let Some(search) = self.queries.providers.get_mut(&id) else { return };
-        let is_found = match result {
+        let key = search.key.clone();
+        let new: Vec<PeerId> = match result {
             Ok(kad::GetProvidersOk::FoundProviders { providers, .. }) => {
-                search.found.extend(providers);
-                true
+                providers.into_iter().filter(|peer| *peer != self.local && search.found.insert(*peer)).collect()
             }
-            Ok(kad::GetProvidersOk::FinishedWithNoAdditionalRecord { .. }) | Err(_) => false,
+            Ok(kad::GetProvidersOk::FinishedWithNoAdditionalRecord { .. }) | Err(_) => Vec::new(),
         };
-        if !is_last && !is_found {
+        let is_over = is_last || !search.is_complete && !new.is_empty();
+        for peer in new {
+            // libp2p tells the addresses in a record only to a dial, and only while the lookup runs.
+            let (kad, dial) = (&mut self.swarm.behaviour_mut().kad, ConnectionId::new_unchecked(0));
+            let addresses = kad.handle_pending_outbound_connection(dial, Some(peer), &[], Endpoint::Dialer);
+            let stored = kad.store_mut().providers(&key).into_iter().filter(|record| record.provider == peer);
+            let addresses =
+                addresses.unwrap_or_default().into_iter().chain(stored.flat_map(|record| record.addresses)).collect();
+            self.report_hearsay(peer, addresses);
+        }
+        if !is_over {
             return;
         }
-        let Some(Search { query, found }) = self.queries.providers.remove(&id) else { return };
-        // The first node with records ends the lookup, as in this project's own overlays.
+        let Some(Search { query, found, .. }) = self.queries.providers.remove(&id) else { return };
         if !is_last && let Some(mut running_query) = self.swarm.behaviour_mut().kad.query_mut(&id) {
             running_query.finish();
         }

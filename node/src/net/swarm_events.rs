@@ -5,8 +5,8 @@ use std::time::Duration;
 use libp2p::core::ConnectedPoint;
 use libp2p::gossipsub::{self, MessageAcceptance, MessageId};
 use libp2p::metrics::Recorder as _;
-use libp2p::swarm::{ConnectionId, DialError, SwarmEvent};
-use libp2p::{Multiaddr, PeerId, StreamProtocol, identify, kad, ping};
+use libp2p::swarm::{ConnectionDenied, ConnectionId, DialError, ListenError, SwarmEvent};
+use libp2p::{Multiaddr, PeerId, StreamProtocol, connection_limits, identify, kad, ping};
 use tokio::time::Instant;
 
 use super::behaviour::{BehaviourEvent, MESSAGES_VERSION};
@@ -31,7 +31,16 @@ impl Task {
             SwarmEvent::OutgoingConnectionError { connection_id, peer_id, error } => {
                 self.on_dial_error(connection_id, peer_id, &error);
             }
-            SwarmEvent::NewListenAddr { address, .. } => _ = self.event_queue.push(NetEvent::Listening(address)),
+            SwarmEvent::IncomingConnectionError { error: ListenError::Denied { cause }, .. } if is_limit(&cause) => {
+                self.metrics.refuse("connections_max");
+            }
+            SwarmEvent::NewListenAddr { address, .. } => {
+                if self.config.kad_providers {
+                    // Provider records carry a node's external addresses, and are useless without any.
+                    self.swarm.add_external_address(address.clone());
+                }
+                self.event_queue.push(NetEvent::Listening(address));
+            }
             SwarmEvent::ListenerClosed { addresses, reason, .. } => {
                 tracing::warn!(?addresses, ?reason, "no longer listening");
             }
@@ -93,7 +102,8 @@ impl Task {
             self.announce_subscriptions(peer);
             return;
         }
-        self.report_dial_failure(&peer, cause);
+        // A peer at its limit closes the connection after the handshake, without a word.
+        self.report_dial_end(&peer, cause, !self.links.is_cut(&peer));
         if connection.outbound {
             addresses.push(connection.address.clone());
         }
@@ -110,7 +120,7 @@ impl Task {
         tracing::debug!(?peer, %error, "a dial failed");
         // If there is a connection to the peer, its result answers the engine's `Dial` command.
         if let Some(peer) = peer.filter(|peer| self.peers.connections_of(peer).next().is_none()) {
-            self.report_dial_failure(&peer, &dial_error_text(error));
+            self.report_dial_end(&peer, &dial_error_text(error), is_over_limit(error));
         }
     }
 
@@ -147,7 +157,11 @@ impl Task {
                 self.add_to_kademlia(&peer, info, &listen_addresses);
                 self.random_walks.begin(Instant::now());
                 if must_report && !listen_addresses.is_empty() {
-                    self.event_queue.push(NetEvent::Discovered { peer, addresses: listen_addresses });
+                    self.event_queue.push(NetEvent::Discovered {
+                        peer,
+                        addresses: listen_addresses,
+                        is_hearsay: false,
+                    });
                 }
                 self.begin_session(&peer);
             }
@@ -242,7 +256,7 @@ impl Task {
         let result = match result {
             kad::QueryResult::GetClosestPeers(result) => result,
             kad::QueryResult::GetProviders(result) => return self.on_provider_result(id, result, &stats, step.last),
-            kad::QueryResult::StartProviding(_) => return self.on_published(id),
+            kad::QueryResult::StartProviding(_) => return self.on_published(id, &stats),
             // The enum is non-exhaustive.
             _ => return,
         };
@@ -253,11 +267,16 @@ impl Task {
             Ok(found) => found.peers,
             Err(kad::GetClosestPeersError::Timeout { peers, .. }) => peers,
         };
-        for found in found_peers.into_iter().filter(|found| found.peer_id != self.local) {
-            let addresses: Vec<_> = found.addrs.into_iter().filter(is_dialable).take(FOUND_ADDRESSES_MAX).collect();
-            if !addresses.is_empty() {
-                self.event_queue.push(NetEvent::Discovered { peer: found.peer_id, addresses });
-            }
+        for found in found_peers {
+            self.report_hearsay(found.peer_id, found.addrs);
+        }
+    }
+
+    /// Reports the addresses of a peer that a lookup has found.
+    pub(super) fn report_hearsay(&mut self, peer: PeerId, addresses: Vec<Multiaddr>) {
+        let addresses: Vec<_> = addresses.into_iter().filter(is_dialable).take(FOUND_ADDRESSES_MAX).collect();
+        if peer != self.local && !addresses.is_empty() {
+            self.event_queue.push(NetEvent::Discovered { peer, addresses, is_hearsay: true });
         }
     }
 
@@ -304,6 +323,15 @@ pub(super) fn dial_error_text(error: &DialError) -> String {
         DialError::Denied { cause } => root_cause(cause).to_string(),
         other => other.to_string(),
     }
+}
+
+/// Whether this node's limit on connections has refused a dial.
+pub(super) fn is_over_limit(error: &DialError) -> bool {
+    matches!(error, DialError::Denied { cause } if is_limit(cause))
+}
+
+fn is_limit(cause: &ConnectionDenied) -> bool {
+    cause.downcast_ref::<connection_limits::Exceeded>().is_some()
 }
 
 /// The innermost cause of an error.

@@ -1,6 +1,7 @@
 //! The network task: a loop over swarm events, the engine's commands, sessions and a timer.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -21,7 +22,7 @@ use super::peers::{Kind, Peer, Peers, is_dialable};
 use super::provide::Queries;
 use super::session::{Session, SessionEnd, SessionHandle};
 use super::shape::Links;
-use super::swarm_events::dial_error_text;
+use super::swarm_events::{dial_error_text, is_over_limit};
 use super::table::{PeerEntry, Table};
 use super::transport::Event;
 use super::{Faults, NetCommand, NetConfig, NetEvent, Topic};
@@ -70,7 +71,7 @@ impl Task {
             self.on_swarm_event(event);
         }
         for (peer, addresses) in self.bootstrap.with_peer_id().clone() {
-            self.event_queue.push(NetEvent::Discovered { peer, addresses });
+            self.event_queue.push(NetEvent::Discovered { peer, addresses, is_hearsay: false });
         }
     }
 
@@ -116,7 +117,7 @@ impl Task {
                 self.swarm.behaviour_mut().bans.unblock_peer(peer);
             }
             NetCommand::FindClosest { query, key } => self.on_find_closest(query, &key),
-            NetCommand::FindProviders { query, key } => self.on_find_providers(query, &key),
+            NetCommand::FindProviders { query, key, is_complete } => self.on_find_providers(query, &key, is_complete),
             NetCommand::Provide { key, is_provided } => self.on_provide(&key, is_provided),
             NetCommand::Verdict { id, source, acceptance } => self.on_verdict(&id, &source, acceptance),
         }
@@ -150,7 +151,7 @@ impl Task {
             }
             // A connection or dial exists already, and its result answers the command.
             Err(DialError::DialPeerConditionFalse(_)) => {}
-            Err(error) => self.report_dial_failure(&peer, &dial_error_text(&error)),
+            Err(error) => self.report_dial_end(&peer, &dial_error_text(&error), is_over_limit(&error)),
         }
     }
 
@@ -324,9 +325,14 @@ impl Task {
 
     /// Reports a failed dial, if the engine has asked for the peer.
     pub(super) fn report_dial_failure(&mut self, peer: &PeerId, error: &str) {
+        self.report_dial_end(peer, error, false);
+    }
+
+    /// Like [`report_dial_failure`](Self::report_dial_failure), also for a dial that a limit has refused.
+    pub(super) fn report_dial_end(&mut self, peer: &PeerId, error: &str, is_refused: bool) {
         if self.requested_peers.remove(peer) {
             self.metrics.dial_failures.inc();
-            self.event_queue.push(NetEvent::DialFailed { peer: *peer, error: error.to_owned() });
+            self.event_queue.push(NetEvent::DialFailed { peer: *peer, error: error.to_owned(), is_refused });
         }
     }
 
@@ -359,14 +365,20 @@ impl Task {
                 link.kill();
             }
             let is_unidentified = !connection.received_identity && now - connection.since > IDENTIFY_TIMEOUT;
+            if is_unidentified && connection.closing_since.is_none() {
+                self.metrics.refuse("unidentified");
+            }
             if is_unresponsive || is_unidentified || connection.close_at.is_some_and(|close_at| now >= close_at) {
                 expired.push(*id);
             }
         }
+        // Inbound connections may use three quarters of the limit, so room is made from there on.
+        expired.extend(self.peers.spare(self.config.connections_max * 3 / 4, now - LOOKUP_REQUEST_TIME));
         for id in expired {
             self.close(id);
         }
         self.discover_peers(now);
+        self.publish_providers(now);
     }
 
     fn discover_peers(&mut self, now: Instant) {
@@ -383,8 +395,10 @@ impl Task {
         }
         let kad = &mut self.swarm.behaviour_mut().kad;
         let known_peer_count = kad.kbuckets().map(|bucket| bucket.num_entries()).sum();
+        // The first walk finds this node's neighbours in the table, and they learn of it.
+        let target = if self.random_walks.is_first() { self.local } else { PeerId::random() };
         if self.config.discover && self.random_walks.begin_if_due(now, known_peer_count) {
-            kad.get_closest_peers(PeerId::random());
+            kad.get_n_closest_peers(target, WALK_WIDTH);
         }
     }
 }
@@ -398,10 +412,14 @@ async fn forward(mut accepted: IncomingStreams, streams: mpsc::Sender<(PeerId, S
     }
 }
 
+/// The number of closest peers that a walk must reach on each of its three disjoint paths.
+const WALK_WIDTH: NonZeroUsize = NonZeroUsize::new(4).expect("4 is not 0");
 /// The interval of the timer.
 const TICK: Duration = Duration::from_millis(250);
 /// A connection is dead after this time without an answer to a ping, which is three ping intervals.
 pub(super) const PONG_TIMEOUT: Duration = Duration::from_secs(15);
+/// A connection that was opened for a lookup is not closed to make room before this time.
+const LOOKUP_REQUEST_TIME: Duration = Duration::from_secs(1);
 /// The time limit for an orderly close.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time limit for identification: one and a half times libp2p's timeout for opening a stream.

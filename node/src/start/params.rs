@@ -12,7 +12,7 @@ use synod_machine::{Bytes, Rng};
 use synod_peer::{ChainNodeParams, GossipParams};
 
 use super::{StartError, public_key, seed_of, unix_ms};
-use crate::config::{Config, GRINDER, GossipKind, MULTI_MINTER, SELFISH_MINER};
+use crate::config::{Config, GRINDER, GossipKind, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
 use crate::net::Identity;
 
 pub(super) fn params(
@@ -26,6 +26,7 @@ pub(super) fn params(
         behaviour: match config.adversary.as_deref() {
             Some(GRINDER) => synod_peer::Behaviour::Grind,
             Some(MULTI_MINTER) => synod_peer::Behaviour::MultiMint,
+            Some(SABOTEUR) => synod_peer::Behaviour::Sabotage,
             Some(SELFISH_MINER) => synod_peer::Behaviour::Selfish,
             // All other adversaries are validators, whose behaviour is set in `chain_node_params`.
             _ => synod_peer::Behaviour::Honest,
@@ -91,6 +92,7 @@ pub(super) fn check_adversary(config: &Config, chain: &Chain) -> Result<Behaviou
     // The role that an adversary needs if it is not a validator, and whether the chain has that role.
     let miner_role = match name {
         GRINDER | MULTI_MINTER => Some(("stakers", matches!(engine, Engine::Pos(_)))),
+        SABOTEUR => Some(("overlays", config.overlays.is_on())),
         SELFISH_MINER => Some(("miners", matches!(engine, Engine::Pow(_)))),
         _ => None,
     };

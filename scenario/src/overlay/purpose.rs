@@ -66,9 +66,11 @@ impl Classify for Chord {
     fn role(message: &chord::Message) -> MessageRole {
         use chord::Message as M;
         match message {
-            M::Fetch { key, .. } | M::Route { key, .. } | M::Step { key, .. } | M::Store { key, .. } => {
-                MessageRole::Request(*key)
-            }
+            M::Fetch { key, .. }
+            | M::FetchAfter { key, .. }
+            | M::Route { key, .. }
+            | M::Step { key, .. }
+            | M::Store { key, .. } => MessageRole::Request(*key),
             M::Fetched { .. }
             | M::Helpless { .. }
             | M::Next { .. }
@@ -110,9 +112,10 @@ impl Classify for Kademlia {
     fn role(message: &kademlia::Message) -> MessageRole {
         use kademlia::Message as M;
         match message {
-            M::FindNode { target: key, .. } | M::FindValue { key, .. } | M::Store { key, .. } => {
-                MessageRole::Request(*key)
-            }
+            M::FindNode { target: key, .. }
+            | M::FindValue { key, .. }
+            | M::FindValueAfter { key, .. }
+            | M::Store { key, .. } => MessageRole::Request(*key),
             M::Nodes { .. } | M::Stored { .. } | M::Values { .. } => MessageRole::Response,
             M::Ping { .. } | M::Pong { .. } => MessageRole::Other,
         }

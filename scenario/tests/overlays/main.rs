@@ -2,5 +2,6 @@
 //! that see all peers.
 
 mod chord;
+mod content_routing;
 mod kademlia;
 mod search;

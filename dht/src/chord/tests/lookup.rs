@@ -179,7 +179,7 @@ fn a_recursive_lookup_is_forwarded_and_the_last_node_answers_the_origin() {
 #[test]
 fn a_recursive_lookup_accepts_only_answers_with_its_token_and_fails_after_three_attempts() {
     let sent_token = |host: &TestHost| {
-        let request = host.chord().requests.last().expect("the lookup was just sent");
+        let request = host.chord().requests.all().last().expect("the lookup was just sent");
         let RequestKind::Route(_, token) = request.kind else { panic!("not a recursive lookup: {request:?}") };
         token
     };
@@ -204,7 +204,7 @@ fn a_recursive_lookup_accepts_only_answers_with_its_token_and_fails_after_three_
 fn a_recursive_lookup_continues_iteratively_if_the_owner_has_failed() {
     let mut host = TestHost::member();
     host.command(lookup(15, LookupStyle::Recursive));
-    let request = host.chord().requests.last().expect("the lookup was just sent");
+    let request = host.chord().requests.all().last().expect("the lookup was just sent");
     let RequestKind::Route(_, token) = request.kind else { panic!("not a recursive lookup: {request:?}") };
     let number = host.last_number();
     let routed = Message::Routed { token, hops: 2, node: node(18), more: vec![] };

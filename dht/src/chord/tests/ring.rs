@@ -218,7 +218,9 @@ fn invalid_and_unsolicited_messages_are_rejected() {
     // The greatest allowed values are accepted.
     assert_eq!(host.receive(9, step(Quorum::REPLICAS_MAX, AVOIDED_MAX)).len(), 1);
     assert!(host.receive(9, step(Quorum::REPLICAS_MAX, AVOIDED_MAX))[0].starts_with("send"));
-    assert!(host.receive(9, route(node(9), Quorum::REPLICAS_MAX, HOPS_MAX - 1))[0].starts_with("send"));
+    assert!(host.receive(9, route(node(9), Quorum::REPLICAS_MAX, HOPS_MAX - 2))[0].starts_with("send"));
+    // The next node would blame this one for forwarding a lookup that has used up its hops.
+    assert_eq!(host.receive(9, route(node(9), Quorum::REPLICAS_MAX, HOPS_MAX - 1)), Vec::<String>::new());
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Tests of stored entries: quorums, read repair, handover, and restart.
 
 use super::*;
-use crate::chord::store::{MergeResult, digest};
+use crate::chord::handover::digest;
 use crate::overlay::{ENTRIES_MAX, ENTRY_BYTES_MAX};
 
 fn entry(publisher: u8, version: u64) -> Entry {
@@ -159,26 +159,23 @@ fn invalid_entries_are_rejected() {
     assert_eq!(host.receive(9, store(1, 60, vec![longest.clone()])), [persisted(60, vec![longest]), stored(true)]);
     let full = too_many[..ENTRIES_MAX].to_vec();
     assert_eq!(host.receive(9, store(1, 61, full.clone())), [persisted(61, full), stored(true)]);
-    assert_eq!(
-        host.receive(9, store(1, 61, vec![entry(99, 1)])),
-        [stored(false)],
-        "a key with the maximum number of publishers must refuse another one"
-    );
     // A version that is not newer is confirmed, but not written to disk.
     assert_eq!(host.receive(9, store(1, 61, vec![entry(0, 1)])), [stored(true)]);
 }
 
 #[test]
-fn the_number_of_stored_keys_is_bounded() {
-    let mut store = Store::default();
-    for key in 0..KEYS_MAX as u32 {
-        let mut bytes = [0; 32];
-        bytes[..4].copy_from_slice(&key.to_be_bytes());
-        store.insert(Id::from(Bytes(bytes)), vec![entry(9, 1)]);
-    }
-    assert_eq!(store.merge(Id::MAX, &[entry(9, 1)]), MergeResult::Full);
-    assert_eq!(store.merge(id(0), &[entry(9, 2)]), MergeResult::Changed);
-    store.check();
+fn the_entries_of_many_publishers_are_read_and_handed_over_in_pages() {
+    let mut host = member_with_keys(&[]);
+    let all: Vec<Entry> = (0..=ENTRIES_MAX as u8).map(|publisher| entry(publisher, 1)).collect();
+    let (first, second) = (all[..ENTRIES_MAX].to_vec(), all[ENTRIES_MAX..].to_vec());
+    all.chunks(ENTRIES_MAX).for_each(|page| drop(host.receive(9, store(1, 60, page.to_vec()))));
+    let fetched = |entries| [sent(9, &Message::Fetched { number: 1, entries })];
+    assert_eq!(host.receive(9, Message::Fetch { number: 1, key: id(60) }), fetched(first.clone()));
+    assert_eq!(host.receive(9, Message::FetchAfter { number: 1, key: id(60), after: id(19) }), fetched(second.clone()));
+    host.receive(70, Message::Stabilise { number: 1, node: node(70), seen: 0 });
+    let number = host.last_number();
+    let pages = [sent(70, &store(number + 1, 60, first)), sent(70, &store(number + 2, 60, second))];
+    assert_eq!(host.receive(70, Message::Wanted { number, keys: 1 }), pages);
 }
 
 #[test]

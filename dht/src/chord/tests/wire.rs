@@ -3,7 +3,7 @@
 use synod_machine::{Wire, wire};
 
 use super::*;
-use crate::overlay::{ENTRIES_MAX, ENTRY_BYTES_MAX};
+use crate::overlay::{ENTRIES_MAX, ENTRY_BYTES_MAX, PUBLISHERS_MAX};
 
 /// Returns an encoded identifier: its length, followed by its bytes.
 fn id_bytes(position: u8) -> Vec<u8> {
@@ -73,6 +73,7 @@ fn every_message() -> Vec<(Message, &'static str, Vec<u8>)> {
         (Message::Table { number: 1 }, "chord_table", vec![19, 1]),
         (Message::Tabled { number: 1, fingers: nodes(&[7]) }, "chord_tabled", join(&[&[20, 1, 1], &n])),
         (Message::Wanted { number: 1, keys: 5 }, "chord_wanted", vec![21, 1, 5]),
+        (Message::FetchAfter { number: 1, key: id(3), after: id(3) }, "chord_fetch", join(&[&[22, 1], &k, &k])),
     ]
 }
 
@@ -140,5 +141,5 @@ fn a_record_is_encoded_as_a_list_of_entries() {
     assert_eq!(wire::encode(&record), bytes);
     assert_eq!((record.kind(), record.encoded_len()), ("chord_entries", bytes.len()));
     let entry = Entry { publisher: Id::MAX, version: u64::MAX, value: vec![7; ENTRY_BYTES_MAX] };
-    assert_eq!(wire::encode(&Record(vec![entry; ENTRIES_MAX])).len(), Record::BYTES_MAX);
+    assert_eq!(wire::encode(&Record(vec![entry; PUBLISHERS_MAX])).len(), Record::BYTES_MAX);
 }

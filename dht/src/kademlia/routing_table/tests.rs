@@ -90,7 +90,7 @@ fn closest_returns_the_same_contacts_as_sorting_all_of_them() {
 }
 
 #[test]
-fn refresh_targets_lie_in_their_buckets_and_the_last_one_is_the_own_identifier() {
+fn refresh_targets_lie_in_their_buckets_and_the_last_one_is_next_to_the_own_identifier() {
     let (table, _) = table(1, 5_000);
     let mut rng = Rng::new(1, 2, "targets");
     let last = table.buckets.len() - 1;
@@ -98,7 +98,7 @@ fn refresh_targets_lie_in_their_buckets_and_the_last_one_is_the_own_identifier()
     for bucket in (0..last).flat_map(|bucket| [bucket; 20]) {
         assert_eq!(table.bucket_index(table.refresh_target(bucket, &mut rng)), Some(bucket));
     }
-    assert_eq!(table.refresh_target(last, &mut rng), table.own);
+    assert_eq!(table.refresh_target(last, &mut rng), table.own.with_flipped_bit(255));
 }
 
 /// Returns the first `bits` bits of `head`, followed by the remaining bits of `tail`.

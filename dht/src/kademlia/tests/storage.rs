@@ -82,6 +82,16 @@ fn a_write_fails_when_too_few_replicas_can_still_confirm() {
 }
 
 #[test]
+fn a_write_that_is_ignored_for_a_later_version_is_not_acknowledged() {
+    let mut kademlia = member(&[8]);
+    let is_kept = |version| {
+        let store = Message::Store { request: 1, node: node(8), key: id(9), held: stored(8, version, b"x").into() };
+        sent(receive(&mut kademlia, 2, 8, store)) == ["send to p8: Stored { request: 1, is_kept: true }"]
+    };
+    assert_eq!([5, 5, 4, 6].map(is_kept), [true, true, false, true]);
+}
+
+#[test]
 fn a_value_that_is_too_long_is_refused() {
     let mut kademlia = member(&[]);
     let too_long = vec![1; ENTRY_BYTES_MAX + 1];
@@ -192,11 +202,11 @@ fn a_stored_entry_expires_sooner_if_many_nodes_are_closer_to_its_key() {
     let mut kademlia = member_with_full_bucket();
     kademlia.bucket_params.k = 8;
     let held = StoredEntry { secs: 86_400, ..stored(5, 1, b"x") };
-    assert!(kademlia.store_entry(at(2), id(255), held.clone(), &mut Out::new()));
-    assert_eq!(kademlia.store.stored_entries(at(2), id(255))[0].secs, 21);
+    assert!(kademlia.store_entry(at(2), PeerId(1), id(255), &held, &mut Out::new()));
+    assert_eq!(kademlia.stored_entries(at(2), id(255), None).map(|held| held.secs).collect::<Vec<_>>(), [21]);
     // With k = 1, the entry would expire in less than a second.
     kademlia.bucket_params.k = 1;
-    assert!(!kademlia.store_entry(at(2), id(255), held, &mut Out::new()));
+    assert!(!kademlia.store_entry(at(2), PeerId(1), id(255), &held, &mut Out::new()));
 }
 
 #[test]
@@ -261,6 +271,7 @@ fn a_new_closest_node_receives_the_entries_from_the_previous_closest_node() {
     assert!(sent_messages[0].starts_with("send to p8: Store"), "{sent_messages:?}");
     // Node 40 is not one of the three closest nodes. Node 11 is, but it receives the entry from node 8, which is now
     // the closest.
+    fire(&mut kademlia, 3, Timer::Keep);
     let sent_messages = sent(receive(&mut kademlia, 3, 40, Message::Ping { request: 1, node: node(40) }));
     assert_eq!(sent_messages, ["send to p40: Pong { request: 1 }"]);
     let sent_messages = sent(receive(&mut kademlia, 3, 11, Message::Ping { request: 1, node: node(11) }));

@@ -3,6 +3,9 @@
 //! A peer that a walker visits sends its hits directly to the searching peer, whose address the walker carries. Walkers
 //! regularly ask the searching peer whether to continue. If a message with a walker, its check or the answer is lost,
 //! the walker ends. The search ends when no check has arrived for some time.
+//!
+//! Any peer can write another's address into a walker. Beyond the paper, a walker therefore also checks before hits are
+//! sent, so that a peer that does not search gets one short message and no more.
 
 use synod_machine::{Out, PeerId, Reject, Time};
 
@@ -43,7 +46,7 @@ impl FloodSearch {
     ) {
         let id = new_message_query_id(&mut self.params.rng, now);
         let walkers = walkers.clamp(1, WALKERS_MAX);
-        let checks_left = u32::from(walkers) * u32::from(hops_max / u16::from(check_every));
+        let checks_left = u32::from(walkers) * u32::from(hops_max);
         let state = SearchState::Walks { id, check_every, checks_left };
         let search = self.searches.insert(query, question.clone(), wanted, state);
         search.cost.messages = u32::from(walkers);
@@ -73,32 +76,27 @@ impl FloodSearch {
         if walk.hops == 0 && walk.asker.peer != from {
             return out.reject(from, Reject::NodeForeign);
         }
-        let requester = walk.asker.peer;
-        if requester != self.params.own.peer {
-            let hits = self.shared.hits(&walk.question, self.params.own);
-            if !hits.is_empty() {
-                out.send(requester, Message::Hit { id: walk.id, hops: walk.hops, hits });
-            }
-        }
-        if walk.left == 1 {
-            return;
-        }
+        let is_own = walk.asker.peer == self.params.own.peer;
         let walk = Walk { left: walk.left - 1, hops: walk.hops + 1, ..walk };
-        if !walk.hops.is_multiple_of(u16::from(walk.check_every)) {
-            return self.forward_walker(from, walk, out);
-        }
-        if requester != self.params.own.peer {
-            return self.pause_walker(now, from, walk, out);
-        }
-        // The walker has come back to the searching peer, so no check has to be sent.
-        if self.searches.find_by_state(|state| state.has_query_id(walk.id)).is_some() {
+        let must_check = walk.left > 0 && walk.hops.is_multiple_of(u16::from(walk.check_every));
+        if is_own {
+            // The walker has come back to the searching peer, so no check has to be sent.
+            if !must_check || self.searches.find_by_state(|state| state.has_query_id(walk.id)).is_some() {
+                self.forward_walker(from, walk, out);
+            }
+        } else if must_check || !self.shared.hits(&walk.question, self.params.own).is_empty() {
+            self.pause_walker(now, from, walk, out);
+        } else {
             self.forward_walker(from, walk, out);
         }
     }
 
-    /// Sends a walker to a random neighbour. It goes back to `from`, its sender, only if there is no other neighbour.
+    /// Sends a walker to a random neighbour, unless it has ended. It goes back to `from`, its sender, only if there is
+    /// no other neighbour.
     fn forward_walker(&mut self, from: PeerId, walk: Walk, out: &mut Out<Self>) {
-        if let Some(to) = self.neighbours.pick(Some(from), &mut self.params.rng) {
+        if walk.left > 0
+            && let Some(to) = self.neighbours.pick(Some(from), &mut self.params.rng)
+        {
             out.send(to, Message::Walk(walk));
         }
     }
@@ -114,8 +112,7 @@ impl FloodSearch {
         self.waiting_walkers.push(WaitingWalker { walk, from, since: now });
     }
 
-    /// A walker continues while its search is in progress. The number of checks is bounded by what all walkers of the
-    /// search together need.
+    /// A walker continues while its search is in progress. Each of its hops allows one check.
     pub(super) fn on_check(&mut self, now: Time, from: PeerId, id: u64, out: &mut Out<Self>) {
         let mut continued = None;
         if let Some(search) = self.searches.find_by_state(|state| state.has_query_id(id))
@@ -142,6 +139,10 @@ impl FloodSearch {
             self.waiting_walkers = alloc::vec::Vec::new();
         }
         if goes_on {
+            let hits = self.shared.hits(&walk.question, self.params.own);
+            if !hits.is_empty() {
+                out.send(from, Message::Hit { id, hops: walk.hops - 1, hits });
+            }
             self.forward_walker(sender, walk, out);
         }
     }

@@ -105,6 +105,7 @@ fn hits_go_back_along_the_path_of_the_query() {
     step(&mut peer, NOW, message_from(1, query(5, 3, 0)));
     assert_eq!(sent(&mut peer, NOW, message_from(2, hit(5, 0, 2))), [(vec![1], hit(5, 1, 2))]);
     assert_eq!(sent(&mut peer, NOW, message_from(2, hit(5, 4, 8))), [(vec![1], hit(5, 5, 8))]);
+    assert_eq!(sent(&mut peer, NOW, message_from(2, hit(5, 6, 8))), [], "peer 1 would reject a seventh hop");
     assert_eq!(step(&mut peer, NOW, message_from(2, hit(6, 0, 2))), ["reject p2: unsolicited"]);
 }
 
@@ -185,8 +186,13 @@ fn each_walker_goes_to_one_neighbour_and_its_hits_to_the_searching_peer() {
     let mut peer = peer_sharing([1, 2], "fox");
     let hits = vec![Hit { item: item(7, "fox"), holder: node(0) }];
     let answer = (vec![9], Message::Hit { id: 5, hops: 2, hits });
-    assert_eq!(sent(&mut peer, NOW, message_from(1, walk(5, 2, 4))), [answer.clone(), (vec![2], walk(4, 3, 4))]);
-    assert_eq!(sent(&mut peer, NOW, message_from(1, walk(1, 2, 4))), [answer], "the walker must end");
+    // Peer 1 may have invented the walker, so peer 9 gets no hits unless it confirms that it searches.
+    let table =
+        [(5, true, vec![answer.clone(), (vec![2], walk(4, 3, 4))]), (1, true, vec![answer]), (5, false, vec![])];
+    for (left, goes_on, expected) in table {
+        assert_eq!(sent(&mut peer, NOW, message_from(1, walk(left, 2, 4))), [(vec![9], Message::Check { id: 5 })]);
+        assert_eq!(sent(&mut peer, NOW, message_from(9, Message::Checked { id: 5, goes_on })), expected);
+    }
 }
 
 #[test]
@@ -214,10 +220,10 @@ fn walkers_continue_while_the_search_is_in_progress_and_the_number_of_checks_is_
     let id = begin(&mut peer, 1, Strategy::Walks { walkers: 2, hops_max: 4, check_every: 2 });
     let check = || message_from(8, Message::Check { id });
     let answer = |goes_on| (vec![8], Message::Checked { id, goes_on });
-    for _ in 0..4 {
+    for _ in 0..8 {
         assert_eq!(sent(&mut peer, NOW, check()), [answer(true)]);
     }
-    assert_eq!(sent(&mut peer, NOW, check()), [answer(false)], "two walkers send two checks each");
+    assert_eq!(sent(&mut peer, NOW, check()), [answer(false)], "two walkers check at most at each of four hops");
     let out = step(&mut peer, NOW, message_from(8, hit(id, 3, 8)));
     assert!(last(&out).contains("result: Ok(1)"), "{out:?}");
     assert_eq!(sent(&mut peer, NOW, check()), [answer(false)]);

@@ -5,8 +5,8 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use synod_machine::{Bytes, Wire};
 
-use super::super::{Hit, Item, PAGE_MAX, Question, hits_encoded_len, hits_len_max, items_encoded_len, larger};
-use crate::gossip::varint_len;
+use super::super::{Hit, Item, PAGE_MAX, Question, hits_encoded_len, hits_len_max, larger};
+use crate::gossip::{list_len, varint_len};
 use crate::overlay::Node;
 
 /// A message. `N` represents a node: a [`Node`] within the protocol, and a contact on sockets.
@@ -85,7 +85,7 @@ impl<N: Wire> Wire for Message<N> {
             Self::Answer { request, hits } => varint_len(u64::from(*request)) + hits_encoded_len(hits),
             Self::Ask { request, question } => varint_len(u64::from(*request)) + question.encoded_len(),
             Self::Ping => 0,
-            Self::Register { node, items, .. } => node.encoded_len() + 1 + items_encoded_len(items),
+            Self::Register { node, items, .. } => node.encoded_len() + 1 + list_len(items),
             Self::Registered { digest } => 1 + digest.map_or(0, varint_len),
             // A hash takes 33 bytes with its length.
             Self::Withdraw(hashes) => varint_len(hashes.len() as u64) + hashes.len() * 33,

@@ -5,11 +5,8 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use synod_machine::{Bytes, Wire};
 
-use super::super::{
-    Hit, Item, PAGE_MAX, Question, descriptors_encoded_len, hits_encoded_len, hits_len_max, items_encoded_len, larger,
-    nodes_encoded_len,
-};
-use crate::gossip::{DESCRIPTORS_MAX, Descriptor, varint_len};
+use super::super::{Hit, Item, PAGE_MAX, Question, descriptors_encoded_len, hits_encoded_len, hits_len_max, larger};
+use crate::gossip::{DESCRIPTORS_MAX, Descriptor, list_len, varint_len};
 use crate::overlay::Node;
 
 /// A message. `N` represents a node: a [`Node`] within the protocol, and a contact on sockets.
@@ -142,8 +139,8 @@ impl<N: Wire> Wire for Message<N> {
 
     fn encoded_len(&self) -> usize {
         1 + match self {
-            Self::Advice(nodes) | Self::Refused(nodes) => nodes_encoded_len(nodes),
-            Self::Attach { node, items, .. } => node.encoded_len() + 1 + items_encoded_len(items),
+            Self::Advice(nodes) | Self::Refused(nodes) => list_len(nodes),
+            Self::Attach { node, items, .. } => node.encoded_len() + 1 + list_len(items),
             Self::Attached { digest } => varint_len(*digest),
             Self::Hit { id, hits, .. } => varint_len(*id) + 1 + hits_encoded_len(hits),
             Self::Leave | Self::Ping | Self::Seek => 0,

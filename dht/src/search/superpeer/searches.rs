@@ -137,9 +137,12 @@ impl Superpeer {
         match self.routes.sender(now, id) {
             None => out.reject(from, Reject::Unsolicited),
             Some(_) if hits.is_empty() => out.reject(from, Reject::QueryList),
-            // The query was this peer's own, and its search has ended.
-            Some(None) => {}
-            Some(Some(sender)) => out.send(sender, Message::Hit { id, hops: hops + 1, hits }),
+            Some(Some(sender)) if hops < self.params.ttl_max => {
+                out.send(sender, Message::Hit { id, hops: hops + 1, hits })
+            }
+            // The query was this peer's own, and its search has ended. Or the hits have come so far that the next peer
+            // would blame this one.
+            Some(_) => {}
         }
     }
 

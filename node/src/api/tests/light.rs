@@ -13,24 +13,21 @@ use synod_dht::overlay::{Cost, Failure};
 use synod_dht::search::Item;
 use synod_dht::{Contact, ContentRouting, Id, Identity, Node, content_routing};
 use synod_ledger::Block;
-use synod_machine::{Bytes, Counters, Host, Input, MessageCount, PeerId as Handle, Protocol, Time, wire};
+use synod_machine::{Bytes, Counters, Host, Input, PeerId as Handle, Protocol, Time, wire};
 
 use super::history::block_by_bob;
 use crate::api::testing::{ALICE, Disk, NEIGHBOUR, app, call, chain, code, coin, node_info, pay};
 use crate::content_requests::{ContentRequest, FetchResult, FindHit, FindResult};
+use crate::driver::OverlayTraffic;
 use crate::handle::{EngineRequest, NodeHandle, OverlaysView, PeerNames, View};
 use crate::ledger_items::{SharedPayment, block_item, payment_item};
 use crate::net::PeerId;
 
 const OWN: Node = Node { id: Id::ZERO, peer: Handle(0) };
 
-struct NoPeers(BTreeMap<&'static str, MessageCount>);
+struct NoPeers;
 
 impl PeerNames for NoPeers {
-    fn traffic(&self) -> &BTreeMap<&'static str, MessageCount> {
-        &self.0
-    }
-
     fn own(&self) -> Node {
         OWN
     }
@@ -94,8 +91,13 @@ fn handle(blocks: &[Block], shared: Option<Shared>) -> NodeHandle {
     let send = move |request| {
         match request {
             EngineRequest::Query(question) => {
-                let (counters, node, names) = (Counters::default(), node_info(), NoPeers(BTreeMap::new()));
-                let overlays = OverlaysView { machine: &machine, libp2p: true, names: &names };
+                let (counters, node, names) = (Counters::default(), node_info(), NoPeers);
+                let overlays = OverlaysView {
+                    machine: &machine,
+                    libp2p: true,
+                    names: &names,
+                    traffic: &OverlayTraffic::default(),
+                };
                 let overlays = shared.is_some().then_some(overlays);
                 question(&View { overlays, ..View::light(light.protocol(), &counters, &node) });
             }

@@ -191,10 +191,14 @@ pub struct OverlaysInfo {
     pub own: NodeRef,
     /// The number of shared items.
     pub items: u64,
-    /// The number of provider records that must still be published or withdrawn.
+    /// The number of provider records that must still be published.
     pub unpublished: u64,
     /// The overlay messages that this peer sent, by kind.
     pub traffic: BTreeMap<String, TrafficInfo>,
+    /// The steps of the lookups in Chord for this peer's searches, and their answers. In `traffic`, they cannot be told
+    /// from maintenance.
+    #[serde(default)]
+    pub chord_search_steps: TrafficInfo,
     /// Chord's ring.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chord: Option<ChordInfo>,

@@ -41,7 +41,7 @@ async fn five_nodes_find_each_other_from_one_address() {
             let commands = node.network.commands().clone();
             node.wait(missing.clone(), |event| {
                 match event {
-                    NetEvent::Discovered { peer, addresses } => {
+                    NetEvent::Discovered { peer, addresses, .. } => {
                         commands.try_send(NetCommand::Dial { peer, addresses }).expect("the command queue has room");
                     }
                     NetEvent::Up { peer, agent, .. } => {
@@ -193,7 +193,7 @@ async fn a_busy_engine_delays_only_frames() {
 
 fn failed_dial(dialled: PeerId) -> impl FnMut(NetEvent) -> Option<String> {
     move |event| match event {
-        NetEvent::DialFailed { peer, error } if peer == dialled => Some(error),
+        NetEvent::DialFailed { peer, error, .. } if peer == dialled => Some(error),
         _ => None,
     }
 }

@@ -1,0 +1,82 @@
+//! Overlays on real peers that have few connections or slow links.
+
+use std::fs;
+
+use serde_json::Value;
+
+use crate::outside::{NetDir, get, list, text};
+use crate::support::{synod_in, wait};
+
+/// Shares a file called `song.txt` from the second peer.
+fn share(net: &NetDir) {
+    let file = net.path.join("song.txt");
+    fs::write(&file, "la la la").expect("a writable folder");
+    net.run(&format!("put {} --peer peer2", file.display()));
+}
+
+/// Searches for the file, and returns the result of each mode.
+fn find(net: &NetDir, options: &str) -> Vec<Value> {
+    let args: Vec<&str> = "find --name song.txt --json".split(' ').chain(options.split(' ')).collect();
+    let answer: Value = serde_json::from_slice(&synod_in(&net.path, &args).stdout).expect("JSON");
+    answer["modes"].as_array().cloned().unwrap_or_default()
+}
+
+fn is_found(modes: &[Value]) -> bool {
+    !modes.is_empty() && modes.iter().all(|mode| mode["found"] == true)
+}
+
+#[tokio::test]
+async fn peers_with_fewer_connections_than_the_network_has_peers_keep_their_ring_and_find_items() {
+    const PEERS: usize = 20;
+    let net = NetDir::new();
+    net.up(&format!("--nodes {PEERS} --hash-rate 0 --dht chord,kademlia-lab"));
+    net.run("down");
+    for peer in 1..=PEERS {
+        let file = net.path.join(format!("peer{peer}/node.toml"));
+        let mut config: toml::Table = fs::read_to_string(&file).expect("readable").parse().expect("TOML");
+        config["network"]["connections_max"] = 16.into();
+        fs::write(&file, config.to_string()).expect("writable");
+    }
+    let apis = net.up("");
+    wait("every peer to know its successor", async || {
+        let mut tables: Vec<Value> = apis.iter().map(|api| get(api, "/v1/overlays")).collect();
+        tables.sort_by_key(|table| text(&table["own"]["id"]).to_owned());
+        (0..PEERS).all(|place| tables[place]["chord"]["successors"][0] == tables[(place + 1) % PEERS]["own"])
+    })
+    .await;
+    share(&net);
+    for peer in 1..=PEERS {
+        wait(&format!("peer{peer} to find the item"), async || is_found(&find(&net, &format!("--peer peer{peer}"))))
+            .await;
+    }
+    for api in &apis {
+        assert!(list(&get(api, "/v1/peers")["peers"]).len() <= 16, "the limit must have been in force");
+    }
+}
+
+#[tokio::test]
+async fn a_flood_waits_for_answers_on_slow_links() {
+    let net = NetDir::new();
+    net.up("--nodes 3 --hash-rate 0 --search flood");
+    share(&net);
+    net.run("fault delay all 300ms");
+    wait("a slow answer to be waited for", async || {
+        let modes = find(&net, "--peer peer3 --mode flood --ttl 1");
+        is_found(&modes) && modes[0]["latency_us"].as_u64() > Some(500_000)
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn the_cost_of_a_slow_search_in_chord_leaves_out_the_upkeep_of_the_ring() {
+    let net = NetDir::new();
+    net.up("--nodes 6 --hash-rate 0 --dht chord");
+    share(&net);
+    wait("the item to be found", async || is_found(&find(&net, "--peer peer3"))).await;
+    net.run("fault delay all 400ms");
+    for peer in 1..=6 {
+        let cost = find(&net, &format!("--peer peer{peer}")).remove(0);
+        // A request and an answer for each of at most three steps and three replicas, and for the item's description.
+        assert!(cost["messages"].as_u64().is_some_and(|messages| messages <= 14), "{cost}");
+    }
+}
