@@ -33,7 +33,7 @@ pub(super) struct ReorgArgs {
     /// The number of blocks to replace
     #[arg(long, value_name = "BLOCKS", value_parser = clap::value_parser!(u64).range(1..))]
     depth: u64,
-    /// Confirm a double spend of this payment, which returns its coins to the payer
+    /// Confirm a double spend of this payment, which returns its coins to the payer; the payer must be a test wallet
     #[arg(long, value_name = "PAYMENT")]
     replace: Option<IdBeginning>,
 }
