@@ -55,27 +55,19 @@ async fn kademlia_lookups_cost_the_same_on_sockets_and_in_the_simulator() {
         settings.dht = DhtKind::ALL.to_vec();
     })
     .await;
-    for index in 0..PEERS {
-        wait("every peer to know all others", async || {
-            let overlays = net.client(index).overlays().await.expect("a peer with overlays");
-            let known = overlays
-                .kademlia_lab
-                .expect("the peer has joined Kademlia")
-                .buckets
-                .iter()
-                .map(|bucket| bucket.nodes.len())
-                .sum::<usize>();
-            known == PEERS - 1 && overlays.chord.is_some_and(|chord| chord.successors.len() == 8)
-        })
-        .await;
-    }
-    // A peer that all others know may still be joining. Until it has joined, its lookups fail.
+    // A peer learns of distant ones by its lookups, which fail until it has joined.
     let mut join_rng = Rng::new(2, 0, "calibration");
     for index in 0..PEERS {
-        let key = Id::random(&mut join_rng).into();
-        wait("every peer to have joined", async || {
-            let request = LookupRequest { table: FindMode::KademliaLab, key };
-            net.client(index).lookup(&request).await.expect("a finished lookup").failure.is_none()
+        wait("every peer to know all others", async || {
+            let mut is_member = true;
+            for table in [FindMode::KademliaLab, FindMode::Kademlia] {
+                let request = LookupRequest { table, key: Id::random(&mut join_rng).into() };
+                is_member &= net.client(index).lookup(&request).await.expect("a finished lookup").failure.is_none();
+            }
+            let overlays = net.client(index).overlays().await.expect("a peer with overlays");
+            let buckets = overlays.kademlia_lab.expect("a peer with Kademlia").buckets;
+            let known: usize = buckets.iter().map(|bucket| bucket.nodes.len()).sum();
+            is_member && known == PEERS - 1 && overlays.chord.is_some_and(|chord| chord.successors.len() == 8)
         })
         .await;
     }

@@ -50,7 +50,7 @@ async fn peers_with_fewer_connections_than_the_network_has_peers_keep_their_ring
             .await;
     }
     for api in &apis {
-        assert!(list(&get(api, "/v1/peers")["peers"]).len() <= 16, "the limit must have been in force");
+        assert!(list(&get(api, "/v1/peers")).len() <= 16, "the limit must have been in force");
     }
 }
 

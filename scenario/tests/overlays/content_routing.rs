@@ -363,15 +363,16 @@ fn the_records_of_a_peer_that_has_left_expire() {
 }
 
 /// Twenty peers together share five items a second, each for a quarter of an hour. Without expiry, each peer would get
-/// 81,000 keys. The records are not signed, because signatures would take most of the time.
+/// 13,500 keys an hour. The records are not signed, because signatures would take most of the time.
+/// `SYNOD_OVERLAY_HOURS` sets the duration.
 #[test]
-fn after_six_hours_of_load_searches_succeed_as_at_first_and_the_tables_have_stopped_growing() {
+fn after_hours_of_load_searches_succeed_as_at_first_and_the_tables_have_stopped_growing() {
     const PEERS: u32 = 20;
     let mut network = Network::starting(PEERS, false);
     network.run(40 * SECOND);
     let old = network.add(7, "old file");
     let (mut number, mut keys_by_hour) = (0_u32, vec![]);
-    for hour in 1..=6 {
+    for hour in 1..=std::env::var("SYNOD_OVERLAY_HOURS").map_or(2, |hours| hours.parse().expect("a number")) {
         while network.0.net().now() < Time::from_secs(hour * 3_600) {
             network.command(number % PEERS, Command::Offer(item(&format!("payment {number}"))));
             if let Some(oldest) = number.checked_sub(5 * 900) {

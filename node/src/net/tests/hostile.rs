@@ -22,7 +22,7 @@ async fn hostile_peer(node: &Node) -> libp2p_stream::Control {
         .expect("the TCP configuration is valid")
         .with_behaviour(|key| HostileBehaviour {
             identify: identify::Behaviour::new(identify::Config::new(
-                format!("/synod/{GENESIS}/gossipsub/2"),
+                format!("/synod/{GENESIS}/gossipsub/3"),
                 key.public(),
             )),
             streams: libp2p_stream::Behaviour::new(),
