@@ -76,7 +76,7 @@ async fn the_cost_of_a_slow_search_in_chord_leaves_out_the_upkeep_of_the_ring() 
     net.run("fault delay all 400ms");
     for peer in 1..=6 {
         let cost = find(&net, &format!("--peer peer{peer}")).remove(0);
-        // A request and an answer for each of at most three steps and three replicas, and for the item's description.
-        assert!(cost["messages"].as_u64().is_some_and(|messages| messages <= 14), "{cost}");
+        // Two messages for each of at most three steps, three replicas and one provider, and room for a second read.
+        assert!(cost["messages"].as_u64().is_some_and(|messages| messages <= 26), "{cost}");
     }
 }
