@@ -1,7 +1,9 @@
-//! Sets `SYNOD_COMMIT`, the commit that the program is built from, for failure reports. It is read from the files in
-//! `.git`, so that the build does not need git. Without a repository the variable is not set.
+//! Sets `SYNOD_COMMIT`, the commit that the program is built from, for failure reports. It is read
+//! from the files in `.git`, so that the build does not need git. Without a repository the variable
+//! is not set.
 //!
-//! Only release builds set the variable, because a build that depends on it must link again after each commit.
+//! Only release builds set the variable, because a build that depends on it must link again after
+//! each commit.
 
 use std::fs;
 use std::path::{Path, PathBuf};

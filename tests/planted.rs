@@ -1,13 +1,15 @@
-//! Mutation tests: each patch in `tests/planted` adds a bug to one line, and an existing test must find it.
+//! Mutation tests: each patch in `tests/planted` adds a bug to one line, and an existing test must
+//! find it.
 //!
-//! Randomised simulations (`synod_scenario::swarm`) must find most bugs: the swarm of validators those of patches named
-//! `pbft-`, the proof-of-stake swarm those named `pos-`, and the proof-of-work swarm all others. The seed that fails with the bug must pass without it. If a patch
-//! contains a line `Test: NAME`, the unit test of that name in `consensus` must fail instead, or in the
-//! patched crate of `engines/`.
+//! Randomised simulations (`synod_scenario::swarm`) must find most bugs: the swarm of validators
+//! those of patches named `pbft-`, the proof-of-stake swarm those named `pos-`, and the
+//! proof-of-work swarm all others. The seed that fails with the bug must pass without it. If a
+//! patch contains a line `Test: NAME`, the unit test of that name in `consensus` must fail instead,
+//! or in the patched crate of `engines/`.
 //!
-//! The test copies the crates that the simulator needs, applies one patch to the copy and runs the swarm there until a
-//! seed fails. By default it tries two patches. `SYNOD_PLANTED=all` (set by `scripts/planted`) selects all patches, and
-//! `SYNOD_PLANTED=NAME` selects one.
+//! The test copies the crates that the simulator needs, applies one patch to the copy and runs the
+//! swarm there until a seed fails. By default it tries two patches. `SYNOD_PLANTED=all` (set by
+//! `scripts/planted`) selects all patches, and `SYNOD_PLANTED=NAME` selects one.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -52,7 +54,11 @@ struct Patch {
 fn every_patch_applies_and_changes_one_line() {
     let patches = patches();
     let consensus = patches.iter().filter(|patch| patch.name.starts_with("consensus-")).count();
-    assert!(patches.len() >= PATCHES_MIN, "expected at least {PATCHES_MIN} patches, got {}", patches.len());
+    assert!(
+        patches.len() >= PATCHES_MIN,
+        "expected at least {PATCHES_MIN} patches, got {}",
+        patches.len()
+    );
     assert!(
         consensus >= CONSENSUS_MIN,
         "expected at least {CONSENSUS_MIN} patches to consensus rules, got {consensus}"
@@ -62,7 +68,12 @@ fn every_patch_applies_and_changes_one_line() {
         let changed = patch.apply(&text);
         let differing = text.lines().zip(changed.lines()).filter(|(old, new)| old != new).count();
         assert_eq!(differing, 1, "{} must change exactly one line", patch.name);
-        assert_eq!(text.lines().count(), changed.lines().count(), "{} must change exactly one line", patch.name);
+        assert_eq!(
+            text.lines().count(),
+            changed.lines().count(),
+            "{} must change exactly one line",
+            patch.name
+        );
     }
 }
 
@@ -85,7 +96,8 @@ fn every_planted_bug_is_found_and_replayed() {
     assert!(missed.is_empty(), "{}", missed.join("\n"));
 }
 
-/// Applies a patch, checks that the swarm or the patch's test finds the bug, and repeats the run from the replay line.
+/// Applies a patch, checks that the swarm or the patch's test finds the bug, and repeats the run
+/// from the replay line.
 fn check_bug_is_found(patch: &Patch) -> Result<(), String> {
     let tree = write_patched_copy(patch);
     if let Some(test) = &patch.test {
@@ -93,14 +105,24 @@ fn check_bug_is_found(patch: &Patch) -> Result<(), String> {
     }
     let build = ["build", "--offline", "--quiet", "-p", "synod-scenario", "--example", "swarm"];
     let target = tree.parent().expect("a parent folder").join("target");
-    let cargo = Command::new(env!("CARGO")).args(build).current_dir(&tree).env("CARGO_TARGET_DIR", &target).output();
+    let cargo = Command::new(env!("CARGO"))
+        .args(build)
+        .current_dir(&tree)
+        .env("CARGO_TARGET_DIR", &target)
+        .output();
     let built = cargo.expect("cargo runs");
     assert!(built.status.success(), "{}: {}", patch.name, String::from_utf8_lossy(&built.stderr));
     let program = target.join("debug/examples/swarm");
     let jobs = std::thread::available_parallelism().map_or(1, usize::from);
-    let engine = patch.name.split('-').next().filter(|engine| ["pbft", "pos"].contains(engine)).unwrap_or("pow");
+    let engine = patch
+        .name
+        .split('-')
+        .next()
+        .filter(|engine| ["pbft", "pos"].contains(engine))
+        .unwrap_or("pow");
     let found = run_swarm(&program, engine, &[0, SEEDS, jobs as u64]);
-    let lines = first_failure(&found).ok_or_else(|| format!("{SEEDS} seeds did not find the bug"))?;
+    let lines =
+        first_failure(&found).ok_or_else(|| format!("{SEEDS} seeds did not find the bug"))?;
     let (failed, replay) = lines.split_once('\n').expect("a failure has two lines");
     println!("{}: {failed}", patch.name);
     if failed.contains(": broken: ") {
@@ -117,14 +139,21 @@ fn check_bug_is_found(patch: &Patch) -> Result<(), String> {
         again => return Err(format!("replaying seed {seed}: expected {lines}, got {again:?}")),
     }
     // The seed must pass without the bug. The library that this test links is not patched.
-    let unpatched = Swarm::ALL.into_iter().find(|swarm| swarm.name() == engine).expect("a swarm of that name");
+    let unpatched =
+        Swarm::ALL.into_iter().find(|swarm| swarm.name() == engine).expect("a swarm of that name");
     let verdict = unpatched.run_seed(seed).report.verdict;
-    if verdict.is_pass() { Ok(()) } else { Err(format!("seed {seed} fails without the bug, too: {verdict}")) }
+    if verdict.is_pass() {
+        Ok(())
+    } else {
+        Err(format!("seed {seed} fails without the bug, too: {verdict}"))
+    }
 }
 
-/// Checks that exactly one test of `consensus`, or of the patched engine, matches the name and that it fails with the patch applied.
+/// Checks that exactly one test of `consensus`, or of the patched engine, matches the name and that
+/// it fails with the patch applied.
 fn check_test_fails(patch: &Patch, tree: &Path, test: &str) -> Result<(), String> {
-    let engine = patch.file.strip_prefix("engines").ok().and_then(|file| file.iter().next()?.to_str());
+    let engine =
+        patch.file.strip_prefix("engines").ok().and_then(|file| file.iter().next()?.to_str());
     let package = format!("synod-{}", engine.unwrap_or("consensus"));
     let arguments = ["test", "--offline", "--quiet", "-p", &package, "--lib", test];
     let target = tree.parent().expect("a parent folder").join("target");
@@ -135,16 +164,25 @@ fn check_test_fails(patch: &Patch, tree: &Path, test: &str) -> Result<(), String
         .env("SYNOD_SEEDS", SEEDS.to_string())
         .output();
     let ran = String::from_utf8_lossy(&cargo.expect("cargo runs").stdout).into_owned();
-    println!("{}: {}", patch.name, ran.lines().find(|line| line.starts_with("FAILED scenario")).unwrap_or(test));
+    println!(
+        "{}: {}",
+        patch.name,
+        ran.lines().find(|line| line.starts_with("FAILED scenario")).unwrap_or(test)
+    );
     if ran.contains("test result: FAILED. 0 passed; 1 failed") {
         return Ok(());
     }
     Err(format!("expected {test} to fail, got: {ran}"))
 }
 
-/// Runs the patched example `swarm`. The numbers are a single seed, or the range of seeds and the number of threads.
+/// Runs the patched example `swarm`. The numbers are a single seed, or the range of seeds and the
+/// number of threads.
 fn run_swarm(program: &Path, engine: &str, numbers: &[u64]) -> Output {
-    Command::new(program).arg(engine).args(numbers.iter().map(u64::to_string)).output().expect("the swarm runs")
+    Command::new(program)
+        .arg(engine)
+        .args(numbers.iter().map(u64::to_string))
+        .output()
+        .expect("the swarm runs")
 }
 
 /// Returns the first failure that the swarm printed and its replay line.
@@ -190,30 +228,36 @@ impl Patch {
 }
 
 fn root() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("the package lies in the workspace").to_path_buf()
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .parent()
+        .expect("the package lies in the workspace")
+        .to_path_buf()
 }
 
 /// Returns all patches, sorted by name.
 fn patches() -> Vec<Patch> {
     let folder = fs::read_dir(root().join("tests/planted")).expect("a readable folder");
-    let mut paths: Vec<PathBuf> = folder.map(|entry| entry.expect("a readable folder").path()).collect();
+    let mut paths: Vec<PathBuf> =
+        folder.map(|entry| entry.expect("a readable folder").path()).collect();
     paths.sort();
     paths.iter().map(|path| Patch::read(path)).collect()
 }
 
-/// Updates the copy of the sources, applies the patch and returns the copy's folder. Unchanged files are not written,
-/// so that cargo compiles only what changed.
+/// Updates the copy of the sources, applies the patch and returns the copy's folder. Unchanged
+/// files are not written, so that cargo compiles only what changed.
 fn write_patched_copy(patch: &Patch) -> PathBuf {
     let tree = Path::new(env!("CARGO_TARGET_TMPDIR")).join("planted/tree");
     let mut files: BTreeMap<PathBuf, Vec<u8>> = BTreeMap::new();
     for part in CRATES.iter().chain(&["tests"]) {
         collect_files(&root().join(part), &mut files);
     }
-    files.insert("Cargo.lock".into(), fs::read(root().join("Cargo.lock")).expect("a readable file"));
+    files
+        .insert("Cargo.lock".into(), fs::read(root().join("Cargo.lock")).expect("a readable file"));
     let manifest = fs::read_to_string(root().join("Cargo.toml")).expect("a readable file");
     files.insert("Cargo.toml".into(), trim_manifest(&manifest).into_bytes());
-    let patched =
-        files.get_mut(&patch.file).unwrap_or_else(|| panic!("{} patches a file that is not copied", patch.name));
+    let patched = files
+        .get_mut(&patch.file)
+        .unwrap_or_else(|| panic!("{} patches a file that is not copied", patch.name));
     *patched = patch.apply(&String::from_utf8_lossy(patched)).into_bytes();
     for (path, bytes) in files {
         let path = tree.join(path);

@@ -1,7 +1,9 @@
-//! End-to-end tests: networks of real `synod` processes, used through the command line and the HTTP API.
+//! End-to-end tests: networks of real `synod` processes, used through the command line and the HTTP
+//! API.
 //!
-//! Each test creates a network in a temporary folder, on ports that the operating system chose, and ends every process
-//! that it started. Tests do not sleep for a fixed time to reach a state: they poll it until a timeout.
+//! Each test creates a network in a temporary folder, on ports that the operating system chose, and
+//! ends every process that it started. Tests do not sleep for a fixed time to reach a state: they
+//! poll it until a timeout.
 
 #[path = "system/added_engines.rs"]
 mod added_engines;

@@ -29,7 +29,8 @@ pub struct Classic {
     /// The options of the run that is shown by default.
     pub(crate) shown: &'static str,
     pub(crate) model: Model,
-    /// The options of all runs. If they fix the delay, the claim is about one schedule, and seeds draw no faults.
+    /// The options of all runs. If they fix the delay, the claim is about one schedule, and seeds
+    /// draw no faults.
     pub(crate) always: &'static str,
     /// Whether the process knows how to play a traitor.
     pub(crate) has_traitors: bool,

@@ -79,64 +79,100 @@ pub(crate) struct Line {
 
 impl Diagram {
     /// `quiet` has the first words of messages that are of little interest.
-    pub(crate) fn new(names: Vec<String>, trace: &[TraceEvent], story: &[Line], quiet: &[&str]) -> Self {
+    pub(crate) fn new(
+        names: Vec<String>,
+        trace: &[TraceEvent],
+        story: &[Line],
+        quiet: &[&str],
+    ) -> Self {
         let (lanes, millis) = (names.len().min(LANES_MAX), |at: Time| at.0 as f64 / 1e6);
         let mut steps: Vec<((usize, bool), Step)> = Vec::new();
         let mut crashed = BTreeSet::new();
         for (index, event) in trace.iter().enumerate() {
             let (node, kind) = match event.what {
                 TraceEventKind::Crash => (event.peer, StepKind::Crash),
-                TraceEventKind::Lost { from, to, .. } => (to, StepKind::Lost { from: from.0 as usize }),
-                TraceEventKind::Message { from, sent, .. } => {
-                    (event.peer, StepKind::Message { from: from.0 as usize, sent_ms: millis(sent.unwrap_or(event.at)) })
+                TraceEventKind::Lost { from, to, .. } => {
+                    (to, StepKind::Lost { from: from.0 as usize })
                 }
-                TraceEventKind::Start if crashed.contains(&event.peer) => (event.peer, StepKind::Restart),
+                TraceEventKind::Message { from, sent, .. } => (
+                    event.peer,
+                    StepKind::Message {
+                        from: from.0 as usize,
+                        sent_ms: millis(sent.unwrap_or(event.at)),
+                    },
+                ),
+                TraceEventKind::Start if crashed.contains(&event.peer) => {
+                    (event.peer, StepKind::Restart)
+                }
                 _ => continue,
             };
             let text = match kind {
-                StepKind::Crash => if crashed.insert(node) { "crashes" } else { "crashes again" }.to_owned(),
+                StepKind::Crash => {
+                    if crashed.insert(node) { "crashes" } else { "crashes again" }.to_owned()
+                }
                 StepKind::Restart => "returns".to_owned(),
-                StepKind::Lost { .. } | StepKind::Message { .. } | StepKind::Story => words::message(&event.text),
+                StepKind::Lost { .. } | StepKind::Message { .. } | StepKind::Story => {
+                    words::message(&event.text)
+                }
             };
             let is_quiet = quiet.contains(&text.split('(').next().unwrap_or_default());
-            let is_down =
-                matches!(event.what, TraceEventKind::Lost { to_what: LossCause::Down | LossCause::Closed, .. });
+            let is_down = matches!(
+                event.what,
+                TraceEventKind::Lost { to_what: LossCause::Down | LossCause::Closed, .. }
+            );
             let cause = if is_down { ", lost in the crash" } else { ", lost" };
             let text = if matches!(kind, StepKind::Lost { .. }) { text + cause } else { text };
-            let step = Step { time_ms: millis(event.at), node: Some(node.0 as usize), kind, text, is_quiet };
+            let step = Step {
+                time_ms: millis(event.at),
+                node: Some(node.0 as usize),
+                kind,
+                text,
+                is_quiet,
+            };
             if step.sender().max(step.node) < Some(lanes) {
                 steps.push(((index, true), step));
             }
         }
         for Line { after, at, node, text } in story {
-            let step =
-                Step { time_ms: millis(*at), node: *node, kind: StepKind::Story, text: text.clone(), is_quiet: false };
+            let step = Step {
+                time_ms: millis(*at),
+                node: *node,
+                kind: StepKind::Story,
+                text: text.clone(),
+                is_quiet: false,
+            };
             steps.push(((*after, false), step));
         }
         steps.sort_by_key(|(place, _)| *place);
         Self { names, steps: steps.into_iter().map(|(_, step)| step).collect(), omitted: 0 }
     }
 
-    /// The diagram with at most `rows` steps: the story's beginning and end, and the first messages of interest.
+    /// The diagram with at most `rows` steps: the story's beginning and end, and the first messages
+    /// of interest.
     pub fn shortened(&self, rows: usize) -> Self {
         let lines = self.steps.iter().filter(|step| step.sender().is_none()).count();
-        let messages = self.steps.iter().filter(|step| step.sender().is_some() && !step.is_quiet).count();
+        let messages =
+            self.steps.iter().filter(|step| step.sender().is_some() && !step.is_quiet).count();
         let lines_kept = lines.min(rows - messages.min(rows / 3));
-        let (gap, messages_kept) = (lines_kept - lines_kept / 3..lines - lines_kept / 3, rows - lines_kept);
+        let (gap, messages_kept) =
+            (lines_kept - lines_kept / 3..lines - lines_kept / 3, rows - lines_kept);
         let (mut steps, mut kept, mut line, mut message) = (Vec::new(), 0, 0, 0);
         for step in self.steps.iter().filter(|step| !step.is_quiet) {
             let (is_kept, mark) = match step.sender() {
                 None => (
                     !gap.contains(&line),
-                    (line == gap.start).then(|| format!("⋮ {} left out", words::count(gap.len(), "line"))),
+                    (line == gap.start)
+                        .then(|| format!("⋮ {} left out", words::count(gap.len(), "line"))),
                 ),
-                Some(_) => {
-                    (message < messages_kept, (message == messages_kept).then(|| "⋮ later messages left out".into()))
-                }
+                Some(_) => (
+                    message < messages_kept,
+                    (message == messages_kept).then(|| "⋮ later messages left out".into()),
+                ),
             };
             *if step.sender().is_none() { &mut line } else { &mut message } += 1;
             kept += usize::from(is_kept);
-            let mark = mark.map(|text| Step { node: None, kind: StepKind::Story, text, ..step.clone() });
+            let mark =
+                mark.map(|text| Step { node: None, kind: StepKind::Story, text, ..step.clone() });
             steps.extend(if is_kept { Some(step.clone()) } else { mark });
         }
         Self { names: self.names.clone(), omitted: self.omitted + self.steps.len() - kept, steps }
@@ -169,6 +205,10 @@ impl Step {
 
     /// The time, with as many digits as tell steps apart.
     fn clock(&self) -> String {
-        if self.time_ms < 9_999.9 { format!("{:.1} ms", self.time_ms) } else { format!("{:.2} s", self.time_ms / 1e3) }
+        if self.time_ms < 9_999.9 {
+            format!("{:.1} ms", self.time_ms)
+        } else {
+            format!("{:.2} s", self.time_ms / 1e3)
+        }
     }
 }

@@ -4,4 +4,5 @@ mod bully;
 mod chang_roberts;
 mod raft_election;
 
-pub(crate) const ALL: &[&crate::Classic] = &[&chang_roberts::CLASSIC, &bully::CLASSIC, &raft_election::CLASSIC];
+pub(crate) const ALL: &[&crate::Classic] =
+    &[&chang_roberts::CLASSIC, &bully::CLASSIC, &raft_election::CLASSIC];

@@ -22,7 +22,8 @@ pub struct Effort {
     pub seeds: u64,
     /// The number of threads.
     pub jobs: usize,
-    /// Whether the seeds repeat the setup's own faults, and costs are left out. Otherwise each draws faults from the model.
+    /// Whether the seeds repeat the setup's own faults, and costs are left out. Otherwise each
+    /// draws faults from the model.
     pub keeps_faults: bool,
     /// Whether the claim must fail. The run that is shown is then the first in which it does.
     pub must_fail: bool,
@@ -122,19 +123,33 @@ pub fn examine(setup: &Setup, effort: Effort) -> Report {
     let classic = setup.classic;
     let of_seed = |index: usize| {
         let seed = setup.seed.wrapping_add(index as u64);
-        if effort.keeps_faults { Setup { seed, ..setup.clone() } } else { Setup::random(classic, seed) }
+        if effort.keeps_faults {
+            Setup { seed, ..setup.clone() }
+        } else {
+            Setup::random(classic, seed)
+        }
     };
     let findings = run_all(effort.seeds as usize, effort.jobs, of_seed);
-    let first_failure =
-        findings.iter().enumerate().find_map(|(index, it)| Some((of_seed(index), violation(it)?.clone())));
-    let shown = first_failure.as_ref().filter(|_| effort.must_fail).map_or(setup, |(failing, _)| failing);
+    let first_failure = findings
+        .iter()
+        .enumerate()
+        .find_map(|(index, it)| Some((of_seed(index), violation(it)?.clone())));
+    let shown =
+        first_failure.as_ref().filter(|_| effort.must_fail).map_or(setup, |(failing, _)| failing);
     let outcome = shown.show();
-    let costs = classic.costs.iter().filter(|_| !effort.keeps_faults).map(|cost| measure(classic, cost, effort.jobs));
+    let costs = classic
+        .costs
+        .iter()
+        .filter(|_| !effort.keeps_faults)
+        .map(|cost| measure(classic, cost, effort.jobs));
     let costs: Vec<CostTable> = costs.collect();
     let is_wrong = costs.iter().flat_map(|table| &table.rows).any(|row| !row.holds)
         || first_failure.as_ref().is_some_and(|(failing, _)| failing.excluded().is_none())
         || (violation(&outcome.finding).is_some() && shown.excluded().is_none());
-    let verdict = match (violation(&outcome.finding).is_some() || first_failure.is_some(), effort.must_fail) {
+    let verdict = match (
+        violation(&outcome.finding).is_some() || first_failure.is_some(),
+        effort.must_fail,
+    ) {
         _ if is_wrong => Verdict::Fails,
         (true, true) => Verdict::FailsAsItMust,
         (true, false) => Verdict::FailsAsItMay,
@@ -145,21 +160,38 @@ pub fn examine(setup: &Setup, effort: Effort) -> Report {
         runs: effort.seeds,
         idle: findings.iter().flatten().filter(|seen| seen.is_idle).count() as u64,
         failed: findings.iter().filter(|finding| violation(finding).is_some()).count() as u64,
-        first_failure: first_failure.as_ref().map(|(failing, violation)| (failing.options(), violation.clone())),
+        first_failure: first_failure
+            .as_ref()
+            .map(|(failing, violation)| (failing.options(), violation.clone())),
     };
-    let (name, claim, options, excluded) = (classic.name, classic.claim, shown.options(), shown.excluded());
+    let (name, claim, options, excluded) =
+        (classic.name, classic.claim, shown.options(), shown.excluded());
     let seen = outcome.finding.map_or_else(|violation| violation, |seen| seen.text);
     Report { name, claim, options, excluded, seen, seeds, costs, verdict, diagram: outcome.diagram }
 }
 
 fn measure(classic: &'static Classic, cost: &Cost, jobs: usize) -> CostTable {
     let row = |&at: &usize| {
-        let size = if cost.axis == "nodes" { format!("--nodes {at}") } else { format!("--set {}={at}", cost.axis) };
+        let size = if cost.axis == "nodes" {
+            format!("--nodes {at}")
+        } else {
+            format!("--set {}={at}", cost.axis)
+        };
         let options = format!("{size} {}", cost.options);
-        let findings = run_all(cost.seeds as usize, jobs, |seed| Setup::calm(classic, seed as u64).with(&options));
+        let findings = run_all(cost.seeds as usize, jobs, |seed| {
+            Setup::calm(classic, seed as u64).with(&options)
+        });
         let of = |figure: &str| {
-            let value = |finding: &Finding| Some(finding.as_ref().ok()?.figures.iter().find(|it| it.0 == figure)?.1);
-            estimate(&findings.iter().map(|finding| value(finding).unwrap_or(f64::NAN)).collect::<Vec<_>>(), 0.05)
+            let value = |finding: &Finding| {
+                Some(finding.as_ref().ok()?.figures.iter().find(|it| it.0 == figure)?.1)
+            };
+            estimate(
+                &findings
+                    .iter()
+                    .map(|finding| value(finding).unwrap_or(f64::NAN))
+                    .collect::<Vec<_>>(),
+                0.05,
+            )
         };
         let (measured, theory) = (of(cost.figure), (cost.theory)(at as f64));
         let (mean, error) = (measured.mean, (measured.high - measured.low) / 2.0);
@@ -169,7 +201,14 @@ fn measure(classic: &'static Classic, cost: &Cost, jobs: usize) -> CostTable {
             Bound::AtMost => mean <= theory,
             Bound::Exactly => (mean - theory).abs() + error < 1e-6,
         };
-        CostRow { at, against: cost.against.map(|figure| of(figure).mean), mean, error, theory, holds }
+        CostRow {
+            at,
+            against: cost.against.map(|figure| of(figure).mean),
+            mean,
+            error,
+            theory,
+            holds,
+        }
     };
     let &Cost { figure, formula, axis, against, .. } = cost;
     CostTable { figure, formula, axis, against, rows: cost.values.iter().map(row).collect() }
@@ -179,7 +218,8 @@ fn measure(classic: &'static Classic, cost: &Cost, jobs: usize) -> CostTable {
 fn run_all(runs: usize, jobs: usize, setup: impl Fn(usize) -> Setup + Sync) -> Vec<Finding> {
     let next = AtomicUsize::new(0);
     let work = || {
-        let indices = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed)).take_while(|index| *index < runs);
+        let indices = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed))
+            .take_while(|index| *index < runs);
         let run = |index| {
             let setup = setup(index);
             (index, (setup.classic.run)(&setup).finding)
@@ -188,7 +228,10 @@ fn run_all(runs: usize, jobs: usize, setup: impl Fn(usize) -> Setup + Sync) -> V
     };
     let mut findings: Vec<_> = thread::scope(|scope| {
         let threads: Vec<_> = (0..jobs.max(1)).map(|_| scope.spawn(work)).collect();
-        threads.into_iter().flat_map(|it| it.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
+        threads
+            .into_iter()
+            .flat_map(|it| it.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+            .collect()
     });
     findings.sort_by_key(|(index, _)| *index);
     findings.into_iter().map(|(_, finding)| finding).collect()
@@ -216,10 +259,19 @@ impl CostTable {
     /// The measured points, and the formula as a line.
     pub fn plot(&self) -> Plot {
         let x = |row: &CostRow| row.against.unwrap_or(row.at as f64);
-        let point =
-            |row: &CostRow| Point { x: x(row), y: row.mean, low: row.mean - row.error, high: row.mean + row.error };
+        let point = |row: &CostRow| Point {
+            x: x(row),
+            y: row.mean,
+            low: row.mean - row.error,
+            high: row.mean + row.error,
+        };
         let (points, line) = self.rows.iter().map(|row| (point(row), (x(row), row.theory))).unzip();
         let series = vec![Series { name: self.formula.to_owned(), points, line }];
-        Plot { x: self.against.unwrap_or(self.axis).to_owned(), y: self.figure.to_owned(), series, ..Plot::default() }
+        Plot {
+            x: self.against.unwrap_or(self.axis).to_owned(),
+            y: self.figure.to_owned(),
+            series,
+            ..Plot::default()
+        }
     }
 }

@@ -7,8 +7,12 @@ mod token_ring;
 
 use crate::prelude::*;
 
-pub(crate) const ALL: &[&Classic] =
-    &[&central_mutex::CLASSIC, &token_ring::CLASSIC, &lamport_mutex::CLASSIC, &ricart_agrawala::CLASSIC];
+pub(crate) const ALL: &[&Classic] = &[
+    &central_mutex::CLASSIC,
+    &token_ring::CLASSIC,
+    &lamport_mutex::CLASSIC,
+    &ricart_agrawala::CLASSIC,
+];
 
 const PER_ENTRY: Cost = Cost { figure: "messages an entry", ..Cost::EXACT };
 /// The time that a node spends inside.
@@ -58,8 +62,14 @@ fn judge<P: Process<Fact = Fact>>(run: &Run<P>) -> Finding {
                 let has_crashed = |(other, since): &(Id, Time)| {
                     run.crashes().iter().any(|it| it.1 == *other && (*since..=at).contains(&it.0))
                 };
-                if let Some((other, _)) = inside.replace((by, at)).filter(|other| !has_crashed(other)) {
-                    return Err(format!("{} enters while {} is inside", run.name(by), run.name(other)));
+                if let Some((other, _)) =
+                    inside.replace((by, at)).filter(|other| !has_crashed(other))
+                {
+                    return Err(format!(
+                        "{} enters while {} is inside",
+                        run.name(by),
+                        run.name(other)
+                    ));
                 }
                 waiting.remove(&by);
                 entries.push(by);
@@ -68,12 +78,19 @@ fn judge<P: Process<Fact = Fact>>(run: &Run<P>) -> Finding {
         }
     }
     if let Some((starved, _)) = run.correct().find(|(node, _)| waiting.contains(node)) {
-        return Err(format!("{} waits for ever, after {} got in", run.name(starved), count(entries.len(), "node")));
+        return Err(format!(
+            "{} waits for ever, after {} got in",
+            run.name(starved),
+            count(entries.len(), "node")
+        ));
     }
     if entries.is_empty() {
         return Ok(Seen::idle("nobody has wanted to enter"));
     }
     let each = run.messages() as f64 / entries.len() as f64;
-    let text = format!("{} got in, one at a time, for {each:.1} messages each", count(entries.len(), "node"));
+    let text = format!(
+        "{} got in, one at a time, for {each:.1} messages each",
+        count(entries.len(), "node")
+    );
     Ok(Seen::new(text).with(PER_ENTRY.figure, each))
 }

@@ -1,4 +1,5 @@
-//! [`Faults`]: what goes wrong in a run. The simulator carries it out, except for traitors, whom each protocol plays itself.
+//! [`Faults`]: what goes wrong in a run. The simulator carries it out, except for traitors, whom
+//! each protocol plays itself.
 
 use std::time::Duration;
 

@@ -1,8 +1,9 @@
 //! Histories of reads and writes, and checkers of their consistency.
 //!
-//! Each key is a register, and no value is written twice to one key, so a read names the write that it has seen. With that,
-//! linearizability and causal consistency take polynomial time. Sequential consistency stays NP-complete (Gibbons and Korach, "Testing
-//! Shared Memories", 1997), so its search has a bound, beyond which it is undecided.
+//! Each key is a register, and no value is written twice to one key, so a read names the write that
+//! it has seen. With that, linearizability and causal consistency take polynomial time. Sequential
+//! consistency stays NP-complete (Gibbons and Korach, "Testing Shared Memories", 1997), so its
+//! search has a bound, beyond which it is undecided.
 
 mod causal;
 mod file;
@@ -31,7 +32,8 @@ pub struct Operation {
     pub value: Option<String>,
     /// When it was invoked.
     pub begin: f64,
-    /// When it returned. Infinite for a write without an answer, which may take effect at any later time, or never.
+    /// When it returned. Infinite for a write without an answer, which may take effect at any later
+    /// time, or never.
     pub end: f64,
 }
 
@@ -39,8 +41,8 @@ pub struct Operation {
 #[derive(Clone, Debug)]
 pub struct History {
     operations: Vec<Operation>,
-    /// For each operation, the index of the write whose value it has; for a write, its own. `Some(None)` for the first value, and
-    /// `None` for a value that nobody has written.
+    /// For each operation, the index of the write whose value it has; for a write, its own.
+    /// `Some(None)` for the first value, and `None` for a value that nobody has written.
     sources: Vec<Option<Option<usize>>>,
 }
 
@@ -57,16 +59,23 @@ pub enum Answer {
 }
 
 impl History {
-    /// A history in which no value is written twice to a key. Writes without an answer that nobody has read are dropped.
+    /// A history in which no value is written twice to a key. Writes without an answer that nobody
+    /// has read are dropped.
     pub(crate) fn new(mut operations: Vec<Operation>) -> Self {
         let name = |it: &Operation| (it.key.clone(), it.value.clone());
-        let read: std::collections::BTreeSet<_> = operations.iter().filter(|it| !it.is_write).map(name).collect();
+        let read: std::collections::BTreeSet<_> =
+            operations.iter().filter(|it| !it.is_write).map(name).collect();
         operations.retain(|it| it.end.is_finite() || read.contains(&name(it)));
         operations.sort_by(Operation::order);
-        let writes: BTreeMap<_, _> =
-            operations.iter().zip(0..).filter(|(it, _)| it.is_write).map(|(it, at)| (name(it), at)).collect();
-        let source =
-            |it: &Operation| if it.value.is_none() { Some(None) } else { writes.get(&name(it)).copied().map(Some) };
+        let writes: BTreeMap<_, _> = operations
+            .iter()
+            .zip(0..)
+            .filter(|(it, _)| it.is_write)
+            .map(|(it, at)| (name(it), at))
+            .collect();
+        let source = |it: &Operation| {
+            if it.value.is_none() { Some(None) } else { writes.get(&name(it)).copied().map(Some) }
+        };
         Self { sources: operations.iter().map(source).collect(), operations }
     }
 
@@ -90,21 +99,30 @@ impl History {
         ]
     }
 
-    /// Eventual convergence, as far as a finite history shows it: after the last write to a key has ended, the last reads of all
-    /// processes agree.
+    /// Eventual convergence, as far as a finite history shows it: after the last write to a key has
+    /// ended, the last reads of all processes agree.
     pub fn convergent(&self) -> Answer {
         let mut is_shown = false;
         for (key, operations) in self.by(|it| &it.key) {
             let operations = || operations.iter().map(|index| &self.operations[*index]);
-            let quiet = operations().filter(|it| it.is_write).map(|it| it.end).fold(f64::MIN, f64::max);
-            let last: BTreeMap<_, _> =
-                operations().filter(|it| !it.is_write && it.begin > quiet).map(|it| (&it.process, it)).collect();
+            let quiet =
+                operations().filter(|it| it.is_write).map(|it| it.end).fold(f64::MIN, f64::max);
+            let last: BTreeMap<_, _> = operations()
+                .filter(|it| !it.is_write && it.begin > quiet)
+                .map(|it| (&it.process, it))
+                .collect();
             let last: Vec<&Operation> = last.into_values().collect();
             if let Some(pair) = last.windows(2).find(|pair| pair[0].value != pair[1].value) {
-                return Answer::No(format!("the last reads of {key} differ: {}, and {}", pair[0], pair[1]));
+                return Answer::No(format!(
+                    "the last reads of {key} differ: {}, and {}",
+                    pair[0], pair[1]
+                ));
             }
             if last.len() > 1 && last[0].value.is_none() && quiet > f64::MIN {
-                return Answer::No(format!("all writes to {key} are lost: in the end, {}", last[0]));
+                return Answer::No(format!(
+                    "all writes to {key} are lost: in the end, {}",
+                    last[0]
+                ));
             }
             is_shown |= last.len() > 1;
         }
@@ -124,16 +142,22 @@ impl History {
     /// The indices of the operations, grouped by a field.
     fn by(&self, field: impl Fn(&Operation) -> &String) -> BTreeMap<&String, Vec<usize>> {
         let mut groups: BTreeMap<_, Vec<usize>> = BTreeMap::new();
-        self.operations.iter().enumerate().for_each(|(index, it)| groups.entry(field(it)).or_default().push(index));
+        self.operations
+            .iter()
+            .enumerate()
+            .for_each(|(index, it)| groups.entry(field(it)).or_default().push(index));
         groups
     }
 
-    /// The operations of each process. A write without an answer is a chain of its own, since nothing has to follow it.
+    /// The operations of each process. A write without an answer is a chain of its own, since
+    /// nothing has to follow it.
     fn chains(&self) -> Vec<Vec<usize>> {
         let has_end = |index: &usize| self.operations[*index].end.is_finite();
         let mut chains: Vec<Vec<usize>> = self.by(|it| &it.process).into_values().collect();
         chains.iter_mut().for_each(|chain| chain.retain(has_end));
-        chains.extend((0..self.operations.len()).filter(|index| !has_end(index)).map(|index| vec![index]));
+        chains.extend(
+            (0..self.operations.len()).filter(|index| !has_end(index)).map(|index| vec![index]),
+        );
         chains
     }
 
@@ -150,7 +174,11 @@ impl History {
     fn predecessors(&self) -> Vec<Option<usize>> {
         let mut last = BTreeMap::new();
         let step = |(index, it): (usize, &Operation)| {
-            if it.end.is_finite() { last.insert(it.process.clone(), index) } else { last.get(&it.process).copied() }
+            if it.end.is_finite() {
+                last.insert(it.process.clone(), index)
+            } else {
+                last.get(&it.process).copied()
+            }
         };
         self.operations.iter().enumerate().map(step).collect()
     }
@@ -164,8 +192,10 @@ impl Operation {
 
 impl fmt::Display for Operation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (verb, value) =
-            (if self.is_write { "writes" } else { "reads" }, self.value.as_deref().unwrap_or("nothing"));
+        let (verb, value) = (
+            if self.is_write { "writes" } else { "reads" },
+            self.value.as_deref().unwrap_or("nothing"),
+        );
         write!(f, "{} {verb} {} = {value} at {}", self.process, self.key, self.begin)
     }
 }

@@ -1,4 +1,5 @@
-//! Runs a [`Process`] in the simulator. All classics are one [`Protocol`] there, so the event loop is compiled once.
+//! Runs a [`Process`] in the simulator. All classics are one [`Protocol`] there, so the event loop
+//! is compiled once.
 
 mod stage;
 
@@ -32,9 +33,12 @@ pub(crate) fn simulate<P: Process>(setup: &Setup) -> Outcome {
 
 /// Like [`simulate`], for another claim about the same process.
 pub(crate) fn simulate_with<P: Process>(setup: &Setup, judge: fn(&Run<P>) -> Finding) -> Outcome {
-    let (mut world, is_cut_off) = Stage::run(setup, || Box::new(Typed::<P> { process: None, timers: Vec::new() }));
+    let (mut world, is_cut_off) =
+        Stage::run(setup, || Box::new(Typed::<P> { process: None, timers: Vec::new() }));
     let facts = std::mem::take(&mut world.parts_mut().0.facts).into_iter();
-    let facts = facts.map(|(at, by, fact)| (at, by, *fact.downcast().expect("all nodes are of one type"))).collect();
+    let facts = facts
+        .map(|(at, by, fact)| (at, by, *fact.downcast().expect("all nodes are of one type")))
+        .collect();
     let (diagram, trace) = Stage::draw(&world);
     let finding = if is_cut_off {
         Ok(Seen::idle("the run has too many events, and was cut off"))
@@ -71,7 +75,11 @@ impl<P: Process> Run<P> {
 
     /// The number of messages that were sent.
     pub(crate) fn messages(&self) -> usize {
-        self.world.net().peers().map(|peer| self.world.net().traffic(peer).sent.messages as usize).sum()
+        self.world
+            .net()
+            .peers()
+            .map(|peer| self.world.net().traffic(peer).sent.messages as usize)
+            .sum()
     }
 
     pub(crate) fn name(&self, node: Id) -> String {
@@ -79,7 +87,8 @@ impl<P: Process> Run<P> {
     }
 }
 
-/// A message or record of any process. Classics count messages and not bytes, so it has no encoding.
+/// A message or record of any process. Classics count messages and not bytes, so it has no
+/// encoding.
 #[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct Packet {
     #[serde(skip)]
@@ -152,7 +161,10 @@ impl Protocol for Host {
     type Event = Event;
     type Record = Packet;
 
-    fn restore((node, process): Self::Params, mut disk: impl Iterator<Item = (Key, Packet)>) -> Self {
+    fn restore(
+        (node, process): Self::Params,
+        mut disk: impl Iterator<Item = (Key, Packet)>,
+    ) -> Self {
         Self { node: Node { disk: disk.next().map(|(_, record)| record), ..node }, process }
     }
 
@@ -174,16 +186,35 @@ struct Typed<P: Process> {
 }
 
 impl<P: Process> Erased for Typed<P> {
-    fn handle(&mut self, Node { me, setup, rng, disk }: &mut Node, now: Time, input: Input<Host>, out: &mut Out<Host>) {
-        let cx = &mut Context { me: *me, n: setup.nodes, now, setup, rng, disk, timers: &mut self.timers, out };
+    fn handle(
+        &mut self,
+        Node { me, setup, rng, disk }: &mut Node,
+        now: Time,
+        input: Input<Host>,
+        out: &mut Out<Host>,
+    ) {
+        let cx = &mut Context {
+            me: *me,
+            n: setup.nodes,
+            now,
+            setup,
+            rng,
+            disk,
+            timers: &mut self.timers,
+            out,
+        };
         if matches!(input, Input::PeerDown(_) | Input::PeerUp(_)) {
             return;
         }
         let process = self.process.get_or_insert_with(|| P::start(cx));
         match input {
             Input::Command(Command::Down(node)) => process.on_down(node, cx),
-            Input::Message { from, message } => process.on_message(from.0 as Id, message.open(), cx),
-            Input::Timer(number) => cx.timers[number].take().into_iter().for_each(|timer| process.on_timer(timer, cx)),
+            Input::Message { from, message } => {
+                process.on_message(from.0 as Id, message.open(), cx)
+            }
+            Input::Timer(number) => {
+                cx.timers[number].take().into_iter().for_each(|timer| process.on_timer(timer, cx))
+            }
             Input::Command(Command::Begin) | Input::PeerDown(_) | Input::PeerUp(_) => {}
         }
     }

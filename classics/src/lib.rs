@@ -1,7 +1,9 @@
-//! The classic protocols of distributed computing, each in one file that can be read beside its paper.
+//! The classic protocols of distributed computing, each in one file that can be read beside its
+//! paper.
 //!
-//! A file has a [`Classic`], which states the claim, the model and the case that must fail, and a `Process`, which is the
-//! protocol and the judge of its claim. A [`Setup`] runs it in the simulator, and [`examine()`] does so over seeds and sizes.
+//! A file has a [`Classic`], which states the claim, the model and the case that must fail, and a
+//! `Process`, which is the protocol and the judge of its claim. A [`Setup`] runs it in the
+//! simulator, and [`examine()`] does so over seeds and sizes.
 
 mod agreement;
 mod classic;

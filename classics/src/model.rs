@@ -1,4 +1,5 @@
-//! [`Model`]: the faults under which a claim holds. Random runs draw from it, and `--break` leaves it.
+//! [`Model`]: the faults under which a claim holds. Random runs draw from it, and `--break` leaves
+//! it.
 
 use std::time::Duration;
 
@@ -79,8 +80,11 @@ impl Model {
     pub(crate) const BOUNDED: Self = Self { timing: Timing::Bounded, ..Self::ASYNCHRONOUS };
     pub(crate) const ORDERED: Self = Self { links: Links::Ordered, ..Self::ASYNCHRONOUS };
     /// The model of Paxos.
-    pub(crate) const HARSH: Self =
-        Self { links: Links::Lossy, failures: Failures::Recover(Tolerated::All), ..Self::ASYNCHRONOUS };
+    pub(crate) const HARSH: Self = Self {
+        links: Links::Lossy,
+        failures: Failures::Recover(Tolerated::All),
+        ..Self::ASYNCHRONOUS
+    };
 
     const fn is_synchronous(&self) -> bool {
         matches!(self.timing, Timing::Drifting | Timing::Synchronous)
@@ -89,7 +93,9 @@ impl Model {
     pub(crate) fn describe(&self, roles: &[&str]) -> String {
         let timing = match self.timing {
             Timing::Asynchronous => "any delays and pauses",
-            Timing::Bounded => "delays of up to 250 ms, pauses of up to 1 s, and clocks that keep time",
+            Timing::Bounded => {
+                "delays of up to 250 ms, pauses of up to 1 s, and clocks that keep time"
+            }
             Timing::Drifting => "delays of 2 to 20 ms, and clocks that drift by at most 0.01 %",
             Timing::Synchronous => "delays of 2 to 20 ms, and clocks that keep time",
         };
@@ -101,49 +107,89 @@ impl Model {
         let failures = match self.failures {
             Failures::Lie(some) => format!("{} may be traitors", some.words()),
             Failures::None => return format!("{timing}; {links}; no node fails"),
-            Failures::Recover(some) => format!("{} may crash and return with the disk", some.words()),
+            Failures::Recover(some) => {
+                format!("{} may crash and return with the disk", some.words())
+            }
             Failures::Stop(some) => format!("{} may crash for good", some.words()),
         };
-        let spared =
-            if self.spared == 0 { String::new() } else { format!(", not {}", roles[..self.spared].join(" or ")) };
+        let spared = if self.spared == 0 {
+            String::new()
+        } else {
+            format!(", not {}", roles[..self.spared].join(" or "))
+        };
         format!("{timing}; {links}; {failures}{spared}")
     }
 
     /// The first of a setup's faults that the model excludes.
     pub(crate) fn excluded(&self, setup: &Setup) -> Option<&'static str> {
-        let Faults { crashes, pauses, partitions, omitters, traitors, loss, delay, reorder, amnesia, drift } =
-            &setup.faults;
-        let mut crashed: Vec<Id> = crashes.iter().flat_map(|crash| crash.nodes.iter().copied()).collect();
+        let Faults {
+            crashes,
+            pauses,
+            partitions,
+            omitters,
+            traitors,
+            loss,
+            delay,
+            reorder,
+            amnesia,
+            drift,
+        } = &setup.faults;
+        let mut crashed: Vec<Id> =
+            crashes.iter().flat_map(|crash| crash.nodes.iter().copied()).collect();
         crashed.sort_unstable();
         crashed.dedup();
         let returns = |crash: &Episode| crash.lasts.is_some();
         let (crashes_max, traitors_max) = match self.failures {
             Failures::Lie(some) => (0, some.of(setup.nodes - self.spared)),
             Failures::None => (0, 0),
-            Failures::Recover(some) | Failures::Stop(some) => (some.of(setup.nodes - self.spared), 0),
+            Failures::Recover(some) | Failures::Stop(some) => {
+                (some.of(setup.nodes - self.spared), 0)
+            }
         };
         let (is_timed, is_lossy) = (self.is_synchronous(), self.links == Links::Lossy);
-        let is_slow = delay.1 > ms(250) || *drift > 0.0 || pauses.iter().any(|pause| pause.lasts > Some(ms(1_000)));
+        let is_slow = delay.1 > ms(250)
+            || *drift > 0.0
+            || pauses.iter().any(|pause| pause.lasts > Some(ms(1_000)));
         let cases = [
             (self.timing == Timing::Bounded && is_slow, "such delays, pauses or clocks"),
             (*amnesia, "lost disks"),
-            (crashed.iter().chain(traitors).any(|node| *node < self.spared), "a fault of this node"),
-            (crashed.len() > crashes_max, if crashes_max == 0 { "crashes" } else { "so many crashes" }),
-            (traitors.len() > traitors_max, if traitors_max == 0 { "traitors" } else { "so many traitors" }),
+            (
+                crashed.iter().chain(traitors).any(|node| *node < self.spared),
+                "a fault of this node",
+            ),
+            (
+                crashed.len() > crashes_max,
+                if crashes_max == 0 { "crashes" } else { "so many crashes" },
+            ),
+            (
+                traitors.len() > traitors_max,
+                if traitors_max == 0 { "traitors" } else { "so many traitors" },
+            ),
             (matches!(self.failures, Failures::Stop(_)) && crashes.iter().any(returns), "restarts"),
-            (matches!(self.failures, Failures::Recover(_)) && !crashes.iter().all(returns), "crashes for good"),
+            (
+                matches!(self.failures, Failures::Recover(_)) && !crashes.iter().all(returns),
+                "crashes for good",
+            ),
             (!is_lossy && !partitions.is_empty(), "partitions"),
             (!is_lossy && (*loss > 0.0 || !omitters.is_empty()), "lost messages"),
             (*reorder && self.links == Links::Ordered, "messages that overtake each other"),
             (is_timed && (delay.0 < DELAY_MIN || delay.1 > DELAY_MAX), "such delays"),
             (pauses.iter().any(|pause| is_timed || pause.lasts.is_none()), "such pauses"),
-            (is_timed && *drift > if self.timing == Timing::Drifting { DRIFT_MAX } else { 0.0 }, "such clocks"),
+            (
+                is_timed && *drift > if self.timing == Timing::Drifting { DRIFT_MAX } else { 0.0 },
+                "such clocks",
+            ),
         ];
         cases.into_iter().find_map(|(applies, what)| applies.then_some(what))
     }
 
     /// Random faults that the model allows.
-    pub(crate) fn draw(&self, nodes: usize, moments: &'static [&'static str], rng: &mut Rng) -> Faults {
+    pub(crate) fn draw(
+        &self,
+        nodes: usize,
+        moments: &'static [&'static str],
+        rng: &mut Rng,
+    ) -> Faults {
         let mut faults = Faults::none(self);
         let is_timed = self.is_synchronous();
         let least = 2 + rng.below(9);
@@ -161,21 +207,26 @@ impl Model {
         };
         let episode = |nodes: Vec<Id>, ends: bool, rng: &mut Rng| {
             let at = When::At(ms(1 + rng.below(self.busy.as_millis() as u64)));
-            let begins = rng.pick(moments).copied().filter(|_| rng.below(2) == 0).map_or(at, When::Moment);
+            let begins =
+                rng.pick(moments).copied().filter(|_| rng.below(2) == 0).map_or(at, When::Moment);
             let longest = [10, 100, 1_000][rng.below(3) as usize];
             Episode { nodes, begins, lasts: ends.then(|| ms(1 + rng.below(longest))) }
         };
         match self.failures {
-            Failures::Lie(most) => faults.traitors = some(self.spared, most.of(nodes - self.spared), rng),
+            Failures::Lie(most) => {
+                faults.traitors = some(self.spared, most.of(nodes - self.spared), rng)
+            }
             Failures::None => {}
             Failures::Recover(most) | Failures::Stop(most) => {
                 let returns = matches!(self.failures, Failures::Recover(_));
                 let crashed = some(self.spared, most.of(nodes - self.spared), rng);
-                faults.crashes = crashed.into_iter().map(|node| episode(vec![node], returns, rng)).collect();
+                faults.crashes =
+                    crashed.into_iter().map(|node| episode(vec![node], returns, rng)).collect();
             }
         }
         if !is_timed {
-            faults.pauses = some(0, 2, rng).into_iter().map(|node| episode(vec![node], true, rng)).collect();
+            faults.pauses =
+                some(0, 2, rng).into_iter().map(|node| episode(vec![node], true, rng)).collect();
         }
         if self.links == Links::Lossy {
             faults.loss = [0.0, 0.05, 0.2][rng.below(3) as usize];

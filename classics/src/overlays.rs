@@ -1,4 +1,5 @@
-//! Overlays, and other ways to spread data over many nodes. CAN, Pastry and Tapestry are also search protocols that a program can add.
+//! Overlays, and other ways to spread data over many nodes. CAN, Pastry and Tapestry are also
+//! search protocols that a program can add.
 
 mod can;
 mod consistent_hashing;

@@ -1,9 +1,12 @@
-//! A hundred prisoners and a switch (Dehaye, Ford and Segerman, "One Hundred Prisoners and a Lightbulb", 2003).
+//! A hundred prisoners and a switch (Dehaye, Ford and Segerman, "One Hundred Prisoners and a
+//! Lightbulb", 2003).
 //!
-//! Each day the warden takes a random prisoner into a room with a switch, which is off at first. The prisoners cannot talk. They go free if one of
-//! them rightly says that all have been in the room. One bit of shared memory suffices: the first prisoner counts. Each of the others turns the
-//! switch on once, when he first finds it off. The counter turns it off, and speaks when he has done so n − 1 times. He is never wrong, but a
-//! hundred prisoners wait 28 years on average. The messages only carry prisoners to the room and back.
+//! Each day the warden takes a random prisoner into a room with a switch, which is off at first.
+//! The prisoners cannot talk. They go free if one of them rightly says that all have been in the
+//! room. One bit of shared memory suffices: the first prisoner counts. Each of the others turns the
+//! switch on once, when he first finds it off. The counter turns it off, and speaks when he has
+//! done so n − 1 times. He is never wrong, but a hundred prisoners wait 28 years on average. The
+//! messages only carry prisoners to the room and back.
 
 use crate::prelude::*;
 
@@ -13,7 +16,11 @@ pub(crate) const CLASSIC: Classic = Classic {
     file: file!(),
     claim: "the counter speaks in the end, and only when every prisoner has been in the room",
     excluded: |setup| setup.is("switch", "on").then_some("a switch that is on at first"),
-    params: &[Param { name: "switch", about: "at first: off, or on", values: Values::Words(&["off", "on"]) }],
+    params: &[Param {
+        name: "switch",
+        about: "at first: off, or on",
+        values: Values::Words(&["off", "on"]),
+    }],
     roles: &["warden", "counter"],
     nodes: 101,
     sizes: 3..=101,
@@ -59,7 +66,11 @@ impl Process for Node {
     fn start(cx: &mut Context<'_, Self>) -> Self {
         let mut node = Self(0);
         if cx.me == WARDEN {
-            node.on_message(WARDEN, Message::Leave { day: 0, is_on: cx.setup.is("switch", "on") }, cx);
+            node.on_message(
+                WARDEN,
+                Message::Leave { day: 0, is_on: cx.setup.is("switch", "on") },
+                cx,
+            );
         }
         node
     }
@@ -89,7 +100,9 @@ impl Process for Node {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        let Some((.., Fact::Spoke { day })) = run.facts.last() else { return Err("the counter never speaks".into()) };
+        let Some((.., Fact::Spoke { day })) = run.facts.last() else {
+            return Err("the counter never speaks".into());
+        };
         let visitors: BTreeSet<Id> = run.facts.iter().map(|(_, by, _)| *by).collect();
         if let Some(missing) = (COUNTER..run.n).find(|prisoner| !visitors.contains(prisoner)) {
             return Err(format!(
@@ -97,7 +110,10 @@ impl Process for Node {
                 run.name(missing)
             ));
         }
-        Ok(Seen::new(format!("the counter speaks on day {day}, and all {} have been there", run.n - 1))
-            .with("days", *day as f64))
+        Ok(Seen::new(format!(
+            "the counter speaks on day {day}, and all {} have been there",
+            run.n - 1
+        ))
+        .with("days", *day as f64))
     }
 }

@@ -1,5 +1,5 @@
-//! [`Process`]: a protocol as papers write it, with handlers for messages and timers. [`host`](crate::host) makes a
-//! [`Protocol`](synod_machine::Protocol) of it.
+//! [`Process`]: a protocol as papers write it, with handlers for messages and timers.
+//! [`host`](crate::host) makes a [`Protocol`](synod_machine::Protocol) of it.
 
 use std::any::Any;
 use std::fmt::Debug;
@@ -28,8 +28,8 @@ pub(crate) trait Process: Sized + 'static {
 
     fn on_timer(&mut self, _: Self::Timer, _: &mut Context<'_, Self>) {}
 
-    /// A node has crashed, and its last messages have arrived. This is the perfect failure detector of the fail-stop model.
-    /// A partition deceives it.
+    /// A node has crashed, and its last messages have arrived. This is the perfect failure detector
+    /// of the fail-stop model. A partition deceives it.
     fn on_down(&mut self, _: Id, _: &mut Context<'_, Self>) {}
 
     /// Checks the claim.
@@ -45,7 +45,8 @@ pub(crate) struct Seen {
     pub(crate) text: String,
     /// Whether nothing has happened that could have violated the claim.
     pub(crate) is_idle: bool,
-    /// Whether the claim fails all the same. Such a run still has figures, because costs may be measured outside the model.
+    /// Whether the claim fails all the same. Such a run still has figures, because costs may be
+    /// measured outside the model.
     pub(crate) is_violation: bool,
     pub(crate) figures: Vec<(&'static str, f64)>,
 }
@@ -139,8 +140,15 @@ impl<P: Process> Context<'_, P> {
         self.out.send(PeerId(to as u32), Packet::new(message.into()));
     }
 
-    pub(crate) fn send_to(&mut self, receivers: impl IntoIterator<Item = Id>, message: impl Into<P::Message>) {
-        self.out.broadcast(receivers.into_iter().map(|to| PeerId(to as u32)).collect(), Packet::new(message.into()));
+    pub(crate) fn send_to(
+        &mut self,
+        receivers: impl IntoIterator<Item = Id>,
+        message: impl Into<P::Message>,
+    ) {
+        self.out.broadcast(
+            receivers.into_iter().map(|to| PeerId(to as u32)).collect(),
+            Packet::new(message.into()),
+        );
     }
 
     /// Sends a message to all other nodes.
@@ -194,7 +202,10 @@ impl<P: Process> Context<'_, P> {
 
     /// Marks a moment. If the node crashes at it, what follows in the handler does not happen.
     pub(crate) fn moment(&mut self, name: &'static str) {
-        assert!(self.setup.classic.moments.contains(&name), "the classic must list the moment {name}");
+        assert!(
+            self.setup.classic.moments.contains(&name),
+            "the classic must list the moment {name}"
+        );
         self.out.emit(Event::Moment(name));
     }
 }

@@ -1,4 +1,5 @@
-//! [`Setup`]: one run of a classic, and the options that describe it. Files of classics write their cases as such options.
+//! [`Setup`]: one run of a classic, and the options that describe it. Files of classics write their
+//! cases as such options.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -49,8 +50,16 @@ impl Setup {
     /// A run without faults.
     pub fn calm(classic: &'static Classic, seed: u64) -> Self {
         let (nodes, faults) = (classic.nodes, Faults::none(&classic.model));
-        Self { classic, seed, subject: None, nodes, params: BTreeMap::new(), faults, is_traced: false }
-            .with(classic.always)
+        Self {
+            classic,
+            seed,
+            subject: None,
+            nodes,
+            params: BTreeMap::new(),
+            faults,
+            is_traced: false,
+        }
+        .with(classic.always)
     }
 
     /// A run of a random size, with random faults that the model allows.
@@ -66,8 +75,9 @@ impl Setup {
         Self { nodes, faults, ..calm }
     }
 
-    /// The run that these options describe, each by its name without `--`. They change the case that must fail if
-    /// `is_broken`, and otherwise the run that is shown by default, whose faults go if the options have any.
+    /// The run that these options describe, each by its name without `--`. They change the case
+    /// that must fail if `is_broken`, and otherwise the run that is shown by default, whose faults
+    /// go if the options have any.
     pub fn new(
         classic: &'static Classic,
         seed: u64,
@@ -91,7 +101,9 @@ impl Setup {
     /// This run with options from the file of its classic.
     pub(crate) fn with(mut self, options: &str) -> Self {
         let result = split(options).into_iter().try_for_each(|(name, value)| self.set(name, value));
-        result.unwrap_or_else(|error| panic!("the options of {} are wrong: {error}", self.classic.name));
+        result.unwrap_or_else(|error| {
+            panic!("the options of {} are wrong: {error}", self.classic.name)
+        });
         self
     }
 
@@ -105,11 +117,13 @@ impl Setup {
         self.classic.model.excluded(self).or_else(|| (self.classic.excluded)(self))
     }
 
-    /// When the run ends at the latest. After its last fault it gets its whole time, and with slow messages, more.
+    /// When the run ends at the latest. After its last fault it gets its whole time, and with slow
+    /// messages, more.
     pub(crate) fn horizon(&self) -> Duration {
         let Faults { crashes, pauses, partitions, delay, .. } = &self.faults;
         let end = |it: &Episode| {
-            it.lasts.unwrap_or_default() + if let When::At(at) = it.begins { at } else { Duration::ZERO }
+            it.lasts.unwrap_or_default()
+                + if let When::At(at) = it.begins { at } else { Duration::ZERO }
         };
         // The others never rest, and end by the clock.
         let ends_by_itself = self.classic.until >= Classic::USUAL.until;
@@ -146,21 +160,33 @@ impl Setup {
         let (faults, calm) = (&self.faults, Self::calm(self.classic, self.seed).faults);
         let mut options = vec![format!("--seed {} --nodes {}", self.seed, self.nodes)];
         options.extend(self.params.iter().map(|(name, value)| format!("--set {name}={value}")));
-        for (name, episodes) in
-            [("crash", &faults.crashes), ("pause", &faults.pauses), ("partition", &faults.partitions)]
-        {
-            options.extend(episodes.iter().map(|episode| format!("--{name} {}", self.episode_text(episode))));
+        for (name, episodes) in [
+            ("crash", &faults.crashes),
+            ("pause", &faults.pauses),
+            ("partition", &faults.partitions),
+        ] {
+            options.extend(
+                episodes.iter().map(|episode| format!("--{name} {}", self.episode_text(episode))),
+            );
         }
         for (name, nodes) in [("omit", &faults.omitters), ("traitors", &faults.traitors)] {
-            options.extend((!nodes.is_empty()).then(|| format!("--{name} {}", self.names(nodes.iter().copied(), ","))));
+            options.extend(
+                (!nodes.is_empty())
+                    .then(|| format!("--{name} {}", self.names(nodes.iter().copied(), ","))),
+            );
         }
         options.extend((faults.loss > 0.0).then(|| format!("--loss {}", faults.loss)));
         options.extend((faults.drift != calm.drift).then(|| format!("--drift {}", faults.drift)));
         options.extend((faults.reorder != calm.reorder).then(|| "--reorder".to_owned()));
         options.extend(faults.amnesia.then(|| "--amnesia".to_owned()));
-        // Without any fault, the options would bring back those of the run that is shown by default.
+        // Without any fault, the options would bring back those of the run that is shown by
+        // default.
         if faults.delay != calm.delay || (*faults == calm && !self.classic.shown.is_empty()) {
-            options.push(format!("--delay {}..{}", time_text(faults.delay.0), time_text(faults.delay.1)));
+            options.push(format!(
+                "--delay {}..{}",
+                time_text(faults.delay.0),
+                time_text(faults.delay.1)
+            ));
         }
         options.join(" ")
     }
@@ -175,7 +201,8 @@ impl Setup {
     }
 
     fn set(&mut self, option: &str, value: &str) -> Result<(), SetupError> {
-        let error = |expected| SetupError { option: option.to_owned(), got: value.to_owned(), expected };
+        let error =
+            |expected| SetupError { option: option.to_owned(), got: value.to_owned(), expected };
         self.try_set(option, &value.trim().to_lowercase()).map_err(error)
     }
 
@@ -187,17 +214,27 @@ impl Setup {
             "crash" => self.faults.crashes.push(self.episode(value, returns.then_some(DOWNTIME))?),
             "delay" => {
                 let (least, most) = value.split_once("..").unwrap_or((value, value));
-                let delay = time(least).zip(time(most)).filter(|(least, most)| !least.is_zero() && least <= most);
-                self.faults.delay =
-                    delay.ok_or("a time above 0 and up to 2min, such as 20ms, or a range such as 5ms..80ms")?;
+                let delay = time(least)
+                    .zip(time(most))
+                    .filter(|(least, most)| !least.is_zero() && least <= most);
+                self.faults.delay = delay.ok_or(
+                    "a time above 0 and up to 2min, such as 20ms, or a range such as 5ms..80ms",
+                )?;
             }
-            "drift" => self.faults.drift = share(value).filter(|drift| *drift <= 0.5).ok_or("a share up to 50%")?,
+            "drift" => {
+                self.faults.drift =
+                    share(value).filter(|drift| *drift <= 0.5).ok_or("a share up to 50%")?
+            }
             "loss" => self.faults.loss = share(value).ok_or("a share such as 0.1 or 10%")?,
             "nodes" => {
                 let sizes = &self.classic.sizes;
                 let nodes = value.parse().ok().filter(|nodes| sizes.contains(nodes));
-                self.nodes =
-                    nodes.ok_or(format!("{} to {} nodes for {}", sizes.start(), sizes.end(), self.classic.name))?;
+                self.nodes = nodes.ok_or(format!(
+                    "{} to {} nodes for {}",
+                    sizes.start(),
+                    sizes.end(),
+                    self.classic.name
+                ))?;
             }
             "omit" => self.faults.omitters = self.node_list(value)?,
             "partition" => self.faults.partitions.push(self.episode(value, Some(DOWNTIME))?),
@@ -205,7 +242,8 @@ impl Setup {
             "reorder" => self.faults.reorder = true,
             "set" => self.set_param(value)?,
             "traitors" if !self.classic.has_traitors => {
-                let playing: Vec<_> = crate::all().filter(|it| it.has_traitors).map(|it| it.name).collect();
+                let playing: Vec<_> =
+                    crate::all().filter(|it| it.has_traitors).map(|it| it.name).collect();
                 return Err(format!("a classic that can play traitors: {}", playing.join(", ")));
             }
             "traitors" => {
@@ -223,13 +261,20 @@ impl Setup {
         let Some(param) = self.classic.params.iter().find(|param| param.name == name) else {
             let names: Vec<_> = self.classic.params.iter().map(|param| param.name).collect();
             let names = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
-            return Err(format!("NAME=VALUE with a parameter of {}, which has {names}", self.classic.name));
+            return Err(format!(
+                "NAME=VALUE with a parameter of {}, which has {names}",
+                self.classic.name
+            ));
         };
         match &param.values {
-            Values::Numbers(range) if !value.parse().is_ok_and(|number| range.contains(&number)) => {
+            Values::Numbers(range)
+                if !value.parse().is_ok_and(|number| range.contains(&number)) =>
+            {
                 Err(format!("a number from {} to {}", range.start(), range.end()))
             }
-            Values::Words(words) if !words.contains(&value) => Err(format!("one of {}", words.join(", "))),
+            Values::Words(words) if !words.contains(&value) => {
+                Err(format!("one of {}", words.join(", ")))
+            }
             Values::Numbers(_) | Values::Words(_) => {
                 self.params.insert(param.name, value.to_owned());
                 Ok(())
@@ -242,25 +287,41 @@ impl Setup {
         let (text, lasts) = match text.split_once('+') {
             None => (text, usual_length),
             Some((text, "forever")) => (text, None),
-            Some((text, lasts)) => (text, Some(time(lasts).ok_or("a time up to 2min, or `forever`, after the +")?)),
+            Some((text, lasts)) => {
+                (text, Some(time(lasts).ok_or("a time up to 2min, or `forever`, after the +")?))
+            }
         };
         let (nodes, begins) = text.split_once('@').unwrap_or((text, "0ms"));
-        let moment = self.classic.moments.iter().find(|moment| **moment == begins).map(|moment| When::Moment(moment));
-        let begins = moment.or_else(|| time(begins).map(When::At)).ok_or_else(|| match self.classic.moments {
-            [] => "a time up to 2min after the @".to_owned(),
-            moments => format!("a time up to 2min after the @, or one of the moments {}", moments.join(", ")),
+        let moment = self
+            .classic
+            .moments
+            .iter()
+            .find(|moment| **moment == begins)
+            .map(|moment| When::Moment(moment));
+        let begins = moment.or_else(|| time(begins).map(When::At)).ok_or_else(|| {
+            match self.classic.moments {
+                [] => "a time up to 2min after the @".to_owned(),
+                moments => format!(
+                    "a time up to 2min after the @, or one of the moments {}",
+                    moments.join(", ")
+                ),
+            }
         })?;
         Ok(Episode { nodes: self.node_list(nodes)?, begins, lasts })
     }
 
     fn node_list(&self, text: &str) -> Result<Vec<Id>, String> {
         let last = self.nodes - 1;
-        let find = |name: &str| (0..=last).find(|node| self.name(*node) == name).or((name == "last").then_some(last));
+        let find = |name: &str| {
+            (0..=last).find(|node| self.name(*node) == name).or((name == "last").then_some(last))
+        };
         let mut nodes: Vec<Id> =
-            text.split(',').map(|name| find(name.trim())).collect::<Option<_>>().ok_or_else(|| {
-                let first = self.names(0..last.min(self.classic.roles.len() + 1), ", ");
-                format!("nodes among {first} … {}, separated by commas", self.name(last))
-            })?;
+            text.split(',').map(|name| find(name.trim())).collect::<Option<_>>().ok_or_else(
+                || {
+                    let first = self.names(0..last.min(self.classic.roles.len() + 1), ", ");
+                    format!("nodes among {first} … {}, separated by commas", self.name(last))
+                },
+            )?;
         nodes.sort_unstable();
         nodes.dedup();
         Ok(nodes)
@@ -269,7 +330,11 @@ impl Setup {
 
 /// The names and values of `--name value --name value`.
 pub(crate) fn split(options: &str) -> Vec<(&str, &str)> {
-    options.split("--").skip(1).map(|option| option.trim().split_once(' ').unwrap_or((option.trim(), ""))).collect()
+    options
+        .split("--")
+        .skip(1)
+        .map(|option| option.trim().split_once(' ').unwrap_or((option.trim(), "")))
+        .collect()
 }
 
 fn time(text: &str) -> Option<Duration> {
@@ -284,6 +349,7 @@ fn time_text(time: Duration) -> String {
 }
 
 fn share(text: &str) -> Option<f64> {
-    let (number, whole) = text.strip_suffix('%').map_or((text, 1.0), |number| (number.trim_end(), 100.0));
+    let (number, whole) =
+        text.strip_suffix('%').map_or((text, 1.0), |number| (number.trim_end(), 100.0));
     Some(Decimal::parse(number)?.to_f64()? / whole).filter(|share| *share <= 1.0)
 }

@@ -1,4 +1,5 @@
-//! What holds for all classics. `tests/system/classics.rs` runs their claims, through the command line.
+//! What holds for all classics. `tests/system/classics.rs` runs their claims, through the command
+//! line.
 
 use super::*;
 
@@ -22,11 +23,17 @@ fn random_faults_are_within_the_model_and_their_options_give_the_same_run() {
         // The order of nodes means nothing.
         expected.traitors.sort_unstable();
         expected.partitions.iter_mut().for_each(|partition| partition.nodes.sort_unstable());
-        assert_eq!((again.nodes, again.faults), (random.nodes, expected), "{} {options}", classic.name);
+        assert_eq!(
+            (again.nodes, again.faults),
+            (random.nodes, expected),
+            "{} {options}",
+            classic.name
+        );
     }
 }
 
-/// Users may give any classic any fault. The claim may then fail, but no process may panic or run for ever.
+/// Users may give any classic any fault. The claim may then fail, but no process may panic or run
+/// for ever.
 #[test]
 fn every_classic_bears_every_fault() {
     let faults: [&[(&str, &str)]; 9] = [
@@ -40,20 +47,27 @@ fn every_classic_bears_every_fault() {
         &[("partition", "last@7ms+90ms"), ("pause", "FIRST@2ms+100ms")],
         &[("traitors", "2")],
     ];
-    for (classic, options, seed) in
-        all().flat_map(|it| faults.iter().flat_map(move |options| (0..10).map(move |seed| (it, options, seed))))
-    {
+    for (classic, options, seed) in all().flat_map(|it| {
+        faults.iter().flat_map(move |options| (0..10).map(move |seed| (it, options, seed)))
+    }) {
         let (calm, nodes) = (Setup::calm(classic, seed), classic.sizes.start().to_string());
-        let values =
-            options.iter().map(|(_, value)| value.replace("FIRST", &calm.name(0)).replace("p1", &calm.name(1)));
+        let values = options
+            .iter()
+            .map(|(_, value)| value.replace("FIRST", &calm.name(0)).replace("p1", &calm.name(1)));
         let values: Vec<String> = values.collect();
         let mut options: Vec<(&str, &str)> =
             options.iter().zip(&values).map(|((name, _), value)| (*name, value.as_str())).collect();
         options.extend((seed % 2 == 0 || classic.nodes > 10).then_some(("nodes", nodes.as_str())));
         match Setup::new(classic, seed, false, &options) {
-            Ok(setup) if seed == 0 => assert!(setup.show().diagram.shortened(20).svg("").ends_with("</svg>\n")),
+            Ok(setup) if seed == 0 => {
+                assert!(setup.show().diagram.shortened(20).svg("").ends_with("</svg>\n"))
+            }
             Ok(setup) => drop((classic.run)(&setup)),
-            Err(error) => assert!(!classic.has_traitors && options[0].0 == "traitors", "{}: {error}", classic.name),
+            Err(error) => assert!(
+                !classic.has_traitors && options[0].0 == "traitors",
+                "{}: {error}",
+                classic.name
+            ),
         }
     }
 }
@@ -62,7 +76,9 @@ fn every_classic_bears_every_fault() {
 fn each_kind_of_fault_but_a_crash_breaks_floodset() {
     let classic = find("fault-models").expect("a classic");
     let effort = Effort { seeds: 200, jobs: 1, keeps_faults: true, must_fail: false };
-    let verdict = |option| examine(&Setup::new(classic, 1, false, &[option]).expect("an option"), effort).verdict;
+    let verdict = |option| {
+        examine(&Setup::new(classic, 1, false, &[option]).expect("an option"), effort).verdict
+    };
     assert_eq!(verdict(("crash", "p0@mid-broadcast")), Verdict::Holds);
     for option in [("omit", "p0"), ("pause", "p0@0ms+40ms"), ("traitors", "p0")] {
         assert_eq!(verdict(option), Verdict::FailsAsItMay, "{option:?}");
@@ -72,7 +88,9 @@ fn each_kind_of_fault_but_a_crash_breaks_floodset() {
 #[test]
 fn a_diagram_has_a_row_for_each_arrival_and_each_line_of_the_story() {
     let options = [("nodes", "2"), ("delay", "10ms"), ("crash", "coordinator@after-votes+500ms")];
-    let outcome = Setup::new(find("two-phase-commit").expect("a classic"), 1, false, &options).expect("options").show();
+    let outcome = Setup::new(find("two-phase-commit").expect("a classic"), 1, false, &options)
+        .expect("options")
+        .show();
     let expected = "
            coordinator
            │   p1
@@ -92,15 +110,22 @@ fn a_diagram_has_a_row_for_each_arrival_and_each_line_of_the_story() {
 #[test]
 fn wrong_options_say_what_is_expected() {
     for (option, expected) in [
-        (("crash", "boss"), "`--crash boss`: expected nodes among coordinator, p1 … p3, separated by commas"),
-        (("crash", "p1@noon"), "or one of the moments after-votes, after-first-decision, after-preparing"),
+        (
+            ("crash", "boss"),
+            "`--crash boss`: expected nodes among coordinator, p1 … p3, separated by commas",
+        ),
+        (
+            ("crash", "p1@noon"),
+            "or one of the moments after-votes, after-first-decision, after-preparing",
+        ),
         (("nodes", "1"), "expected 2 to 100 nodes for two-phase-commit"),
         (("loss", "3"), "expected a share such as 0.1 or 10%"),
         (("delay", "9ms..2ms"), "a range such as 5ms..80ms"),
         (("set", "m=1"), "a parameter of two-phase-commit, which has none"),
         (("traitors", "1"), "a classic that can play traitors: oral-messages, "),
     ] {
-        let error = Setup::new(find("two-phase-commit").expect("a classic"), 1, false, &[option]).expect_err(expected);
+        let error = Setup::new(find("two-phase-commit").expect("a classic"), 1, false, &[option])
+            .expect_err(expected);
         assert!(error.to_string().contains(expected), "{error}");
     }
 }

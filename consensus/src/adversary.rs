@@ -1,16 +1,18 @@
 //! Participants that break the rules, for tests and experiments.
 //!
-//! **Faulty validators.** A [`FaultyValidator`] wraps an honest replica, and changes what it sends according to a
-//! [`Behaviour`]. A faulty validator signs with its own key only, as in Castro and Liskov (OSDI 1999, section 2). The
-//! behaviours are known faults and attacks, mostly from two papers:
+//! **Faulty validators.** A [`FaultyValidator`] wraps an honest replica, and changes what it sends
+//! according to a [`Behaviour`]. A faulty validator signs with its own key only, as in Castro and
+//! Liskov (OSDI 1999, section 2). The behaviours are known faults and attacks, mostly from two
+//! papers:
 //!
-//! - Clement et al., "Making Byzantine Fault Tolerant Systems Tolerate Byzantine Faults" (NSDI 2009): validators that
-//!   are slow, and validators that send to some peers only.
-//! - Bano et al., "Twins: BFT Systems Made Robust" (OPODIS 2021): equivocation. A pair of twins, which are two honest
-//!   validators with one key, needs no wrapper.
+//! - Clement et al., "Making Byzantine Fault Tolerant Systems Tolerate Byzantine Faults" (NSDI
+//!   2009): validators that are slow, and validators that send to some peers only.
+//! - Bano et al., "Twins: BFT Systems Made Robust" (OPODIS 2021): equivocation. A pair of twins,
+//!   which are two honest validators with one key, needs no wrapper.
 //!
-//! **Proof of work and proof of stake.** [`SelfishMining`] decides which blocks a selfish pool publishes.
-//! [`NothingAtStakeMinter`] makes blocks on every branch, and [`GrindingMinter`] grinds the lottery of stakes.
+//! **Proof of work and proof of stake.** [`SelfishMining`] decides which blocks a selfish pool
+//! publishes. [`NothingAtStakeMinter`] makes blocks on every branch, and [`GrindingMinter`] grinds
+//! the lottery of stakes.
 
 mod faulty_validator;
 mod grinding;
@@ -35,7 +37,8 @@ use crate::pbft::Proposal;
 pub trait Equivocable: Proposal {
     /// Another proposal with the same parent. It is as valid as this one, if possible.
     ///
-    /// New implementations must provide this method, because the default only calls the old method `sibling`.
+    /// New implementations must provide this method, because the default only calls the old method
+    /// `sibling`.
     fn conflicting(&self) -> Self {
         #[expect(deprecated, reason = "implementations of the old method still take effect")]
         self.sibling()
@@ -51,43 +54,45 @@ pub trait Equivocable: Proposal {
 /// How a validator behaves.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Behaviour {
-    /// Helps every proposal to a quorum. It answers each prepare with its own votes for the same proposal. As the
-    /// primary, it sends two proposals for each height, each to half of the peers.
+    /// Helps every proposal to a quorum. It answers each prepare with its own votes for the same
+    /// proposal. As the primary, it sends two proposals for each height, each to half of the peers.
     ///
-    /// With n validators and quorums of q votes, 2q − n colluders can make honest validators decide different blocks,
-    /// but f colluders cannot. So the bound of section 3 in Castro and Liskov is tight.
+    /// With n validators and quorums of q votes, 2q − n colluders can make honest validators decide
+    /// different blocks, but f colluders cannot. So the bound of section 3 in Castro and Liskov is
+    /// tight.
     Colluder,
-    /// As the primary, sends two proposals for each height, each to half of the peers, and votes for both (Twins,
-    /// section 3).
+    /// As the primary, sends two proposals for each height, each to half of the peers, and votes
+    /// for both (Twins, section 3).
     EquivocatingPrimary,
-    /// Sends votes for the primary's proposal to half of the peers, and votes for a block that does not exist to the
-    /// others.
+    /// Sends votes for the primary's proposal to half of the peers, and votes for a block that does
+    /// not exist to the others.
     EquivocatingVoter,
     /// Sends proposals like an `EquivocatingPrimary`, and votes like an `EquivocatingVoter`.
     Equivocator,
-    /// After each message, sends a forged copy with an invalid signature, another author or other content. The
-    /// receivers waste time on checking the copies (Clement et al., section 2).
+    /// After each message, sends a forged copy with an invalid signature, another author or other
+    /// content. The receivers waste time on checking the copies (Clement et al., section 2).
     Forger,
     /// Follows the protocol.
     #[default]
     Honest,
-    /// Lies in view changes. It hides its prepared certificates from half of the peers, and starts view changes without
-    /// need. As the primary of a new view, it sends two different new-view messages if it can (Castro and Liskov,
-    /// MIT-LCS-TM-590).
+    /// Lies in view changes. It hides its prepared certificates from half of the peers, and starts
+    /// view changes without need. As the primary of a new view, it sends two different new-view
+    /// messages if it can (Castro and Liskov, MIT-LCS-TM-590).
     LyingChanger,
-    /// Votes honestly, but corrupts the decisions and proposals that it sends to validators that lack them (Castro and
-    /// Liskov, TOCS 2002, section 5.3.2).
+    /// Votes honestly, but corrupts the decisions and proposals that it sends to validators that
+    /// lack them (Castro and Liskov, TOCS 2002, section 5.3.2).
     LyingDonor,
     /// The [`Adversary`](crate::engine::Adversary) of an added engine that has this name.
     Other(&'static str),
     /// Repeats old messages, its own and those of others.
     Replayer,
-    /// Sends to half of the peers only, so that the others miss proposals and votes (Clement et al., section 4).
+    /// Sends to half of the peers only, so that the others miss proposals and votes (Clement et
+    /// al., section 4).
     Selective,
     /// Sends nothing.
     Silent,
-    /// As the primary, delays each proposal by this time. A delay just below the view timeout is the strongest attack
-    /// on PBFT's throughput (Clement et al., section 4).
+    /// As the primary, delays each proposal by this time. A delay just below the view timeout is
+    /// the strongest attack on PBFT's throughput (Clement et al., section 4).
     Slow(Duration),
 }
 
@@ -127,8 +132,8 @@ impl Behaviour {
         all.into_iter().find(|behaviour| behaviour.name() == name)
     }
 
-    /// A primary that delays proposals by 90 % of the view timeout. The rest is for sending the proposal and voting on
-    /// it.
+    /// A primary that delays proposals by 90 % of the view timeout. The rest is for sending the
+    /// proposal and voting on it.
     pub const fn slow(view_timeout: Duration) -> Self {
         Self::Slow(Duration::from_nanos((view_timeout.as_nanos() / 10 * 9) as u64))
     }

@@ -1,9 +1,11 @@
-//! Block templates: blocks that are complete except for their seal. All consensus engines make their blocks from
-//! templates.
+//! Block templates: blocks that are complete except for their seal. All consensus engines make
+//! their blocks from templates.
 
 use alloc::vec::Vec;
 
-use synod_ledger::{Address, Amount, Block, Coinbase, Evidence, Header, Output, Seal, SharedHeader, Tx};
+use synod_ledger::{
+    Address, Amount, Block, Coinbase, Evidence, Header, Output, Seal, SharedHeader, Tx,
+};
 use synod_machine::{Time, wire};
 
 use crate::engine::Context;
@@ -26,7 +28,8 @@ impl BlockTemplate {
 }
 
 impl Context<'_> {
-    /// A template on the current tip, with the best payments of the mempool. The address `to` receives the reward.
+    /// A template on the current tip, with the best payments of the mempool. The address `to`
+    /// receives the reward.
     pub fn template(&self, time: Time, to: Address, seal: Seal) -> BlockTemplate {
         self.template_with_evidence(time, to, seal, (Vec::new(), Amount::ZERO))
     }
@@ -42,7 +45,9 @@ impl Context<'_> {
         let tip = self.tip();
         let time = time.max(self.chain().rule().earliest_time(self.tree(), &tip.id()));
         let evidence_bytes: usize = evidence.0.iter().map(wire::encoded_len).sum();
-        let payments = self.mempool().select(self.chain().rules().payload_bytes_max().saturating_sub(evidence_bytes));
+        let payments = self
+            .mempool()
+            .select(self.chain().rules().payload_bytes_max().saturating_sub(evidence_bytes));
         self.assemble(tip.shared_header(), time, payments, evidence, Some(to), seal)
     }
 
@@ -61,7 +66,8 @@ impl Context<'_> {
             let fee = self.mempool().fee(&tx.id()).expect("the payments come from the mempool");
             sum.checked_add(fee).expect("fees and stakes are parts of a limited supply")
         });
-        let reward = rules.subsidy(height).checked_add(income).expect("a valid genesis limits the supply");
+        let reward =
+            rules.subsidy(height).checked_add(income).expect("a valid genesis limits the supply");
         let to = to.filter(|_| reward > Amount::ZERO);
         let outputs = to.into_iter().map(|to| Output::plain(reward, to)).collect();
         let coinbase = Coinbase { chain: rules.chain, height, extra: self.extra, outputs };

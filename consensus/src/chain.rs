@@ -1,4 +1,5 @@
-//! A chain's genesis with everything derived from it. All replicas of a process share one [`Chain`].
+//! A chain's genesis with everything derived from it. All replicas of a process share one
+//! [`Chain`].
 
 use alloc::sync::Arc;
 use core::time::Duration;
@@ -26,7 +27,8 @@ pub struct Chain {
 pub struct BlockRelay {
     /// What a peer sends to its neighbours when it has a new block.
     pub mode: RelayMode,
-    /// Smaller blocks are padded to this many bytes on their way, as if they had payments that are not simulated.
+    /// Smaller blocks are padded to this many bytes on their way, as if they had payments that are
+    /// not simulated.
     pub bytes_min: u32,
 }
 
@@ -35,7 +37,8 @@ pub struct BlockRelay {
 pub enum RelayMode {
     /// Its id. A neighbour that lacks the block requests it.
     Announce,
-    /// Its header and short ids of its payments (BIP 152). A neighbour requests the payments that it lacks.
+    /// Its header and short ids of its payments (BIP 152). A neighbour requests the payments that
+    /// it lacks.
     Compact,
     /// Its header (BIP 130). A neighbour requests the block unless its own chain is longer.
     Headers,
@@ -51,7 +54,10 @@ pub enum ChainError {
     #[error(transparent)]
     Genesis(#[from] GenesisError),
     /// The genesis replaces proof of work by declared seals, which anybody can make.
-    #[error("the genesis allows declared seals instead of proof of work; only simulated chains may do that")]
+    #[error(
+        "the genesis allows declared seals instead of proof of work; only simulated chains may do \
+         that"
+    )]
     Declared,
     /// The program lacks the engine, or the engine refuses its parameters.
     #[error(transparent)]
@@ -59,8 +65,8 @@ pub enum ChainError {
 }
 
 impl Chain {
-    /// Checks a genesis for a real network, and derives the chain's rules and initial state. A plain
-    /// [`Genesis`](synod_ledger::Genesis) stands for the first version of the rules.
+    /// Checks a genesis for a real network, and derives the chain's rules and initial state. A
+    /// plain [`Genesis`](synod_ledger::Genesis) stands for the first version of the rules.
     pub fn real(genesis: impl Into<VersionedGenesis>) -> Result<Arc<Self>, ChainError> {
         let genesis = genesis.into();
         if genesis.engine.pow().is_some_and(|params| params.declared) {
@@ -69,14 +75,17 @@ impl Chain {
         Self::simulated(genesis)
     }
 
-    /// Checks a genesis for a simulation, and derives the chain's rules and initial state. In a simulation, blocks may
-    /// declare their proof of work instead of containing it.
+    /// Checks a genesis for a simulation, and derives the chain's rules and initial state. In a
+    /// simulation, blocks may declare their proof of work instead of containing it.
     pub fn simulated(genesis: impl Into<VersionedGenesis>) -> Result<Arc<Self>, ChainError> {
         Self::simulated_with_relay(genesis.into(), BlockRelay::default())
     }
 
     /// Like [`Chain::simulated`], for a network that passes blocks on in this way.
-    pub fn simulated_with_relay(genesis: VersionedGenesis, relay: BlockRelay) -> Result<Arc<Self>, ChainError> {
+    pub fn simulated_with_relay(
+        genesis: VersionedGenesis,
+        relay: BlockRelay,
+    ) -> Result<Arc<Self>, ChainError> {
         genesis.check()?;
         let rule = Rule::checked(&genesis.engine, genesis.version(), genesis.lottery())?;
         let block = genesis.block();
@@ -120,8 +129,8 @@ impl Chain {
         &self.rule
     }
 
-    /// The clock with which the times of blocks are compared. A chain to play with has no blocks from the future, because
-    /// its time moves by them.
+    /// The clock with which the times of blocks are compared. A chain to play with has no blocks
+    /// from the future, because its time moves by them.
     pub(crate) const fn block_clock(&self, now: Time) -> Time {
         if self.genesis.is_play() { Time::MAX } else { now }
     }

@@ -1,25 +1,27 @@
 //! Deprecated names of this crate's items, for programs written against an earlier release.
 //!
-//! Each submodule belongs to the module of the same name, which re-exports it. [`root`] belongs to the crate's root.
-//! Traits are re-exported without a warning, because Rust has no deprecated alias for them.
+//! Each submodule belongs to the module of the same name, which re-exports it. [`root`] belongs to
+//! the crate's root. Traits are re-exported without a warning, because Rust has no deprecated alias
+//! for them.
 
 #![expect(missing_docs, reason = "each deprecation note links an item to its new name")]
 
 use alloc::vec::Vec;
 
 use synod_ledger::{
-    Address, Amount, Block, BlockId, BlockTree, Evidence, Header, Height, NextBlockLimits, Rules, Seal, SecretKey,
-    State, Tx, TxId,
+    Address, Amount, Block, BlockId, BlockTree, Evidence, Header, Height, NextBlockLimits, Rules,
+    Seal, SecretKey, State, Tx, TxId,
 };
 use synod_machine::{Key, Parent, Time};
 
 use crate::adversary::{SelfishAction, SelfishMining, ValidatorHarness};
 use crate::pbft::{
-    Agreement, Decision, PreparedCertificate, Proposal, Settings, ValidatorIdentity, Validators, VotingRules,
+    Agreement, Decision, PreparedCertificate, Proposal, Settings, ValidatorIdentity, Validators,
+    VotingRules,
 };
 use crate::{
-    AcceptedReply, Chain, Message, PbftRule, PendingEvidence, PosRule, PowRule, Record, Replica, Rule, Timer, TxStatus,
-    ValidatorTimer,
+    AcceptedReply, Chain, Message, PbftRule, PendingEvidence, PosRule, PowRule, Record, Replica,
+    Rule, Timer, TxStatus, ValidatorTimer,
 };
 
 /// Names at the root of the crate.
@@ -187,8 +189,8 @@ impl PosRule {
         Self::earliest_time(parent)
     }
 
-    /// The first second in `from..until` in which a wallet may make a child of `parent`, on a chain with
-    /// [`Lottery::Parent`](synod_ledger::Lottery).
+    /// The first second in `from..until` in which a wallet may make a child of `parent`, on a chain
+    /// with [`Lottery::Parent`](synod_ledger::Lottery).
     #[deprecated(note = "use `next_win`, which takes any seed")]
     pub fn first_win(
         &self,

@@ -1,12 +1,13 @@
 //! What a consensus engine is: [`Engine`] has all that a replica may ask of one.
 //!
-//! An engine has two parts. Its *rule* says which headers are valid and which branch wins; all peers of a process share
-//! it. The engine itself belongs to one replica and makes blocks, if that replica may. It sees the chain through a
-//! [`Context`], which also takes what it wants done. Everything else is the same for all engines: the replica stores
-//! blocks, follows the best chain and serves it to others.
+//! An engine has two parts. Its *rule* says which headers are valid and which branch wins; all
+//! peers of a process share it. The engine itself belongs to one replica and makes blocks, if that
+//! replica may. It sees the chain through a [`Context`], which also takes what it wants done.
+//! Everything else is the same for all engines: the replica stores blocks, follows the best chain
+//! and serves it to others.
 //!
-//! A program adds an engine of its own with [`register`]. This module exports all that such an engine needs, and
-//! `docs/your-own-engine.md` leads through one.
+//! A program adds an engine of its own with [`register`]. This module exports all that such an
+//! engine needs, and `docs/your-own-engine.md` leads through one.
 
 mod about;
 mod context;
@@ -18,8 +19,8 @@ use core::fmt::Debug;
 use core::time::Duration;
 
 pub use synod_ledger::{
-    Block, BlockId, BlockTree, Certificate, Header, Height, PublicKey, SharedHeader, Signature, Tx, U256,
-    commit_digest, digest, faulty_max, quorum,
+    Block, BlockId, BlockTree, Certificate, Header, Height, PublicKey, SharedHeader, Signature, Tx,
+    U256, commit_digest, digest, faulty_max, quorum,
 };
 pub use synod_machine::{Bytes, Key, PeerId, Reject, Rng, Time};
 
@@ -28,8 +29,8 @@ pub use self::context::Context;
 pub(crate) use self::context::Request;
 pub use crate::block_template::BlockTemplate;
 pub use crate::other::{
-    Addable, Adversary, Config, EngineError, EngineEvent, EngineType, Oracle, OtherMessage, OtherRule, Parameters,
-    SEAL_BYTES_MAX, SwarmSetting, added, register, seal_of,
+    Addable, Adversary, Config, EngineError, EngineEvent, EngineType, Oracle, OtherMessage,
+    OtherRule, Parameters, SEAL_BYTES_MAX, SwarmSetting, added, register, seal_of,
 };
 pub use crate::pbft::ValidatorId;
 pub use crate::{HeaderError, Params};
@@ -40,33 +41,47 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
     /// The engine's name and what it assumes.
     const ABOUT: About;
 
-    /// The rule for headers, with the parameters of a chain. For an added engine, [`Config`] of its [`Parameters`].
+    /// The rule for headers, with the parameters of a chain. For an added engine, [`Config`] of its
+    /// [`Parameters`].
     type Rule;
-    /// What validators send to each other: an enum, whose variants name the kinds of messages. `()` if there are none.
+    /// What validators send to each other: an enum, whose variants name the kinds of messages. `()`
+    /// if there are none.
     type Message;
     /// The names of its timers. Each name has at most one deadline.
     type Timer;
     /// What must survive a crash.
     type Record;
 
-    /// Checks what a header must show. Its parent is in the tree. For an added engine, the replica has checked the
-    /// chain, the height and the time.
-    fn check_header(rule: &Self::Rule, tree: &BlockTree, header: &SharedHeader, now: Time) -> Result<(), HeaderError>;
+    /// Checks what a header must show. Its parent is in the tree. For an added engine, the replica
+    /// has checked the chain, the height and the time.
+    fn check_header(
+        rule: &Self::Rule,
+        tree: &BlockTree,
+        header: &SharedHeader,
+        now: Time,
+    ) -> Result<(), HeaderError>;
 
-    /// The weight that a header adds to its branch. The heaviest branch wins; of equally heavy branches, the first
-    /// seen. By default, the longest branch wins.
+    /// The weight that a header adds to its branch. The heaviest branch wins; of equally heavy
+    /// branches, the first seen. By default, the longest branch wins.
     fn weight(_: &Self::Rule, _: &SharedHeader) -> U256 {
         U256::from(1)
     }
 
-    /// Creates a replica's engine from the records that it has saved. `tree` has all headers that the replica knows.
-    fn restore(rule: &Self::Rule, params: &Params, tree: &BlockTree, disk: Vec<(Key, Self::Record)>) -> Self;
+    /// Creates a replica's engine from the records that it has saved. `tree` has all headers that
+    /// the replica knows.
+    fn restore(
+        rule: &Self::Rule,
+        params: &Params,
+        tree: &BlockTree,
+        disk: Vec<(Key, Self::Record)>,
+    ) -> Self;
 
     /// Handles an event: an input that is for the engine, or a change of the replica.
     fn on_event(&mut self, event: EventOf<'_, Self>, cx: &mut Context<'_>);
 
-    /// After this time, a payment that waits for a block is sent again. `None` means that payments are gossiped.
-    /// Otherwise they go to those who make blocks ([`Context::set_leader`], or [`ChainEvent::Pooled`] if built in).
+    /// After this time, a payment that waits for a block is sent again. `None` means that payments
+    /// are gossiped. Otherwise they go to those who make blocks ([`Context::set_leader`], or
+    /// [`ChainEvent::Pooled`] if built in).
     fn request_interval(_: &Self::Rule) -> Option<Duration> {
         None
     }
@@ -76,7 +91,8 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
         None
     }
 
-    /// A line for `synod status`. If blocks are final, it says why none comes, and is `None` while all is well.
+    /// A line for `synod status`. If blocks are final, it says why none comes, and is `None` while
+    /// all is well.
     fn status(&self) -> Option<String> {
         None
     }
@@ -99,13 +115,14 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
         tree.get(parent).expect("the parent is in the tree").header().time + Duration::from_nanos(1)
     }
 
-    /// The seed from which the ledger's stakes draw for a child of `parent`, which must be in the tree.
+    /// The seed from which the ledger's stakes draw for a child of `parent`, which must be in the
+    /// tree.
     fn seed_after(_: &Self::Rule, _: &BlockTree, parent: &BlockId) -> Bytes<32> {
         parent.0
     }
 
-    /// Whether a header shows the work that its weight stands for ([`HeaderProof::Work`]). The weight itself is not
-    /// checked, so the header's parent may be unknown.
+    /// Whether a header shows the work that its weight stands for ([`HeaderProof::Work`]). The
+    /// weight itself is not checked, so the header's parent may be unknown.
     fn shows_weight(_: &Self::Rule, _: &SharedHeader) -> bool {
         true
     }
@@ -115,7 +132,8 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
         Ok(())
     }
 
-    /// Whether to take a block that the replica did not request, and to forward it. Its parent is known.
+    /// Whether to take a block that the replica did not request, and to forward it. Its parent is
+    /// known.
     fn is_worth_taking(&mut self, _: &SharedHeader, _: &mut Context<'_>) -> bool {
         true
     }
@@ -124,11 +142,12 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
 /// An event with the messages and timers of an engine.
 pub type EventOf<'a, E> = ChainEvent<'a, <E as Engine>::Message, <E as Engine>::Timer>;
 
-/// What a replica tells its engine. An engine ignores the events that it has no use for, new ones too, so `_ => {}` is
-/// right here.
+/// What a replica tells its engine. An engine ignores the events that it has no use for, new ones
+/// too, so `_ => {}` is right here.
 ///
-/// An added engine gets `Start`, `Message`, `Timer`, `Tip` and `StepDone`, and only while the best chain is active: the
-/// replica keeps events back while it reorganises or reads its blocks after a restart.
+/// An added engine gets `Start`, `Message`, `Timer`, `Tip` and `StepDone`, and only while the best
+/// chain is active: the replica keeps events back while it reorganises or reads its blocks after a
+/// restart.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum ChainEvent<'a, M = Message, T = Timer> {
@@ -152,15 +171,18 @@ pub enum ChainEvent<'a, M = Message, T = Timer> {
     PeerDown(PeerId),
     /// A neighbour connected.
     PeerUp(PeerId),
-    /// A payment is new in the mempool: the user submitted it, or a neighbour requested it ([`Context::add_payment`]).
-    /// It has to reach those who make blocks.
+    /// A payment is new in the mempool: the user submitted it, or a neighbour requested it
+    /// ([`Context::add_payment`]). It has to reach those who make blocks.
     Pooled(&'a Tx),
-    /// The coins after the tip are being written to disk. A restart begins with them, and with what the engine writes now.
+    /// The coins after the tip are being written to disk. A restart begins with them, and with what
+    /// the engine writes now.
     Snapshot,
-    /// The replica starts, and has not read its blocks yet. The context has the coins with which it begins.
+    /// The replica starts, and has not read its blocks yet. The context has the coins with which it
+    /// begins.
     Start,
-    /// The replica has handled an input, and carried out the engine's last requests. It repeats this event until there
-    /// are no more. While coins are read from disk, it waits until all have arrived.
+    /// The replica has handled an input, and carried out the engine's last requests. It repeats
+    /// this event until there are no more. While coins are read from disk, it waits until all have
+    /// arrived.
     StepDone,
     /// The host suspends minting, or resumes it.
     SuspendMinting(bool),

@@ -1,15 +1,16 @@
 //! The consensus protocols of a chain, and the replicas that follow them.
 //!
-//! A genesis names one of three consensus engines: proof of work ([`PowRule`]), proof of stake ([`PosRule`]), or a
-//! fixed set of validators that vote ([`PbftRule`]). A program can add its own ([`engine`]). [`Rule`] stands for any of them. It checks headers and weighs
-//! branches.
+//! A genesis names one of three consensus engines: proof of work ([`PowRule`]), proof of stake
+//! ([`PosRule`]), or a fixed set of validators that vote ([`PbftRule`]). A program can add its own
+//! ([`engine`]). [`Rule`] stands for any of them. It checks headers and weighs branches.
 //!
-//! [`Replica`] is a full node: a block tree, a mempool, synchronisation with other replicas, and the making of blocks.
-//! [`Light`] follows the same chain by its headers alone. Both are state machines without I/O
-//! ([`Protocol`](synod_machine::Protocol)). Their host connects to peers, gossips blocks and payments, and mines.
+//! [`Replica`] is a full node: a block tree, a mempool, synchronisation with other replicas, and
+//! the making of blocks. [`Light`] follows the same chain by its headers alone. Both are state
+//! machines without I/O ([`Protocol`](synod_machine::Protocol)). Their host connects to peers,
+//! gossips blocks and payments, and mines.
 //!
-//! [`pbft`] is the protocol by which validators agree on blocks, and [`adversary`] has participants that break the
-//! rules.
+//! [`pbft`] is the protocol by which validators agree on blocks, and [`adversary`] has participants
+//! that break the rules.
 
 #![no_std]
 
@@ -52,7 +53,7 @@ pub use pos::{LastSigned, PENDING_EVIDENCE_MAX, PendingEvidence, PosRule, SEARCH
 pub use pow::{HeaderError, MiningJob, PowRule, Solution};
 pub use record::{Record, StoredCoin, StoredHeader};
 pub use replica::{
-    Command, Event, GossipId, GossipItem, GossipVerdict, Limits, Params, Replica, SubmitError, Timer, ValidatorTimer,
-    play,
+    Command, Event, GossipId, GossipItem, GossipVerdict, Limits, Params, Replica, SubmitError,
+    Timer, ValidatorTimer, play,
 };
 pub use rule::Rule;

@@ -1,16 +1,18 @@
-//! A light peer: it stores block headers only, and uses them to check which blocks and payments are in the chain
-//! (simplified payment verification; Nakamoto 2008, section 8).
+//! A light peer: it stores block headers only, and uses them to check which blocks and payments are
+//! in the chain (simplified payment verification; Nakamoto 2008, section 8).
 //!
-//! A light peer follows the best chain of headers by the same rule and with the same messages as a replica, so replicas
-//! need no extra code for light peers. A light peer never claims a tip, because a claim says that its sender has the
-//! blocks. So no peer asks it for blocks, and its neighbours keep repeating their own claims to it. It does not forward
-//! blocks or payments, because it has no coins to validate them.
+//! A light peer follows the best chain of headers by the same rule and with the same messages as a
+//! replica, so replicas need no extra code for light peers. A light peer never claims a tip,
+//! because a claim says that its sender has the blocks. So no peer asks it for blocks, and its
+//! neighbours keep repeating their own claims to it. It does not forward blocks or payments,
+//! because it has no coins to validate them.
 //!
-//! A light peer trusts the best headers: if a chain has the most work or the certificates of the validators, its
-//! payments count as valid. It cannot follow a proof-of-stake chain, whose headers prove nothing without the coins.
+//! A light peer trusts the best headers: if a chain has the most work or the certificates of the
+//! validators, its payments count as valid. It cannot follow a proof-of-stake chain, whose headers
+//! prove nothing without the coins.
 //!
-//! The records on its disk are those of a replica without blocks. A light peer can start from the disk of a replica,
-//! and a replica from the disk of a light peer.
+//! The records on its disk are those of a replica without blocks. A light peer can start from the
+//! disk of a replica, and a replica from the disk of a light peer.
 
 mod proofs;
 #[cfg(test)]
@@ -21,7 +23,9 @@ use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use synod_ledger::{Block, BlockId, BlockTree, Height, NodeIndex, PublicKey, SharedHeader, Tx, TxId};
+use synod_ledger::{
+    Block, BlockId, BlockTree, Height, NodeIndex, PublicKey, SharedHeader, Tx, TxId,
+};
 use synod_machine::{Input, Key, Out, PeerId, Protocol, Reject, Time};
 
 pub use self::proofs::{HeaderInfo, Inclusion, LightError};
@@ -32,13 +36,16 @@ use crate::message::INVENTORY_MAX;
 use crate::pool::send_payments;
 use crate::store::check_size_and_root;
 use crate::sync::{CatchUp, Downloader, Syncing, is_stale};
-use crate::{Chain, ChainTip, GossipId, GossipItem, GossipVerdict, Message, Record, SafetyViolation, SubmitError};
+use crate::{
+    Chain, ChainTip, GossipId, GossipItem, GossipVerdict, Message, Record, SafetyViolation,
+    SubmitError,
+};
 
 /// Limits on the payments that a light peer sends to full peers.
 #[derive(Clone, Debug)]
 pub struct Limits {
-    /// The number of full peers to which a payment is sent at the same time. With PBFT, at least f + 1 validators are
-    /// used, even if this number is lower.
+    /// The number of full peers to which a payment is sent at the same time. With PBFT, at least
+    /// f + 1 validators are used, even if this number is lower.
     pub helpers: usize,
     /// The maximum number of submitted payments that the light peer keeps and sends again.
     pub payments_max: usize,
@@ -62,19 +69,22 @@ pub struct Params {
     limits: Limits,
 }
 
-/// The error for a chain that light peers cannot follow: one of proof of stake, or of an added engine.
+/// The error for a chain that light peers cannot follow: one of proof of stake, or of an added
+/// engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "a light peer cannot follow a proof-of-stake chain: a header proves nothing there without the coins. Nor can it follow an added engine"
+    "a light peer cannot follow a proof-of-stake chain: a header proves nothing there without the \
+     coins. Nor can it follow an added engine"
 )]
 pub struct LightUnsupported;
 
 impl Params {
-    /// Parameters for a chain with proof of work or PBFT. `limits.payments_max` is reduced to [`INVENTORY_MAX`],
-    /// because one message names all payments.
+    /// Parameters for a chain with proof of work or PBFT. `limits.payments_max` is reduced to
+    /// [`INVENTORY_MAX`], because one message names all payments.
     pub fn new(chain: Arc<Chain>, limits: Limits) -> Result<Self, LightUnsupported> {
         let limits = Limits { payments_max: limits.payments_max.min(INVENTORY_MAX), ..limits };
-        // Light peers send payments as pBFT's clients do, which the validators of added engines do not expect.
+        // Light peers send payments as pBFT's clients do, which the validators of added engines do
+        // not expect.
         let is_supported = chain.pow().is_some() || chain.pbft().is_some();
         if is_supported { Ok(Self { chain, limits }) } else { Err(LightUnsupported) }
     }
@@ -83,14 +93,16 @@ impl Params {
 /// A command from the host.
 #[derive(Clone, Debug)]
 pub enum Command {
-    /// A connected peer has this key, as the transport has proved. The host sends this after [`Input::PeerUp`].
+    /// A connected peer has this key, as the transport has proved. The host sends this after
+    /// [`Input::PeerUp`].
     Authenticated {
         /// The peer.
         peer: PeerId,
         /// The peer's public key.
         key: PublicKey,
     },
-    /// Checks an item that arrived by gossip; answered by [`Event::Verdict`], which never says to forward the item.
+    /// Checks an item that arrived by gossip; answered by [`Event::Verdict`], which never says to
+    /// forward the item.
     Gossip {
         /// The item's content hash, repeated in the verdict.
         id: GossipId,
@@ -111,8 +123,9 @@ pub enum Command {
 /// An event for the host.
 #[derive(Clone, Debug)]
 pub enum Event {
-    /// Answers [`Command::Submit`]. The form and signatures of an accepted payment are valid, and it is sent to full
-    /// peers for some minutes. It is not stored on disk, and the host has to find out whether it is confirmed.
+    /// Answers [`Command::Submit`]. The form and signatures of an accepted payment are valid, and
+    /// it is sent to full peers for some minutes. It is not stored on disk, and the host has to
+    /// find out whether it is confirmed.
     Submitted {
         /// The number given with the command.
         ticket: u64,
@@ -135,8 +148,8 @@ pub enum Event {
         /// What to do with the item.
         verdict: GossipVerdict,
     },
-    /// Two headers of one height have certificates, so more than f validators are faulty. This peer stops at that
-    /// height. It emits the event again after each restart.
+    /// Two headers of one height have certificates, so more than f validators are faulty. This peer
+    /// stops at that height. It emits the event again after each restart.
     Violation(Box<SafetyViolation>),
 }
 
@@ -222,11 +235,14 @@ impl Light {
             return out.reject(from, Reject::TooMany);
         }
         match message {
-            Message::Agreement(_) => {} // Votes are for validators only, but earlier releases send `Hello` to all.
+            // Votes are for validators only, but earlier releases send `Hello` to all.
+            Message::Agreement(_) => {}
             // A light peer never requests blocks or payments.
             Message::Block(_) | Message::Payments(_) => out.reject(from, Reject::Unsolicited),
             // These messages are for validators only.
-            Message::Client(_) | Message::Other(_) | Message::Request(_) => out.reject(from, Reject::Unsolicited),
+            Message::Client(_) | Message::Other(_) | Message::Request(_) => {
+                out.reject(from, Reject::Unsolicited)
+            }
             Message::Evidence(_) => out.reject(from, Reject::BlockEvidenceOff),
             Message::GetBlocks(ids) if ids.is_empty() => {}
             Message::GetBlocks(ids) => out.send(from, Message::Missing(ids)),
@@ -235,8 +251,8 @@ impl Light {
             Message::GetPayments(ids) => send_payments(from, &ids, |id| self.tx_relay.get(id), out),
             Message::Headers(headers) => self.on_headers(now, from, headers, out),
             Message::Missing(_) | Message::Pool(_) => {}
-            // A light peer registers no keys. But a validator also replies to a repeated request if another client has
-            // registered the payment's key.
+            // A light peer registers no keys. But a validator also replies to a repeated request if
+            // another client has registered the payment's key.
             Message::Reply(_) if self.chain().pbft().is_some() => {}
             Message::Reply(_) => out.reject(from, Reject::Unsolicited),
             Message::Tip(claim) => self.on_tip(now, from, claim, out),
@@ -253,7 +269,13 @@ impl Light {
     }
 
     /// Accepts the header of a gossiped block. The block itself is dropped.
-    fn on_gossiped_block(&mut self, now: Time, from: PeerId, block: &Block, out: &mut Out<Self>) -> GossipVerdict {
+    fn on_gossiped_block(
+        &mut self,
+        now: Time,
+        from: PeerId,
+        block: &Block,
+        out: &mut Out<Self>,
+    ) -> GossipVerdict {
         match self.accept_gossiped_header(now, from, block, out) {
             Ok(()) => GossipVerdict::Ignore,
             Err(reason) => GossipVerdict::refuse(from, reason, out),
@@ -268,7 +290,8 @@ impl Light {
         out: &mut Out<Self>,
     ) -> Result<(), Reject> {
         let (header, rules) = (block.shared_header(), self.chain().rules());
-        if is_stale(block.height(), self.tree().best_header().height()) || self.headers.is_halted() {
+        if is_stale(block.height(), self.tree().best_header().height()) || self.headers.is_halted()
+        {
             return Ok(());
         }
         if header.chain != rules.chain {
@@ -277,7 +300,8 @@ impl Light {
         if self.tree().contains(&header.id()) {
             return Ok(());
         }
-        // A peer that sends a header with another block's body is faulty, even if the header is valid.
+        // A peer that sends a header with another block's body is faulty, even if the header is
+        // valid.
         check_size_and_root(block, rules)?;
         if self.tree().contains(&header.parent) {
             self.accept_header(now, header, out)?;
@@ -295,7 +319,8 @@ impl Light {
         if reported.id() == tip {
             return;
         }
-        let depth = reported.height().0 - self.tree().common_ancestor(&reported.id(), &tip).height().0;
+        let depth =
+            reported.height().0 - self.tree().common_ancestor(&reported.id(), &tip).height().0;
         self.reported_tip = self.tree().index_of(&tip).expect("the best header is in the tree");
         out.emit(Event::Tip { tip, height, depth });
     }
@@ -315,7 +340,12 @@ impl Syncing for Light {
         CatchUp { state: &mut self.downloader, headers: &self.headers, now, out }
     }
 
-    fn accept_header(&mut self, now: Time, header: &SharedHeader, out: &mut Out<Self>) -> Result<NodeIndex, Reject> {
+    fn accept_header(
+        &mut self,
+        now: Time,
+        header: &SharedHeader,
+        out: &mut Out<Self>,
+    ) -> Result<NodeIndex, Reject> {
         if let Some(index) = self.headers.check(now, header)? {
             return Ok(index);
         }
@@ -339,7 +369,9 @@ impl Protocol for Light {
     fn restore(params: Params, disk: impl Iterator<Item = (Key, Record)>) -> Self {
         let Params { chain, limits } = params;
         let headers =
-            disk.filter_map(|(_, record)| if let Record::Header(stored) = record { Some(stored) } else { None });
+            disk.filter_map(
+                |(_, record)| if let Record::Header(stored) = record { Some(stored) } else { None },
+            );
         Self {
             tx_relay: TxRelay::new(&chain, limits),
             headers: Headers::restore(chain, headers.collect()),
@@ -371,10 +403,14 @@ impl Protocol for Light {
 
     /// 1. The best header has been reported to the host.
     /// 2. If a header request is pending, the timer that retries it is set.
-    /// 3. The number of relayed payments is limited, and if there are any, the timer that sends them again is set.
+    /// 3. The number of relayed payments is limited, and if there are any, the timer that sends
+    ///    them again is set.
     fn check(&self) {
         let best_header = self.tree().best_header().id();
-        assert!(self.tree().at(self.reported_tip).id() == best_header, "the best header was not reported to the host");
+        assert!(
+            self.tree().at(self.reported_tip).id() == best_header,
+            "the best header was not reported to the host"
+        );
         self.downloader.check();
         self.tx_relay.check();
     }

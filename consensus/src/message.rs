@@ -1,7 +1,7 @@
 //! Direct messages between replicas. Blocks and payments are also spread by gossip.
 //!
-//! With these messages a replica catches up: it requests headers first, and then bodies from several peers, as Bitcoin
-//! Core does since version 0.10.
+//! With these messages a replica catches up: it requests headers first, and then bodies from
+//! several peers, as Bitcoin Core does since version 0.10.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -18,8 +18,9 @@ use crate::pbft::{self, Signed};
 pub const HEADERS_MAX: usize = 2_000;
 /// The maximum number of blocks in one `GetBlocks` request.
 pub const BLOCKS_MAX: usize = 16;
-/// The maximum number of ids in a locator. An honest locator is shorter at any height, because the distances between
-/// its blocks double after the first ten ([`BlockTree::locator`](synod_ledger::BlockTree::locator)).
+/// The maximum number of ids in a locator. An honest locator is shorter at any height, because the
+/// distances between its blocks double after the first ten
+/// ([`BlockTree::locator`](synod_ledger::BlockTree::locator)).
 pub const LOCATOR_MAX: usize = 80;
 /// The maximum number of payments in one `Pool` or `GetPayments` message.
 pub const INVENTORY_MAX: usize = 2_000;
@@ -44,7 +45,8 @@ pub enum Message {
     Block(Block),
     /// Requests at most [`BLOCKS_MAX`] blocks.
     GetBlocks(Vec<BlockId>),
-    /// Requests the headers after the first of these ids that is on the receiver's chain. The ids are a locator.
+    /// Requests the headers after the first of these ids that is on the receiver's chain. The ids
+    /// are a locator.
     GetHeaders(Vec<BlockId>),
     /// Requests payments from the receiver's mempool.
     GetPayments(Vec<TxId>),
@@ -54,7 +56,8 @@ pub enum Message {
     Missing(Vec<BlockId>),
     /// The response to `GetPayments`.
     Payments(Vec<Tx>),
-    /// The payments in the sender's mempool. Sent on a new connection, and again for the sender's own payments.
+    /// The payments in the sender's mempool. Sent on a new connection, and again for the sender's
+    /// own payments.
     Pool(Vec<TxId>),
     /// The sender's best chain. Sent on a new connection and after a change.
     Tip(ChainTip),
@@ -64,7 +67,8 @@ pub enum Message {
     Request(Tx),
     /// Proof that the owner of a stake signed two conflicting blocks.
     Evidence(Box<Evidence>),
-    /// The sender signs payments with this key, and wants a `Reply` from the validator when they are executed.
+    /// The sender signs payments with this key, and wants a `Reply` from the validator when they
+    /// are executed.
     Client(PublicKey),
     /// A validator has executed payments of the receiver.
     Reply(Signed<Reply>),
@@ -73,7 +77,8 @@ pub enum Message {
 }
 
 impl Message {
-    /// Whether the message has a longer list than the protocol allows. Too many headers are counted as an answer first.
+    /// Whether the message has a longer list than the protocol allows. Too many headers are counted
+    /// as an answer first.
     pub(crate) fn is_too_long(&self) -> bool {
         match self {
             Self::GetBlocks(ids) | Self::Missing(ids) => ids.len() > BLOCKS_MAX,
@@ -113,8 +118,8 @@ impl Wire for Message {
             Self::Agreement(message) => 1 + message.encoded_len(),
             // A block knows its length without being encoded. One byte is the tag.
             Self::Block(block) => 1 + block.encoded_len(),
-            // `Tip` is the most frequent message, so its length is computed without encoding: the tag, then the id, the
-            // height and the work. The id and the work have a length prefix.
+            // `Tip` is the most frequent message, so its length is computed without encoding: the
+            // tag, then the id, the height and the work. The id and the work have a length prefix.
             Self::Tip(tip) => 1 + 33 + synod_machine::wire::encoded_len(&tip.height) + 33,
             _ => synod_machine::wire::encoded_len(self),
         }

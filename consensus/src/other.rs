@@ -1,7 +1,9 @@
-//! Engines that a program adds. The rest of the code is not generic over them: it has them by name from a table
-//! ([`registry`]), and calls them through [`ErasedRule`] and [`ErasedEngine`], with encoded messages and records.
+//! Engines that a program adds. The rest of the code is not generic over them: it has them by name
+//! from a table ([`registry`]), and calls them through [`ErasedRule`] and [`ErasedEngine`], with
+//! encoded messages and records.
 //!
-//! [`host`] stands between a replica and such an engine, and does what every engine would otherwise do for itself.
+//! [`host`] stands between a replica and such an engine, and does what every engine would otherwise
+//! do for itself.
 
 mod adversary;
 mod config;
@@ -63,7 +65,8 @@ where
     type Params = P;
 }
 
-/// What an added engine has put into a header ([`Context::propose`]). `None` for the genesis, and for another type.
+/// What an added engine has put into a header ([`Context::propose`]). `None` for the genesis, and
+/// for another type.
 pub fn seal_of<S: Serialize + DeserializeOwned>(header: &Header) -> Option<S> {
     let Seal::Other { data, .. } = &header.seal else { return None };
     wire::decode_value(data).ok()
@@ -80,7 +83,11 @@ pub struct OtherRule {
 impl OtherRule {
     pub(crate) fn new(params: &OtherParams) -> Result<Self, EngineError> {
         let engine = EngineType::named(&params.name)?;
-        Ok(Self { engine, block_time: Duration::from_millis(params.block_time_ms), erased: engine.rule(params)? })
+        Ok(Self {
+            engine,
+            block_time: Duration::from_millis(params.block_time_ms),
+            erased: engine.rule(params)?,
+        })
     }
 
     /// The engine.
@@ -93,7 +100,12 @@ impl OtherRule {
     }
 
     /// Checks what all added engines require of a header, and then what this one does.
-    pub(crate) fn check(&self, tree: &BlockTree, header: &SharedHeader, now: Time) -> Result<(), HeaderError> {
+    pub(crate) fn check(
+        &self,
+        tree: &BlockTree,
+        header: &SharedHeader,
+        now: Time,
+    ) -> Result<(), HeaderError> {
         self.check_without_engine(tree, header)?;
         // The time of a final block is the voters' to judge.
         if !self.engine.about().is_final() && header.time > now + FUTURE_MIN {
@@ -108,17 +120,28 @@ impl OtherRule {
         if header.time < self.erased.earliest_time(tree, &header.parent) {
             return Err(HeaderError::Past { expected: parent.time, got: header.time });
         }
-        let is_valid = matches!(header.seal, Seal::Other { .. }) && wire::encoded_len(&header.seal) <= SEAL_BYTES_MAX;
+        let is_valid = matches!(header.seal, Seal::Other { .. })
+            && wire::encoded_len(&header.seal) <= SEAL_BYTES_MAX;
         if is_valid { Ok(()) } else { Err(HeaderError::Seal) }
     }
 }
 
 /// The functions of [`Engine`] that take its rule.
 pub(crate) trait ErasedRule: Debug + Send + Sync {
-    fn check_header(&self, tree: &BlockTree, header: &SharedHeader, now: Time) -> Result<(), HeaderError>;
+    fn check_header(
+        &self,
+        tree: &BlockTree,
+        header: &SharedHeader,
+        now: Time,
+    ) -> Result<(), HeaderError>;
     fn earliest_time(&self, tree: &BlockTree, parent: &BlockId) -> Time;
     fn request_interval(&self) -> Option<Duration>;
-    fn restore(&self, params: &Params, tree: &BlockTree, disk: Vec<(Key, Record)>) -> Box<dyn ErasedEngine>;
+    fn restore(
+        &self,
+        params: &Params,
+        tree: &BlockTree,
+        disk: Vec<(Key, Record)>,
+    ) -> Box<dyn ErasedEngine>;
     fn shows_weight(&self, header: &SharedHeader) -> bool;
     fn votes_per_block(&self) -> Option<f64>;
     fn weight(&self, header: &SharedHeader) -> U256;
@@ -137,7 +160,12 @@ pub(crate) trait ErasedEngine: Debug + Send + Sync {
 struct RuleOf<E: Addable>(Config<E::Params>);
 
 impl<E: Addable> ErasedRule for RuleOf<E> {
-    fn check_header(&self, tree: &BlockTree, header: &SharedHeader, now: Time) -> Result<(), HeaderError> {
+    fn check_header(
+        &self,
+        tree: &BlockTree,
+        header: &SharedHeader,
+        now: Time,
+    ) -> Result<(), HeaderError> {
         E::check_header(&self.0, tree, header, now)
     }
 
@@ -149,7 +177,12 @@ impl<E: Addable> ErasedRule for RuleOf<E> {
         E::request_interval(&self.0)
     }
 
-    fn restore(&self, params: &Params, tree: &BlockTree, disk: Vec<(Key, Record)>) -> Box<dyn ErasedEngine> {
+    fn restore(
+        &self,
+        params: &Params,
+        tree: &BlockTree,
+        disk: Vec<(Key, Record)>,
+    ) -> Box<dyn ErasedEngine> {
         Box::new(Host::<E>::restore(&self.0, params, tree, &disk))
     }
 

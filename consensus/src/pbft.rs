@@ -1,33 +1,38 @@
-//! Practical Byzantine fault tolerance (PBFT): validators agree on one chain of blocks while at most f = ⌊(n − 1) / 3⌋
-//! of them are faulty.
+//! Practical Byzantine fault tolerance (PBFT): validators agree on one chain of blocks while at
+//! most f = ⌊(n − 1) / 3⌋ of them are faulty.
 //!
-//! The protocol is from Castro and Liskov, "Practical Byzantine Fault Tolerance" (OSDI 1999), with additions from their
-//! article in ACM TOCS 20(4), 2002. Section numbers without a source are those of the OSDI paper.
+//! The protocol is from Castro and Liskov, "Practical Byzantine Fault Tolerance" (OSDI 1999), with
+//! additions from their article in ACM TOCS 20(4), 2002. Section numbers without a source are those
+//! of the OSDI paper.
 //!
-//! [`Agreement`] is one replica. It agrees on any value that has an id, a parent and a height ([`Proposal`]). Its host
-//! makes, validates and executes the proposals. The names are the paper's: a *backup* is a replica that is not the
-//! view's *primary*. The assignment in a pre-prepare is called an [`Order`].
+//! [`Agreement`] is one replica. It agrees on any value that has an id, a parent and a height
+//! ([`Proposal`]). Its host makes, validates and executes the proposals. The names are the paper's:
+//! a *backup* is a replica that is not the view's *primary*. The assignment in a pre-prepare is
+//! called an [`Order`].
 //!
 //! The protocol differs from the paper in four points:
 //!
-//! - *The digest is the block's id, which covers the parent's id.* The commits of a quorum therefore prove to anybody
-//!   that the block and all its ancestors are final, without a view number or a log ([`Certificate`]).
-//! - *Sequence numbers are chained.* A replica prepares a proposal only if the parent is decided or is prepared in the
-//!   same view. Several heights can still be in flight, because pre-prepares may arrive before their parent is
-//!   prepared. A new view may leave out proposals that were not committed, and it never fills gaps with null requests
-//!   ([`choose_orders`] has the proof).
-//! - *The C of a view change is the commit certificate of the last decided block*, not a proof of the last stable
-//!   checkpoint. Each decided height has such a certificate, so that P only contains the heights in flight. Stable
-//!   checkpoints move the watermarks and truncate the log, as in section 4.3.
-//! - *All messages are signed*, as in section 4, and never carry MACs, because certificates must convince third
-//!   parties.
+//! - *The digest is the block's id, which covers the parent's id.* The commits of a quorum
+//!   therefore prove to anybody that the block and all its ancestors are final, without a view
+//!   number or a log ([`Certificate`]).
+//! - *Sequence numbers are chained.* A replica prepares a proposal only if the parent is decided or
+//!   is prepared in the same view. Several heights can still be in flight, because pre-prepares may
+//!   arrive before their parent is prepared. A new view may leave out proposals that were not
+//!   committed, and it never fills gaps with null requests ([`choose_orders`] has the proof).
+//! - *The C of a view change is the commit certificate of the last decided block*, not a proof of
+//!   the last stable checkpoint. Each decided height has such a certificate, so that P only
+//!   contains the heights in flight. Stable checkpoints move the watermarks and truncate the log,
+//!   as in section 4.3.
+//! - *All messages are signed*, as in section 4, and never carry MACs, because certificates must
+//!   convince third parties.
 //!
-//! **Crashes.** A replica writes each vote to disk before it sends it. After a restart it is in the same view with the
-//! same votes and prepared certificates. To the others it only looks slow.
+//! **Crashes.** A replica writes each vote to disk before it sends it. After a restart it is in the
+//! same view with the same votes and prepared certificates. To the others it only looks slow.
 //!
-//! **Message count.** Without faults, a height costs n − 1 pre-prepares, (n − 1)² prepares and n(n − 1) commits, plus a
-//! checkpoint message every K heights. Lost messages are found by status messages (TOCS 2002, section 5.2), which a
-//! replica sends only while it waits for something and sees no progress. While it waits for nothing, it sets no timer.
+//! **Message count.** Without faults, a height costs n − 1 pre-prepares, (n − 1)² prepares and
+//! n(n − 1) commits, plus a checkpoint message every K heights. Lost messages are found by status
+//! messages (TOCS 2002, section 5.2), which a replica sends only while it waits for something and
+//! sees no progress. While it waits for nothing, it sets no timer.
 
 mod checkpoint;
 mod commit;
@@ -81,8 +86,8 @@ use self::status::Connection;
 pub use self::status::ReplicaStatus;
 use self::timeouts::Timeouts;
 pub use self::types::{
-    Decision, Proposal, RequestId, VALIDATORS_MAX, VALIDATORS_MIN, ValidatorId, ValidatorIdentity, Validators,
-    ValidatorsError, View, VotingRules,
+    Decision, Proposal, RequestId, VALIDATORS_MAX, VALIDATORS_MIN, ValidatorId, ValidatorIdentity,
+    Validators, ValidatorsError, View, VotingRules,
 };
 pub use self::view_change::{PIPELINE_DEPTH_MAX, ViewChange};
 pub use crate::compat::pbft::*;
@@ -90,7 +95,8 @@ pub use crate::compat::pbft::*;
 /// A command from the replica's host.
 #[derive(Clone, Debug)]
 pub enum Command<P> {
-    /// A connected peer is this validator, as the transport has proved. The host sends this after [`Input::PeerUp`].
+    /// A connected peer is this validator, as the transport has proved. The host sends this after
+    /// [`Input::PeerUp`].
     Authenticated {
         /// The peer.
         peer: PeerId,
@@ -106,8 +112,8 @@ pub enum Command<P> {
     },
     /// The answer to [`Event::WantProposal`].
     ///
-    /// `None` means that nothing can be proposed. The replica then asks again after the next [`Command::Requests`],
-    /// which the host sends after each proposal.
+    /// `None` means that nothing can be proposed. The replica then asks again after the next
+    /// [`Command::Requests`], which the host sends after each proposal.
     Propose(Option<P>),
     /// The requests that are waiting. The host sends this whenever they change.
     Requests {
@@ -118,8 +124,8 @@ pub enum Command<P> {
     },
     /// The host has fetched, verified and executed all blocks up to this one (state transfer).
     ///
-    /// The host also sends this command after each start, because a crash can leave the host's records ahead of the
-    /// replica's.
+    /// The host also sends this command after each start, because a crash can leave the host's
+    /// records ahead of the replica's.
     Synced(Decision),
     /// The answer to [`Event::Validate`].
     Validated {
@@ -133,12 +139,13 @@ pub enum Command<P> {
 /// An event for the replica's host.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Event<P> {
-    /// This replica is behind: the other validators have already decided this block. The host must fetch all blocks up
-    /// to this one and then send [`Command::Synced`].
+    /// This replica is behind: the other validators have already decided this block. The host must
+    /// fetch all blocks up to this one and then send [`Command::Synced`].
     Behind(Decision),
     /// A proposal is final. The host must execute it and then send [`Command::Executed`].
     ///
-    /// The events come in height order. After a restart they begin again with the first block that was not executed.
+    /// The events come in height order. After a restart they begin again with the first block that
+    /// was not executed.
     Committed {
         /// The decided proposal.
         proposal: P,
@@ -147,8 +154,8 @@ pub enum Event<P> {
     },
     /// A validator signed two conflicting statements.
     Evidence(Equivocation),
-    /// This request has waited for a long time, perhaps because no other validator has it. The host should send it to
-    /// all validators.
+    /// This request has waited for a long time, perhaps because no other validator has it. The host
+    /// should send it to all validators.
     Overdue(RequestId),
     /// A view has started.
     Primary {
@@ -157,10 +164,11 @@ pub enum Event<P> {
         /// The view's primary.
         validator: ValidatorId,
     },
-    /// The host must check whether this proposal is valid on top of its parent, and answer with [`Command::Validated`].
-    /// The parent has been validated before.
+    /// The host must check whether this proposal is valid on top of its parent, and answer with
+    /// [`Command::Validated`]. The parent has been validated before.
     Validate(P),
-    /// This replica is the primary. The host must make a proposal and answer with [`Command::Propose`].
+    /// This replica is the primary. The host must make a proposal and answer with
+    /// [`Command::Propose`].
     WantProposal {
         /// The current view.
         view: View,
@@ -219,13 +227,14 @@ pub struct Agreement<P: Proposal> {
     decided_elsewhere: Option<Decision>,
     /// The highest view and height in which each validator is known to have voted.
     last_votes: BTreeMap<ValidatorId, (View, Height)>,
-    /// The reported equivocations, by height and validator. A validator is reported at most once per height.
+    /// The reported equivocations, by height and validator. A validator is reported at most once
+    /// per height.
     reported: BTreeSet<(Height, ValidatorId)>,
     /// Pre-prepares that arrived before their view started.
     early_pre_prepares: BTreeMap<Height, (Signed<PrePrepare>, P)>,
     connections: BTreeMap<PeerId, Connection>,
-    /// A random number, drawn at each start. Replies to this replica after a disk loss repeat it, so that an old reply
-    /// does not count.
+    /// A random number, drawn at each start. Replies to this replica after a disk loss repeat it,
+    /// so that an old reply does not count.
     salt: u64,
     /// Keys of records that a crash left on disk, to be deleted at the start.
     stale_keys: Vec<Key>,
@@ -283,17 +292,18 @@ impl<P: Proposal> Agreement<P> {
         &self.rules
     }
 
-    /// The message that started the current view. `None` in the first view and during a view change.
+    /// The message that started the current view. `None` in the first view and during a view
+    /// change.
     pub const fn new_view(&self) -> Option<&Signed<NewView>> {
         self.new_view.as_ref()
     }
 
-    /// Whether the current view began with an order of this proposal. A quorum then found the proposal valid in an
-    /// earlier view.
+    /// Whether the current view began with an order of this proposal. A quorum then found the
+    /// proposal valid in an earlier view.
     pub fn is_reordered(&self, id: &BlockId) -> bool {
-        self.new_view
-            .as_ref()
-            .is_some_and(|new_view| new_view.body().orders.iter().any(|order| order.body().0.id == *id))
+        self.new_view.as_ref().is_some_and(|new_view| {
+            new_view.body().orders.iter().any(|order| order.body().0.id == *id)
+        })
     }
 
     /// A proposal from the log, decided or not. The host uses it to serve blocks to other peers.
@@ -301,7 +311,8 @@ impl<P: Proposal> Agreement<P> {
         self.log.get(height)?.proposals.get(id).map(|logged| &logged.proposal)
     }
 
-    /// The decided block at a height, with its certificate. `None` if it is not decided or no longer in the log.
+    /// The decided block at a height, with its certificate. `None` if it is not decided or no
+    /// longer in the log.
     pub fn decision(&self, height: Height) -> Option<(BlockId, &Certificate)> {
         self.log.get(height)?.decided.as_ref().map(|(id, certificate)| (*id, certificate))
     }
@@ -317,8 +328,8 @@ impl<P: Proposal> Agreement<P> {
         (self.log.len(), self.log.above(Height::GENESIS).map(votes).sum())
     }
 
-    /// Takes all steps that have become possible: reports decisions, resumes voting after a disk loss, starts a new
-    /// view, votes, and proposes.
+    /// Takes all steps that have become possible: reports decisions, resumes voting after a disk
+    /// loss, starts a new view, votes, and proposes.
     fn make_progress(&mut self, now: Time, out: &mut Out<Self>) {
         loop {
             while self.deliver_next(out) {}
@@ -334,8 +345,8 @@ impl<P: Proposal> Agreement<P> {
         self.propose(now, out);
     }
 
-    /// Whether a vote can still matter: it is from another replica, not from an earlier view, and for an undecided
-    /// height.
+    /// Whether a vote can still matter: it is from another replica, not from an earlier view, and
+    /// for an undecided height.
     fn is_relevant(&self, by: ValidatorId, view: View, height: Height) -> bool {
         !self.is_me(by) && view >= self.view && height > self.decided.height
     }
@@ -352,7 +363,9 @@ impl<P: Proposal> Agreement<P> {
 
     fn on_command(&mut self, command: Command<P>, out: &mut Out<Self>) {
         match command {
-            Command::Authenticated { peer, validator } => self.on_authenticated(peer, validator, out),
+            Command::Authenticated { peer, validator } => {
+                self.on_authenticated(peer, validator, out)
+            }
             Command::Executed { height, id } => self.on_executed(height, id, out),
             Command::Propose(proposal) => self.on_propose(proposal, out),
             Command::Requests { pending, oldest } => self.on_requests(pending, oldest),
@@ -370,10 +383,13 @@ impl<P: Proposal> Agreement<P> {
             Message::Commit(commit) => self.on_commit(from, commit, out),
             Message::Decided { base, proposal } => self.on_decided(from, base, proposal, out),
             Message::Fetch { height, id } => self.on_fetch(from, height, &id, out),
-            Message::Hello { .. } => {} // Earlier releases send it. The host knows better who the peer is.
+            // Earlier releases send it. The host knows better who the peer is.
+            Message::Hello { .. } => {}
             Message::Mark(reply) => self.on_mark(from, &reply, out),
             Message::NewView(new_view) => self.on_new_view(from, new_view, out),
-            Message::PrePrepare { order, proposal } => self.on_pre_prepare(from, order, proposal, out),
+            Message::PrePrepare { order, proposal } => {
+                self.on_pre_prepare(from, order, proposal, out)
+            }
             Message::Prepare(prepare) => self.on_prepare(from, prepare, out),
             Message::Proposal(proposal) => self.on_proposal(from, proposal, out),
             Message::Recall { salt } => self.on_recall(from, salt, out),
@@ -404,7 +420,8 @@ impl<P: Proposal> Protocol for Agreement<P> {
         Self::from_disk(params, disk)
     }
 
-    /// Reports decisions that the host had not executed before the restart. Everything else waits for connections.
+    /// Reports decisions that the host had not executed before the restart. Everything else waits
+    /// for connections.
     fn start(&mut self, now: Time, out: &mut Out<Self>) {
         if self.identity.is_none() {
             return;
@@ -423,7 +440,9 @@ impl<P: Proposal> Protocol for Agreement<P> {
 
     fn handle(&mut self, now: Time, input: Input<Self>, out: &mut Out<Self>) {
         if self.identity.is_none() {
-            return; // An observer needs no votes: its host follows the chain by the certificates in the blocks.
+            // An observer needs no votes: its host follows the chain by the certificates in the
+            // blocks.
+            return;
         }
         match input {
             Input::Command(command) => self.on_command(command, out),
@@ -445,7 +464,8 @@ impl<P: Proposal> Protocol for Agreement<P> {
     /// 1. Only decided heights are executed.
     /// 2. Only executed heights are in a stable checkpoint.
     /// 3. The log lies between the watermarks.
-    /// 4. There is at most one view change, one set of checkpoints, one last vote and one recovery point per validator.
+    /// 4. There is at most one view change, one set of checkpoints, one last vote and one recovery
+    ///    point per validator.
     /// 5. A replica that is changing its view has no new-view message.
     /// 6. Reported equivocations are above the low watermark.
     fn check(&self) {
@@ -454,14 +474,20 @@ impl<P: Proposal> Protocol for Agreement<P> {
         assert!(low <= self.executed, "2: the stable checkpoint is above the last executed height");
         if let Some(range) = self.log.range() {
             assert!(*range.start() > low, "3: the log reaches below the low watermark");
-            assert!(*range.end() <= self.high_watermark(), "3: the log reaches above the high watermark");
+            assert!(
+                *range.end() <= self.high_watermark(),
+                "3: the log reaches above the high watermark"
+            );
         }
         let count = self.rules.validators.count();
         assert!(self.view_changes.len() <= count, "4: more view changes than validators");
         assert!(self.checkpoints.len() <= count, "4: more sets of checkpoints than validators");
         assert!(self.last_votes.len() <= count, "4: more last votes than validators");
         assert!(self.recovery_points.len() <= count, "4: more recovery points than validators");
-        assert!(self.new_view.is_none() || self.stage == Stage::Active, "5: a new-view message during a view change");
+        assert!(
+            self.new_view.is_none() || self.stage == Stage::Active,
+            "5: a new-view message during a view change"
+        );
         assert!(
             self.reported.first().is_none_or(|(height, _)| *height > low),
             "6: an old equivocation was not removed"

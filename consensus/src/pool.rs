@@ -1,8 +1,8 @@
 //! The pool of payments: those that wait for a block, and those of this peer's user.
 //!
-//! An accepted payment must survive a crash, and it must reach other peers although gossip may lose it. So it is on
-//! disk before it is acknowledged, and it is offered to the neighbours again until it is confirmed or conflicts with a
-//! confirmed payment.
+//! An accepted payment must survive a crash, and it must reach other peers although gossip may lose
+//! it. So it is on disk before it is acknowledged, and it is offered to the neighbours again until
+//! it is confirmed or conflicts with a confirmed payment.
 
 mod arrivals;
 mod local_txs;
@@ -29,16 +29,17 @@ use crate::{Event, Record, Replica, SubmitError, Timer};
 const LOCAL_TXS_MAX: usize = 100_000;
 // The status of all of them fits into one record.
 const _: () = assert!(45 * LOCAL_TXS_MAX < <Record as synod_machine::Wire>::BYTES_MAX);
-/// A payment is removed from disk when the block that confirms it, or conflicts with it, lies this deep below the tip.
-/// A deeper reorganisation stores a confirmed payment again. It does not bring back a conflicting one: the user was told
-/// of the conflict, and may have paid again.
+/// A payment is removed from disk when the block that confirms it, or conflicts with it, lies this
+/// deep below the tip. A deeper reorganisation stores a confirmed payment again. It does not bring
+/// back a conflicting one: the user was told of the conflict, and may have paid again.
 const FINAL_DEPTH: u64 = 100;
-/// The same where blocks are final at once. The payment stays for some blocks, because the user may ask for its status.
+/// The same where blocks are final at once. The payment stays for some blocks, because the user may
+/// ask for its status.
 const FINAL_DEPTH_CERTIFIED: u64 = 10;
 /// How often pending payments are offered to the neighbours again.
 const OFFER_INTERVAL: Duration = Duration::from_secs(15);
-/// The time between the messages of one offer, if it has more payments than fit into one. The neighbours fetch those that
-/// they lack meanwhile.
+/// The time between the messages of one offer, if it has more payments than fit into one. The
+/// neighbours fetch those that they lack meanwhile.
 const OFFER_PART_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The payments that a replica knows.
@@ -46,11 +47,13 @@ const OFFER_PART_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) struct PaymentPool {
     mempool: Mempool,
     local: LocalTxs,
-    /// Whether the mempool is known to contain all open payments of `local`. Then a new tip need not look at them.
+    /// Whether the mempool is known to contain all open payments of `local`. Then a new tip need
+    /// not look at them.
     has_all_open: bool,
     /// Always empty if payments are gossiped, because then nobody needs their order.
     arrivals: Arrivals,
-    /// The payments of disconnected blocks, the last of the chain first. They return to the mempool.
+    /// The payments of disconnected blocks, the last of the chain first. They return to the
+    /// mempool.
     disconnected: Vec<Tx>,
     /// Whether [`Timer::Offer`] is set.
     is_offer_timer_set: bool,
@@ -107,14 +110,23 @@ impl PaymentPool {
         self.arrivals.oldest_first().filter_map(|id| self.mempool.get(id))
     }
 
-    /// The same without the payments at the beginning that are also at the beginning of `skipped`. These are not looked
-    /// up.
-    pub(crate) fn oldest_after<'a>(&self, skipped: impl Iterator<Item = &'a Tx>) -> impl Iterator<Item = &Tx> {
-        let count = self.arrivals.oldest_first().zip(skipped).take_while(|(id, tx)| **id == tx.id()).count();
+    /// The same without the payments at the beginning that are also at the beginning of `skipped`.
+    /// These are not looked up.
+    pub(crate) fn oldest_after<'a>(
+        &self,
+        skipped: impl Iterator<Item = &'a Tx>,
+    ) -> impl Iterator<Item = &Tx> {
+        let count = self
+            .arrivals
+            .oldest_first()
+            .zip(skipped)
+            .take_while(|(id, tx)| **id == tx.id())
+            .count();
         self.arrivals.oldest_first().skip(count).filter_map(|id| self.mempool.get(id))
     }
 
-    /// The number of payments whose order of arrival is known. Some may have left the mempool since.
+    /// The number of payments whose order of arrival is known. Some may have left the mempool
+    /// since.
     pub(crate) fn arrivals_count(&self) -> usize {
         self.arrivals.len()
     }
@@ -124,8 +136,9 @@ impl PaymentPool {
         self.arrivals.trim(|id| self.mempool.contains(id));
     }
 
-    /// Adds a payment to the mempool, and reports the conflict if it is a double spend. A `pinned` payment is never
-    /// dropped to make room. If the mempool already contains the payment, this can only pin it.
+    /// Adds a payment to the mempool, and reports the conflict if it is a double spend. A `pinned`
+    /// payment is never dropped to make room. If the mempool already contains the payment, this can
+    /// only pin it.
     pub(crate) fn add(
         &mut self,
         store: &ChainStore,
@@ -164,7 +177,12 @@ impl PaymentPool {
     }
 
     /// Accepts a payment of this peer's user. Returns whether other peers have to learn of it.
-    pub(crate) fn submit(&mut self, store: &ChainStore, tx: &Tx, out: &mut Out<Replica>) -> Result<bool, SubmitError> {
+    pub(crate) fn submit(
+        &mut self,
+        store: &ChainStore,
+        tx: &Tx,
+        out: &mut Out<Replica>,
+    ) -> Result<bool, SubmitError> {
         match self.local.status(&tx.id()) {
             Some(TxStatus::Confirmed(_) | TxStatus::Open) => return Ok(false),
             Some(TxStatus::Conflicted(_)) | None => {}
@@ -184,8 +202,9 @@ impl PaymentPool {
         Ok(!was_in_mempool)
     }
 
-    /// Writes an accepted payment to disk, with the unconfirmed payments that it depends on. Without these, the payment
-    /// could not return to the mempool after a restart. The mempool limits their number.
+    /// Writes an accepted payment to disk, with the unconfirmed payments that it depends on.
+    /// Without these, the payment could not return to the mempool after a restart. The mempool
+    /// limits their number.
     fn persist_with_parents(&mut self, tx: Tx, out: &mut Out<Replica>) {
         let mut pending = alloc::vec![tx];
         while let Some(tx) = pending.pop() {
@@ -193,13 +212,16 @@ impl PaymentPool {
             if self.local.contains(&id) {
                 continue;
             }
-            pending.extend(tx.inputs.iter().filter_map(|input| self.mempool.get(&input.coin.tx).cloned()));
+            pending.extend(
+                tx.inputs.iter().filter_map(|input| self.mempool.get(&input.coin.tx).cloned()),
+            );
             out.persist(Record::payment_key(id), Record::Payment(tx.clone()));
             self.local.insert(tx);
         }
     }
 
-    /// Removes the payments that a connected block confirms or conflicts with, and reports the conflicts.
+    /// Removes the payments that a connected block confirms or conflicts with, and reports the
+    /// conflicts.
     pub(crate) fn on_connected(&mut self, block: &Block, out: &mut Out<Replica>) {
         let conflicted = self.mempool.remove_for_block(block).conflicted;
         if !conflicted.is_empty() {
@@ -220,9 +242,15 @@ impl PaymentPool {
         self.has_all_open = false;
     }
 
-    /// Updates the pool once the best chain is active: returns the payments of disconnected blocks and the open payments
-    /// of this peer's user to the mempool, and forgets payments that were decided long ago.
-    pub(crate) fn on_tip(&mut self, store: &ChainStore, has_disconnected: bool, out: &mut Out<Replica>) {
+    /// Updates the pool once the best chain is active: returns the payments of disconnected blocks
+    /// and the open payments of this peer's user to the mempool, and forgets payments that were
+    /// decided long ago.
+    pub(crate) fn on_tip(
+        &mut self,
+        store: &ChainStore,
+        has_disconnected: bool,
+        out: &mut Out<Replica>,
+    ) {
         if has_disconnected {
             self.return_disconnected(store, out);
         }
@@ -253,13 +281,14 @@ impl PaymentPool {
         self.missing().chain(all.into_iter().flatten())
     }
 
-    /// Returns the payments of disconnected blocks to the mempool, and writes them to disk. A restart would lose them
-    /// otherwise. The user may have seen them confirmed, and accepted payments may depend on them. Some may be accepted
-    /// payments that were removed from disk at [`FINAL_DEPTH`].
+    /// Returns the payments of disconnected blocks to the mempool, and writes them to disk. A
+    /// restart would lose them otherwise. The user may have seen them confirmed, and accepted
+    /// payments may depend on them. Some may be accepted payments that were removed from disk at
+    /// [`FINAL_DEPTH`].
     fn return_disconnected(&mut self, store: &ChainStore, out: &mut Out<Replica>) {
         let txs = core::mem::take(&mut self.disconnected).into_iter().rev();
-        // An accepted payment may not be in the mempool yet, because a disconnected block conflicted with it. Its
-        // parents must be there when it returns.
+        // An accepted payment may not be in the mempool yet, because a disconnected block
+        // conflicted with it. Its parents must be there when it returns.
         let is_needed = |id: &TxId| self.local.contains(id) || self.local.has_open_child(id);
         for id in self.mempool.revalidate(store.state(), store.rules(), txs, is_needed).returned {
             if let Some(tx) = self.mempool.get(&id).cloned()
@@ -271,7 +300,8 @@ impl PaymentPool {
         }
     }
 
-    /// Adds payments to the mempool. They may be in any order: a payment may precede the one whose output it spends.
+    /// Adds payments to the mempool. They may be in any order: a payment may precede the one whose
+    /// output it spends.
     fn add_all(&mut self, store: &ChainStore, mut txs: Vec<Tx>, out: &mut Out<Replica>) {
         loop {
             let count = txs.len();
@@ -288,18 +318,30 @@ impl PaymentPool {
     }
 
     /// Sets the timer of the next offer, if a payment of this peer's user is pending.
-    pub(crate) fn set_offer_timer(&mut self, now: Time, store: &ChainStore, out: &mut Out<Replica>) {
+    pub(crate) fn set_offer_timer(
+        &mut self,
+        now: Time,
+        store: &ChainStore,
+        out: &mut Out<Replica>,
+    ) {
         if !self.is_offer_timer_set && !store.headers.is_halted() && self.local.has_open() {
             self.is_offer_timer_set = true;
-            let interval = if self.unoffered.is_empty() { OFFER_INTERVAL } else { OFFER_PART_INTERVAL };
-            out.set(Timer::Offer, now + store.headers.chain.rule().request_interval().unwrap_or(interval));
+            let interval =
+                if self.unoffered.is_empty() { OFFER_INTERVAL } else { OFFER_PART_INTERVAL };
+            out.set(
+                Timer::Offer,
+                now + store.headers.chain.rule().request_interval().unwrap_or(interval),
+            );
         }
     }
 
     /// Asserts that the payments of this peer's user will be offered again until they are decided.
     pub(crate) fn check(&self, store: &ChainStore) {
         let can_offer = store.is_settled() && !store.headers.is_halted();
-        assert!(self.is_offer_timer_set || !can_offer || !self.local.has_open(), "an open payment must have a timer");
+        assert!(
+            self.is_offer_timer_set || !can_offer || !self.local.has_open(),
+            "an open payment must have a timer"
+        );
         // One payment is checked, because this runs after each step.
         let is_pooled = |tx: &Tx| self.mempool.contains(&tx.id());
         assert!(
@@ -308,14 +350,21 @@ impl PaymentPool {
         );
     }
 
-    /// The ids of those `payments` that are still in the mempool. Each follows the unconfirmed payments that it depends
-    /// on, because a receiver refuses a payment if these are missing. Returns at most `count_max` ids.
-    pub(crate) fn with_parents<'a>(&self, payments: impl Iterator<Item = &'a Tx>, count_max: usize) -> Vec<TxId> {
+    /// The ids of those `payments` that are still in the mempool. Each follows the unconfirmed
+    /// payments that it depends on, because a receiver refuses a payment if these are missing.
+    /// Returns at most `count_max` ids.
+    pub(crate) fn with_parents<'a>(
+        &self,
+        payments: impl Iterator<Item = &'a Tx>,
+        count_max: usize,
+    ) -> Vec<TxId> {
         let (mut ids, mut chosen) = (Vec::new(), BTreeSet::new());
         for tx in payments {
             let mut pending = alloc::vec![(tx.id(), false)];
             while let Some((id, are_parents_chosen)) = pending.pop() {
-                let Some(tx) = self.mempool.get(&id).filter(|_| !chosen.contains(&id)) else { continue };
+                let Some(tx) = self.mempool.get(&id).filter(|_| !chosen.contains(&id)) else {
+                    continue;
+                };
                 if are_parents_chosen {
                     chosen.insert(id);
                     ids.push(id);

@@ -1,33 +1,39 @@
 //! The header rule of proof of stake: who may make the next block and when, and which branch wins.
 //!
-//! **Winning a block.** In each second, each wallet may try once to make a child of a block. It succeeds if
-//! `sha256(seed ‖ address ‖ second) <= 2^256 · stake / difficulty` ([`stake_threshold`]). The wallet cannot choose any
-//! of the inputs: its stake must have been locked for `stake_depth` blocks, and that was before anybody knew the seed.
+//! **Winning a block.** In each second, each wallet may try once to make a child of a block. It
+//! succeeds if `sha256(seed ‖ address ‖ second) <= 2^256 · stake
+//! / difficulty` ([`stake_threshold`]). The wallet cannot choose any of the inputs: its stake must
+//! have been locked for `stake_depth` blocks, and that was before anybody knew the seed.
 //!
-//! **The seed.** With [`Lottery::Parent`] it is the parent's id. The maker of the parent can try many contents until it
-//! wins the next block as well. With [`Lottery::Epoch`], all blocks of an epoch have the same seed. It consists of one
-//! bit of each block of the epoch before the last one, and of the id of the block before that epoch. The maker of a
-//! block can choose one bit, and every honest block adds a bit that nobody else knows (Bentov, Gabizon and Mizrahi 2016,
-//! "Cryptocurrencies Without Proof of Work"). Stakes count from before that epoch, and the epoch in between lets all
-//! peers agree on the seed before it is used. This order is that of Snow White (Daian, Pass and Shi 2019).
+//! **The seed.** With [`Lottery::Parent`] it is the parent's id. The maker of the parent can try
+//! many contents until it wins the next block as well. With [`Lottery::Epoch`], all blocks of an
+//! epoch have the same seed. It consists of one bit of each block of the epoch before the last one,
+//! and of the id of the block before that epoch. The maker of a block can choose one bit, and every
+//! honest block adds a bit that nobody else knows (Bentov, Gabizon and Mizrahi 2016,
+//! "Cryptocurrencies Without Proof of Work"). Stakes count from before that epoch, and the epoch in
+//! between lets all peers agree on the seed before it is used. This order is that of Snow White
+//! (Daian, Pass and Shi 2019).
 //!
-//! **Fork choice.** The branch with the greatest sum of difficulties wins, and of equal ones the first seen. The
-//! difficulty adapts to the block interval, so it measures the stake that works on a branch. Two other rules would be
-//! worse:
+//! **Fork choice.** The branch with the greatest sum of difficulties wins, and of equal ones the
+//! first seen. The difficulty adapts to the block interval, so it measures the stake that works on
+//! a branch. Two other rules would be worse:
 //!
 //! - The longest branch: a small stake could win with many blocks of low difficulty.
-//! - The greatest sum of the makers' stakes: a large wallet could replace the block of a small one at any time.
+//! - The greatest sum of the makers' stakes: a large wallet could replace the block of a small one
+//!   at any time.
 //!
 //! Breaking ties by a hash instead of by arrival would reward those who withhold blocks.
 //!
-//! **What a header proves.** A header proves its difficulty, its time and its signature. Whether the signer has the
-//! stake is only known when the block connects ([`BlockError::Stake`](synod_ledger::BlockError)). Anybody can therefore
-//! make headers of any weight for free, and headers alone must never make a replica leave its branch.
+//! **What a header proves.** A header proves its difficulty, its time and its signature. Whether
+//! the signer has the stake is only known when the block connects
+//! ([`BlockError::Stake`](synod_ledger::BlockError)). Anybody can therefore make headers of any
+//! weight for free, and headers alone must never make a replica leave its branch.
 //!
-//! **Double signing.** Evidence consists of two different headers that one wallet signed for the same height or the
-//! same second. An honest wallet signs a header only if it is both higher and later than all headers that the wallet
-//! has signed before ([`LastSigned`]), and writes it to disk before sending it. So there is never evidence against an
-//! honest wallet, whatever branches it follows and whenever it restarts.
+//! **Double signing.** Evidence consists of two different headers that one wallet signed for the
+//! same height or the same second. An honest wallet signs a header only if it is both higher and
+//! later than all headers that the wallet has signed before ([`LastSigned`]), and writes it to disk
+//! before sending it. So there is never evidence against an honest wallet, whatever branches it
+//! follows and whenever it restarts.
 
 mod engine;
 mod minting;
@@ -39,8 +45,9 @@ use core::ops::Range;
 use core::time::Duration;
 
 use synod_ledger::{
-    Address, Amount, BlockId, BlockTree, Header, Height, Lottery, PosParams, Retarget, RulesVersion, Seal, SecretKey,
-    SharedHeader, Signature, U256, digest, stake_draw, stake_threshold,
+    Address, Amount, BlockId, BlockTree, Header, Height, Lottery, PosParams, Retarget,
+    RulesVersion, Seal, SecretKey, SharedHeader, Signature, U256, digest, stake_draw,
+    stake_threshold,
 };
 use synod_machine::{Bytes, Time};
 
@@ -94,8 +101,14 @@ impl PosRule {
         Duration::from_millis(self.params.future_max_ms)
     }
 
-    /// Checks everything in a header that can be checked without the ledger's state. Its parent must be in the tree.
-    pub fn check(&self, tree: &BlockTree, header: &SharedHeader, now: Time) -> Result<(), HeaderError> {
+    /// Checks everything in a header that can be checked without the ledger's state. Its parent
+    /// must be in the tree.
+    pub fn check(
+        &self,
+        tree: &BlockTree,
+        header: &SharedHeader,
+        now: Time,
+    ) -> Result<(), HeaderError> {
         let parent = tree.get(&header.parent).expect("the parent is in the tree").header();
         check_successor(parent, header)?;
         let Seal::Stake { difficulty, .. } = header.seal else { return Err(HeaderError::Seal) };
@@ -125,8 +138,8 @@ impl PosRule {
         difficulty_of(header).map_or(U256::ZERO, U256::from)
     }
 
-    /// The difficulty of a child of `parent`, which must be in the tree. It is computed once for all replicas that
-    /// share the parent's header.
+    /// The difficulty of a child of `parent`, which must be in the tree. It is computed once for
+    /// all replicas that share the parent's header.
     pub fn difficulty_after(&self, tree: &BlockTree, parent: &BlockId) -> u64 {
         let header = tree.get(parent).expect("the parent is in the tree").shared_header();
         header.next_difficulty(|| match self.params.retarget {
@@ -135,15 +148,23 @@ impl PosRule {
         })
     }
 
-    /// The mean difficulty of the last `window` blocks, divided by the factor by which they were too slow.
+    /// The mean difficulty of the last `window` blocks, divided by the factor by which they were
+    /// too slow.
     fn lwma(&self, tree: &BlockTree, parent: &BlockId, window: u32) -> u64 {
         let headers = tree.ancestry(parent).take(window as usize + 1);
-        let (times, difficulties): (Vec<Time>, Vec<u64>) =
-            headers.map(|header| (header.time, difficulty_of(header).unwrap_or(self.params.difficulty))).unzip();
+        let (times, difficulties): (Vec<Time>, Vec<u64>) = headers
+            .map(|header| (header.time, difficulty_of(header).unwrap_or(self.params.difficulty)))
+            .unzip();
         let sum: u128 = (0..window as usize)
             .map(|age| u128::from(difficulties.get(age).copied().unwrap_or(self.params.difficulty)))
             .sum();
-        let intervals = Intervals::of(self.version, times, u64::from(window), self.block_time(), self.future_max());
+        let intervals = Intervals::of(
+            self.version,
+            times,
+            u64::from(window),
+            self.block_time(),
+            self.future_max(),
+        );
         let (weighted, on_time) = (U256::from(intervals.weighted), U256::from(intervals.on_time));
         let next = U256::from(sum) * on_time / (weighted * U256::from(window));
         u64::try_from(next).unwrap_or(u64::MAX).max(1)
@@ -154,8 +175,8 @@ impl PosRule {
         Time::from_secs(parent.time.as_secs() + 1)
     }
 
-    /// The number of blocks in an epoch. At the end of an epoch, `stake_depth` blocks reach back to before the epoch
-    /// that determined its seed.
+    /// The number of blocks in an epoch. At the end of an epoch, `stake_depth` blocks reach back to
+    /// before the epoch that determined its seed.
     pub fn epoch_blocks(&self) -> u64 {
         ((u64::from(self.params.stake_depth) + 1) / 3).max(1)
     }
@@ -165,23 +186,36 @@ impl PosRule {
         if self.lottery == Lottery::Parent {
             return parent.0;
         }
-        let (blocks, height) = (self.epoch_blocks(), tree.get(parent).expect("the parent is in the tree").height().0);
-        // The first epoch has the heights 1 to `blocks`. The first two epochs have no epoch before their last one.
-        let Some(last) = (height / blocks).checked_sub(1).map(|epochs| epochs * blocks).filter(|last| *last > 0) else {
+        let (blocks, height) =
+            (self.epoch_blocks(), tree.get(parent).expect("the parent is in the tree").height().0);
+        // The first epoch has the heights 1 to `blocks`. The first two epochs have no epoch before
+        // their last one.
+        let Some(last) =
+            (height / blocks).checked_sub(1).map(|epochs| epochs * blocks).filter(|last| *last > 0)
+        else {
             return digest("first epochs", &tree.genesis().id());
         };
-        let last = tree.ancestry(parent).nth((height - last) as usize).expect("a branch has a block at each height");
+        let last = tree
+            .ancestry(parent)
+            .nth((height - last) as usize)
+            .expect("a branch has a block at each height");
         self.seed_of_epoch(tree, last)
     }
 
-    /// The seed that the blocks of an epoch determine. `last` is the last of them, and its parent must be in the tree.
+    /// The seed that the blocks of an epoch determine. `last` is the last of them, and its parent
+    /// must be in the tree.
     pub fn seed_of_epoch(&self, tree: &BlockTree, last: &SharedHeader) -> Bytes<32> {
         last.epoch_seed(|| {
-            let mut ids = core::iter::once(last.id()).chain(tree.ancestry(&last.parent).map(SharedHeader::id));
-            let bits: Vec<bool> =
-                ids.by_ref().take(self.epoch_blocks() as usize).map(|id| id.0.0[0] & 1 == 1).collect();
-            // This block commits to the stakes that count. Without it, somebody could first find out which addresses win
-            // with certain bits, and then make a branch of their own that has these stakes and these bits.
+            let mut ids = core::iter::once(last.id())
+                .chain(tree.ancestry(&last.parent).map(SharedHeader::id));
+            let bits: Vec<bool> = ids
+                .by_ref()
+                .take(self.epoch_blocks() as usize)
+                .map(|id| id.0.0[0] & 1 == 1)
+                .collect();
+            // This block commits to the stakes that count. Without it, somebody could first find
+            // out which addresses win with certain bits, and then make a branch of their own that
+            // has these stakes and these bits.
             let before = ids.next().expect("the genesis is before every epoch");
             digest("epoch", &(before, bits))
         })
@@ -190,8 +224,8 @@ impl PosRule {
     /// The first second in `from..until` in which a wallet may make a block that draws from `seed`
     /// ([`seed_after`](Self::seed_after)).
     ///
-    /// `stake` is the wallet's [`eligible_stake`](synod_ledger::State::eligible_stake) in the state after the parent, and
-    /// `difficulty` that of the new block.
+    /// `stake` is the wallet's [`eligible_stake`](synod_ledger::State::eligible_stake) in the state
+    /// after the parent, and `difficulty` that of the new block.
     pub fn next_win(
         &self,
         seed: &Bytes<32>,
@@ -218,13 +252,18 @@ impl PosRule {
 fn difficulty_of(header: &Header) -> Option<u64> {
     match header.seal {
         Seal::Stake { difficulty, .. } => Some(difficulty),
-        Seal::Agreed { .. } | Seal::Declared { .. } | Seal::Genesis | Seal::Other { .. } | Seal::Work { .. } => None,
+        Seal::Agreed { .. }
+        | Seal::Declared { .. }
+        | Seal::Genesis
+        | Seal::Other { .. }
+        | Seal::Work { .. } => None,
     }
 }
 
 /// The greatest height and the latest second of all headers that a wallet has signed.
 ///
-/// A signed block is on disk before it is sent, so that the wallet still knows these limits after a restart.
+/// A signed block is on disk before it is sent, so that the wallet still knows these limits after a
+/// restart.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LastSigned {
     /// The greatest height that the wallet has signed.
@@ -234,10 +273,11 @@ pub struct LastSigned {
 }
 
 impl LastSigned {
-    /// Whether the wallet may sign a header of this height and second, without giving evidence against itself.
+    /// Whether the wallet may sign a header of this height and second, without giving evidence
+    /// against itself.
     ///
-    /// Both must be greater than in all headers that the wallet has signed before. After a reorganisation to a shorter
-    /// branch, the wallet waits until that branch has caught up.
+    /// Both must be greater than in all headers that the wallet has signed before. After a
+    /// reorganisation to a shorter branch, the wallet waits until that branch has caught up.
     pub fn allows(&self, height: Height, second: u64) -> bool {
         height > self.height && second > self.second
     }

@@ -6,8 +6,8 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 use synod_ledger::{
-    Block, BlockId, BlockStatus, Coin, OutPoint, SharedHeader, Snapshot, SnapshotUpdate, StoredStakeHistory,
-    StoredStakes, Tx, TxId, Undo,
+    Block, BlockId, BlockStatus, Coin, OutPoint, SharedHeader, Snapshot, SnapshotUpdate,
+    StoredStakeHistory, StoredStakes, Tx, TxId, Undo,
 };
 use synod_machine::{Bytes, Key, Parent, Time, Wire};
 
@@ -32,12 +32,12 @@ const KEYSPACE_COIN: u8 = Key::COLD + 2;
 pub struct StoredHeader {
     /// The header, shared with the block tree.
     pub header: SharedHeader,
-    /// The header's position in the order of arrival. Of two header chains with equal weight, the one that arrived
-    /// first wins, also after a restart.
+    /// The header's position in the order of arrival. Of two header chains with equal weight, the
+    /// one that arrived first wins, also after a restart.
     pub arrival: u64,
-    /// The block's position in the order in which blocks became complete, or `None` if the replica never had the bodies
-    /// of the block and all its ancestors. Of two complete branches with equal weight, the one that was completed first
-    /// wins, also after a restart.
+    /// The block's position in the order in which blocks became complete, or `None` if the replica
+    /// never had the bodies of the block and all its ancestors. Of two complete branches with equal
+    /// weight, the one that was completed first wins, also after a restart.
     pub completed: Option<u64>,
     /// Whether the replica has the block's body, and whether the block is valid.
     pub status: BlockStatus,
@@ -75,15 +75,17 @@ pub enum Record {
     Undo(Arc<Undo>),
     /// A record of the PBFT protocol.
     Agreement(pbft::Record<Block>),
-    /// The last block that this peer signed with its stake. It is stored before the block is sent. After a crash in
-    /// between, the block is sent at the next start.
+    /// The last block that this peer signed with its stake. It is stored before the block is sent.
+    /// After a crash in between, the block is sent at the next start.
     Signed(Block),
-    /// A coin after the block of the [`Snapshot`](Self::Snapshot), in a cold keyspace ([`Key::COLD`]).
+    /// A coin after the block of the [`Snapshot`](Self::Snapshot), in a cold keyspace
+    /// ([`Key::COLD`]).
     Coin(Box<StoredCoin>),
-    /// The ledger's state whose coins are on disk. A replica without this record has all coins in memory, and connects
-    /// all blocks again after a restart.
+    /// The ledger's state whose coins are on disk. A replica without this record has all coins in
+    /// memory, and connects all blocks again after a restart.
     Snapshot(Box<Snapshot>),
-    /// The [`Payment`](Self::Payment)s that the blocks up to the [`Snapshot`](Self::Snapshot) have decided.
+    /// The [`Payment`](Self::Payment)s that the blocks up to the [`Snapshot`](Self::Snapshot) have
+    /// decided.
     Decided(Vec<(TxId, TxStatus)>),
     /// The stakes after the block of the [`Snapshot`](Self::Snapshot), on a proof-of-stake chain.
     Stakes(Box<StoredStakes>),
@@ -96,13 +98,17 @@ pub enum Record {
 }
 
 impl Record {
-    /// The records with which a replica keeps its coins on disk. A host writes them, all at once, to a disk that has no
-    /// [`snapshot_key`](Self::snapshot_key); it may have blocks.
+    /// The records with which a replica keeps its coins on disk. A host writes them, all at once,
+    /// to a disk that has no [`snapshot_key`](Self::snapshot_key); it may have blocks.
     pub fn first_snapshot(chain: &Chain) -> Vec<(Key, Self)> {
         let SnapshotUpdate { snapshot, coins, stakes } = chain.state().first_snapshot();
-        let coins = coins.into_iter().filter_map(|(outpoint, coin)| Some(Self::coin(&outpoint, coin?)));
+        let coins =
+            coins.into_iter().filter_map(|(outpoint, coin)| Some(Self::coin(&outpoint, coin?)));
         let stakes = stakes.map(|stakes| (Self::stakes_key(), Self::Stakes(Box::new(stakes))));
-        coins.chain(stakes).chain([(Self::snapshot_key(), Self::Snapshot(Box::new(snapshot)))]).collect()
+        coins
+            .chain(stakes)
+            .chain([(Self::snapshot_key(), Self::Snapshot(Box::new(snapshot)))])
+            .collect()
     }
 
     /// The key of a block's body.
@@ -157,10 +163,14 @@ impl Record {
         key.shelf == KEYSPACE_PAYMENT
     }
 
-    /// The first record of a new disk that replaces a lost one. It prevents a validator from voting before everything
-    /// that the validator may have voted for is decided, and a staker from making blocks for a while.
+    /// The first record of a new disk that replaces a lost one. It prevents a validator from voting
+    /// before everything that the validator may have voted for is decided, and a staker from making
+    /// blocks for a while.
     pub fn disk_loss_marker() -> (Key, Self) {
-        (Self::agreement_key(pbft::Record::<Block>::REJOINING), Self::Agreement(pbft::Record::Rejoining(None)))
+        (
+            Self::agreement_key(pbft::Record::<Block>::REJOINING),
+            Self::Agreement(pbft::Record::Rejoining(None)),
+        )
     }
 
     /// The key of a record of the PBFT protocol. `key` is one of [`pbft::Record`].
@@ -200,7 +210,8 @@ impl Record {
 }
 
 impl Wire for Record {
-    // The largest records are undo data, a proposal with prepared certificates, and the status of many payments.
+    // The largest records are undo data, a proposal with prepared certificates, and the status of
+    // many payments.
     const BYTES_MAX: usize = 2 * Block::BYTES_MAX + pbft::PROOFS_BYTES_MAX;
 
     fn kind(&self) -> &'static str {

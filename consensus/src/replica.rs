@@ -1,8 +1,8 @@
 //! A full node of one chain.
 //!
-//! A [`Replica`] owns four machines and carries what one of them does to the others: the chain's store
-//! ([`store`](crate::store)), catching up with neighbours ([`sync`](crate::sync)), the pool of payments
-//! ([`pool`](crate::pool)) and the consensus engine ([`engine`](crate::engine)).
+//! A [`Replica`] owns four machines and carries what one of them does to the others: the chain's
+//! store ([`store`](crate::store)), catching up with neighbours ([`sync`](crate::sync)), the pool
+//! of payments ([`pool`](crate::pool)) and the consensus engine ([`engine`](crate::engine)).
 
 mod any_engine;
 mod blocks;
@@ -17,12 +17,15 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use synod_ledger::{
-    Address, Block, BlockId, BlockTree, Evidence, Mempool, NodeIndex, SecretKey, SharedHeader, State, Tx, TxId,
+    Address, Block, BlockId, BlockTree, Evidence, Mempool, NodeIndex, SecretKey, SharedHeader,
+    State, Tx, TxId,
 };
 use synod_machine::{Input, Key, Out, PeerId, Protocol, Reject, Time};
 
 use self::any_engine::AnyEngine;
-pub use self::interface::{Command, Event, GossipId, GossipItem, GossipVerdict, SubmitError, Timer, ValidatorTimer};
+pub use self::interface::{
+    Command, Event, GossipId, GossipItem, GossipVerdict, SubmitError, Timer, ValidatorTimer,
+};
 pub use self::params::{Limits, Params};
 use crate::engine::{ChainEvent, Context, Request};
 use crate::message::HEADERS_MAX;
@@ -84,8 +87,8 @@ impl Replica {
         self.store.block(id)
     }
 
-    /// Whether the tip is the best block that could be connected. This is false while the replica reorganises or reads
-    /// blocks from disk.
+    /// Whether the tip is the best block that could be connected. This is false while the replica
+    /// reorganises or reads blocks from disk.
     pub fn is_settled(&self) -> bool {
         self.store.is_settled()
     }
@@ -105,8 +108,8 @@ impl Replica {
         self.downloader.neighbours.get(peer).and_then(|neighbour| neighbour.best_tip(self.tree()))
     }
 
-    /// The status of a payment that this peer's user submitted; `None` for other payments and for those that have been
-    /// final for a long time.
+    /// The status of a payment that this peer's user submitted; `None` for other payments and for
+    /// those that have been final for a long time.
     pub fn tx_status(&self, id: &TxId) -> Option<TxStatus> {
         self.pool.local().status(id)
     }
@@ -152,14 +155,21 @@ impl Replica {
         self.engine.pbft().map(|engine| &engine.agreement)
     }
 
-    /// The current view: the one in which the tip was decided, or a later one that this validator has entered.
+    /// The current view: the one in which the tip was decided, or a later one that this validator
+    /// has entered.
     pub fn view(&self) -> View {
-        self.engine.pbft().map_or(View::FIRST, |engine| engine.view(self.store.tip().shared_header()))
+        self.engine
+            .pbft()
+            .map_or(View::FIRST, |engine| engine.view(self.store.tip().shared_header()))
     }
 
     /// The validators among the connected neighbours, on a PBFT chain.
     pub fn connected_validators(&self) -> BTreeSet<ValidatorId> {
-        self.engine.pbft().into_iter().flat_map(|engine| engine.validator_peers.values().copied()).collect()
+        self.engine
+            .pbft()
+            .into_iter()
+            .flat_map(|engine| engine.validator_peers.values().copied())
+            .collect()
     }
 
     /// What f + 1 validators replied about a payment of this peer's user.
@@ -167,26 +177,41 @@ impl Replica {
         self.engine.pbft()?.replies.accepted.get(id)
     }
 
-    /// Checks the signatures of payments that the replica is about to receive, in one batch. This takes less than half
-    /// the time of checking them one by one. A host may call this method when several inputs wait. The call only saves
-    /// time; the payments still have to be given to the replica.
+    /// Checks the signatures of payments that the replica is about to receive, in one batch. This
+    /// takes less than half the time of checking them one by one. A host may call this method when
+    /// several inputs wait. The call only saves time; the payments still have to be given to the
+    /// replica.
     pub fn check_signatures_ahead(&self, payments: &[Tx]) {
         if self.is_settled() {
             self.mempool().check_signatures_ahead(self.state(), self.store.rules(), payments);
         }
     }
 
-    /// The cache lines outside this value that a step with a new block reads, for [`Protocol::prefetch`].
+    /// The cache lines outside this value that a step with a new block reads, for
+    /// [`Protocol::prefetch`].
     pub fn hot_memory(&self) -> impl Iterator<Item = *const u8> {
         self.downloader.neighbours.hot_memory().chain(self.store.hot_memory())
     }
 
     /// The engine, and what it sees of the replica.
-    fn engine<'a>(&'a mut self, now: Time, out: &'a mut Out<Self>) -> (&'a mut AnyEngine, Context<'a>) {
+    fn engine<'a>(
+        &'a mut self,
+        now: Time,
+        out: &'a mut Out<Self>,
+    ) -> (&'a mut AnyEngine, Context<'a>) {
         let (store, pool, neighbours) = (&self.store, &self.pool, &self.downloader.neighbours);
         (
             &mut self.engine,
-            Context { now, extra: self.extra, out, store, pool, neighbours, requests: Vec::new(), validator: None },
+            Context {
+                now,
+                extra: self.extra,
+                out,
+                store,
+                pool,
+                neighbours,
+                requests: Vec::new(),
+                validator: None,
+            },
         )
     }
 
@@ -222,12 +247,16 @@ impl Replica {
                     self.tell(now, ChainEvent::Added(block, result), out);
                 }
             }
-            Request::AddPayment(from, tx) => match self.pool.add(&self.store, tx.clone(), false, out) {
-                Ok(()) => self.tell(now, ChainEvent::Pooled(&tx), out),
-                Err(error) => out.reject(from, error.reason()),
-            },
+            Request::AddPayment(from, tx) => {
+                match self.pool.add(&self.store, tx.clone(), false, out) {
+                    Ok(()) => self.tell(now, ChainEvent::Pooled(&tx), out),
+                    Err(error) => out.reject(from, error.reason()),
+                }
+            }
             Request::Headers => {
-                self.peers().into_iter().for_each(|peer| self.catch_up(now, out).request_headers(peer));
+                self.peers()
+                    .into_iter()
+                    .for_each(|peer| self.catch_up(now, out).request_headers(peer));
             }
             Request::LoadCoins(coins) => self.store.request_coins(&coins, out),
             Request::Invalidate(id) => {
@@ -285,7 +314,9 @@ impl Replica {
                 out.emit(Event::Submitted { ticket, result });
                 self.pool.set_offer_timer(now, &self.store, out);
             }
-            Command::SuspendMinting(is_suspended) => self.tell(now, ChainEvent::SuspendMinting(is_suspended), out),
+            Command::SuspendMinting(is_suspended) => {
+                self.tell(now, ChainEvent::SuspendMinting(is_suspended), out)
+            }
         }
     }
 
@@ -320,15 +351,26 @@ impl Replica {
             Message::Block(block) => self.on_block(now, from, block, out),
             Message::GetBlocks(ids) => self.server.on_get_blocks(store, from, ids, out),
             Message::GetHeaders(locator) => {
-                out.send(from, Message::Headers(store.tree().headers_after(&locator, &store.tip().id(), HEADERS_MAX)));
+                out.send(
+                    from,
+                    Message::Headers(store.tree().headers_after(
+                        &locator,
+                        &store.tip().id(),
+                        HEADERS_MAX,
+                    )),
+                );
             }
-            Message::GetPayments(ids) => send_payments(from, &ids, |id| self.pool.mempool().get(id), out),
+            Message::GetPayments(ids) => {
+                send_payments(from, &ids, |id| self.pool.mempool().get(id), out)
+            }
             Message::Headers(headers) => {
                 self.on_headers(now, from, headers, out);
                 self.announcer(now, out).on_headers(from);
             }
             Message::Missing(ids) => self.catch_up(now, out).on_missing(from, &ids),
-            Message::Payments(payments) => self.pool.on_payments(store, neighbours, from, payments, out),
+            Message::Payments(payments) => {
+                self.pool.on_payments(store, neighbours, from, payments, out)
+            }
             Message::Pool(ids) => self.pool.on_pool(store, neighbours, from, &ids, out),
             Message::Tip(claim) => self.on_tip(now, from, claim, out),
         }
@@ -337,7 +379,11 @@ impl Replica {
     fn on_tip(&mut self, now: Time, from: PeerId, claim: ChainTip, out: &mut Out<Self>) {
         let tip_index = self.store.tip_index();
         // The usual case: the peer has the same tip.
-        let known = if claim.tip == self.tip() { Some(tip_index) } else { self.tree().index_of(&claim.tip) };
+        let known = if claim.tip == self.tip() {
+            Some(tip_index)
+        } else {
+            self.tree().index_of(&claim.tip)
+        };
         let Some(neighbour) = self.downloader.neighbours.get_mut(from) else { return };
         let is_repeated = neighbour.set_claimed_tip(claim, known);
         if known != Some(tip_index) || is_repeated {
@@ -380,8 +426,8 @@ impl Replica {
         }
     }
 
-    /// Offers the pending payments of this peer's user again. Where payments are gossiped, it sends their ids to the
-    /// neighbours, because gossip would drop a repeated item.
+    /// Offers the pending payments of this peer's user again. Where payments are gossiped, it sends
+    /// their ids to the neighbours, because gossip would drop a repeated item.
     fn on_offer(&mut self, now: Time, out: &mut Out<Self>) {
         self.pool.clear_offer_timer();
         if self.pool.is_holding() {
@@ -403,7 +449,12 @@ impl Syncing for Replica {
         CatchUp { state: &mut self.downloader, headers: &self.store.headers, now, out }
     }
 
-    fn accept_header(&mut self, now: Time, header: &SharedHeader, out: &mut Out<Self>) -> Result<NodeIndex, Reject> {
+    fn accept_header(
+        &mut self,
+        now: Time,
+        header: &SharedHeader,
+        out: &mut Out<Self>,
+    ) -> Result<NodeIndex, Reject> {
         if let Some(index) = self.store.headers.check(now, header)? {
             return Ok(index);
         }
@@ -427,16 +478,20 @@ impl Protocol for Replica {
     type Event = Event;
     type Record = Record;
 
-    /// Restores the block tree and the accepted payments. [`start`](Protocol::start) begins to connect the blocks on disk
-    /// again, one by one: those after the [snapshot](Record::Snapshot), or all.
+    /// Restores the block tree and the accepted payments. [`start`](Protocol::start) begins to
+    /// connect the blocks on disk again, one by one: those after the [snapshot](Record::Snapshot),
+    /// or all.
     fn restore(params: Params, disk: impl Iterator<Item = (Key, Record)>) -> Self {
-        let (mut headers, mut local_txs, mut engine_records) = (Vec::new(), LocalTxs::default(), Vec::new());
-        let (mut snapshot, mut stakes, mut decided, mut play_time) = (None, None, Vec::new(), Time::ZERO);
+        let (mut headers, mut local_txs, mut engine_records) =
+            (Vec::new(), LocalTxs::default(), Vec::new());
+        let (mut snapshot, mut stakes, mut decided, mut play_time) =
+            (None, None, Vec::new(), Time::ZERO);
         for (key, record) in disk {
             match record {
-                Record::Agreement(_) | Record::Other(_) | Record::Signed(_) | Record::StakeHistory(_) => {
-                    engine_records.push((key, record))
-                }
+                Record::Agreement(_)
+                | Record::Other(_)
+                | Record::Signed(_)
+                | Record::StakeHistory(_) => engine_records.push((key, record)),
                 Record::Header(stored) => headers.push(stored),
                 Record::Decided(stored) => decided = stored,
                 Record::Payment(tx) => local_txs.insert(tx),
@@ -448,7 +503,8 @@ impl Protocol for Replica {
         }
         local_txs.restore_decided(decided);
         let snapshot = snapshot.map(|snapshot| (snapshot, stakes));
-        let mut store = ChainStore::restore(params.chain.clone(), &params.limits, headers, snapshot);
+        let mut store =
+            ChainStore::restore(params.chain.clone(), &params.limits, headers, snapshot);
         store.play_time = play_time;
         let mut pool = PaymentPool::restore(params.limits.mempool, local_txs);
         // The host tells when payments may go, and none may go before.

@@ -1,11 +1,13 @@
 //! The rule that a genesis selects for headers. [`Rule`] forwards to the chain's [`Engine`].
 //!
-//! The rule is an enum and not a type parameter. Otherwise every crate that uses replicas would have to be generic over
-//! the engine, although the engine is just a name in the genesis file.
+//! The rule is an enum and not a type parameter. Otherwise every crate that uses replicas would
+//! have to be generic over the engine, although the engine is just a name in the genesis file.
 
 use core::time::Duration;
 
-use synod_ledger::{BlockId, BlockTree, Engine as EngineParams, Header, Lottery, RulesVersion, SharedHeader, U256};
+use synod_ledger::{
+    BlockId, BlockTree, Engine as EngineParams, Header, Lottery, RulesVersion, SharedHeader, U256,
+};
 use synod_machine::{Bytes, Reject, Time};
 
 use crate::engine::{About, Engine, EngineError, HeaderProof, OtherRule};
@@ -14,8 +16,8 @@ use crate::pos::PosEngine;
 use crate::pow::PowEngine;
 use crate::{PbftRule, PosRule, PowRule};
 
-/// The minimum of [`PowRule::future_max`], which limits how far a header's time may be ahead of the local clock.
-/// Proposals of PBFT always have this limit.
+/// The minimum of [`PowRule::future_max`], which limits how far a header's time may be ahead of the
+/// local clock. Proposals of PBFT always have this limit.
 pub const FUTURE_MIN: Duration = Duration::from_secs(10);
 
 /// Why a header is invalid.
@@ -51,8 +53,8 @@ pub enum HeaderError {
     /// The time is too early.
     #[error("the time {got} is not later than {expected}")]
     Past {
-        /// The time that the header must exceed: with proof of work the median of the blocks before it, otherwise the
-        /// time of its parent.
+        /// The time that the header must exceed: with proof of work the median of the blocks before
+        /// it, otherwise the time of its parent.
         expected: Time,
         /// The header's time.
         got: Time,
@@ -124,12 +126,17 @@ impl Rule {
     ///
     /// # Panics
     ///
-    /// If the program lacks the engine, or the engine refuses its parameters. [`Chain`](crate::Chain) returns an error.
+    /// If the program lacks the engine, or the engine refuses its parameters.
+    /// [`Chain`](crate::Chain) returns an error.
     pub fn with_version(engine: &EngineParams, version: RulesVersion, lottery: Lottery) -> Self {
         Self::checked(engine, version, lottery).unwrap_or_else(|error| panic!("{error}"))
     }
 
-    pub(crate) fn checked(engine: &EngineParams, version: RulesVersion, lottery: Lottery) -> Result<Self, EngineError> {
+    pub(crate) fn checked(
+        engine: &EngineParams,
+        version: RulesVersion,
+        lottery: Lottery,
+    ) -> Result<Self, EngineError> {
         Ok(match engine {
             EngineParams::Other(params) => Self::Other(OtherRule::new(params)?),
             EngineParams::Pbft(params) => Self::Pbft(PbftRule::new(params.clone())),
@@ -150,10 +157,14 @@ impl Rule {
         }
     }
 
-    /// The seed from which the stakes draw for a child of `parent`, which must be in the tree. Unused unless the chain
-    /// uses proof of stake.
+    /// The seed from which the stakes draw for a child of `parent`, which must be in the tree.
+    /// Unused unless the chain uses proof of stake.
     pub fn seed_after(&self, tree: &BlockTree, parent: &BlockId) -> Bytes<32> {
-        if let Self::Pos(rule) = self { PosEngine::seed_after(rule, tree, parent) } else { parent.0 }
+        if let Self::Pos(rule) = self {
+            PosEngine::seed_after(rule, tree, parent)
+        } else {
+            parent.0
+        }
     }
 
     /// The intended time from one block to the next.
@@ -176,7 +187,12 @@ impl Rule {
     }
 
     /// Checks a header. Its parent must be in the tree.
-    pub fn check(&self, tree: &BlockTree, header: &SharedHeader, now: Time) -> Result<(), HeaderError> {
+    pub fn check(
+        &self,
+        tree: &BlockTree,
+        header: &SharedHeader,
+        now: Time,
+    ) -> Result<(), HeaderError> {
         match self {
             Self::Other(rule) => rule.check(tree, header, now),
             Self::Pbft(rule) => PbftEngine::check_header(rule, tree, header, now),
@@ -185,8 +201,8 @@ impl Rule {
         }
     }
 
-    /// The weight that a header adds to its branch. The heaviest branch wins; of equally heavy branches, the
-    /// first seen.
+    /// The weight that a header adds to its branch. The heaviest branch wins; of equally heavy
+    /// branches, the first seen.
     pub fn weight(&self, header: &SharedHeader) -> U256 {
         match self {
             Self::Other(rule) => rule.erased.weight(header),

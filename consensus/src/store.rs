@@ -1,6 +1,7 @@
 //! The chain's store: all known headers, recent blocks, orphans, and the coins after the tip.
 //!
-//! Blocks are first stored, and then connected one at a time until the best one is the tip ([`reorg`]).
+//! Blocks are first stored, and then connected one at a time until the best one is the tip
+//! ([`reorg`]).
 
 mod block_cache;
 mod disk_coins;
@@ -13,7 +14,8 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use synod_ledger::{
-    Block, BlockId, BlockNode, BlockStatus, BlockTree, NodeIndex, Orphans, Rules, Snapshot, State, StoredStakes,
+    Block, BlockId, BlockNode, BlockStatus, BlockTree, NodeIndex, Orphans, Rules, Snapshot, State,
+    StoredStakes,
 };
 use synod_machine::{Key, Out, Reject, Time};
 
@@ -27,7 +29,8 @@ use crate::{Chain, Limits, Record, Replica, StoredHeader};
 
 /// The chain as a replica stores it.
 ///
-/// The fields that every step reads come first, because the replicas of a large simulation do not fit into a CPU cache.
+/// The fields that every step reads come first, because the replicas of a large simulation do not
+/// fit into a CPU cache.
 #[derive(Debug)]
 pub(crate) struct ChainStore {
     /// The coins after the tip of the active chain.
@@ -39,10 +42,12 @@ pub(crate) struct ChainStore {
     reorg: Reorg,
     /// Blocks that wait for their parent.
     orphans: Orphans,
-    /// Records that are being read from disk for a reorganisation ([`Event::Load`](crate::Event::Load)).
+    /// Records that are being read from disk for a reorganisation
+    /// ([`Event::Load`](crate::Event::Load)).
     pending_reads: BTreeSet<Key>,
     coin_reads: CoinReads,
-    /// How many changes of coins, and how many coins that were read, may be in memory if the coins are on disk.
+    /// How many changes of coins, and how many coins that were read, may be in memory if the coins
+    /// are on disk.
     coins_max: usize,
     /// The number of coins that were read at which some are forgotten.
     loaded_max: usize,
@@ -53,8 +58,8 @@ pub(crate) struct ChainStore {
 }
 
 impl ChainStore {
-    /// Restores the headers, and the coins of the snapshot or else of the genesis. [`next_change`](Self::next_change)
-    /// connects the later blocks on disk again, one by one.
+    /// Restores the headers, and the coins of the snapshot or else of the genesis.
+    /// [`next_change`](Self::next_change) connects the later blocks on disk again, one by one.
     pub(crate) fn restore(
         chain: Arc<Chain>,
         limits: &Limits,
@@ -68,7 +73,10 @@ impl ChainStore {
         let headers = Headers::restore(chain, headers);
         Self {
             reorg: Reorg::new(&state, &headers.tree),
-            tip_index: headers.tree.index_of(&state.tip()).expect("headers are never removed from disk"),
+            tip_index: headers
+                .tree
+                .index_of(&state.tip())
+                .expect("headers are never removed from disk"),
             state,
             headers,
             cache: BlockCache::new(limits.bodies_max, limits.bodies_bytes_max),
@@ -135,20 +143,24 @@ impl ChainStore {
         self.headers.tree.set_status(&id, BlockStatus::Body);
         out.persist(Record::body_key(id), Record::Body(block.clone()));
         self.cache.insert(block);
-        // This block may complete the chains of stored descendants. The headers of these descendants are written again
-        // with their positions in the order of completion, because that order breaks ties.
+        // This block may complete the chains of stored descendants. The headers of these
+        // descendants are written again with their positions in the order of completion, because
+        // that order breaks ties.
         let (mut next, mut pending) = (Some(index), Vec::new());
         while let Some(index) = next.take().or_else(|| pending.pop()) {
             self.headers.persist(index, out);
             let first_child = pending.len();
             let tree = self.tree();
-            pending.extend(tree.children_of(index).filter(|&child| tree.at(child).completed().is_some()));
+            pending.extend(
+                tree.children_of(index).filter(|&child| tree.at(child).completed().is_some()),
+            );
             pending[first_child..].reverse();
         }
     }
 
-    /// Replaces a block's certificate by that of the header in the tree, which was checked. A block's id does not cover
-    /// the certificate, so a peer can send a known block with invalid votes.
+    /// Replaces a block's certificate by that of the header in the tree, which was checked. A
+    /// block's id does not cover the certificate, so a peer can send a known block with invalid
+    /// votes.
     fn with_checked_certificate(&self, index: NodeIndex, block: Block) -> Block {
         match self.tree().at(index).header().seal.certificate() {
             Some(checked) if Some(checked) != block.header().seal.certificate() => {
@@ -168,21 +180,25 @@ impl ChainStore {
 
     /// Asserts that the money supply never exceeds that of the genesis plus the subsidies since.
     ///
-    /// All other invariants are asserted where the data changes: most steps change nothing, and in a simulation of ten
-    /// thousand replicas each additional read misses the CPU cache.
+    /// All other invariants are asserted where the data changes: most steps change nothing, and in
+    /// a simulation of ten thousand replicas each additional read misses the CPU cache.
     pub(crate) fn check(&self) {
         let issued = self.rules().issued(self.state.height());
         let supply_max = self.headers.chain.state().supply().checked_add(issued);
         let supply_max = supply_max.expect("a valid genesis limits all subsidies");
-        assert!(self.state.supply() <= supply_max, "blocks must not create more money than the subsidies allow");
+        assert!(
+            self.state.supply() <= supply_max,
+            "blocks must not create more money than the subsidies allow"
+        );
     }
 }
 
-/// Checks a block's size and Merkle root, before it is stored under its header's id. A failure proves nothing against
-/// the header, because anybody can send a valid header with another body.
+/// Checks a block's size and Merkle root, before it is stored under its header's id. A failure
+/// proves nothing against the header, because anybody can send a valid header with another body.
 ///
-/// The certificate does not count towards the size. Otherwise a faulty primary could fill its proposal to the last
-/// byte, and the validators would decide on a block that is too large once it has its certificate.
+/// The certificate does not count towards the size. Otherwise a faulty primary could fill its
+/// proposal to the last byte, and the validators would decide on a block that is too large once it
+/// has its certificate.
 pub(crate) fn check_size_and_root(block: &Block, rules: &Rules) -> Result<(), Reject> {
     if block.len_without_votes() > rules.params.block_bytes_max as usize {
         return Err(Reject::BlockSize);

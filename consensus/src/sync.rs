@@ -1,7 +1,8 @@
-//! Catching up with neighbours: from which of them headers and blocks are requested, and when the own tip is announced.
+//! Catching up with neighbours: from which of them headers and blocks are requested, and when the
+//! own tip is announced.
 //!
-//! A peer that claims a heavier chain is asked for its headers. A replica then downloads the blocks ([`blocks`]); a
-//! light peer needs the headers only.
+//! A peer that claims a heavier chain is asked for its headers. A replica then downloads the blocks
+//! ([`blocks`]); a light peer needs the headers only.
 
 mod announcements;
 mod blocks;
@@ -30,18 +31,19 @@ use crate::headers::Headers;
 use crate::message::HEADERS_MAX;
 use crate::{ChainTip, Message, Record};
 
-/// The maximum number of peers that are asked for headers at the same time. They usually send the same headers.
+/// The maximum number of peers that are asked for headers at the same time. They usually send the
+/// same headers.
 const HEADER_REQUESTS_MAX: usize = 2;
 /// How often the timeouts of requests are checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// After this time without an answer, a request goes to another peer.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(10);
-/// A gossiped block that lies deeper below the tip than this is neither stored nor forwarded. The value is the number
-/// of blocks after which a coinbase of Bitcoin matures.
+/// A gossiped block that lies deeper below the tip than this is neither stored nor forwarded. The
+/// value is the number of blocks after which a coinbase of Bitcoin matures.
 const STALE_DEPTH: u64 = 100;
 
-/// Whether a gossiped block is too far below the tip to matter. Such blocks cost almost nothing to make. A peer with a
-/// heavier branch announces its tip instead.
+/// Whether a gossiped block is too far below the tip to matter. Such blocks cost almost nothing to
+/// make. A peer with a heavier branch announces its tip instead.
 pub(crate) const fn is_stale(height: Height, tip: Height) -> bool {
     height.0.saturating_add(STALE_DEPTH) < tip.0
 }
@@ -56,10 +58,21 @@ pub(crate) trait Syncing: Protocol<Message = Message, Record = Record> {
     fn catch_up<'a>(&'a mut self, now: Time, out: &'a mut Out<Self>) -> CatchUp<'a, Self>;
 
     /// Checks a header and stores it. Its parent must be known.
-    fn accept_header(&mut self, now: Time, header: &SharedHeader, out: &mut Out<Self>) -> Result<NodeIndex, Reject>;
+    fn accept_header(
+        &mut self,
+        now: Time,
+        header: &SharedHeader,
+        out: &mut Out<Self>,
+    ) -> Result<NodeIndex, Reject>;
 
     /// Accepts the headers of an answer.
-    fn on_headers(&mut self, now: Time, from: PeerId, answer: Vec<SharedHeader>, out: &mut Out<Self>) {
+    fn on_headers(
+        &mut self,
+        now: Time,
+        from: PeerId,
+        answer: Vec<SharedHeader>,
+        out: &mut Out<Self>,
+    ) {
         let mut step = self.catch_up(now, out);
         if let Err(reason) = step.end_headers_request(from, answer.len()) {
             return out.reject(from, reason);
@@ -97,7 +110,9 @@ pub(crate) trait Syncing: Protocol<Message = Message, Record = Record> {
                 Err(Reject::BlockForeignChain)
             } else if !headers.tree.contains(&header.parent) {
                 if last.is_none() {
-                    break; // The sender may answer a request from before this peer restarted with an empty disk.
+                    // The sender may answer a request from before this peer restarted with an empty
+                    // disk.
+                    break;
                 }
                 Err(Reject::Malformed)
             } else {
@@ -130,7 +145,10 @@ impl Downloader {
     /// Whether a request is pending.
     fn is_waiting(&self) -> bool {
         self.requests.is_waiting()
-            || self.neighbours.iter().any(|neighbour| neighbour.rare().headers_requested_at.is_some())
+            || self
+                .neighbours
+                .iter()
+                .any(|neighbour| neighbour.rare().headers_requested_at.is_some())
     }
 
     /// Asserts that the timer is set if a request is pending.
@@ -155,7 +173,8 @@ impl<P: Syncing> CatchUp<'_, P> {
             return;
         }
         let is_requested = |neighbour: &&Neighbour| neighbour.rare().headers_requested_at.is_some();
-        let is_free = self.state.neighbours.iter().filter(is_requested).count() < HEADER_REQUESTS_MAX;
+        let is_free =
+            self.state.neighbours.iter().filter(is_requested).count() < HEADER_REQUESTS_MAX;
         if is_free && !neighbour.is_paused(self.now) {
             self.request_headers(peer);
         }
@@ -164,12 +183,16 @@ impl<P: Syncing> CatchUp<'_, P> {
 
     /// Whether a peer claims a heavier chain with an unknown tip.
     fn claims_heavier_chain(&self, neighbour: &Neighbour) -> bool {
-        // Validators decide on one block for each height. If a peer claims a different block, its headers prove a
-        // safety violation, however light its chain is.
+        // Validators decide on one block for each height. If a peer claims a different block, its
+        // headers prove a safety violation, however light its chain is.
         let is_final = self.headers.chain.rule().proof() == HeaderProof::Finality;
-        let best_weight = || self.state.withheld.best_available(&self.headers.tree).weight().to_be_bytes::<32>();
+        let best_weight =
+            || self.state.withheld.best_available(&self.headers.tree).weight().to_be_bytes::<32>();
         let is_relevant = |claim: &&ChainTip| is_final || claim.work.0 > best_weight();
-        neighbour.unknown_tip().filter(is_relevant).is_some_and(|claim| !self.headers.tree.contains(&claim.tip))
+        neighbour
+            .unknown_tip()
+            .filter(is_relevant)
+            .is_some_and(|claim| !self.headers.tree.contains(&claim.tip))
     }
 
     /// Sets the timer that retries requests, unless it is set.
@@ -186,15 +209,16 @@ impl<P: Syncing> CatchUp<'_, P> {
         self.request_headers_after(peer, locator);
     }
 
-    /// Requests the headers that a peer has after the first block of `locator` that the peer knows. If the peer
-    /// withholds a block, requests that block and no headers.
+    /// Requests the headers that a peer has after the first block of `locator` that the peer knows.
+    /// If the peer withholds a block, requests that block and no headers.
     fn request_headers_after(&mut self, peer: PeerId, locator: Vec<BlockId>) {
         let Some(neighbour) = self.state.neighbours.get_mut(peer) else { return };
         if let Some(id) = withheld::withheld_by(&self.headers.tree, neighbour) {
             return self.request_withheld_block(peer, id);
         }
         let rare = neighbour.rare_mut();
-        if rare.headers_requested_at.is_some() || rare.free_headers > free_headers_max(self.headers) {
+        if rare.headers_requested_at.is_some() || rare.free_headers > free_headers_max(self.headers)
+        {
             return;
         }
         rare.headers_requested_at = Some(self.now);
@@ -202,8 +226,8 @@ impl<P: Syncing> CatchUp<'_, P> {
         self.set_timer();
     }
 
-    /// Ends the request to a peer that has sent `count` headers. A late answer counts: the only link to a better chain may
-    /// be slower than [`ANSWER_TIME_MAX`].
+    /// Ends the request to a peer that has sent `count` headers. A late answer counts: the only
+    /// link to a better chain may be slower than [`ANSWER_TIME_MAX`].
     fn end_headers_request(&mut self, from: PeerId, count: usize) -> Result<(), Reject> {
         let rare = self.state.neighbours.get_mut(from).ok_or(Reject::Unsolicited)?.rare_mut();
         if rare.headers_requested_at.take().is_none() && !core::mem::take(&mut rare.owes_headers) {
@@ -212,9 +236,14 @@ impl<P: Syncing> CatchUp<'_, P> {
         if count > HEADERS_MAX { Err(Reject::TooMany) } else { Ok(()) }
     }
 
-    /// Returns the headers of an answer that may be stored, because their branch has enough work or, with proof of stake,
-    /// weight. Returns `None` if the branch may still show it, and requests more headers.
-    fn with_enough_work(&mut self, from: PeerId, answer: Vec<SharedHeader>) -> Option<Vec<SharedHeader>> {
+    /// Returns the headers of an answer that may be stored, because their branch has enough work
+    /// or, with proof of stake, weight. Returns `None` if the branch may still show it, and
+    /// requests more headers.
+    fn with_enough_work(
+        &mut self,
+        from: PeerId,
+        answer: Vec<SharedHeader>,
+    ) -> Option<Vec<SharedHeader>> {
         let headers = self.headers;
         let (rule, tree) = (headers.chain.rule(), &headers.tree);
         let presync = self.state.neighbours.get_mut(from)?.rare_mut().presync.take();
@@ -231,12 +260,17 @@ impl<P: Syncing> CatchUp<'_, P> {
                 }
                 return Some(answer);
             }
-            Some(presync) if !presync.has_enough_work && presync.last() == first.parent => (presync, &answer[..]),
+            Some(presync) if !presync.has_enough_work && presync.last() == first.parent => {
+                (presync, &answer[..])
+            }
             Some(_) | None => {
-                let known_count = answer.iter().take_while(|header| tree.contains(&header.id())).count();
+                let known_count =
+                    answer.iter().take_while(|header| tree.contains(&header.id())).count();
                 let new = &answer[known_count..];
                 match new.first().and_then(|first| tree.get(&first.parent)) {
-                    Some(parent) if parent.weight() < weight_min => (Presync::new(parent.id(), parent.weight()), new),
+                    Some(parent) if parent.weight() < weight_min => {
+                        (Presync::new(parent.id(), parent.weight()), new)
+                    }
                     // The branch has enough work already, or nothing will be stored.
                     Some(_) | None => return Some(answer),
                 }
@@ -260,11 +294,13 @@ impl<P: Syncing> CatchUp<'_, P> {
         None
     }
 
-    /// Records what an answer says about its sender: which blocks the sender has, and whether the answer supports the
-    /// tip that the sender claimed. `last` is the last accepted header and `new_count` the number of new headers.
+    /// Records what an answer says about its sender: which blocks the sender has, and whether the
+    /// answer supports the tip that the sender claimed. `last` is the last accepted header and
+    /// `new_count` the number of new headers.
     fn rate_answer(&mut self, peer: PeerId, last: Option<NodeIndex>, new_count: u64) {
         let claims_more = |neighbour: &Neighbour| self.claims_heavier_chain(neighbour);
-        let supports_claim = new_count > 0 || !self.state.neighbours.get(peer).is_some_and(claims_more);
+        let supports_claim =
+            new_count > 0 || !self.state.neighbours.get(peer).is_some_and(claims_more);
         let Some(neighbour) = self.state.neighbours.get_mut(peer) else { return };
         if let Some(last) = last {
             neighbour.set_received_tip(last);
@@ -279,26 +315,34 @@ impl<P: Syncing> CatchUp<'_, P> {
         if supports_claim {
             neighbour.clear_failures();
         } else {
-            // The peer is asked again later, and each time after a longer pause: a header whose time lies in the future
-            // may become valid.
+            // The peer is asked again later, and each time after a longer pause: a header whose
+            // time lies in the future may become valid.
             neighbour.note_failure(self.now);
         }
     }
 
-    /// Handles the timer [`Syncing::SYNC`]: gives up the requests that were not answered in time, and sends them to
-    /// other peers.
+    /// Handles the timer [`Syncing::SYNC`]: gives up the requests that were not answered in time,
+    /// and sends them to other peers.
     pub(crate) fn on_timer(&mut self) {
         self.state.is_timer_set = false;
         self.expire_block_requests();
         for neighbour in self.state.neighbours.iter_mut() {
-            if neighbour.rare().headers_requested_at.is_some_and(|start| self.now.since(start) >= ANSWER_TIME_MAX) {
+            if neighbour
+                .rare()
+                .headers_requested_at
+                .is_some_and(|start| self.now.since(start) >= ANSWER_TIME_MAX)
+            {
                 neighbour.rare_mut().headers_requested_at = None;
                 neighbour.rare_mut().owes_headers = true;
                 neighbour.note_failure(self.now);
             }
         }
         self.detect_withheld_blocks();
-        self.state.neighbours.peers().into_iter().for_each(|peer| self.request_headers_if_behind(peer));
+        self.state
+            .neighbours
+            .peers()
+            .into_iter()
+            .for_each(|peer| self.request_headers_if_behind(peer));
         self.request_blocks();
         if self.state.is_waiting() {
             self.set_timer();
@@ -306,8 +350,8 @@ impl<P: Syncing> CatchUp<'_, P> {
     }
 }
 
-/// How many new headers a peer may send over one connection where they cost nothing to make. An honest branch with more
-/// weight is unlikely to be twice as long as ours.
+/// How many new headers a peer may send over one connection where they cost nothing to make. An
+/// honest branch with more weight is unlikely to be twice as long as ours.
 fn free_headers_max(headers: &Headers) -> u64 {
     2 * headers.tree.best_header().height().0.saturating_add(HEADERS_MAX as u64)
 }

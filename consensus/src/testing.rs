@@ -1,4 +1,5 @@
-//! Shared by the tests of this crate: keys, a chain, blocks on it, a single peer, and a peer with neighbours.
+//! Shared by the tests of this crate: keys, a chain, blocks on it, a single peer, and a peer with
+//! neighbours.
 
 pub(crate) mod neighbourhood;
 pub(crate) mod test_peer;
@@ -9,8 +10,9 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use synod_ledger::{
-    Address, Amount, Balance, Block, Certificate, Coin, Coinbase, CompactTarget, Engine, Genesis, Header, LedgerParams,
-    OutPoint, Output, PaymentBuilder, PowParams, Retarget, Seal, SecretKey, Signatures, State, Tx, U256,
+    Address, Amount, Balance, Block, Certificate, Coin, Coinbase, CompactTarget, Engine, Genesis,
+    Header, LedgerParams, OutPoint, Output, PaymentBuilder, PowParams, Retarget, Seal, SecretKey,
+    Signatures, State, Tx, U256,
 };
 use synod_machine::{Bytes, Time};
 
@@ -28,7 +30,8 @@ pub(crate) fn address(user: u8) -> Address {
     key(user).address()
 }
 
-/// The genesis of a proof-of-work chain. Each user owns 40,000 units in forty coins, and the subsidy is 50 units.
+/// The genesis of a proof-of-work chain. Each user owns 40,000 units in forty coins, and the
+/// subsidy is 50 units.
 pub(crate) fn genesis() -> Genesis {
     let balance = |user: u8| Balance {
         name: user.to_string(),
@@ -88,7 +91,11 @@ pub(crate) fn coin(state: &State, user: u8, index: usize) -> (OutPoint, Coin) {
 pub(crate) fn pay(chain: &Chain, user: u8, coin: (OutPoint, Coin), to: u8, amount: u64) -> Tx {
     let owner = key(user);
     let builder = PaymentBuilder::new(chain.rules().chain).spend(coin.0, coin.1, &owner);
-    builder.pay(address(to), Amount(amount)).fee(Amount(1)).build(owner.address()).expect("the coin covers the payment")
+    builder
+        .pay(address(to), Amount(amount))
+        .fee(Amount(1))
+        .build(owner.address())
+        .expect("the coin covers the payment")
 }
 
 /// The coin that output `index` of `tx` creates if the next block after `state` contains `tx`.
@@ -118,17 +125,22 @@ impl Branch {
         Self { draw, ..self.clone() }
     }
 
-    /// The next block, one second after the last one, after a `change` that usually makes it invalid. User 9 is the miner.
-    /// The Merkle root is correct unless `change` sets another root, and so are the votes of validators. The branch is not
-    /// extended.
-    pub(crate) fn changed_block(&self, payments: &[Tx], change: impl FnOnce(&mut Header, &mut Coinbase)) -> Block {
+    /// The next block, one second after the last one, after a `change` that usually makes it
+    /// invalid. User 9 is the miner. The Merkle root is correct unless `change` sets another root,
+    /// and so are the votes of validators. The branch is not extended.
+    pub(crate) fn changed_block(
+        &self,
+        payments: &[Tx],
+        change: impl FnOnce(&mut Header, &mut Coinbase),
+    ) -> Block {
         let (rules, height) = (self.chain.rules(), self.state.height().next());
         let amount = Amount(rules.subsidy(height).0 + payments.len() as u64);
         let outputs = alloc::vec![Output::plain(amount, address(9))];
         let mut coinbase = Coinbase { chain: rules.chain, height, extra: self.draw, outputs };
         let root = Block::root_of(&coinbase, payments);
         let (parent, time) = (self.state.tip(), self.time + Duration::from_secs(1));
-        // On a chain of stake, different branches have different minters, so that nobody signs two blocks of one height.
+        // On a chain of stake, different branches have different minters, so that nobody signs two
+        // blocks of one height.
         let minter = key(1 + self.draw as u8);
         let seal = match self.chain.rule() {
             Rule::Other(_) => Seal::Other { data: Vec::new(), certificate: Certificate::none() },
@@ -145,7 +157,11 @@ impl Branch {
             header = header.signed(&minter);
         }
         let block = Block::new(header, coinbase, payments.to_vec());
-        if self.chain.pbft().is_some() { block.with_certificate(votes(&block, &[0, 1, 2])) } else { block }
+        if self.chain.pbft().is_some() {
+            block.with_certificate(votes(&block, &[0, 1, 2]))
+        } else {
+            block
+        }
     }
 
     /// Extends the branch by a block with these payments, each of which has a fee of one.
@@ -162,14 +178,19 @@ impl Branch {
     }
 }
 
-/// A peer's claim that `block` is its tip, on the chain of [`genesis`], where the work of each block is 2.
+/// A peer's claim that `block` is its tip, on the chain of [`genesis`], where the work of each
+/// block is 2.
 pub(crate) fn claim(block: &Block) -> Message {
     claim_with_work(block, U256::from(2 * block.height().0))
 }
 
 /// A peer's claim that `block` is its tip, and that the chain up to this block has `work` in total.
 pub(crate) fn claim_with_work(block: &Block, work: U256) -> Message {
-    Message::Tip(ChainTip { tip: block.id(), height: block.height(), work: Bytes(work.to_be_bytes()) })
+    Message::Tip(ChainTip {
+        tip: block.id(),
+        height: block.height(),
+        work: Bytes(work.to_be_bytes()),
+    })
 }
 
 pub(crate) fn headers(blocks: &[Block]) -> Message {

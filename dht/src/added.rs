@@ -1,7 +1,8 @@
 //! Overlays and searches that a program adds: [`Overlay`] has all that a peer asks of one.
 //!
-//! Such a protocol knows other peers by their [`Id`] alone. The peer keeps their addresses, and sends them along with every
-//! message that has an id in it. It also keeps the shared items, ends searches, and fetches what they have found.
+//! Such a protocol knows other peers by their [`Id`] alone. The peer keeps their addresses, and
+//! sends them along with every message that has an id in it. It also keeps the shared items, ends
+//! searches, and fetches what they have found.
 
 mod host;
 mod message;
@@ -31,7 +32,8 @@ pub trait Overlay: Debug + Default + Send + Sync + 'static {
     /// Its name and what it promises.
     const ABOUT: About;
 
-    /// What peers send to each other: an enum, whose variants name the kinds of messages. One may take 64 KiB.
+    /// What peers send to each other: an enum, whose variants name the kinds of messages. One may
+    /// take 64 KiB.
     type Message: Serialize + DeserializeOwned + Debug;
     /// The names of its timers. Each name has at most one deadline.
     type Timer: Copy + Ord + Debug + Send + Sync;
@@ -49,7 +51,8 @@ pub struct About {
     pub summary: &'static str,
     /// The kinds of messages that belong to searches. Comparisons count all others as upkeep.
     pub search_messages: &'static [&'static str],
-    /// Whether a search finds every holder, once the network has been without faults for 100 s. The swarm checks that.
+    /// Whether a search finds every holder, once the network has been without faults for 100 s. The
+    /// swarm checks that.
     pub is_exhaustive: bool,
 }
 
@@ -64,7 +67,8 @@ impl About {
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Event<O: Overlay> {
-    /// The user searches. The search ends when it has enough hits, after [`SEARCH_TIME_MAX`], or by [`Context::end`].
+    /// The user searches. The search ends when it has enough hits, after [`SEARCH_TIME_MAX`], or by
+    /// [`Context::end`].
     Find(SearchId, Question),
     /// A peer cannot be reached.
     Lost(Id),
@@ -132,7 +136,12 @@ impl<'a, O: Overlay> Context<'a, O> {
 
     /// Those that answer a question, but no more than a user looks at.
     pub fn matches(&self, question: &Question) -> Vec<Item> {
-        self.items.iter().filter(|item| question.is_answered_by(item)).take(HITS_MAX).cloned().collect()
+        self.items
+            .iter()
+            .filter(|item| question.is_answered_by(item))
+            .take(HITS_MAX)
+            .cloned()
+            .collect()
     }
 
     /// Sends a message to peers that this one has met, or that a message has named. It may be lost.
@@ -150,8 +159,8 @@ impl<'a, O: Overlay> Context<'a, O> {
         self.outputs.push(Output::Timer(timer, None));
     }
 
-    /// Reports a hit of this peer's search, which took this many hops. Hits that repeat, come too late or do not answer the
-    /// question are ignored.
+    /// Reports a hit of this peer's search, which took this many hops. Hits that repeat, come too
+    /// late or do not answer the question are ignored.
     pub fn found(&mut self, search: SearchId, holder: Id, item: Item, hops: u16) {
         self.outputs.push(Output::Found(search, holder, item, hops));
     }
@@ -189,8 +198,11 @@ impl Debug for OverlayType {
 ///
 /// If its name is taken, or has other characters than lower-case letters, digits and `-`.
 pub fn register<O: Overlay>() -> &'static OverlayType {
-    let make =
-        || OverlayType { about: O::ABOUT, kinds: wire::variant_names::<O::Message>(), create: host::create::<O> };
+    let make = || OverlayType {
+        about: O::ABOUT,
+        kinds: wire::variant_names::<O::Message>(),
+        create: host::create::<O>,
+    };
     OVERLAYS.add::<O>(O::ABOUT.name, &RESERVED, make)
 }
 
@@ -205,6 +217,7 @@ pub fn find(name: &str) -> Option<&'static OverlayType> {
 }
 
 /// The names of the built-in overlays, and the words that options have beside them.
-pub const RESERVED: [&str; 8] = ["all", "chord", "flood", "index", "kademlia", "kademlia-lab", "none", "superpeer"];
+pub const RESERVED: [&str; 8] =
+    ["all", "chord", "flood", "index", "kademlia", "kademlia-lab", "none", "superpeer"];
 
 static OVERLAYS: Registry<OverlayType> = Registry::new();

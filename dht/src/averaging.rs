@@ -1,10 +1,12 @@
-//! Push-pull averaging: every peer's value converges to the mean of all peers' values (Jelasity, Montresor and Babaoglu
-//! 2005, "Gossip-based aggregation in large dynamic networks", Figure 1 and section 2).
+//! Push-pull averaging: every peer's value converges to the mean of all peers' values (Jelasity,
+//! Montresor and Babaoglu 2005, "Gossip-based aggregation in large dynamic networks", Figure 1 and
+//! section 2).
 //!
-//! In each period a peer sends its value to a random partner, and both set their values to the mean. The paper assumes
-//! that an exchange is atomic. Here messages take time, so the partner does not answer with its value but with the
-//! amount that it transfers, which is half of the difference. Even if other exchanges happen in between, the sum of all
-//! values and of all amounts in transit stays the same. Values are integers, in a unit that the host chooses.
+//! In each period a peer sends its value to a random partner, and both set their values to the
+//! mean. The paper assumes that an exchange is atomic. Here messages take time, so the partner does
+//! not answer with its value but with the amount that it transfers, which is half of the
+//! difference. Even if other exchanges happen in between, the sum of all values and of all amounts
+//! in transit stays the same. Values are integers, in a unit that the host chooses.
 
 use core::time::Duration;
 
@@ -16,11 +18,13 @@ use crate::gossip::{NEIGHBOURS_MAX, NeighbourList, Record};
 /// The parameters of averaging.
 #[derive(Clone, Debug)]
 pub struct Params {
-    /// This peer's initial value, from -2^62 to 2^62. Its unit should be fine enough for rounding not to matter.
+    /// This peer's initial value, from -2^62 to 2^62. Its unit should be fine enough for rounding
+    /// not to matter.
     pub value: i64,
     /// The peers to exchange values with.
     pub partners: Partners,
-    /// The time between two exchanges that this peer starts. The first starts at a random time in the first period.
+    /// The time between two exchanges that this peer starts. The first starts at a random time in
+    /// the first period.
     pub period: Duration,
     /// The source of the seed for this peer's random choices.
     pub rng: Rng,
@@ -32,7 +36,8 @@ pub struct Params {
 pub enum Partners {
     /// The connected peers.
     Links,
-    /// All other peers of a simulation, without a list of neighbours. `peers` is at least 2 and includes `own`.
+    /// All other peers of a simulation, without a list of neighbours. `peers` is at least 2 and
+    /// includes `own`.
     World { own: PeerId, peers: u32 },
 }
 
@@ -57,7 +62,8 @@ pub enum Timer {
 /// A message of an exchange.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Message {
-    /// The answer to `Push`: the amount that the sender took off its own value, to be added to the receiver's.
+    /// The answer to `Push`: the amount that the sender took off its own value, to be added to the
+    /// receiver's.
     Pull(i64),
     /// The sender's value.
     Push(i64),
@@ -86,9 +92,9 @@ pub struct Averaging {
     rng: SplitMix64,
 }
 
-/// A small generator for the choice of partners: SplitMix64 (Steele, Lea and Flood 2014, "Fast splittable pseudorandom
-/// number generators", Figure 17). The choice need not be unpredictable, and this generator takes 8 bytes, while an
-/// [`Rng`] takes five cache lines.
+/// A small generator for the choice of partners: SplitMix64 (Steele, Lea and Flood 2014, "Fast
+/// splittable pseudorandom number generators", Figure 17). The choice need not be unpredictable,
+/// and this generator takes 8 bytes, while an [`Rng`] takes five cache lines.
 #[derive(Clone, Copy, Debug)]
 struct SplitMix64(u64);
 
@@ -115,7 +121,9 @@ impl Averaging {
     fn on_exchange(&mut self, now: Time, out: &mut Out<Self>) {
         out.set(Timer::Exchange, now + self.period);
         let partner = match self.partners {
-            Partners::Links => self.neighbours.get(self.rng.below(self.neighbours.len() as u64) as usize).copied(),
+            Partners::Links => {
+                self.neighbours.get(self.rng.below(self.neighbours.len() as u64) as usize).copied()
+            }
             Partners::World { own, peers } => {
                 let drawn = self.rng.below(u64::from(peers) - 1) as u32;
                 Some(PeerId(if drawn < own.0 { drawn } else { drawn + 1 }))
@@ -127,7 +135,8 @@ impl Averaging {
     }
 
     fn on_push(&mut self, from: PeerId, value: i64, out: &mut Out<Self>) {
-        // The difference needs 128 bits, because a faulty peer may send any value. Half of it fits into 64 bits.
+        // The difference needs 128 bits, because a faulty peer may send any value. Half of it fits
+        // into 64 bits.
         let transferred = ((i128::from(self.value) - i128::from(value)) / 2) as i64;
         self.value = self.value.saturating_sub(transferred);
         out.send(from, Message::Pull(transferred));
@@ -149,7 +158,13 @@ impl Protocol for Averaging {
         if let Partners::World { peers, .. } = partners {
             assert!(peers >= 2, "averaging needs at least two peers");
         }
-        Self { value, period, partners, neighbours: NeighbourList::new(), rng: SplitMix64(rng.next_u64()) }
+        Self {
+            value,
+            period,
+            partners,
+            neighbours: NeighbourList::new(),
+            rng: SplitMix64(rng.next_u64()),
+        }
     }
 
     fn start(&mut self, now: Time, out: &mut Out<Self>) {
@@ -160,8 +175,12 @@ impl Protocol for Averaging {
     fn handle(&mut self, now: Time, input: Input<Self>, out: &mut Out<Self>) {
         match input {
             Input::Command(Command::Add(amount)) => self.value = self.value.saturating_add(amount),
-            Input::Message { message: Message::Pull(amount), .. } => self.value = self.value.saturating_add(amount),
-            Input::Message { from, message: Message::Push(value) } => self.on_push(from, value, out),
+            Input::Message { message: Message::Pull(amount), .. } => {
+                self.value = self.value.saturating_add(amount)
+            }
+            Input::Message { from, message: Message::Push(value) } => {
+                self.on_push(from, value, out)
+            }
             Input::PeerDown(peer) => self.neighbours.remove(peer),
             Input::PeerUp(peer) => {
                 if self.partners == Partners::Links {
@@ -174,11 +193,15 @@ impl Protocol for Averaging {
 
     /// 1. The number of neighbours is bounded.
     fn check(&self) {
-        assert!(self.neighbours.len() <= NEIGHBOURS_MAX, "there must be at most {NEIGHBOURS_MAX} neighbours");
+        assert!(
+            self.neighbours.len() <= NEIGHBOURS_MAX,
+            "there must be at most {NEIGHBOURS_MAX} neighbours"
+        );
     }
 }
 
-/// The largest absolute value that a peer may start with. The difference between two such values fits into 64 bits.
+/// The largest absolute value that a peer may start with. The difference between two such values
+/// fits into 64 bits.
 const VALUE_MAX: u64 = 1 << 62;
 
 #[cfg(test)]
@@ -194,7 +217,10 @@ mod tests {
 
     fn averaging(value: i64, partners: Partners) -> Averaging {
         let period = Duration::from_secs(1);
-        Averaging::restore(Params { value, partners, period, rng: Rng::new(1, 0, "averaging") }, core::iter::empty())
+        Averaging::restore(
+            Params { value, partners, period, rng: Rng::new(1, 0, "averaging") },
+            core::iter::empty(),
+        )
     }
 
     #[test]
@@ -202,7 +228,11 @@ mod tests {
         assert_encodings([
             (Message::Push(-1), "average_push", vec![1, 1]),
             (Message::Pull(-126), "average_pull", vec![0, 251, 251, 0]),
-            (Message::Push(i64::MIN), "average_push", vec![1, 253, 255, 255, 255, 255, 255, 255, 255, 255]),
+            (
+                Message::Push(i64::MIN),
+                "average_push",
+                vec![1, 253, 255, 255, 255, 255, 255, 255, 255, 255],
+            ),
         ]);
     }
 
@@ -232,7 +262,10 @@ mod tests {
             step(&mut averaging, NOW, message_from(3, Message::Push(extreme)));
             step(&mut averaging, NOW, message_from(3, Message::Pull(extreme)));
         }
-        assert!(averaging.value() <= 0, "the value must not be positive after `i64::MIN` was added");
+        assert!(
+            averaging.value() <= 0,
+            "the value must not be positive after `i64::MIN` was added"
+        );
     }
 
     #[test]
@@ -240,13 +273,21 @@ mod tests {
         let mut averaging = averaging(10, Partners::Links);
         let mut out = Out::new();
         averaging.start(NOW, &mut out);
-        let Some(Effect::Set { timer: Timer::Exchange, at }) = out.drain().next() else { panic!("no timer was set") };
-        assert!(at >= NOW && at < Time::from_secs(2), "the first exchange must be in the first period, not at {at}");
+        let Some(Effect::Set { timer: Timer::Exchange, at }) = out.drain().next() else {
+            panic!("no timer was set")
+        };
+        assert!(
+            at >= NOW && at < Time::from_secs(2),
+            "the first exchange must be in the first period, not at {at}"
+        );
         let next = "set Exchange at 2.000000000s";
         assert_eq!(step(&mut averaging, NOW, Input::Timer(Timer::Exchange)), [next]);
         step(&mut averaging, NOW, Input::PeerUp(PeerId(8)));
         step(&mut averaging, NOW, Input::PeerUp(PeerId(8)));
-        assert_eq!(step(&mut averaging, NOW, Input::Timer(Timer::Exchange)), [next, "send to p8: Push(10)"]);
+        assert_eq!(
+            step(&mut averaging, NOW, Input::Timer(Timer::Exchange)),
+            [next, "send to p8: Push(10)"]
+        );
         step(&mut averaging, NOW, Input::PeerDown(PeerId(8)));
         assert_eq!(step(&mut averaging, NOW, Input::Timer(Timer::Exchange)), [next]);
     }
@@ -261,7 +302,10 @@ mod tests {
             drawn[to.0 as usize] += 1;
         }
         assert_eq!(drawn[2], 0, "a peer must never exchange with itself");
-        assert!(drawn.iter().filter(|&&count| (900..1_100).contains(&count)).count() == 4, "{drawn:?}");
+        assert!(
+            drawn.iter().filter(|&&count| (900..1_100).contains(&count)).count() == 4,
+            "{drawn:?}"
+        );
     }
 
     #[test]

@@ -1,20 +1,23 @@
 //! Chord: a ring on which the owner of any key is found in about ½·log2 N hops among N nodes.
 //!
 //! Comments cite these papers:
-//! - *SIGCOMM*: Stoica, Morris, Karger, Kaashoek and Balakrishnan, "Chord: a scalable peer-to-peer lookup service for
-//!   internet applications", SIGCOMM 2001.
+//! - *SIGCOMM*: Stoica, Morris, Karger, Kaashoek and Balakrishnan, "Chord: a scalable peer-to-peer
+//!   lookup service for internet applications", SIGCOMM 2001.
 //! - *ToN*: the same with Liben-Nowell and Dabek, IEEE/ACM Transactions on Networking, 2003.
 //! - *Zave*: "Reasoning about identifier spaces: how to make Chord correct", 2017.
 //!
-//! A node knows its predecessor, a list of successors, and fingers at distances of powers of two. It maintains them by
-//! Zave's rules, which she proves correct. A node adopts a successor only after that successor has answered, and adopts
-//! the successor list in the answer with it. It replaces its predecessor only by a nearer node, or if the predecessor
-//! has failed. The proof requires a stable base: nodes that never leave or fail, one more than a successor list holds.
-//! Smaller rings and rings that were split are repaired by a mechanism of this implementation (`merge.rs`).
+//! A node knows its predecessor, a list of successors, and fingers at distances of powers of two.
+//! It maintains them by Zave's rules, which she proves correct. A node adopts a successor only
+//! after that successor has answered, and adopts the successor list in the answer with it. It
+//! replaces its predecessor only by a nearer node, or if the predecessor has failed. The proof
+//! requires a stable base: nodes that never leave or fail, one more than a successor list holds.
+//! Smaller rings and rings that were split are repaired by a mechanism of this implementation
+//! (`merge.rs`).
 //!
-//! The entries under a key are replicated on its owner and the following nodes (ToN, section IV-E.3). Owners regularly
-//! offer the entries to their replicas, and nodes offer entries that do not belong to them to the owner. Entries are
-//! on disk and never expire, except provider records, which are soft state.
+//! The entries under a key are replicated on its owner and the following nodes (ToN, section
+//! IV-E.3). Owners regularly offer the entries to their replicas, and nodes offer entries that do
+//! not belong to them to the owner. Entries are on disk and never expire, except provider records,
+//! which are soft state.
 
 mod api;
 mod fingers;
@@ -32,7 +35,9 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use synod_machine::{CompactRng, Input, Key, Out, PeerId, PrefetchHint, Protocol, Reject, Time, cache_lines};
+use synod_machine::{
+    CompactRng, Input, Key, Out, PeerId, PrefetchHint, Protocol, Reject, Time, cache_lines,
+};
 
 pub use self::api::{Command, Event, LookupStyle, Params, Timer};
 use self::fingers::FixFingers;
@@ -41,7 +46,9 @@ use self::join::Joining;
 pub use self::lookup::{HOST_REQUESTS_MAX, LOOKUP_MESSAGES_MAX};
 use self::lookup::{Lookup, OWN_LOOKUPS_MAX};
 pub use self::merge::LOST_NODES_MAX;
-pub use self::message::{AVOIDED_MAX, FINGERS_SENT_MAX, HOPS_MAX, Message, OFFERED_MAX, Record, SUCCESSORS_MAX};
+pub use self::message::{
+    AVOIDED_MAX, FINGERS_SENT_MAX, HOPS_MAX, Message, OFFERED_MAX, Record, SUCCESSORS_MAX,
+};
 use self::recursive::{Route, Routed};
 use self::ring::Ring;
 use self::stabilise::{RoundState, Stable};
@@ -140,12 +147,14 @@ impl Chord {
         self.ring.predecessor()
     }
 
-    /// Returns the successor list, the nearest node first. It is empty if the node is alone on its ring.
+    /// Returns the successor list, the nearest node first. It is empty if the node is alone on its
+    /// ring.
     pub fn successors(&self) -> &[Node] {
         self.ring.successors()
     }
 
-    /// Returns the distinct fingers, the nearest first. Finger i is the first of them at a distance of 2^i or more.
+    /// Returns the distinct fingers, the nearest first. Finger i is the first of them at a distance
+    /// of 2^i or more.
     pub fn fingers(&self) -> &[Node] {
         self.ring.fingers()
     }
@@ -162,11 +171,15 @@ impl Chord {
 
     fn on_command(&mut self, now: Time, command: Command, out: &mut Out<Self>) {
         match command {
-            Command::Get { query, key, quorum } => self.read(now, query, Read::first(key, quorum), out),
+            Command::Get { query, key, quorum } => {
+                self.read(now, query, Read::first(key, quorum), out)
+            }
             Command::Join { via } => self.on_join(now, via, out),
             Command::Leave => self.on_leave_command(now, out),
             Command::Lookup { query, key, style } => self.on_lookup(now, query, key, style, out),
-            Command::Put { query, key, entry, quorum } => self.on_put(now, query, key, entry, quorum, out),
+            Command::Put { query, key, entry, quorum } => {
+                self.on_put(now, query, key, entry, quorum, out)
+            }
         }
     }
 
@@ -174,16 +187,24 @@ impl Chord {
         match message {
             Message::Between { node } => self.on_between(now, from, node, out),
             Message::Fetch { number, key } => self.on_fetch(now, from, number, key, None, out),
-            Message::FetchAfter { number, key, after } => self.on_fetch(now, from, number, key, Some(after), out),
-            Message::Fetched { number, entries } => self.on_fetched(now, from, number, entries, out),
+            Message::FetchAfter { number, key, after } => {
+                self.on_fetch(now, from, number, key, Some(after), out)
+            }
+            Message::Fetched { number, entries } => {
+                self.on_fetched(now, from, number, entries, out)
+            }
             Message::Hello { node } => self.on_hello(now, from, node, out),
             Message::Helpless { number } => self.on_helpless(now, from, number, out),
             Message::Leave => self.on_leave(now, from, out),
             Message::Next { number, node } => self.on_next(now, from, number, node, out),
             Message::Offer { number, keys } => self.on_offer(from, number, &keys, out),
-            Message::Owner { number, node, more } => self.on_owner(now, from, number, node, more, out),
+            Message::Owner { number, node, more } => {
+                self.on_owner(now, from, number, node, more, out)
+            }
             Message::Ping { number } => self.on_ping(from, number, out),
-            Message::Pong { number, predecessor } => self.on_pong(now, from, number, predecessor, out),
+            Message::Pong { number, predecessor } => {
+                self.on_pong(now, from, number, predecessor, out)
+            }
             Message::Route { token, origin, key, count, hops } => {
                 self.on_route(from, Route { token, origin, key, count, hops }, out);
             }
@@ -194,9 +215,15 @@ impl Chord {
             Message::Stable { number, version, predecessor, successors } => {
                 self.on_stable(now, from, number, Stable { version, predecessor, successors }, out);
             }
-            Message::Stabilise { number, node, seen } => self.on_stabilise(now, from, number, node, seen, out),
-            Message::Step { number, key, count, avoid } => self.on_step(from, number, key, count, &avoid, out),
-            Message::Store { number, key, entries } => self.on_store(now, from, number, key, &entries, out),
+            Message::Stabilise { number, node, seen } => {
+                self.on_stabilise(now, from, number, node, seen, out)
+            }
+            Message::Step { number, key, count, avoid } => {
+                self.on_step(from, number, key, count, &avoid, out)
+            }
+            Message::Store { number, key, entries } => {
+                self.on_store(now, from, number, key, &entries, out)
+            }
             Message::Stored { number, kept } => self.on_stored(now, from, number, kept, out),
             Message::Table { number } => self.on_table(from, number, out),
             Message::Tabled { number, fingers } => self.on_tabled(now, from, number, &fingers, out),
@@ -247,7 +274,8 @@ impl Chord {
     }
 
     fn on_peer_down(&mut self, now: Time, peer: PeerId, out: &mut Out<Self>) {
-        // The first of these calls removes the peer from all tables, so that no new request is sent to it.
+        // The first of these calls removes the peer from all tables, so that no new request is sent
+        // to it.
         for _ in 0..self.requests.all().len() {
             let Some(request) = self.requests.pop_to(peer) else { return };
             self.on_unanswered(now, &request, false, out);
@@ -255,13 +283,23 @@ impl Chord {
     }
 
     /// A request was not answered: either it timed out, or its receiver cannot be reached.
-    fn on_unanswered(&mut self, now: Time, request: &Request, timed_out: bool, out: &mut Out<Self>) {
-        // Three kinds of request are sent a second time, because a lost message must change neither the ring nor the
-        // owner that a lookup returns.
+    fn on_unanswered(
+        &mut self,
+        now: Time,
+        request: &Request,
+        timed_out: bool,
+        out: &mut Out<Self>,
+    ) {
+        // Three kinds of request are sent a second time, because a lost message must change neither
+        // the ring nor the owner that a lookup returns.
         if timed_out && request.retries == 0 {
             match request.kind {
-                RequestKind::PingOwner(lookup) => return self.retry_owner(now, lookup, request.node, out),
-                RequestKind::PingPredecessor => return self.ping_predecessor(now, request.node, 1, out),
+                RequestKind::PingOwner(lookup) => {
+                    return self.retry_owner(now, lookup, request.node, out);
+                }
+                RequestKind::PingPredecessor => {
+                    return self.ping_predecessor(now, request.node, 1, out);
+                }
                 RequestKind::Stabilise => return self.stabilise(now, request.node, 1, out),
                 RequestKind::CheckFinger
                 | RequestKind::Fetch(_)
@@ -282,7 +320,13 @@ impl Chord {
     }
 
     /// A request failed: either it was not answered (`is_unanswered`), or the answer did not help.
-    fn on_request_failed(&mut self, now: Time, request: &Request, is_unanswered: bool, out: &mut Out<Self>) {
+    fn on_request_failed(
+        &mut self,
+        now: Time,
+        request: &Request,
+        is_unanswered: bool,
+        out: &mut Out<Self>,
+    ) {
         let node = request.node;
         match request.kind {
             RequestKind::CheckFinger => self.on_finger_failed(now, node, out),
@@ -326,7 +370,8 @@ impl Protocol for Chord {
         let version = params.rng.next_u64() as u32;
         let mut store = Store::default();
         for (key, Record(entries)) in disk {
-            let lease = Lease { expires_at: Time::MAX, replicas: params.replicas, sender: params.own.peer };
+            let lease =
+                Lease { expires_at: Time::MAX, replicas: params.replicas, sender: params.own.peer };
             entries.iter().for_each(|entry| _ = store.put(key.name.into(), entry, lease));
         }
         Self {
@@ -388,9 +433,10 @@ impl Protocol for Chord {
     }
 
     /// Asserts these invariants:
-    /// 1. The successor list is in ring order, without duplicates and without the node itself, and not longer than
-    ///    configured (Zave's NoDuplicates and OrderedSuccessorLists).
-    /// 2. Fingers are in ring order, and for each i at most one has a distance from 2^i up to 2^(i+1).
+    /// 1. The successor list is in ring order, without duplicates and without the node itself, and
+    ///    not longer than configured (Zave's NoDuplicates and OrderedSuccessorLists).
+    /// 2. Fingers are in ring order, and for each i at most one has a distance from 2^i up to
+    ///    2^(i+1).
     /// 3. A node is not its own predecessor.
     /// 4. A node outside the ring has no successors.
     /// 5. A timer is set for each pending request.
@@ -398,12 +444,25 @@ impl Protocol for Chord {
     fn check(&self) {
         self.ring.check();
         if let State::Outside = self.state {
-            assert!(self.ring.successors().is_empty(), "a node outside the ring must have no successors");
+            assert!(
+                self.ring.successors().is_empty(),
+                "a node outside the ring must have no successors"
+            );
         }
         self.requests.check();
-        assert!(self.lookups.len() <= HOST_REQUESTS_MAX + OWN_LOOKUPS_MAX, "too many lookups: {}", self.lookups.len());
-        assert!(self.handover.transfer_count() <= TRANSFERS_MAX, "there must be at most {TRANSFERS_MAX} transfers");
-        assert!(self.lost.len() <= LOST_NODES_MAX, "there must be at most {LOST_NODES_MAX} lost nodes");
+        assert!(
+            self.lookups.len() <= HOST_REQUESTS_MAX + OWN_LOOKUPS_MAX,
+            "too many lookups: {}",
+            self.lookups.len()
+        );
+        assert!(
+            self.handover.transfer_count() <= TRANSFERS_MAX,
+            "there must be at most {TRANSFERS_MAX} transfers"
+        );
+        assert!(
+            self.lost.len() <= LOST_NODES_MAX,
+            "there must be at most {LOST_NODES_MAX} lost nodes"
+        );
         self.store.check();
     }
 }

@@ -1,7 +1,8 @@
 //! Deprecated names of exported items, for programs that were written against them.
 //!
-//! Each submodule belongs to the module of the same name, which re-exports it; [`root`] belongs to the crate's root.
-//! Traits and tuple structs are re-exported without a warning, because Rust has no deprecated alias for them.
+//! Each submodule belongs to the module of the same name, which re-exports it; [`root`] belongs to
+//! the crate's root. Traits and tuple structs are re-exported without a warning, because Rust has
+//! no deprecated alias for them.
 
 use crate::Chord;
 use crate::overlay::{Distance, Id, Node};
@@ -101,7 +102,8 @@ pub(crate) mod gossip {
 /// Names in [`kademlia`](crate::kademlia).
 pub(crate) mod kademlia {
     use crate::kademlia::{
-        BucketContact, HANDOVER_ENTRIES_MAX, HOST_REQUESTS_MAX, LOOKUP_REQUESTS_MAX, PENDING_REQUESTS_MAX, StoredEntry,
+        BucketContact, HANDOVER_ENTRIES_MAX, HOST_REQUESTS_MAX, LOOKUP_REQUESTS_MAX,
+        PENDING_REQUESTS_MAX, StoredEntry,
     };
 
     /// The maximum number of entries that a new contact is sent at once.
@@ -120,7 +122,8 @@ pub(crate) mod kademlia {
     pub use super::chord::KEYS_MAX;
     /// The maximum number of bytes of all stored values together.
     #[deprecated(note = "follows from `overlay::STORED_MAX`")]
-    pub const VALUES_BYTES_MAX: usize = crate::overlay::STORED_MAX * crate::overlay::ENTRY_BYTES_MAX;
+    pub const VALUES_BYTES_MAX: usize =
+        crate::overlay::STORED_MAX * crate::overlay::ENTRY_BYTES_MAX;
     /// A contact in a k-bucket.
     #[deprecated(note = "renamed to `BucketContact`")]
     pub type Contact = BucketContact;

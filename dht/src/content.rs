@@ -1,11 +1,12 @@
-//! The exchange of content: downloads items from the peers that have them, and serves the items that this peer shares.
+//! The exchange of content: downloads items from the peers that have them, and serves the items
+//! that this peer shares.
 //!
-//! An *item* describes some content by name, keywords, hash and length. The peers that have the content are the item's
-//! *holders*, which overlays and searches find. A download tries one holder after the other, requests the content
-//! piece by piece, and checks it against the item's hash.
+//! An *item* describes some content by name, keywords, hash and length. The peers that have the
+//! content are the item's *holders*, which overlays and searches find. A download tries one holder
+//! after the other, requests the content piece by piece, and checks it against the item's hash.
 //!
-//! The content of a shared item is either on this peer's disk, in pieces that are read on request, or provided by the
-//! host, such as the blocks of a ledger.
+//! The content of a shared item is either on this peer's disk, in pieces that are read on request,
+//! or provided by the host, such as the blocks of a ledger.
 
 mod fetch;
 mod message;
@@ -24,8 +25,8 @@ pub use crate::compat::content::*;
 use crate::overlay::{Cost, Failure, Node, QueryId};
 use crate::search::{Hit, ITEMS_MAX, Item, Question};
 
-/// The maximum length of an item's content, in bytes. A peer holds the content in memory while it adds or downloads the
-/// item.
+/// The maximum length of an item's content, in bytes. A peer holds the content in memory while it
+/// adds or downloads the item.
 pub const CONTENT_BYTES_MAX: u64 = 16 << 20;
 /// The length of each piece but the last, in bytes.
 pub const PIECE_BYTES: usize = 256 << 10;
@@ -33,8 +34,8 @@ pub const PIECE_BYTES: usize = 256 << 10;
 pub const REQUESTS_MAX: usize = 64;
 /// The maximum number of holders that one request of the host contacts.
 pub const HOLDERS_MAX: usize = 32;
-/// The maximum number of pieces that are read for other peers at the same time. Further requests are answered as if the
-/// piece did not exist.
+/// The maximum number of pieces that are read for other peers at the same time. Further requests
+/// are answered as if the piece did not exist.
 pub const LOADS_MAX: usize = 256;
 
 /// The time after which a download gives up a holder that has not sent the requested piece.
@@ -58,7 +59,8 @@ pub enum Command {
     /// - `whom`: the peers to ask. Only the first [`HOLDERS_MAX`] are used.
     Ask { query: QueryId, question: Question, whom: Vec<Node> },
     /// Download an item's content. Answered by [`Event::Fetched`].
-    /// - `holders`: the item's holders, which are tried in this order. Only the first [`HOLDERS_MAX`] are used.
+    /// - `holders`: the item's holders, which are tried in this order. Only the first
+    ///   [`HOLDERS_MAX`] are used.
     Fetch { query: QueryId, item: Item, holders: Vec<Node> },
     /// Answers [`Event::Load`].
     /// - `bytes`: the requested bytes, or `None` if they do not exist any more.
@@ -76,7 +78,8 @@ pub enum Event {
     /// A [`Command::Add`] has ended.
     Added { ticket: u64, item: Item, result: Result<(), AddError> },
     /// A [`Command::Ask`] has ended.
-    /// - `result`: the items that answer the question, or a failure if no peer has sent a valid answer.
+    /// - `result`: the items that answer the question, or a failure if no peer has sent a valid
+    ///   answer.
     Answered { query: QueryId, result: Result<Vec<Hit>, Failure>, cost: Cost },
     /// A [`Command::Fetch`] has ended.
     /// - `result`: the content, and the holder that it came from.
@@ -169,8 +172,12 @@ impl ContentExchange {
                 let result = self.add(item.clone(), &bytes, out);
                 out.emit(Event::Added { ticket, item, result });
             }
-            Command::Ask { query, question, whom } => self.ask(now, query, question, whom, usize::MAX, out),
-            Command::Fetch { query, item, holders } => self.on_fetch(now, query, item, holders, out),
+            Command::Ask { query, question, whom } => {
+                self.ask(now, query, question, whom, usize::MAX, out)
+            }
+            Command::Fetch { query, item, holders } => {
+                self.on_fetch(now, query, item, holders, out)
+            }
             Command::Loaded { ticket, bytes } => self.on_loaded(ticket, bytes, out),
             Command::Offer(item) => self.offer(item),
             Command::Remove(hash) => self.remove(&hash, out),

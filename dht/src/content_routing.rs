@@ -1,12 +1,13 @@
 //! Content routing: finds the items that other peers share, and makes this peer's items known.
 //!
-//! It combines components that do not know each other: the overlays and searches that the peer takes part in, and the
-//! exchange of content. There are two ways to find items:
+//! It combines components that do not know each other: the overlays and searches that the peer
+//! takes part in, and the exchange of content. There are two ways to find items:
 //!
-//! - A distributed hash table stores *provider records*, as in IPFS (libp2p/specs, `kad-dht/README.md`, "Content
-//!   provider advertisement and discovery"). A record contains the public key and addresses of a peer that shares an
-//!   item, and is stored under the item's hash, its name and each of its keywords. A search reads the records under one
-//!   of these keys, and then asks the providers for matching items. Records are signed and expire; see
+//! - A distributed hash table stores *provider records*, as in IPFS (libp2p/specs,
+//!   `kad-dht/README.md`, "Content provider advertisement and discovery"). A record contains the
+//!   public key and addresses of a peer that shares an item, and is stored under the item's hash,
+//!   its name and each of its keywords. A search reads the records under one of these keys, and
+//!   then asks the providers for matching items. Records are signed and expire; see
 //!   [`PROVIDER_LIFETIME`](crate::overlay::PROVIDER_LIFETIME).
 //! - The other searches (by flooding, superpeers or a central index) find the items directly.
 
@@ -42,8 +43,9 @@ use crate::{Chord, Contact, ContentExchange, Kademlia, chord, content, kademlia}
 /// The configuration. A component without parameters is disabled.
 #[derive(Clone, Debug)]
 pub struct Params {
-    /// The time after which a peer without connections starts new overlays. A peer with connections tries for twice as
-    /// long to join the overlays of others, unless its identifier is the smallest.
+    /// The time after which a peer without connections starts new overlays. A peer with connections
+    /// tries for twice as long to join the overlays of others, unless its identifier is the
+    /// smallest.
     pub begin_after: Duration,
     /// Chord's parameters.
     pub chord: Option<chord::Params>,
@@ -63,8 +65,8 @@ pub struct Params {
     pub superpeer: Option<superpeer::Params>,
 }
 
-/// The default quorum for reading and writing provider records: two out of three replicas, so that a read sees the last
-/// write (DeCandia et al. 2007, "Dynamo", section 4.5).
+/// The default quorum for reading and writing provider records: two out of three replicas, so that
+/// a read sees the last write (DeCandia et al. 2007, "Dynamo", section 4.5).
 pub const QUORUM: Quorum = match Quorum::new(2, 3) {
     Ok(quorum) => quorum,
     Err(_) => panic!("two out of three replicas must be a valid quorum"),
@@ -83,13 +85,15 @@ pub enum Dht {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "each variant describes its fields")]
 pub enum SearchMode {
-    /// By flooding the question to neighbours, for `ttl` hops, or as far as is the default if it is 0.
+    /// By flooding the question to neighbours, for `ttl` hops, or as far as is the default if it
+    /// is 0.
     Flood { ttl: u8 },
     /// By asking a central index.
     Index,
     /// By the added overlay with this name.
     Other(&'static str),
-    /// By asking a superpeer, which floods the question to other superpeers, with `ttl` as for `Flood`.
+    /// By asking a superpeer, which floods the question to other superpeers, with `ttl` as for
+    /// `Flood`.
     Superpeer { ttl: u8 },
     /// By reading provider records from a distributed hash table, with this quorum.
     Table(Dht, Quorum),
@@ -134,7 +138,8 @@ pub struct ContentRouting {
     searches: Searches,
     joining: Joining,
     publisher: Publisher,
-    /// Records of tables that earlier releases stored. They are soft state, which all publishers write again.
+    /// Records of tables that earlier releases stored. They are soft state, which all publishers
+    /// write again.
     obsolete: Vec<Key>,
 }
 
@@ -177,17 +182,35 @@ impl ContentRouting {
     fn on_command(&mut self, now: Time, command: Command, out: &mut Out<Self>) {
         match command {
             Command::Add { ticket, item, bytes } => {
-                self.step_content(now, Input::Command(content::Command::Add { ticket, item, bytes }), out);
+                self.step_content(
+                    now,
+                    Input::Command(content::Command::Add { ticket, item, bytes }),
+                    out,
+                );
             }
-            Command::Ask { query, question, whom } => self.on_ask(now, query, question, whom, u16::MAX, out),
-            Command::AskUntil { query, question, whom, wanted } => self.on_ask(now, query, question, whom, wanted, out),
+            Command::Ask { query, question, whom } => {
+                self.on_ask(now, query, question, whom, u16::MAX, out)
+            }
+            Command::AskUntil { query, question, whom, wanted } => {
+                self.on_ask(now, query, question, whom, wanted, out)
+            }
             Command::Enable { name, seed } => self.enable(now, name, seed, out),
             Command::Fetch { query, item, holders } => {
-                self.step_content(now, Input::Command(content::Command::Fetch { query, item, holders }), out);
+                self.step_content(
+                    now,
+                    Input::Command(content::Command::Fetch { query, item, holders }),
+                    out,
+                );
             }
-            Command::Find { query, mode, question, wanted } => self.on_find(now, query, mode, question, wanted, out),
+            Command::Find { query, mode, question, wanted } => {
+                self.on_find(now, query, mode, question, wanted, out)
+            }
             Command::Loaded { ticket, bytes } => {
-                self.step_content(now, Input::Command(content::Command::Loaded { ticket, bytes }), out);
+                self.step_content(
+                    now,
+                    Input::Command(content::Command::Loaded { ticket, bytes }),
+                    out,
+                );
             }
             Command::Lookup { query, table, key } => self.on_lookup(now, query, table, key, out),
             Command::Met(node) => self.on_met(now, node, out),
@@ -214,24 +237,37 @@ impl ContentRouting {
     }
 
     fn set_provider_rules(&mut self, rules: ProviderRules) {
-        self.chord.iter_mut().for_each(|chord| chord.store.providers = Some(Box::new(rules.clone())));
-        self.kademlia.iter_mut().for_each(|kademlia| kademlia.store.providers = Some(Box::new(rules.clone())));
+        self.chord
+            .iter_mut()
+            .for_each(|chord| chord.store.providers = Some(Box::new(rules.clone())));
+        self.kademlia
+            .iter_mut()
+            .for_each(|kademlia| kademlia.store.providers = Some(Box::new(rules.clone())));
         self.publisher.rules = rules;
     }
 
-    /// Passes a message to its component. A message for a disabled component is ignored: its sender cannot know which
-    /// components are enabled.
+    /// Passes a message to its component. A message for a disabled component is ignored: its sender
+    /// cannot know which components are enabled.
     fn on_message(&mut self, now: Time, from: PeerId, message: Message, out: &mut Out<Self>) {
         match message {
-            // Peers make no recursive lookups, whose answers go to whichever peer the request names.
+            // Peers make no recursive lookups, whose answers go to whichever peer the request
+            // names.
             Message::Chord(chord::Message::Route { .. }) => out.reject(from, Reject::Unsolicited),
             Message::Chord(message) => self.step_chord(now, Input::Message { from, message }, out),
-            Message::Content(message) => self.step_content(now, Input::Message { from, message }, out),
+            Message::Content(message) => {
+                self.step_content(now, Input::Message { from, message }, out)
+            }
             Message::Flood(message) => self.step_flood(now, Input::Message { from, message }, out),
             Message::Index(message) => self.step_index(now, Input::Message { from, message }, out),
-            Message::Kademlia(message) => self.step_kademlia(now, Input::Message { from, message }, out),
-            Message::Other(message) => self.step_added(now, message.tag, Input::Message { from, message }, out),
-            Message::Superpeer(message) => self.step_superpeer(now, Input::Message { from, message }, out),
+            Message::Kademlia(message) => {
+                self.step_kademlia(now, Input::Message { from, message }, out)
+            }
+            Message::Other(message) => {
+                self.step_added(now, message.tag, Input::Message { from, message }, out)
+            }
+            Message::Superpeer(message) => {
+                self.step_superpeer(now, Input::Message { from, message }, out)
+            }
         }
     }
 
@@ -274,16 +310,29 @@ impl ContentRouting {
         self.with_chord(now, out, |chord, out| chord.handle(now, input, out));
     }
 
-    fn with_chord(&mut self, now: Time, out: &mut Out<Self>, act: impl FnOnce(&mut Chord, &mut Out<Chord>)) {
+    fn with_chord(
+        &mut self,
+        now: Time,
+        out: &mut Out<Self>,
+        act: impl FnOnce(&mut Chord, &mut Out<Chord>),
+    ) {
         for event in step(self.chord.as_mut(), out, act) {
             match event {
-                chord::Event::Got { query, result, cost } => self.on_got(now, query, result, cost, out),
+                chord::Event::Got { query, result, cost } => {
+                    self.on_got(now, query, result, cost, out)
+                }
                 chord::Event::Joined { result, .. } => self.on_joined(now, Dht::Chord, result, out),
                 chord::Event::Left => {}
                 chord::Event::LookedUp { query, result, cost } => {
-                    out.emit(Event::LookedUp { query, result: result.map(|node| [node].into()), cost });
+                    out.emit(Event::LookedUp {
+                        query,
+                        result: result.map(|node| [node].into()),
+                        cost,
+                    });
                 }
-                chord::Event::Put { query, result, .. } => self.on_put(now, query, result.is_ok(), out),
+                chord::Event::Put { query, result, .. } => {
+                    self.on_put(now, query, result.is_ok(), out)
+                }
             }
         }
     }
@@ -306,8 +355,12 @@ impl ContentRouting {
                     }
                     out.emit(Event::Added { ticket, result });
                 }
-                content::Event::Answered { query, result, cost } => self.on_answered(now, query, result, cost, out),
-                content::Event::Fetched { query, result, cost } => out.emit(Event::Fetched { query, result, cost }),
+                content::Event::Answered { query, result, cost } => {
+                    self.on_answered(now, query, result, cost, out)
+                }
+                content::Event::Fetched { query, result, cost } => {
+                    out.emit(Event::Fetched { query, result, cost })
+                }
                 content::Event::Load { ticket, source } => out.emit(Event::Load { ticket, source }),
             }
         }
@@ -329,19 +382,34 @@ impl ContentRouting {
         self.with_kademlia(now, out, |kademlia, out| kademlia.handle(now, input, out));
     }
 
-    fn with_kademlia(&mut self, now: Time, out: &mut Out<Self>, act: impl FnOnce(&mut Kademlia, &mut Out<Kademlia>)) {
+    fn with_kademlia(
+        &mut self,
+        now: Time,
+        out: &mut Out<Self>,
+        act: impl FnOnce(&mut Kademlia, &mut Out<Kademlia>),
+    ) {
         for event in step(self.kademlia.as_mut(), out, act) {
             match event {
-                kademlia::Event::Found { query, result, cost } => out.emit(Event::LookedUp { query, result, cost }),
-                kademlia::Event::Got { query, result, cost } => self.on_got(now, query, result, cost, out),
-                kademlia::Event::Joined { result, .. } => self.on_joined(now, Dht::Kademlia, result, out),
-                kademlia::Event::Stored { query, result, .. } => self.on_put(now, query, result.is_ok(), out),
+                kademlia::Event::Found { query, result, cost } => {
+                    out.emit(Event::LookedUp { query, result, cost })
+                }
+                kademlia::Event::Got { query, result, cost } => {
+                    self.on_got(now, query, result, cost, out)
+                }
+                kademlia::Event::Joined { result, .. } => {
+                    self.on_joined(now, Dht::Kademlia, result, out)
+                }
+                kademlia::Event::Stored { query, result, .. } => {
+                    self.on_put(now, query, result.is_ok(), out)
+                }
             }
         }
     }
 
     fn step_superpeer(&mut self, now: Time, input: Input<Superpeer>, out: &mut Out<Self>) {
-        for event in step(self.superpeer.as_mut(), out, |superpeer, out| superpeer.handle(now, input, out)) {
+        for event in
+            step(self.superpeer.as_mut(), out, |superpeer, out| superpeer.handle(now, input, out))
+        {
             self.on_search(event, out);
         }
     }
@@ -386,9 +454,10 @@ impl Protocol for ContentRouting {
         let (mut items, mut obsolete) = (Vec::new(), Vec::new());
         for (key, record) in disk {
             match record {
-                Record::Content(record) => {
-                    items.push((Key::new(key.shelf - <Self as Parent<ContentExchange>>::KEYSPACE, key.name), record))
-                }
+                Record::Content(record) => items.push((
+                    Key::new(key.shelf - <Self as Parent<ContentExchange>>::KEYSPACE, key.name),
+                    record,
+                )),
                 Record::Chord(_) | Record::Kademlia(_) => obsolete.push(key),
             }
         }
@@ -399,7 +468,9 @@ impl Protocol for ContentRouting {
             flood: params.flood.map(|params| FloodSearch::restore(params, core::iter::empty())),
             index: params.index.map(|params| Index::restore(params, core::iter::empty())),
             kademlia: params.kademlia.map(|params| Kademlia::restore(params, core::iter::empty())),
-            superpeer: params.superpeer.map(|params| Superpeer::restore(params, core::iter::empty())),
+            superpeer: params
+                .superpeer
+                .map(|params| Superpeer::restore(params, core::iter::empty())),
             added: Vec::new(),
             searches: Searches::default(),
             joining: Joining::new(params.begin_after),
@@ -435,7 +506,8 @@ impl Protocol for ContentRouting {
         }
     }
 
-    /// Asserts the invariants of each component, and that the numbers of searches and of pending writes are bounded.
+    /// Asserts the invariants of each component, and that the numbers of searches and of pending
+    /// writes are bounded.
     fn check(&self) {
         self.chord.iter().for_each(Chord::check);
         self.content.check();

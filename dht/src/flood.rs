@@ -1,15 +1,15 @@
 //! Flooding: each accepted item goes once to every neighbour except the one that it came from.
 //!
-//! On a connected graph of N peers and E edges, an item takes exactly 2E − N + 1 transmissions: the first peer sends it
-//! on all its edges, and each other peer on all but one. Only N − 1 of them are useful. Flooding is the baseline for
-//! the other protocols. There is no hop limit. A new neighbour is not sent earlier items, because the host synchronises
-//! with it.
+//! On a connected graph of N peers and E edges, an item takes exactly 2E − N + 1 transmissions: the
+//! first peer sends it on all its edges, and each other peer on all but one. Only N − 1 of them are
+//! useful. Flooding is the baseline for the other protocols. There is no hop limit. A new neighbour
+//! is not sent earlier items, because the host synchronises with it.
 
 use synod_machine::{Input, Key, Out, PeerId, Protocol, Reject, Rng, Time};
 
 use crate::gossip::{
-    ACCEPTED, Command, Event, GossipItem, GossipVerdict, ItemId, Message, NEIGHBOURS_MAX, NeighbourList, Record, Timer,
-    ValidationQueue,
+    ACCEPTED, Command, Event, GossipItem, GossipVerdict, ItemId, Message, NEIGHBOURS_MAX,
+    NeighbourList, Record, Timer, ValidationQueue,
 };
 
 /// The parameters of flooding.
@@ -28,7 +28,8 @@ pub struct Flood<T: GossipItem> {
 }
 
 impl<T: GossipItem> Flood<T> {
-    /// Whether an item is a duplicate of one of the latest few. This is quick enough to decide what to prefetch.
+    /// Whether an item is a duplicate of one of the latest few. This is quick enough to decide what
+    /// to prefetch.
     pub fn is_recent(&self, item: &T) -> bool {
         self.validation.is_recent(item)
     }
@@ -102,7 +103,10 @@ impl<T: GossipItem> Protocol for Flood<T> {
             return;
         }
         self.validation.check();
-        assert!(self.neighbours.len() <= NEIGHBOURS_MAX, "there must be at most {NEIGHBOURS_MAX} neighbours");
+        assert!(
+            self.neighbours.len() <= NEIGHBOURS_MAX,
+            "there must be at most {NEIGHBOURS_MAX} neighbours"
+        );
     }
 }
 

@@ -1,9 +1,10 @@
 //! The types that all gossip protocols share: items, commands, events, timers and messages.
 //!
-//! Three protocols disseminate items: [`Mesh`](crate::Mesh), [`Flood`](crate::Flood) and [`Rumour`](crate::Rumour).
-//! They share these types so that a host can choose one of them at run time. A protocol hands each new item to the host
-//! and forwards it only if the host accepts it, as in gossipsub v1.1 (libp2p/specs,
-//! `pubsub/gossipsub/gossipsub-v1.1.md`, "Extended Validators"): invalid items do not spread.
+//! Three protocols disseminate items: [`Mesh`](crate::Mesh), [`Flood`](crate::Flood) and
+//! [`Rumour`](crate::Rumour). They share these types so that a host can choose one of them at run
+//! time. A protocol hands each new item to the host and forwards it only if the host accepts it, as
+//! in gossipsub v1.1 (libp2p/specs, `pubsub/gossipsub/gossipsub-v1.1.md`, "Extended Validators"):
+//! invalid items do not spread.
 
 mod neighbour_list;
 mod seen_cache;
@@ -27,7 +28,8 @@ pub type ItemId = Bytes<32>;
 
 /// A value that gossip can carry.
 pub trait GossipItem: Wire {
-    /// Returns the hash of the content. It is needed for each duplicate that arrives, so implementors should store it.
+    /// Returns the hash of the content. It is needed for each duplicate that arrives, so
+    /// implementors should store it.
     fn fingerprint(&self) -> ItemId;
 }
 
@@ -37,7 +39,8 @@ pub trait GossipItem: Wire {
 pub enum Command<T> {
     /// Spread this local item. Ignored if the item was published or accepted before.
     Publish(T),
-    /// The answer to [`Event::Arrived`], with its id. Ignored if the item is not waiting for a verdict.
+    /// The answer to [`Event::Arrived`], with its id. Ignored if the item is not waiting for a
+    /// verdict.
     Verdict { id: ItemId, verdict: GossipVerdict },
 }
 
@@ -56,7 +59,8 @@ pub enum GossipVerdict {
     Accept,
     /// Do not forward it. The sender did nothing wrong.
     Ignore,
-    /// Invalid: do not forward it. The host penalises the sender itself, because it knows the reason.
+    /// Invalid: do not forward it. The host penalises the sender itself, because it knows the
+    /// reason.
     Reject,
 }
 
@@ -72,8 +76,8 @@ pub enum Timer {
 /// A peer in a partial view, as it is sent to others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Descriptor<P = u32> {
-    /// The peer. The default type, a handle, is meaningful to other peers only in the simulator, where all peers use
-    /// the same handles.
+    /// The peer. The default type, a handle, is meaningful to other peers only in the simulator,
+    /// where all peers use the same handles.
     pub peer: P,
     /// The number of shuffles since `peer` created this descriptor.
     pub age: u16,
@@ -108,7 +112,8 @@ pub enum Message<T> {
     Shuffled(Vec<Descriptor>),
 }
 
-/// The maximum number of ids in one list. gossipsub v1.1 allows 5,000 per heartbeat and peer (`max_ihave_length`).
+/// The maximum number of ids in one list. gossipsub v1.1 allows 5,000 per heartbeat and peer
+/// (`max_ihave_length`).
 pub const IDS_MAX: usize = 5_000;
 /// The maximum number of descriptors in one list.
 pub const DESCRIPTORS_MAX: usize = 64;
@@ -119,11 +124,15 @@ const ID_BYTES: usize = 1 + 32; // The length of the hash, and the hash.
 const DESCRIPTOR_BYTES_MAX: usize = 5 + 3; // The longest encodings of a `u32` and a `u16`.
 const LIST_BYTES_MAX: usize = 3 + IDS_MAX * ID_BYTES; // The number of ids, and the ids.
 
-const _: () = assert!(DESCRIPTORS_MAX * DESCRIPTOR_BYTES_MAX < LIST_BYTES_MAX, "an id list must be the longest list");
+const _: () = assert!(
+    DESCRIPTORS_MAX * DESCRIPTOR_BYTES_MAX < LIST_BYTES_MAX,
+    "an id list must be the longest list"
+);
 
 impl<T: Wire> Wire for Message<T> {
     // One byte for the variant.
-    const BYTES_MAX: usize = 1 + if T::BYTES_MAX > LIST_BYTES_MAX { T::BYTES_MAX } else { LIST_BYTES_MAX };
+    const BYTES_MAX: usize =
+        1 + if T::BYTES_MAX > LIST_BYTES_MAX { T::BYTES_MAX } else { LIST_BYTES_MAX };
 
     fn kind(&self) -> &'static str {
         match self {
@@ -157,7 +166,8 @@ impl Wire for Record {
     }
 }
 
-/// Moves `count` random elements to the front of a slice, in random order: a partial Fisher-Yates shuffle.
+/// Moves `count` random elements to the front of a slice, in random order: a partial Fisher-Yates
+/// shuffle.
 pub(crate) fn shuffle_front<T>(rng: &mut Rng, items: &mut [T], count: usize) {
     for chosen in 0..count.min(items.len()) {
         let other = chosen + rng.below((items.len() - chosen) as u64) as usize;

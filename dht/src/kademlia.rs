@@ -1,16 +1,19 @@
-//! Kademlia: finds nodes and values by the exclusive or of identifiers, read as a distance (Maymounkov and Mazières
-//! 2002, "Kademlia: a peer-to-peer information system based on the XOR metric").
+//! Kademlia: finds nodes and values by the exclusive or of identifiers, read as a distance
+//! (Maymounkov and Mazières 2002, "Kademlia: a peer-to-peer information system based on the XOR
+//! metric").
 //!
-//! Comments cite the sections of this paper. A node knows up to k contacts in each subtree that it is not in
-//! (`routing_table.rs`). It finds the k closest nodes to a target by querying the closest known ones, α at a time
-//! (`lookup.rs`), and stores entries for others until they expire. Where the paper leaves a choice, this
-//! implementation follows libp2p (libp2p/specs, `kad-dht/README.md`). Three parts of the paper are not implemented: the
-//! relaxed splitting of buckets in unbalanced trees (section 2.4), lookups by b bits per hop (section 4.2), and random
-//! request ids against forged addresses (section 2.3). Request ids need not be random, because the transport
-//! authenticates the sender.
+//! Comments cite the sections of this paper. A node knows up to k contacts in each subtree that it
+//! is not in (`routing_table.rs`). It finds the k closest nodes to a target by querying the closest
+//! known ones, α at a time (`lookup.rs`), and stores entries for others until they expire. Where
+//! the paper leaves a choice, this implementation follows libp2p (libp2p/specs,
+//! `kad-dht/README.md`). Three parts of the paper are not implemented: the relaxed splitting of
+//! buckets in unbalanced trees (section 2.4), lookups by b bits per hop (section 4.2), and random
+//! request ids against forged addresses (section 2.3). Request ids need not be random, because the
+//! transport authenticates the sender.
 //!
-//! A node answers requests from the start, but joins only on command. The values that it publishes are on disk, and are
-//! published again after a restart. The routing table and the entries that it stores for others are not on disk.
+//! A node answers requests from the start, but joins only on command. The values that it publishes
+//! are on disk, and are published again after a restart. The routing table and the entries that it
+//! stores for others are not on disk.
 
 mod answers;
 mod api;
@@ -25,7 +28,9 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use synod_machine::{CompactRng, Input, Key, Out, PeerId, PrefetchHint, Protocol, Reject, Time, cache_lines};
+use synod_machine::{
+    CompactRng, Input, Key, Out, PeerId, PrefetchHint, Protocol, Reject, Time, cache_lines,
+};
 
 pub use self::api::{Command, Event, Params, Timer};
 pub use self::handover::HANDOVER_ENTRIES_MAX;
@@ -41,7 +46,8 @@ pub use crate::compat::kademlia::*;
 use crate::overlay::requests::{PendingRequest, PendingRequests};
 use crate::overlay::{Cost, ENTRIES_MAX, Entry, Failure, Id, Node, Read, Store};
 
-/// The state machine of a Kademlia node. The fields that most messages need come first, so that they share cache lines.
+/// The state machine of a Kademlia node. The fields that most messages need come first, so that
+/// they share cache lines.
 #[derive(Debug)]
 #[repr(C)]
 pub struct Kademlia {
@@ -96,13 +102,16 @@ enum RequestKind {
 
 type Request = PendingRequest<RequestKind>;
 
-/// With this many operations, a node refuses further requests of the host. Refreshes and republishing count as well.
+/// With this many operations, a node refuses further requests of the host. Refreshes and
+/// republishing count as well.
 pub const HOST_REQUESTS_MAX: usize = 256;
-/// With this many pending requests, a node starts no new operations except a join, and replicates no entries.
+/// With this many pending requests, a node starts no new operations except a join, and replicates
+/// no entries.
 pub const PENDING_REQUESTS_MAX: usize = 4_096;
 
 impl Kademlia {
-    /// Returns the buckets, ordered by the length of the prefix that their contacts share with this node.
+    /// Returns the buckets, ordered by the length of the prefix that their contacts share with this
+    /// node.
     pub fn buckets(&self) -> impl ExactSizeIterator<Item = Bucket<'_>> {
         self.table.buckets()
     }
@@ -112,7 +121,8 @@ impl Kademlia {
         self.store.keys()
     }
 
-    /// Returns the entries that this node stores under a key, sorted by publisher, including withdrawals.
+    /// Returns the entries that this node stores under a key, sorted by publisher, including
+    /// withdrawals.
     pub fn entries(&self, now: Time, key: Id) -> impl Iterator<Item = &Entry> {
         self.store.live(now, key, None).map(|(entry, _)| entry)
     }
@@ -132,24 +142,32 @@ impl Kademlia {
         self.node
     }
 
-    /// Asserts the invariants of the whole routing table. [`check`](Protocol::check) checks only the bucket that was
-    /// changed last.
+    /// Asserts the invariants of the whole routing table. [`check`](Protocol::check) checks only
+    /// the bucket that was changed last.
     pub fn check_all(&self) {
         self.table.check_all(&self.bucket_params);
     }
 
     fn on_command(&mut self, now: Time, command: Command, out: &mut Out<Self>) {
         match command {
-            Command::Get { query, key, quorum } => self.read(now, query, Read::first(key, quorum), out),
+            Command::Get { query, key, quorum } => {
+                self.read(now, query, Read::first(key, quorum), out)
+            }
             Command::Join { via } => self.on_join(now, via, out),
             Command::Lookup { query, key } => {
                 if let Some(failure) = self.refusal() {
-                    return out.emit(Event::Found { query, result: Err(failure), cost: Cost::default() });
+                    return out.emit(Event::Found {
+                        query,
+                        result: Err(failure),
+                        cost: Cost::default(),
+                    });
                 }
                 let nodes = self.starting_nodes(key);
                 self.start_lookup(now, key, LookupPurpose::Lookup { query }, &nodes, out);
             }
-            Command::Put { query, key, value, quorum } => self.on_put(now, query, key, value, quorum, out),
+            Command::Put { query, key, value, quorum } => {
+                self.on_put(now, query, key, value, quorum, out)
+            }
         }
     }
 
@@ -158,27 +176,39 @@ impl Kademlia {
         if !self.is_joined {
             return Some(Failure::Apart);
         }
-        let is_busy = self.operations.len() >= HOST_REQUESTS_MAX || self.requests.all().len() >= PENDING_REQUESTS_MAX;
+        let is_busy = self.operations.len() >= HOST_REQUESTS_MAX
+            || self.requests.all().len() >= PENDING_REQUESTS_MAX;
         is_busy.then_some(Failure::Busy)
     }
 
-    /// Looks up the node's own identifier, starting at the given nodes and the known contacts (section 2.3, last
-    /// paragraph).
+    /// Looks up the node's own identifier, starting at the given nodes and the known contacts
+    /// (section 2.3, last paragraph).
     fn on_join(&mut self, now: Time, via: Vec<Node>, out: &mut Out<Self>) {
         let own = self.node;
-        if self.operations.iter().any(|operation| matches!(operation.purpose, LookupPurpose::Join)) {
+        if self.operations.iter().any(|operation| matches!(operation.purpose, LookupPurpose::Join))
+        {
             return out.emit(Event::Joined { result: Err(Failure::Busy), cost: Cost::default() });
         }
         let mut nodes = self.table.closest(own.id, usize::from(self.bucket_params.k), |_| true);
-        nodes.extend(via.into_iter().take(CANDIDATES_MAX).filter(|node| node.id != own.id && node.peer != own.peer));
+        nodes.extend(
+            via.into_iter()
+                .take(CANDIDATES_MAX)
+                .filter(|node| node.id != own.id && node.peer != own.peer),
+        );
         nodes.sort_by_key(|node| node.id.xor(own.id));
         nodes.dedup_by_key(|node| node.id);
         self.start_lookup(now, own.id, LookupPurpose::Join, &nodes, out);
     }
 
-    /// The lookup of the node's own identifier has ended. If it succeeded, it has found the closest neighbours, so only
-    /// the farther buckets must be refreshed.
-    fn on_joined(&mut self, now: Time, result: Result<(), Failure>, cost: Cost, out: &mut Out<Self>) {
+    /// The lookup of the node's own identifier has ended. If it succeeded, it has found the closest
+    /// neighbours, so only the farther buckets must be refreshed.
+    fn on_joined(
+        &mut self,
+        now: Time,
+        result: Result<(), Failure>,
+        cost: Cost,
+        out: &mut Out<Self>,
+    ) {
         out.emit(Event::Joined { result, cost });
         if result.is_ok() {
             self.is_joined = true;
@@ -192,14 +222,20 @@ impl Kademlia {
         match message {
             Message::FindNode { request, node, target } => {
                 if self.accept_sender(now, from, node, out) {
-                    // Only a node that joins looks up its own identifier. If it has restarted, its entries are gone.
+                    // Only a node that joins looks up its own identifier. If it has restarted, its
+                    // entries are gone.
                     if target == node.id {
                         self.hand_over(now, node, out);
                     }
-                    out.send(from, Message::Nodes { request, nodes: self.closest_for(node, target) });
+                    out.send(
+                        from,
+                        Message::Nodes { request, nodes: self.closest_for(node, target) },
+                    );
                 }
             }
-            Message::FindValue { request, node, key } => self.on_find_value(now, from, request, node, (key, None), out),
+            Message::FindValue { request, node, key } => {
+                self.on_find_value(now, from, request, node, (key, None), out)
+            }
             Message::FindValueAfter { request, node, key, after } => {
                 self.on_find_value(now, from, request, node, (key, Some(*after)), out);
             }
@@ -209,10 +245,12 @@ impl Kademlia {
                     out.send(from, Message::Pong { request });
                 }
             }
-            Message::Pong { request } => match self.take_request(request, from, |kind| kind == RequestKind::Ping) {
-                Some(request) => self.on_contact_seen(now, request.node, out),
-                None => out.reject(from, Reject::Unsolicited),
-            },
+            Message::Pong { request } => {
+                match self.take_request(request, from, |kind| kind == RequestKind::Ping) {
+                    Some(request) => self.on_contact_seen(now, request.node, out),
+                    None => out.reject(from, Reject::Unsolicited),
+                }
+            }
             Message::Store { request, node, key, held } => {
                 if self.has_fault(key, None, core::slice::from_ref(&held)) {
                     return out.reject(from, Reject::ValueForm);
@@ -222,8 +260,12 @@ impl Kademlia {
                     out.send(from, Message::Stored { request, is_kept });
                 }
             }
-            Message::Stored { request, is_kept } => self.on_stored(now, from, request, is_kept, out),
-            Message::Values { request, values, nodes } => self.on_values(now, from, request, values, &nodes, out),
+            Message::Stored { request, is_kept } => {
+                self.on_stored(now, from, request, is_kept, out)
+            }
+            Message::Values { request, values, nodes } => {
+                self.on_values(now, from, request, values, &nodes, out)
+            }
         }
     }
 
@@ -238,21 +280,29 @@ impl Kademlia {
     ) {
         if self.accept_sender(now, from, node, out) {
             let values = self.stored_entries(now, page.0, page.1).take(ENTRIES_MAX).collect();
-            out.send(from, Message::Values { request, values, nodes: self.closest_for(node, page.0) });
+            out.send(
+                from,
+                Message::Values { request, values, nodes: self.closest_for(node, page.0) },
+            );
         }
     }
 
-    /// Pings a peer that has connected, if this node has too few contacts to do without it, or took it for failed.
+    /// Pings a peer that has connected, if this node has too few contacts to do without it, or took
+    /// it for failed.
     pub(crate) fn meet(&mut self, now: Time, node: Node, out: &mut Out<Self>) {
         let contacts = || self.buckets().flat_map(Bucket::contacts);
-        let has_few = contacts().filter(|contact| contact.failures == 0).count() < usize::from(self.bucket_params.k);
-        if contacts().find(|contact| contact.id == node.id).map_or(has_few, |contact| contact.failures > 0) {
+        let has_few = contacts().filter(|contact| contact.failures == 0).count()
+            < usize::from(self.bucket_params.k);
+        if contacts()
+            .find(|contact| contact.id == node.id)
+            .map_or(has_few, |contact| contact.failures > 0)
+        {
             self.ping(now, node, out);
         }
     }
 
-    /// Adds the sender of a request to the routing table, or rejects the request if `node` cannot be the sender.
-    /// Returns whether the request must be answered.
+    /// Adds the sender of a request to the routing table, or rejects the request if `node` cannot
+    /// be the sender. Returns whether the request must be answered.
     fn accept_sender(&mut self, now: Time, from: PeerId, node: Node, out: &mut Out<Self>) -> bool {
         let is_valid = node.peer == from && node.id != self.node.id;
         if is_valid {
@@ -272,9 +322,11 @@ impl Kademlia {
         }
     }
 
-    /// Returns the contacts closest to a target, without the requester and without contacts that failed to answer.
+    /// Returns the contacts closest to a target, without the requester and without contacts that
+    /// failed to answer.
     fn closest_for(&self, requester: Node, target: Id) -> Vec<Node> {
-        let is_wanted = |contact: &BucketContact| contact.failures == 0 && contact.id != requester.id;
+        let is_wanted =
+            |contact: &BucketContact| contact.failures == 0 && contact.id != requester.id;
         self.table.closest(target, usize::from(self.bucket_params.k), is_wanted)
     }
 
@@ -295,24 +347,41 @@ impl Kademlia {
     }
 
     fn ping(&mut self, now: Time, node: Node, out: &mut Out<Self>) {
-        if self.requests.all().len() < PENDING_REQUESTS_MAX && !self.requests.is_pending(&node, RequestKind::Ping) {
+        if self.requests.all().len() < PENDING_REQUESTS_MAX
+            && !self.requests.is_pending(&node, RequestKind::Ping)
+        {
             let own = self.node;
-            self.send_request(now, node, RequestKind::Ping, |request| Message::Ping { request, node: own }, out);
+            self.send_request(
+                now,
+                node,
+                RequestKind::Ping,
+                |request| Message::Ping { request, node: own },
+                out,
+            );
         }
     }
 
     /// Stores an entry on a node. No operation waits for the answer.
-    fn replicate(&mut self, now: Time, node: Node, key: Id, entry: &StoredEntry, out: &mut Out<Self>) {
+    fn replicate(
+        &mut self,
+        now: Time,
+        node: Node,
+        key: Id,
+        entry: &StoredEntry,
+        out: &mut Out<Self>,
+    ) {
         let own = self.node;
         if node.id == own.id {
             self.store_entry(now, own.peer, key, entry, out);
         } else if self.requests.all().len() < PENDING_REQUESTS_MAX {
-            let message = |request| Message::Store { request, node: own, key, held: entry.clone().into() };
+            let message =
+                |request| Message::Store { request, node: own, key, held: entry.clone().into() };
             self.send_request(now, node, RequestKind::Replicate, message, out);
         }
     }
 
-    /// Refreshes the bucket whose refresh is due first. When that refresh ends, this method is called again.
+    /// Refreshes the bucket whose refresh is due first. When that refresh ends, this method is
+    /// called again.
     fn refresh(&mut self, now: Time, out: &mut Out<Self>) {
         if !self.is_joined || self.is_refreshing {
             return;
@@ -340,7 +409,11 @@ impl Protocol for Kademlia {
 
     fn restore(params: Params, disk: impl Iterator<Item = (Key, Record)>) -> Self {
         params.check();
-        let publication = |(key, record): (Key, Record)| Publication { key: key.name.into(), record, due: Time::ZERO };
+        let publication = |(key, record): (Key, Record)| Publication {
+            key: key.name.into(),
+            record,
+            due: Time::ZERO,
+        };
         let mut publications: Vec<Publication> = disk.map(publication).collect();
         publications.sort_by_key(|publication| publication.key);
         let Params { alpha, expire, failures_max, k, node, probe, .. } = params;
@@ -386,21 +459,25 @@ impl Protocol for Kademlia {
             Message::FindNode { node, target: key, .. } | Message::FindValue { node, key, .. } => {
                 self.table.prefetch(node.id, *key, hint, fetch);
             }
-            Message::Nodes { request, nodes } | Message::Values { request, nodes, .. } => match hint {
-                PrefetchHint::First => {
-                    cache_lines(nodes).for_each(&mut fetch);
-                    cache_lines(&self.operations).for_each(&mut fetch);
-                    self.requests.lines().for_each(fetch);
-                }
-                PrefetchHint::Second => {
-                    if let Some(pending) = self.requests.all().iter().find(|pending| pending.number == *request) {
-                        self.table.prefetch_bucket(pending.node.id, &mut fetch);
+            Message::Nodes { request, nodes } | Message::Values { request, nodes, .. } => {
+                match hint {
+                    PrefetchHint::First => {
+                        cache_lines(nodes).for_each(&mut fetch);
+                        cache_lines(&self.operations).for_each(&mut fetch);
+                        self.requests.lines().for_each(fetch);
                     }
-                    if let Some(operation) = self.operations.first() {
-                        operation.lookup.lines().for_each(fetch);
+                    PrefetchHint::Second => {
+                        if let Some(pending) =
+                            self.requests.all().iter().find(|pending| pending.number == *request)
+                        {
+                            self.table.prefetch_bucket(pending.node.id, &mut fetch);
+                        }
+                        if let Some(operation) = self.operations.first() {
+                            operation.lookup.lines().for_each(fetch);
+                        }
                     }
                 }
-            },
+            }
             Message::FindValueAfter { .. }
             | Message::Ping { .. }
             | Message::Pong { .. }
@@ -410,23 +487,34 @@ impl Protocol for Kademlia {
     }
 
     /// Asserts these invariants:
-    /// 1. The bucket that was changed last has at most k contacts and `spares_max` spares, and has spares only if it is
-    ///    full.
+    /// 1. The bucket that was changed last has at most k contacts and `spares_max` spares, and has
+    ///    spares only if it is full.
     /// 2. Its most recently seen contact has the prefix of the bucket.
     /// 3. The stored entries are bounded.
-    /// 4. Operations and pending requests are bounded, and so are the nodes and requests of a lookup.
-    /// 5. There is a pending request while there are operations, and a timer while there are pending requests.
+    /// 4. Operations and pending requests are bounded, and so are the nodes and requests of a
+    ///    lookup.
+    /// 5. There is a pending request while there are operations, and a timer while there are
+    ///    pending requests.
     fn check(&self) {
         self.table.check(&self.bucket_params);
         self.store.check();
         let operations = self.operations.len();
-        // Besides the requests of the host and the republishing lookups, there may be a join and a refresh.
+        // Besides the requests of the host and the republishing lookups, there may be a join and a
+        // refresh.
         let operations_max = HOST_REQUESTS_MAX + usize::from(REPUBLISHING_MAX) + 2;
         assert!(operations <= operations_max, "too many operations: {operations}");
-        // `PENDING_REQUESTS_MAX` prevents only new operations. Those that are running still send requests.
+        // `PENDING_REQUESTS_MAX` prevents only new operations. Those that are running still send
+        // requests.
         let requests_max = PENDING_REQUESTS_MAX + 2 * NODES_MAX * (operations + 1) + NODES_MAX;
-        assert!(self.requests.all().len() <= requests_max, "too many pending requests: {}", self.requests.all().len());
-        assert!(operations == 0 || !self.requests.all().is_empty(), "operations must wait for a pending request");
+        assert!(
+            self.requests.all().len() <= requests_max,
+            "too many pending requests: {}",
+            self.requests.all().len()
+        );
+        assert!(
+            operations == 0 || !self.requests.all().is_empty(),
+            "operations must wait for a pending request"
+        );
         self.requests.check();
         if let Some(operation) = self.operations.last() {
             operation.lookup.check();

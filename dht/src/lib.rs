@@ -1,13 +1,14 @@
 //! Overlay networks: how peers find each other, spread data to all peers, and look up content.
 //!
-//! [`neighbours`] keeps a minimum number of connections open. Over these connections, [`mesh`] and [`flood`] gossip
-//! items to all peers. [`rumour`] gossips over a partial view of the network: a few peers, which change as peers
-//! exchange parts of their views. [`averaging`] computes the mean of one number per peer.
+//! [`neighbours`] keeps a minimum number of connections open. Over these connections, [`mesh`] and
+//! [`flood`] gossip items to all peers. [`rumour`] gossips over a partial view of the network: a
+//! few peers, which change as peers exchange parts of their views. [`averaging`] computes the mean
+//! of one number per peer.
 //!
-//! [`chord`] and [`kademlia`] are distributed hash tables, which find nodes and values by identifier. [`search`] finds
-//! shared items by name or keyword. [`content_routing`] combines these overlays to find content, and [`content`]
-//! transfers it. [`overlay`] defines the types that these modules share: identifiers, nodes, stored entries, and the
-//! cost and failure of a request.
+//! [`chord`] and [`kademlia`] are distributed hash tables, which find nodes and values by
+//! identifier. [`search`] finds shared items by name or keyword. [`content_routing`] combines these
+//! overlays to find content, and [`content`] transfers it. [`overlay`] defines the types that these
+//! modules share: identifiers, nodes, stored entries, and the cost and failure of a request.
 
 #![no_std]
 

@@ -1,14 +1,17 @@
-//! Gossip over a mesh, as in gossipsub v1.1 with a single topic. Peers push items at once along a mesh of bounded
-//! degree, and announce the ids to other neighbours, which request the items that they lack (libp2p/specs,
-//! `pubsub/gossipsub/gossipsub-v1.0.md` and `gossipsub-v1.1.md`; Vyzovitis et al. 2020, "GossipSub: attack-resilient
-//! message propagation in the Filecoin and ETH2.0 networks").
+//! Gossip over a mesh, as in gossipsub v1.1 with a single topic. Peers push items at once along a
+//! mesh of bounded degree, and announce the ids to other neighbours, which request the items that
+//! they lack (libp2p/specs, `pubsub/gossipsub/gossipsub-v1.0.md` and `gossipsub-v1.1.md`; Vyzovitis
+//! et al. 2020, "GossipSub: attack-resilient message propagation in the Filecoin and ETH2.0
+//! networks").
 //!
-//! This module implements the mesh with its back-off, the heartbeat, flood publishing, and the limits on lists and
-//! requests. It does not implement peer scores and what depends on them (opportunistic grafting, the outbound quota),
-//! peer exchange on `PRUNE`, fan-out for topics without a subscription, or the `IDONTWANT` of v1.2.
+//! This module implements the mesh with its back-off, the heartbeat, flood publishing, and the
+//! limits on lists and requests. It does not implement peer scores and what depends on them
+//! (opportunistic grafting, the outbound quota), peer exchange on `PRUNE`, fan-out for topics
+//! without a subscription, or the `IDONTWANT` of v1.2.
 //!
-//! An idle mesh sets no timer: a heartbeat is pending only while the mesh needs repair, the cache has items or a
-//! request is outstanding. Ten thousand idle peers in a simulation therefore cost nothing.
+//! An idle mesh sets no timer: a heartbeat is pending only while the mesh needs repair, the cache
+//! has items or a request is outstanding. Ten thousand idle peers in a simulation therefore cost
+//! nothing.
 
 mod message_cache;
 mod neighbours;
@@ -23,8 +26,8 @@ use synod_machine::{Input, Key, Out, PeerId, Protocol, Reject, Rng, Time};
 use self::message_cache::{CacheAnswer, MessageCache};
 use self::neighbours::MeshNeighbours;
 use crate::gossip::{
-    Command, Event, GossipItem, GossipVerdict, IDS_MAX, ItemId, Message, Record, TickSchedule, Timer, ValidationQueue,
-    shuffle_front,
+    Command, Event, GossipItem, GossipVerdict, IDS_MAX, ItemId, Message, Record, TickSchedule,
+    Timer, ValidationQueue, shuffle_front,
 };
 
 /// The parameters of a mesh, checked by [`Mesh::restore`](Protocol::restore).
@@ -32,11 +35,13 @@ use crate::gossip::{
 pub struct Params {
     /// The time after a `PRUNE` in which neither side may graft the other.
     pub back_off: Duration,
-    /// The minimum degree, which is the number of neighbours in the mesh. A smaller mesh is filled up to `degree`.
+    /// The minimum degree, which is the number of neighbours in the mesh. A smaller mesh is filled
+    /// up to `degree`.
     pub degree_low: usize,
     /// The target degree.
     pub degree: usize,
-    /// The maximum degree. A larger mesh is pruned to `degree`. At this degree, `GRAFT`s are refused.
+    /// The maximum degree. A larger mesh is pruned to `degree`. At this degree, `GRAFT`s are
+    /// refused.
     pub degree_high: usize,
     /// Whether local items are pushed to all neighbours rather than to the mesh only.
     pub flood_publish: bool,
@@ -61,8 +66,9 @@ pub struct Params {
 }
 
 impl Params {
-    /// The defaults of gossipsub. Unless a comment says otherwise, they are those of the specification (v1.0,
-    /// "Parameters"; v1.1, "Overview of New Parameters") and of rust-libp2p's `Config::default()`.
+    /// The defaults of gossipsub. Unless a comment says otherwise, they are those of the
+    /// specification (v1.0, "Parameters"; v1.1, "Overview of New Parameters") and of rust-libp2p's
+    /// `Config::default()`.
     pub const fn new(rng: Rng) -> Self {
         Self {
             back_off: Duration::from_secs(60),
@@ -73,14 +79,16 @@ impl Params {
             gossip_beats: 3,
             heartbeat: Duration::from_secs(1),
             history_beats: 5,
-            // gossipsub has no such bound. This is room for 16 blocks of the largest size that a chain may allow.
+            // gossipsub has no such bound. This is room for 16 blocks of the largest size that a
+            // chain may allow.
             history_bytes_max: 64 << 20,
             lazy_min: 6,
             lazy_one_in: 4, // The gossip factor of 0.25.
             retransmissions_max: 3,
             rng,
-            // One heartbeat: when the id is next announced, the neighbour that was asked has had time to answer.
-            // gossipsub has no such limit and requests the item from every neighbour that announces it.
+            // One heartbeat: when the id is next announced, the neighbour that was asked has had
+            // time to answer. gossipsub has no such limit and requests the item from every
+            // neighbour that announces it.
             want_time: Duration::from_secs(1),
         }
     }
@@ -88,7 +96,10 @@ impl Params {
     fn check(&self) {
         assert!(self.degree_low <= self.degree, "`degree_low` must not exceed `degree`");
         assert!(self.degree <= self.degree_high, "`degree` must not exceed `degree_high`");
-        assert!(self.gossip_beats <= self.history_beats, "`gossip_beats` must not exceed `history_beats`");
+        assert!(
+            self.gossip_beats <= self.history_beats,
+            "`gossip_beats` must not exceed `history_beats`"
+        );
         assert!(self.history_beats > 0, "`history_beats` must be more than 0");
         assert!(self.lazy_one_in > 0, "`lazy_one_in` must be more than 0");
     }
@@ -118,14 +129,16 @@ struct Request {
     deadline: Time,
 }
 
-/// The maximum number of outstanding requests: as many ids as one peer may announce in one heartbeat.
+/// The maximum number of outstanding requests: as many ids as one peer may announce in one
+/// heartbeat.
 pub const WANTED_MAX: usize = IDS_MAX;
-/// The maximum number of `IHAVE` messages that a peer may send in one heartbeat, as in gossipsub v1.1. The same limit
-/// applies to `IWANT` messages.
+/// The maximum number of `IHAVE` messages that a peer may send in one heartbeat, as in gossipsub
+/// v1.1. The same limit applies to `IWANT` messages.
 pub const LISTS_MAX: u8 = 10;
 
 impl<T: GossipItem> Mesh<T> {
-    /// Whether an item is a duplicate of one of the latest few. This is quick enough to decide what to prefetch.
+    /// Whether an item is a duplicate of one of the latest few. This is quick enough to decide what
+    /// to prefetch.
     pub fn is_recent(&self, item: &T) -> bool {
         self.validation.is_recent(item)
     }
@@ -148,18 +161,30 @@ impl<T: GossipItem> Mesh<T> {
             return;
         }
         self.requests.remove(&id);
-        let to = if self.params.flood_publish { self.neighbours.all() } else { self.neighbours.in_mesh(None) };
+        let to = if self.params.flood_publish {
+            self.neighbours.all()
+        } else {
+            self.neighbours.in_mesh(None)
+        };
         self.forward(now, to, id, item, out);
     }
 
     fn on_verdict(&mut self, now: Time, id: ItemId, verdict: GossipVerdict, out: &mut Out<Self>) {
-        let Some((from, item)) = self.validation.resolve(now, id, verdict, self.cache.next_seq()) else { return };
+        let Some((from, item)) = self.validation.resolve(now, id, verdict, self.cache.next_seq())
+        else {
+            return;
+        };
         let to = self.neighbours.in_mesh(Some(from));
         self.forward(now, to, id, item, out);
     }
 
     fn forward(&mut self, now: Time, to: Vec<PeerId>, id: ItemId, item: T, out: &mut Out<Self>) {
-        self.cache.insert(self.heartbeats.tick_number(now), id, item.clone(), self.params.history_bytes_max);
+        self.cache.insert(
+            self.heartbeats.tick_number(now),
+            id,
+            item.clone(),
+            self.params.history_bytes_max,
+        );
         out.broadcast(to, Message::Push(item));
         self.schedule_heartbeat(now, out);
     }
@@ -186,8 +211,8 @@ impl<T: GossipItem> Mesh<T> {
         out.emit(arrived);
     }
 
-    /// v1.1, "Prune Backoff": a `GRAFT` during the back-off is answered by another `PRUNE`, and the back-off begins
-    /// again. An honest peer sends such a `GRAFT` only if it crosses our `PRUNE`.
+    /// v1.1, "Prune Backoff": a `GRAFT` during the back-off is answered by another `PRUNE`, and the
+    /// back-off begins again. An honest peer sends such a `GRAFT` only if it crosses our `PRUNE`.
     fn on_graft(&mut self, now: Time, from: PeerId, out: &mut Out<Self>) {
         let is_full = self.neighbours.degree() >= self.params.degree_high;
         let Some(neighbour) = self.neighbours.get_mut(from) else { return };
@@ -224,7 +249,9 @@ impl<T: GossipItem> Mesh<T> {
         counts.ihave_lists += 1;
         let deadline = now + self.params.want_time;
         ids.retain(|&id| {
-            if usize::from(counts.ids_requested) == IDS_MAX || self.validation.seen_tag(now, &id).is_some() {
+            if usize::from(counts.ids_requested) == IDS_MAX
+                || self.validation.seen_tag(now, &id).is_some()
+            {
                 return false;
             }
             let is_full = self.requests.len() >= WANTED_MAX;
@@ -268,8 +295,9 @@ impl<T: GossipItem> Mesh<T> {
         }
     }
 
-    /// A new neighbour is grafted at once if the mesh is too small, as rust-libp2p does when a peer subscribes.
-    /// Otherwise a peer that has just joined would receive and forward nothing until its first heartbeat.
+    /// A new neighbour is grafted at once if the mesh is too small, as rust-libp2p does when a peer
+    /// subscribes. Otherwise a peer that has just joined would receive and forward nothing until
+    /// its first heartbeat.
     fn on_peer_up(&mut self, now: Time, peer: PeerId, out: &mut Out<Self>) {
         if self.neighbours.insert(peer) && self.neighbours.degree() < self.params.degree_low {
             self.neighbours.graft(peer);
@@ -278,14 +306,16 @@ impl<T: GossipItem> Mesh<T> {
         self.schedule_heartbeat(now, out);
     }
 
-    /// Drops the requests to this peer, so that the items can be requested from the next neighbour that announces them.
+    /// Drops the requests to this peer, so that the items can be requested from the next neighbour
+    /// that announces them.
     fn on_peer_down(&mut self, now: Time, peer: PeerId, out: &mut Out<Self>) {
         self.neighbours.remove(peer);
         self.requests.retain(|_, request| request.from != peer);
         self.schedule_heartbeat(now, out);
     }
 
-    /// The heartbeat of v1.0: maintains the mesh, announces ids, and expires old items and requests.
+    /// The heartbeat of v1.0: maintains the mesh, announces ids, and expires old items and
+    /// requests.
     fn on_heartbeat(&mut self, now: Time, out: &mut Out<Self>) {
         self.next_heartbeat_at = None;
         self.maintain_mesh(now, out);
@@ -327,8 +357,8 @@ impl<T: GossipItem> Mesh<T> {
         out.broadcast(to, Message::IHave(ids));
     }
 
-    /// Sets the timer for the next heartbeat, or cancels it if there is nothing to do. A pending heartbeat that is
-    /// earlier stays.
+    /// Sets the timer for the next heartbeat, or cancels it if there is nothing to do. A pending
+    /// heartbeat that is earlier stays.
     fn schedule_heartbeat(&mut self, now: Time, out: &mut Out<Self>) {
         let next = self.next_useful_heartbeat(now);
         match (next, self.next_heartbeat_at) {
@@ -340,8 +370,8 @@ impl<T: GossipItem> Mesh<T> {
         self.next_heartbeat_at = next;
     }
 
-    /// The next heartbeat that has something to do. Heartbeats between an item's last announcement and its expiry are
-    /// skipped.
+    /// The next heartbeat that has something to do. Heartbeats between an item's last announcement
+    /// and its expiry are skipped.
     fn next_useful_heartbeat(&self, now: Time) -> Option<Time> {
         let next = self.heartbeats.next_tick(now);
         let degree = self.neighbours.degree();
@@ -349,13 +379,19 @@ impl<T: GossipItem> Mesh<T> {
             return Some(next);
         }
         let graft = match self.neighbours.first_graftable_at() {
-            Some(at) if degree < self.params.degree_low => Some(self.heartbeats.next_tick(at.max(now))),
+            Some(at) if degree < self.params.degree_low => {
+                Some(self.heartbeats.next_tick(at.max(now)))
+            }
             Some(_) | None => None,
         };
         let gossip = self.cache.heartbeats().map(|(oldest, newest)| {
             let is_recent = self.heartbeats.tick_number(now) < newest + self.params.gossip_beats;
             let must_announce = is_recent && self.neighbours.has_outside_mesh();
-            if must_announce { next } else { self.heartbeats.tick_time(oldest + self.params.history_beats) }
+            if must_announce {
+                next
+            } else {
+                self.heartbeats.tick_time(oldest + self.params.history_beats)
+            }
         });
         [graft, gossip].into_iter().flatten().min()
     }
@@ -406,7 +442,8 @@ impl<T: GossipItem> Protocol for Mesh<T> {
 
     /// Asserts these invariants:
     /// 1. The pending items, neighbours, cache and requests are bounded.
-    /// 2. While the cache has items or a request is outstanding, a heartbeat is pending, so that both expire.
+    /// 2. While the cache has items or a request is outstanding, a heartbeat is pending, so that
+    ///    both expire.
     /// 3. The mesh consists of neighbours.
     fn check(&self) {
         if self.validation.is_unchanged() {
@@ -414,10 +451,19 @@ impl<T: GossipItem> Protocol for Mesh<T> {
         }
         self.validation.check();
         self.neighbours.check();
-        assert!(self.cache.bytes() <= self.params.history_bytes_max, "the cache must not exceed `history_bytes_max`");
+        assert!(
+            self.cache.bytes() <= self.params.history_bytes_max,
+            "the cache must not exceed `history_bytes_max`"
+        );
         assert!(self.requests.len() <= WANTED_MAX, "there must be at most {WANTED_MAX} requests");
-        assert!(self.cache.is_empty() || self.next_heartbeat_at.is_some(), "cached items must expire");
-        assert!(self.requests.is_empty() || self.next_heartbeat_at.is_some(), "requests must expire");
+        assert!(
+            self.cache.is_empty() || self.next_heartbeat_at.is_some(),
+            "cached items must expire"
+        );
+        assert!(
+            self.requests.is_empty() || self.next_heartbeat_at.is_some(),
+            "requests must expire"
+        );
     }
 }
 

@@ -1,9 +1,10 @@
-//! Connection management: keeps at least `neighbours_min` connections open, to peers chosen at random among the known
-//! ones. Peers that have been connected are stored on disk, so that this peer finds the network again after a restart.
+//! Connection management: keeps at least `neighbours_min` connections open, to peers chosen at
+//! random among the known ones. Peers that have been connected are stored on disk, so that this
+//! peer finds the network again after a restart.
 //!
-//! Random choice makes the topology a random graph. Its diameter is logarithmic, and with a degree of about ln n or
-//! more it is connected with high probability (Erdős and Rényi 1960). This module does not discover peers: the host
-//! reports them.
+//! Random choice makes the topology a random graph. Its diameter is logarithmic, and with a degree
+//! of about ln n or more it is connected with high probability (Erdős and Rényi 1960). This module
+//! does not discover peers: the host reports them.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -44,13 +45,14 @@ pub struct Contact {
 pub const ADDRESSES_MAX: usize = 8;
 /// The maximum length of an address, in bytes. Longer addresses are ignored.
 pub const ADDRESS_BYTES_MAX: usize = 256;
-/// The maximum number of known peers. If there are more, the unconnected peer with the most failed dials is forgotten,
-/// first among those that were never connected: any peer can invent those.
+/// The maximum number of known peers. If there are more, the unconnected peer with the most failed
+/// dials is forgotten, first among those that were never connected: any peer can invent those.
 pub const CONTACTS_MAX: usize = 1_000;
 
 /// A dial without a result after this time counts as failed.
 const DIAL_TIME_MAX: Duration = Duration::from_secs(15);
-/// The delay before a peer is dialled again after its first failure. It doubles with each failure, up to [`RETRY_MAX`].
+/// The delay before a peer is dialled again after its first failure. It doubles with each failure,
+/// up to [`RETRY_MAX`].
 const RETRY_MIN: Duration = Duration::from_secs(1);
 /// The longest delay before a peer is dialled again.
 const RETRY_MAX: Duration = Duration::from_secs(32);
@@ -62,7 +64,8 @@ const KEYSPACE_CONTACT: u8 = 0x00;
 pub struct Params {
     /// This peer's public key. A peer never dials itself.
     pub own: Identity,
-    /// Peers to stay connected to regardless of `neighbours_min`, such as the validators of a chain.
+    /// Peers to stay connected to regardless of `neighbours_min`, such as the validators of a
+    /// chain.
     pub kept: BTreeSet<Identity>,
     /// The number of connections below which more peers are dialled.
     pub neighbours_min: usize,
@@ -158,8 +161,11 @@ impl Neighbours {
         match command {
             Command::Connected(contact) => self.on_connected(now, contact, out),
             Command::Disconnected(identity) => self.on_disconnected(now, identity),
-            // Reports may be false, so they cannot displace the addresses at which a peer was reached last.
-            Command::Discovered(contact) => self.add_addresses(now, contact, ADDRESSES_MAX / 2, out),
+            // Reports may be false, so they cannot displace the addresses at which a peer was
+            // reached last.
+            Command::Discovered(contact) => {
+                self.add_addresses(now, contact, ADDRESSES_MAX / 2, out)
+            }
             Command::Failed(identity) => self.on_failed(now, identity),
             Command::Refused(identity) => {
                 if self.known.remove(&identity).is_some_and(|known| known.stored) {
@@ -183,8 +189,8 @@ impl Neighbours {
         }
     }
 
-    /// Adds new addresses in front, but keeps the first `kept` of a peer whose record is on disk. If its addresses
-    /// changed, the record is written again.
+    /// Adds new addresses in front, but keeps the first `kept` of a peer whose record is on disk.
+    /// If its addresses changed, the record is written again.
     fn add_addresses(&mut self, now: Time, contact: Contact, kept: usize, out: &mut Out<Self>) {
         let Contact { identity, mut addresses } = contact;
         if identity == self.params.own {
@@ -197,7 +203,11 @@ impl Neighbours {
             state: State::Idle { not_before: now },
             stored: false,
         });
-        let (first, others) = known.addresses.split_at(if known.stored { kept.min(known.addresses.len()) } else { 0 });
+        let (first, others) = known.addresses.split_at(if known.stored {
+            kept.min(known.addresses.len())
+        } else {
+            0
+        });
         let mut seen = BTreeSet::new();
         let mut addresses = [first, &addresses, others].concat();
         addresses.retain(|address| seen.insert(address.clone()));
@@ -205,7 +215,10 @@ impl Neighbours {
         if known.addresses != addresses {
             known.addresses = addresses;
             if known.stored {
-                out.persist(key(identity), Contact { identity, addresses: known.addresses.clone() });
+                out.persist(
+                    key(identity),
+                    Contact { identity, addresses: known.addresses.clone() },
+                );
             }
         }
     }
@@ -231,7 +244,9 @@ impl Neighbours {
             let evicted = self
                 .known
                 .iter()
-                .filter(|(identity, known)| matches!(known.state, State::Idle { .. }) && !self.is_permanent(identity))
+                .filter(|(identity, known)| {
+                    matches!(known.state, State::Idle { .. }) && !self.is_permanent(identity)
+                })
                 .max_by_key(|(_, known)| (!known.stored, known.failures))
                 .map(|(&identity, known)| (identity, known.stored));
             let Some((identity, stored)) = evicted else { return };
@@ -242,7 +257,8 @@ impl Neighbours {
         }
     }
 
-    /// Dials peers until enough are connected or being dialled, and sets the timer for the next attempt.
+    /// Dials peers until enough are connected or being dialled, and sets the timer for the next
+    /// attempt.
     fn dial_more(&mut self, now: Time, out: &mut Out<Self>) {
         let overdue: Vec<Identity> = self
             .known
@@ -253,7 +269,8 @@ impl Neighbours {
         for identity in overdue {
             self.on_failed(now, identity);
         }
-        let permanent: Vec<Identity> = self.dialable(now).filter(|identity| self.is_permanent(identity)).collect();
+        let permanent: Vec<Identity> =
+            self.dialable(now).filter(|identity| self.is_permanent(identity)).collect();
         for identity in permanent {
             self.dial(now, identity, out);
         }
@@ -292,8 +309,8 @@ impl Neighbours {
         self.known.values().filter(|known| !matches!(known.state, State::Idle { .. })).count()
     }
 
-    /// Returns when the next peer may be dialled or the next dial times out. Peers that are not permanent may be
-    /// dialled only while connections are missing.
+    /// Returns when the next peer may be dialled or the next dial times out. Peers that are not
+    /// permanent may be dialled only while connections are missing.
     fn next_attempt(&self, needs_more: bool) -> Option<Time> {
         self.known
             .iter()
@@ -321,7 +338,10 @@ impl Protocol for Neighbours {
         let known = disk
             .map(|(_, contact)| {
                 let state = State::Idle { not_before: Time::ZERO };
-                (contact.identity, KnownPeer { addresses: contact.addresses, failures: 0, state, stored: true })
+                (
+                    contact.identity,
+                    KnownPeer { addresses: contact.addresses, failures: 0, state, stored: true },
+                )
             })
             .collect();
         Self { params, known }
@@ -369,13 +389,19 @@ mod tests {
     }
 
     fn host(neighbours_min: usize) -> Host<Neighbours> {
-        Host::start(Neighbours::restore(params(&[], neighbours_min), core::iter::empty()), Time::ZERO, |_| {})
+        Host::start(
+            Neighbours::restore(params(&[], neighbours_min), core::iter::empty()),
+            Time::ZERO,
+            |_| {},
+        )
     }
 
     /// Gives the host a command, and returns the numbers of the peers that are dialled.
     fn dials(host: &mut Host<Neighbours>, secs: u64, command: Command) -> Vec<u8> {
         let mut dials = vec![];
-        host.step(Time::from_secs(secs), Input::Command(command), |effect| dials.extend(dialled(&effect)));
+        host.step(Time::from_secs(secs), Input::Command(command), |effect| {
+            dials.extend(dialled(&effect))
+        });
         dials
     }
 
@@ -404,7 +430,8 @@ mod tests {
         let mut host = host(0);
         dials(&mut host, 0, Command::Connected(contact(255)));
         dials(&mut host, 0, Command::Disconnected(contact(255).identity));
-        let addresses: Vec<Address> = (0..ADDRESSES_MAX as u8).map(|byte| Address(vec![byte])).collect();
+        let addresses: Vec<Address> =
+            (0..ADDRESSES_MAX as u8).map(|byte| Address(vec![byte])).collect();
         dials(&mut host, 0, Command::Discovered(Contact { addresses, ..contact(255) }));
         for number in 1..=CONTACTS_MAX {
             let identity = Identity(crate::testing::numbered_id(number).into());
@@ -458,9 +485,11 @@ mod tests {
     fn a_peer_that_was_connected_is_stored_and_dialled_after_a_restart() {
         let mut host = host(1);
         let mut disk = vec![];
-        for command in
-            [Command::Discovered(contact(1)), Command::Discovered(contact(2)), Command::Connected(contact(1))]
-        {
+        for command in [
+            Command::Discovered(contact(1)),
+            Command::Discovered(contact(2)),
+            Command::Connected(contact(1)),
+        ] {
             host.step(Time::ZERO, Input::Command(command), |effect| {
                 if let Effect::Persist { key, record } = effect {
                     disk.push((key, record));

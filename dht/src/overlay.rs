@@ -1,10 +1,11 @@
-//! What the overlays and searches have in common: identifiers, nodes, stored entries, and the cost and failure of a
-//! request.
+//! What the overlays and searches have in common: identifiers, nodes, stored entries, and the cost
+//! and failure of a request.
 //!
-//! A protocol knows another node as a [`Node`]: its identifier, and the host's handle for the peer. A handle is
-//! meaningful on one host only, so messages are generic over the type that represents a node. Protocols use [`Node`]. A
-//! host on real sockets replaces each node with a contact before it sends a message, and each contact with a node when
-//! it receives one. In the simulator all peers share the handles, and messages are delivered unchanged.
+//! A protocol knows another node as a [`Node`]: its identifier, and the host's handle for the peer.
+//! A handle is meaningful on one host only, so messages are generic over the type that represents a
+//! node. Protocols use [`Node`]. A host on real sockets replaces each node with a contact before it
+//! sends a message, and each contact with a node when it receives one. In the simulator all peers
+//! share the handles, and messages are delivered unchanged.
 
 mod entry;
 mod id;
@@ -69,8 +70,8 @@ pub struct QueryId(pub u64);
 pub struct Cost {
     /// The length of the lookup's path, as the overlay's paper counts it.
     pub hops: u32,
-    /// Messages that this node sent for the request, including lost ones, and those that other nodes are known to have
-    /// sent.
+    /// Messages that this node sent for the request, including lost ones, and those that other
+    /// nodes are known to have sent.
     pub messages: u32,
     /// Distinct nodes that were queried.
     pub asked: u32,
@@ -128,7 +129,10 @@ pub enum Failure {
     #[error("{got} replicas answered, but {expected} are required")]
     TooFew { got: u8, expected: u8 },
     /// The value, or the item's content, is longer than allowed.
-    #[error("longer than allowed: a value has at most {ENTRY_BYTES_MAX} bytes, an item at most {CONTENT_BYTES_MAX}")]
+    #[error(
+        "longer than allowed: a value has at most {ENTRY_BYTES_MAX} bytes, an item at most \
+         {CONTENT_BYTES_MAX}"
+    )]
     TooLong,
 }
 

@@ -1,11 +1,12 @@
-//! Peer sampling: each peer has a partial view of the network, which is a short list of peers, and exchanges entries of
-//! this list with other peers (Jelasity et al. 2007, "Gossip-based peer sampling"). Rumour mongering and searches use
-//! partial views.
+//! Peer sampling: each peer has a partial view of the network, which is a short list of peers, and
+//! exchanges entries of this list with other peers (Jelasity et al. 2007, "Gossip-based peer
+//! sampling"). Rumour mongering and searches use partial views.
 //!
-//! The protocol is Cyclon's enhanced shuffle (Voulgaris, Gavidia and van Steen 2005). A peer removes the oldest entry
-//! from its view and contacts the peer in that entry. The two peers then swap entries one for one. No entry is lost in
-//! a swap, so in-degrees stay balanced and all peers are drawn about equally often, on which push-based rumours depend.
-//! Since the oldest entry is removed first, peers that are offline disappear from all views without a timeout.
+//! The protocol is Cyclon's enhanced shuffle (Voulgaris, Gavidia and van Steen 2005). A peer
+//! removes the oldest entry from its view and contacts the peer in that entry. The two peers then
+//! swap entries one for one. No entry is lost in a swap, so in-degrees stay balanced and all peers
+//! are drawn about equally often, on which push-based rumours depend. Since the oldest entry is
+//! removed first, peers that are offline disappear from all views without a timeout.
 
 use alloc::vec::Vec;
 
@@ -19,7 +20,8 @@ pub(crate) struct PartialView<P> {
     own: P,
     entries: Vec<Descriptor<P>>,
     entries_max: usize,
-    /// The number of neighbours added so far. Until the first shuffle, the view is a uniform sample of them.
+    /// The number of neighbours added so far. Until the first shuffle, the view is a uniform sample
+    /// of them.
     neighbours_added: u64,
     /// The partner of the shuffle in progress.
     partner: Option<P>,
@@ -29,7 +31,14 @@ pub(crate) struct PartialView<P> {
 
 impl<P: Copy + Eq> PartialView<P> {
     pub(crate) const fn new(own: P, entries_max: usize) -> Self {
-        Self { own, entries: Vec::new(), entries_max, neighbours_added: 0, partner: None, sent: Vec::new() }
+        Self {
+            own,
+            entries: Vec::new(),
+            entries_max,
+            neighbours_added: 0,
+            partner: None,
+            sent: Vec::new(),
+        }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -46,9 +55,9 @@ impl<P: Copy + Eq> PartialView<P> {
         rng.pick(&self.entries).map(|entry| entry.peer)
     }
 
-    /// Adds a new neighbour. If the view is full, the neighbour replaces a random entry with the probability that makes
-    /// the view a uniform sample of all neighbours so far (Vitter 1985, algorithm R). Otherwise every view would begin
-    /// with the first neighbours.
+    /// Adds a new neighbour. If the view is full, the neighbour replaces a random entry with the
+    /// probability that makes the view a uniform sample of all neighbours so far (Vitter 1985,
+    /// algorithm R). Otherwise every view would begin with the first neighbours.
     pub(crate) fn add_neighbour(&mut self, peer: P, rng: &mut Rng) {
         if peer == self.own || self.contains(peer) {
             return;
@@ -68,9 +77,13 @@ impl<P: Copy + Eq> PartialView<P> {
         self.entries.retain(|entry| keep(entry.peer));
     }
 
-    /// Starts a shuffle with the peer in the oldest entry: steps 1 to 4 of the enhanced shuffle. Returns this peer and
-    /// the descriptors to send to it.
-    pub(crate) fn begin_shuffle(&mut self, length: usize, rng: &mut Rng) -> Option<(P, Vec<Descriptor<P>>)> {
+    /// Starts a shuffle with the peer in the oldest entry: steps 1 to 4 of the enhanced shuffle.
+    /// Returns this peer and the descriptors to send to it.
+    pub(crate) fn begin_shuffle(
+        &mut self,
+        length: usize,
+        rng: &mut Rng,
+    ) -> Option<(P, Vec<Descriptor<P>>)> {
         for entry in &mut self.entries {
             entry.age = entry.age.saturating_add(1);
         }
@@ -79,8 +92,14 @@ impl<P: Copy + Eq> PartialView<P> {
         Some((oldest, self.begin_shuffle_with(oldest, length, rng)))
     }
 
-    /// Starts a shuffle with `peer`. Returns the descriptors to send to it. The last one is that of the view's owner.
-    pub(crate) fn begin_shuffle_with(&mut self, peer: P, length: usize, rng: &mut Rng) -> Vec<Descriptor<P>> {
+    /// Starts a shuffle with `peer`. Returns the descriptors to send to it. The last one is that of
+    /// the view's owner.
+    pub(crate) fn begin_shuffle_with(
+        &mut self,
+        peer: P,
+        length: usize,
+        rng: &mut Rng,
+    ) -> Vec<Descriptor<P>> {
         let mut sent = self.sample(length.saturating_sub(1), rng);
         self.partner = Some(peer);
         self.sent = sent.iter().map(|entry| entry.peer).collect();
@@ -100,9 +119,13 @@ impl<P: Copy + Eq> PartialView<P> {
         answer
     }
 
-    /// Adds the entries of an answer to the shuffle in progress. Returns `false` if the partner of this shuffle is not the
-    /// sender, or no shuffle is in progress.
-    pub(crate) fn finish_shuffle(&mut self, is_sender: impl Fn(P) -> bool, received: &[Descriptor<P>]) -> bool {
+    /// Adds the entries of an answer to the shuffle in progress. Returns `false` if the partner of
+    /// this shuffle is not the sender, or no shuffle is in progress.
+    pub(crate) fn finish_shuffle(
+        &mut self,
+        is_sender: impl Fn(P) -> bool,
+        received: &[Descriptor<P>],
+    ) -> bool {
         if !self.partner.is_some_and(is_sender) {
             return false;
         }
@@ -114,12 +137,16 @@ impl<P: Copy + Eq> PartialView<P> {
 
     /// Asserts that the view is bounded, and that no more entries were sent than a view can have.
     pub(crate) fn check(&self) {
-        assert!(self.entries.len() <= self.entries_max, "the view must have at most `entries_max` entries");
+        assert!(
+            self.entries.len() <= self.entries_max,
+            "the view must have at most `entries_max` entries"
+        );
         assert!(self.sent.len() <= self.entries_max, "at most `entries_max` entries may be sent");
     }
 
-    /// Steps 6 and 7 of the enhanced shuffle: adds the received entries, except those of peers that are in the view
-    /// already. New entries first fill the free places, and then replace the entries that were sent.
+    /// Steps 6 and 7 of the enhanced shuffle: adds the received entries, except those of peers that
+    /// are in the view already. New entries first fill the free places, and then replace the
+    /// entries that were sent.
     fn merge(&mut self, received: &[Descriptor<P>], mut sent: Vec<P>) {
         for entry in received {
             let peer = entry.peer;
@@ -172,7 +199,8 @@ mod tests {
     }
 
     fn sorted(view: &PartialView<u32>) -> Vec<(u32, u16)> {
-        let mut entries: Vec<(u32, u16)> = view.entries.iter().map(|entry| (entry.peer, entry.age)).collect();
+        let mut entries: Vec<(u32, u16)> =
+            view.entries.iter().map(|entry| (entry.peer, entry.age)).collect();
         entries.sort_unstable();
         view.check();
         entries
@@ -192,7 +220,11 @@ mod tests {
             |peer| peer == 2,
             &[descriptor(0, 9), descriptor(3, 9), descriptor(5, 2), descriptor(6, 2)]
         ));
-        assert_eq!(sorted(&view), [(1, 4), (3, 1), (5, 2), (6, 2)], "peers 0 and 3 must be skipped");
+        assert_eq!(
+            sorted(&view),
+            [(1, 4), (3, 1), (5, 2), (6, 2)],
+            "peers 0 and 3 must be skipped"
+        );
         assert!(!view.finish_shuffle(|peer| peer == 2, &[]), "a second answer must be refused");
     }
 
@@ -202,7 +234,10 @@ mod tests {
         let (partner, sent) = view.begin_shuffle(2, &mut rng()).expect("the view is not empty");
         assert_eq!(partner, 1);
         let unsent = if sent[0].peer == 2 { 3 } else { 2 };
-        assert!(view.finish_shuffle(|peer| peer == partner, &[7, 8, 9].map(|peer| Descriptor { peer, age: 5 })));
+        assert!(view.finish_shuffle(
+            |peer| peer == partner,
+            &[7, 8, 9].map(|peer| Descriptor { peer, age: 5 })
+        ));
         // Peer 7 takes the place of the partner, and peer 8 that of the entry that was sent.
         assert_eq!(sorted(&view), [(unsent, 1), (7, 5), (8, 5)]);
     }
@@ -210,11 +245,15 @@ mod tests {
     #[test]
     fn an_answer_swaps_as_many_entries_as_the_shuffle_length() {
         let mut view = view(3, &[(1, 1), (2, 1), (3, 1)]);
-        let answer = view.answer_shuffle(&[7, 8, 9].map(|peer| Descriptor { peer, age: 0 }), 2, &mut rng());
+        let answer =
+            view.answer_shuffle(&[7, 8, 9].map(|peer| Descriptor { peer, age: 0 }), 2, &mut rng());
         assert_eq!(answer.len(), 2);
         let entries = sorted(&view);
         assert_eq!(entries[1..], [(7, 0), (8, 0)]);
-        assert!(answer.iter().all(|entry| entry.peer != entries[0].0), "the entries sent must have left the view");
+        assert!(
+            answer.iter().all(|entry| entry.peer != entries[0].0),
+            "the entries sent must have left the view"
+        );
     }
 
     #[test]
@@ -245,7 +284,8 @@ mod tests {
     #[test]
     fn shuffles_keep_views_full_and_in_degrees_balanced() {
         let mut rng = rng();
-        let mut views: Vec<PartialView<u32>> = (0..50).map(|own| PartialView::new(own, 6)).collect();
+        let mut views: Vec<PartialView<u32>> =
+            (0..50).map(|own| PartialView::new(own, 6)).collect();
         for (own, view) in (0_u32..).zip(&mut views) {
             for step in 1..=6 {
                 view.add_neighbour((own + step) % 50, &mut rng);
@@ -253,7 +293,8 @@ mod tests {
         }
         for round in 0..2_000 {
             let initiator = round % 50;
-            let (partner, sent) = views[initiator].begin_shuffle(3, &mut rng).expect("no view becomes empty");
+            let (partner, sent) =
+                views[initiator].begin_shuffle(3, &mut rng).expect("no view becomes empty");
             let answer = views[partner as usize].answer_shuffle(&sent, 3, &mut rng);
             assert!(
                 views[initiator].finish_shuffle(|peer| peer == partner, &answer),
@@ -262,7 +303,13 @@ mod tests {
         }
         let mut in_degrees = [0_u32; 50];
         views.iter().flat_map(PartialView::peers).for_each(|peer| in_degrees[peer as usize] += 1);
-        assert!(in_degrees.iter().sum::<u32>() >= 295, "at most 5 of the 300 places may be free: {in_degrees:?}");
-        assert!(in_degrees.iter().all(|degree| (1..=12).contains(degree)), "unbalanced in-degrees: {in_degrees:?}");
+        assert!(
+            in_degrees.iter().sum::<u32>() >= 295,
+            "at most 5 of the 300 places may be free: {in_degrees:?}"
+        );
+        assert!(
+            in_degrees.iter().all(|degree| (1..=12).contains(degree)),
+            "unbalanced in-degrees: {in_degrees:?}"
+        );
     }
 }

@@ -1,13 +1,15 @@
-//! Rumour mongering: in each round, a peer with a hot rumour contacts a random peer (Demers et al. 1987, "Epidemic
-//! algorithms for replicated database maintenance", section 1.4; Karp et al. 2000, "Randomized rumor spreading").
+//! Rumour mongering: in each round, a peer with a hot rumour contacts a random peer (Demers et al.
+//! 1987, "Epidemic algorithms for replicated database maintenance", section 1.4; Karp et al. 2000,
+//! "Randomized rumor spreading").
 //!
-//! Contacts come from a partial view that is shuffled (`partial_view.rs`), so they need not be connected peers.
-//! Therefore all peers must use the same handle for a peer, as they do in a simulation. A contact may answer that it
-//! already knew a rumour: this feedback is trusted. The push and the pull of a push-pull exchange are separate
-//! messages.
+//! Contacts come from a partial view that is shuffled (`partial_view.rs`), so they need not be
+//! connected peers. Therefore all peers must use the same handle for a peer, as they do in a
+//! simulation. A contact may answer that it already knew a rumour: this feedback is trusted. The
+//! push and the pull of a push-pull exchange are separate messages.
 //!
-//! A peer that only pushes sends nothing while it has no rumours, except for shuffles. A peer that pulls sends a
-//! request in every round, because it cannot know whether its contact has new rumours.
+//! A peer that only pushes sends nothing while it has no rumours, except for shuffles. A peer that
+//! pulls sends a request in every round, because it cannot know whether its contact has new
+//! rumours.
 
 use alloc::boxed::Box;
 use alloc::vec;
@@ -17,8 +19,8 @@ use core::time::Duration;
 use synod_machine::{Input, Key, Out, PeerId, Protocol, Reject, Rng, Time};
 
 use crate::gossip::{
-    ACCEPTED, Command, DESCRIPTORS_MAX, Descriptor, Event, GossipItem, GossipVerdict, ItemId, Message, NEIGHBOURS_MAX,
-    NeighbourList, Record, TickSchedule, Timer, ValidationQueue,
+    ACCEPTED, Command, DESCRIPTORS_MAX, Descriptor, Event, GossipItem, GossipVerdict, ItemId,
+    Message, NEIGHBOURS_MAX, NeighbourList, Record, TickSchedule, Timer, ValidationQueue,
 };
 use crate::partial_view::PartialView;
 
@@ -48,7 +50,8 @@ pub struct Params {
 /// When a peer loses interest in a rumour, that is, stops spreading it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Interest {
-    /// After this many contacts that already knew the rumour: "feedback" and "counter" in Demers et al.
+    /// After this many contacts that already knew the rumour: "feedback" and "counter" in Demers et
+    /// al.
     Counter(u32),
     /// Never. A rumour is spread until it is dropped because there are too many.
     Forever,
@@ -70,7 +73,8 @@ pub enum Mode {
 /// The times of the rounds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
-    /// Multiples of the period, for all peers at once: the synchronous rounds that the papers analyse.
+    /// Multiples of the period, for all peers at once: the synchronous rounds that the papers
+    /// analyse.
     Aligned,
     /// Each peer's rounds begin at a random time, and are a period apart.
     Random,
@@ -81,7 +85,8 @@ pub enum Phase {
 pub struct Shuffle {
     /// The number of entries to swap.
     pub length: usize,
-    /// The time between two shuffles that a peer starts. The first is at a random time within the first period.
+    /// The time between two shuffles that a peer starts. The first is at a random time within the
+    /// first period.
     pub period: Duration,
 }
 
@@ -89,7 +94,8 @@ impl Params {
     /// Lazy push-pull with feedback, over a view of the size that Jelasity et al. 2007 evaluate.
     pub const fn new(own: PeerId, rng: Rng) -> Self {
         Self {
-            // Demers et al. 1987, Table 1: with a counter of 4 and push alone, 0.4 % of the sites miss the rumour.
+            // Demers et al. 1987, Table 1: with a counter of 4 and push alone, 0.4 % of the sites
+            // miss the rumour.
             interest: Interest::Counter(4),
             lazy: true,
             mode: Mode::PushPull,
@@ -98,7 +104,8 @@ impl Params {
             period: Duration::from_secs(1),
             phase: Phase::Random,
             rng,
-            // Voulgaris et al. 2005 evaluate lengths from 3 to 8. Views mix within tens of shuffles.
+            // Voulgaris et al. 2005 evaluate lengths from 3 to 8. Views mix within tens of
+            // shuffles.
             shuffle: Some(Shuffle { length: 8, period: Duration::from_secs(10) }),
             // Jelasity et al. 2007, section 5: c = 30 at 10⁴ peers.
             view_max: 30,
@@ -107,7 +114,10 @@ impl Params {
 
     fn check(&self) {
         assert!(self.view_max > 0, "the view must have room for a peer");
-        assert!(self.view_max <= NEIGHBOURS_MAX, "the view must not be larger than the list of neighbours");
+        assert!(
+            self.view_max <= NEIGHBOURS_MAX,
+            "the view must not be larger than the list of neighbours"
+        );
         if let Some(shuffle) = self.shuffle {
             assert!(shuffle.length > 0, "a shuffle must at least send the peer's own descriptor");
             assert!(shuffle.length <= DESCRIPTORS_MAX, "a shuffle must fit into a message");
@@ -147,21 +157,24 @@ struct StoredRumour<T> {
     redundant_contacts: u32,
     /// The number of rounds since the rumour arrived.
     age_rounds: u32,
-    /// The age at which the rumour became cold. A cold rumour is not spread, but still sent on request.
+    /// The age at which the rumour became cold. A cold rumour is not spread, but still sent on
+    /// request.
     cold_since: Option<u32>,
 }
 
 /// The maximum number of rumours, hot or cold. The oldest are dropped first.
 pub const RUMOURS_MAX: usize = 256;
-/// The maximum total size of the rumours, in bytes: 16 blocks of the largest size that a chain may allow (4 MiB). The
-/// oldest rumours are dropped first.
+/// The maximum total size of the rumours, in bytes: 16 blocks of the largest size that a chain may
+/// allow (4 MiB). The oldest rumours are dropped first.
 pub const RUMOURS_BYTES_MAX: usize = 64 << 20;
 
-/// The number of rounds for which a cold rumour is kept, because peers that it was announced to may still request it.
+/// The number of rounds for which a cold rumour is kept, because peers that it was announced to may
+/// still request it.
 const COLD_ROUNDS: u32 = 3;
 
 impl<T: GossipItem> Rumour<T> {
-    /// Whether an item is a duplicate of one of the latest few. This is quick enough to decide what to prefetch.
+    /// Whether an item is a duplicate of one of the latest few. This is quick enough to decide what
+    /// to prefetch.
     pub fn is_recent(&self, item: &T) -> bool {
         self.validation.is_recent(item)
     }
@@ -192,7 +205,14 @@ impl<T: GossipItem> Rumour<T> {
     fn add_rumour(&mut self, now: Time, id: ItemId, item: T, out: &mut Out<Self>) {
         let bytes = item.encoded_len();
         self.bytes += bytes;
-        self.rumours.push(StoredRumour { id, item, bytes, redundant_contacts: 0, age_rounds: 0, cold_since: None });
+        self.rumours.push(StoredRumour {
+            id,
+            item,
+            bytes,
+            redundant_contacts: 0,
+            age_rounds: 0,
+            cold_since: None,
+        });
         let mut excess_bytes = self.bytes.saturating_sub(RUMOURS_BYTES_MAX);
         let mut excess_count = self.rumours.len().saturating_sub(RUMOURS_MAX);
         self.retain(|rumour| {
@@ -217,7 +237,8 @@ impl<T: GossipItem> Rumour<T> {
         }
     }
 
-    /// An eager push of a known item is answered with feedback. A lazy push was requested, and needs none.
+    /// An eager push of a known item is answered with feedback. A lazy push was requested, and
+    /// needs none.
     fn on_push(&mut self, now: Time, from: PeerId, item: T, out: &mut Out<Self>) {
         let id = item.fingerprint();
         match self.validation.receive(now, from, item) {
@@ -225,7 +246,9 @@ impl<T: GossipItem> Rumour<T> {
                 self.requested.retain(|(requested, _)| *requested != id);
                 out.emit(arrived);
             }
-            None if self.sends_feedback() && !self.params.lazy => out.send(from, Message::Known(vec![id])),
+            None if self.sends_feedback() && !self.params.lazy => {
+                out.send(from, Message::Known(vec![id]))
+            }
             None => {}
         }
     }
@@ -243,7 +266,9 @@ impl<T: GossipItem> Rumour<T> {
                 return false;
             }
             // Too many requests are outstanding, or the item has already been requested.
-            if self.requested.len() >= RUMOURS_MAX || self.requested.iter().any(|(requested, _)| *requested == id) {
+            if self.requested.len() >= RUMOURS_MAX
+                || self.requested.iter().any(|(requested, _)| *requested == id)
+            {
                 return false;
             }
             self.requested.push((id, deadline));
@@ -272,7 +297,11 @@ impl<T: GossipItem> Rumour<T> {
             return out.reject(from, Reject::Oversized);
         }
         let Interest::Counter(contacts_max) = self.params.interest else { return };
-        for rumour in self.rumours.iter_mut().filter(|rumour| rumour.cold_since.is_none() && ids.contains(&rumour.id)) {
+        for rumour in self
+            .rumours
+            .iter_mut()
+            .filter(|rumour| rumour.cold_since.is_none() && ids.contains(&rumour.id))
+        {
             rumour.redundant_contacts += 1;
             if rumour.redundant_contacts >= contacts_max {
                 rumour.cold_since = Some(rumour.age_rounds);
@@ -366,11 +395,14 @@ impl<T: GossipItem> Rumour<T> {
     /// Fills an empty view with the neighbours.
     fn refill_view(&mut self) {
         if self.view.is_empty() {
-            self.neighbours.iter().for_each(|&peer| self.view.add_neighbour(peer.0, &mut self.params.rng));
+            self.neighbours
+                .iter()
+                .for_each(|&peer| self.view.add_neighbour(peer.0, &mut self.params.rng));
         }
     }
 
-    /// Sets the timer for the next round if there is a peer to contact and something to send or request.
+    /// Sets the timer for the next round if there is a peer to contact and something to send or
+    /// request.
     fn schedule_round(&mut self, now: Time, out: &mut Out<Self>) {
         let pulls = match self.params.mode {
             Mode::Pull | Mode::PushPull => true,
@@ -410,8 +442,9 @@ impl<T: GossipItem> Protocol for Rumour<T> {
             Phase::Aligned => TickSchedule::aligned(params.period),
             Phase::Random => TickSchedule::random(params.period, &mut params.rng),
         };
-        let shuffles =
-            params.shuffle.map(|shuffle| (TickSchedule::random(shuffle.period, &mut params.rng), shuffle.length));
+        let shuffles = params
+            .shuffle
+            .map(|shuffle| (TickSchedule::random(shuffle.period, &mut params.rng), shuffle.length));
         Self {
             validation: ValidationQueue::new(&mut params.rng),
             view: PartialView::new(params.own.0, params.view_max),
@@ -451,10 +484,19 @@ impl<T: GossipItem> Protocol for Rumour<T> {
         }
         self.validation.check();
         self.view.check();
-        assert!(self.neighbours.len() <= NEIGHBOURS_MAX, "there must be at most {NEIGHBOURS_MAX} neighbours");
+        assert!(
+            self.neighbours.len() <= NEIGHBOURS_MAX,
+            "there must be at most {NEIGHBOURS_MAX} neighbours"
+        );
         assert!(self.rumours.len() <= RUMOURS_MAX, "there must be at most {RUMOURS_MAX} rumours");
-        assert!(self.bytes <= RUMOURS_BYTES_MAX, "the rumours must have at most {RUMOURS_BYTES_MAX} bytes");
-        assert!(self.requested.len() <= RUMOURS_MAX, "there must be at most {RUMOURS_MAX} requests");
+        assert!(
+            self.bytes <= RUMOURS_BYTES_MAX,
+            "the rumours must have at most {RUMOURS_BYTES_MAX} bytes"
+        );
+        assert!(
+            self.requested.len() <= RUMOURS_MAX,
+            "there must be at most {RUMOURS_MAX} requests"
+        );
     }
 }
 

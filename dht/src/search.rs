@@ -1,9 +1,9 @@
-//! Search for shared items by name, words or hash. Three protocols answer the same questions, none of them with a
-//! distributed hash table.
+//! Search for shared items by name, words or hash. Three protocols answer the same questions, none
+//! of them with a distributed hash table.
 //!
 //! - [`FloodSearch`] asks all neighbours, which ask theirs (Gnutella 0.4).
-//! - [`Superpeer`] floods only among the most capable peers, which know what the others share (Gnutella 0.6; Yang and
-//!   Garcia-Molina 2003).
+//! - [`Superpeer`] floods only among the most capable peers, which know what the others share
+//!   (Gnutella 0.6; Yang and Garcia-Molina 2003).
 //! - [`Index`] asks a central server that knows what all peers share (Napster).
 //!
 //! A search returns which peers have an item. The host fetches the item itself and checks its hash.
@@ -46,13 +46,14 @@ pub struct Item {
 }
 
 impl Item {
-    /// An item with this name and additional keywords, which may be in any case and separated by any punctuation.
+    /// An item with this name and additional keywords, which may be in any case and separated by
+    /// any punctuation.
     pub fn new(hash: Bytes<32>, name: &str, keywords: &str, bytes: u64) -> Result<Self, TextError> {
         Ok(Self { hash, name: Name::new(name)?, keywords: Words::of(&[name, keywords])?, bytes })
     }
 
-    /// The item as [`new`](Self::new) makes it. Items that earlier releases stored can have decomposed letters, with
-    /// which searches do not find them.
+    /// The item as [`new`](Self::new) makes it. Items that earlier releases stored can have
+    /// decomposed letters, with which searches do not find them.
     pub(crate) fn composed(self) -> Self {
         Self::new(self.hash, self.name.as_str(), self.keywords.as_str(), self.bytes).unwrap_or(self)
     }
@@ -80,9 +81,11 @@ pub enum Question {
 
 impl Question {
     /// The longest encoding, in bytes.
-    pub const LEN_MAX: usize = 1 + if Words::LEN_MAX > Name::LEN_MAX { Words::LEN_MAX } else { Name::LEN_MAX };
+    pub const LEN_MAX: usize =
+        1 + if Words::LEN_MAX > Name::LEN_MAX { Words::LEN_MAX } else { Name::LEN_MAX };
 
-    /// A search for the words of a text. A text without words is an error, because it would match every item.
+    /// A search for the words of a text. A text without words is an error, because it would match
+    /// every item.
     pub fn words(text: &str) -> Result<Self, TextError> {
         let words = Words::of(&[text])?;
         if words.is_empty() { Err(TextError::Empty) } else { Ok(Self::Words(words)) }
@@ -113,10 +116,11 @@ impl<N> Hit<N> {
     }
 }
 
-/// The maximum number of hits that one peer sends for a query. They contain up to 14 KB of items, and are more than a
-/// user looks at.
+/// The maximum number of hits that one peer sends for a query. They contain up to 14 KB of items,
+/// and are more than a user looks at.
 pub const HITS_MAX: usize = 32;
-/// The maximum number of items in one message that registers items at a superpeer or an index server.
+/// The maximum number of items in one message that registers items at a superpeer or an index
+/// server.
 pub const PAGE_MAX: usize = 32;
 /// The maximum number of items that a peer can share or register.
 pub const ITEMS_MAX: usize = 4_096;
@@ -131,7 +135,8 @@ pub enum Command<O> {
     Find { query: QueryId, question: Question, wanted: u16, options: O },
     /// Add a node to the partial view. Ignored without peer sampling.
     Meet(Node),
-    /// Share an item, or replace the shared item with the same hash. Ignored if [`ITEMS_MAX`] items are shared already.
+    /// Share an item, or replace the shared item with the same hash. Ignored if [`ITEMS_MAX`] items
+    /// are shared already.
     Share(Item),
     /// Stop sharing the item with this hash.
     Unshare(Bytes<32>),
@@ -184,10 +189,11 @@ impl SharedItems {
         answers.map(|item| Hit { item: item.clone(), holder }).collect()
     }
 
-    /// The messages that register all shared items: each page, and whether it is the first. There is one even without
-    /// items, so that the receiver knows this peer.
+    /// The messages that register all shared items: each page, and whether it is the first. There
+    /// is one even without items, so that the receiver knows this peer.
     fn pages(&self) -> impl Iterator<Item = (bool, Vec<Item>)> {
-        let pages = self.0.chunks(PAGE_MAX).map(<[Item]>::to_vec).chain(self.0.is_empty().then(Vec::new));
+        let pages =
+            self.0.chunks(PAGE_MAX).map(<[Item]>::to_vec).chain(self.0.is_empty().then(Vec::new));
         pages.enumerate().map(|(index, items)| (index == 0, items))
     }
 
@@ -201,7 +207,8 @@ impl SharedItems {
         self.0.iter().take(PREFETCHED_ITEMS_MAX).map(|item| item.name.as_str().as_ptr())
     }
 
-    /// A digest of the hashes of all shared items. If a server has the same digest, all items are registered there.
+    /// A digest of the hashes of all shared items. If a server has the same digest, all items are
+    /// registered there.
     fn digest(&self) -> u64 {
         self.0.iter().fold(0, |digest, item| digest ^ hash_prefix(&item.hash))
     }

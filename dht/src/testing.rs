@@ -1,4 +1,5 @@
-//! Helpers for the tests of the state machines: a tiny gossip item, and functions that return the effects of one step.
+//! Helpers for the tests of the state machines: a tiny gossip item, and functions that return the
+//! effects of one step.
 
 use alloc::format;
 use alloc::string::String;
@@ -70,17 +71,28 @@ pub(crate) fn hash_bytes(number: u8) -> Vec<u8> {
 }
 
 /// Asserts the kind and the encoding of each message or record.
-pub(crate) fn assert_encodings<T: Wire + PartialEq>(table: impl IntoIterator<Item = (T, &'static str, Vec<u8>)>) {
+pub(crate) fn assert_encodings<T: Wire + PartialEq>(
+    table: impl IntoIterator<Item = (T, &'static str, Vec<u8>)>,
+) {
     for (value, kind, bytes) in table {
-        assert_eq!((value.kind(), wire::encode(&value), value.encoded_len()), (kind, bytes.clone(), bytes.len()));
+        assert_eq!(
+            (value.kind(), wire::encode(&value), value.encoded_len()),
+            (kind, bytes.clone(), bytes.len())
+        );
         assert_eq!(wire::decode(&bytes), Ok(value));
     }
 }
 
 /// Takes one step and returns the messages that are sent, with their receivers.
-pub(crate) fn sent<P: Protocol>(protocol: &mut P, now: Time, input: Input<P>) -> Vec<(Vec<u32>, P::Message)> {
+pub(crate) fn sent<P: Protocol>(
+    protocol: &mut P,
+    now: Time,
+    input: Input<P>,
+) -> Vec<(Vec<u32>, P::Message)> {
     let sent = effects(protocol, now, input).into_iter().filter_map(|effect| match effect {
-        Effect::Broadcast { to, message } => Some((to.iter().map(|peer| peer.0).collect(), message)),
+        Effect::Broadcast { to, message } => {
+            Some((to.iter().map(|peer| peer.0).collect(), message))
+        }
         Effect::Send { to, message } => Some(([to.0].into(), message)),
         _ => None,
     });
@@ -91,11 +103,20 @@ pub(crate) fn at(millis: u64) -> Time {
     Time::from_millis(millis)
 }
 
-pub(crate) fn receive<P: Protocol>(protocol: &mut P, millis: u64, from: u32, message: P::Message) -> Vec<String> {
+pub(crate) fn receive<P: Protocol>(
+    protocol: &mut P,
+    millis: u64,
+    from: u32,
+    message: P::Message,
+) -> Vec<String> {
     step(protocol, at(millis), message_from(from, message))
 }
 
-pub(crate) fn publish(gossip: &mut impl Protocol<Command = Command<Note>>, millis: u64, note: u8) -> Vec<String> {
+pub(crate) fn publish(
+    gossip: &mut impl Protocol<Command = Command<Note>>,
+    millis: u64,
+    note: u8,
+) -> Vec<String> {
     step(gossip, at(millis), Input::Command(Command::Publish(Note(note))))
 }
 

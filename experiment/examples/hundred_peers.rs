@@ -28,7 +28,9 @@ impl Protocol for Gossiper {
 
     fn handle(&mut self, _: Time, input: Input<Self>, out: &mut Out<Self>) {
         match input {
-            Input::Command(()) | Input::Message { .. } if !std::mem::replace(&mut self.has_heard, true) => {
+            Input::Command(()) | Input::Message { .. }
+                if !std::mem::replace(&mut self.has_heard, true) =>
+            {
                 out.broadcast(self.neighbours.clone(), ());
                 out.emit(());
             }
@@ -42,9 +44,18 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut simulation = Simulation::<Gossiper>::start(Network::default(), |_| ())?;
     simulation.command(PeerId(0), ());
     let heard = simulation.run_for(Duration::from_secs(1));
-    let line = heard.iter().zip(1..).map(|((at, ..), count)| (at.as_millis() as f64, f64::from(count))).collect();
+    let line = heard
+        .iter()
+        .zip(1..)
+        .map(|((at, ..), count)| (at.as_millis() as f64, f64::from(count)))
+        .collect();
     let series = vec![Series { name: "flood".into(), points: Vec::new(), line }];
-    let plot = Plot { x: "time [ms]".into(), y: "peers that have heard".into(), series, ..Plot::default() };
+    let plot = Plot {
+        x: "time [ms]".into(),
+        y: "peers that have heard".into(),
+        series,
+        ..Plot::default()
+    };
     println!("{} peers have heard it: rumour.svg", heard.len());
     Ok(std::fs::write("rumour.svg", plot.svg())?)
 }

@@ -1,10 +1,13 @@
-//! Writes a report with made-up data, for `scripts/page-test` and for manual checks. Usage: `cargo run -p
-//! synod-experiment --example report OUT.html [SUFFIX]`. SUFFIX is appended to every name, to test special characters.
+//! Writes a report with made-up data, for `scripts/page-test` and for manual checks. Usage:
+//! `cargo run -p synod-experiment --example report OUT.html
+//! [SUFFIX]`. SUFFIX is appended to every name, to test special characters.
 
 use std::collections::BTreeMap;
 
 use synod_experiment::page;
-use synod_experiment::summary::{Axis, Better, CellSummary, Estimate, Growth, Metric, Platform, RunFailure, Summary};
+use synod_experiment::summary::{
+    Axis, Better, CellSummary, Estimate, Growth, Metric, Platform, RunFailure, Summary,
+};
 
 const PEERS: [u32; 5] = [50, 100, 200, 500, 1000];
 const GOSSIPS: [&str; 3] = ["mesh", "flood", "rumour & pull"];
@@ -27,7 +30,8 @@ fn main() {
     }
 }
 
-/// A summary with values from simple formulas. A sine adds some variation, so that the lines look like measured ones.
+/// A summary with values from simple formulas. A sine adds some variation, so that the lines look
+/// like measured ones.
 fn summary(place: Platform, suffix: &str) -> Summary {
     let name = |text: &str| format!("{text}{suffix}");
     let (penalty, peers_max) = match place {
@@ -40,11 +44,13 @@ fn summary(place: Platform, suffix: &str) -> Summary {
         for (gossip_index, gossip) in GOSSIPS.into_iter().enumerate() {
             for (loss_index, loss) in LOSSES.into_iter().enumerate() {
                 let size = f64::from(peer_count);
-                let variation = 1.0 + 0.06 * (size * 0.37 + gossip_index as f64 * 1.7 + loss_index as f64).sin();
+                let variation = 1.0
+                    + 0.06 * (size * 0.37 + gossip_index as f64 * 1.7 + loss_index as f64).sin();
                 let delay_factor = penalty * variation * (1.0 + 0.4 * loss_index as f64);
                 let delay = size.log2() * [60.0, 42.0, 95.0][gossip_index];
                 let copies = [6.2, size * 0.5, 3.1][gossip_index];
-                let missed = 1e-4 * (1.0 + loss_index as f64 * 30.0) * [1.0, 0.1, 8.0][gossip_index];
+                let missed =
+                    1e-4 * (1.0 + loss_index as f64 * 30.0) * [1.0, 0.1, 8.0][gossip_index];
                 let mut figures = BTreeMap::from([
                     (name("delay_p50_ms"), estimate(delay * delay_factor, 0.05)),
                     (name("copies_per_message"), estimate(copies * penalty * variation, 0.03)),
@@ -67,16 +73,25 @@ fn summary(place: Platform, suffix: &str) -> Summary {
     Summary {
         name: name("Made-up sample"),
         about: name(
-            "Made-up values for gossip in networks with < 1001 peers, to show what a report looks like. Nothing was measured.",
+            "Made-up values for gossip in networks with < 1001 peers, to show what a report looks \
+             like. Nothing was measured.",
         ),
         place,
         repetitions: 5,
         doubt: 0.05,
         answer: Default::default(),
         axes: vec![
-            Axis { name: name("peers"), values: peers.iter().map(u32::to_string).collect(), unit: String::new() },
+            Axis {
+                name: name("peers"),
+                values: peers.iter().map(u32::to_string).collect(),
+                unit: String::new(),
+            },
             Axis { name: name("gossip"), values: GOSSIPS.map(name).to_vec(), unit: String::new() },
-            Axis { name: name("loss"), values: LOSSES.map(String::from).to_vec(), unit: String::new() },
+            Axis {
+                name: name("loss"),
+                values: LOSSES.map(String::from).to_vec(),
+                unit: String::new(),
+            },
         ],
         metrics: metrics(&name),
         growths: growths(&name),
@@ -90,13 +105,37 @@ fn estimate(mean: f64, spread: f64) -> Estimate {
 }
 
 fn metrics(name: &impl Fn(&str) -> String) -> Vec<Metric> {
-    let metric =
-        |text, unit: &str, about, better| Metric { name: name(text), unit: unit.into(), about: name(about), better };
+    let metric = |text, unit: &str, about, better| Metric {
+        name: name(text),
+        unit: unit.into(),
+        about: name(about),
+        better,
+    };
     vec![
-        metric("delay_p50_ms", "ms", "The time until half of the peers have a message.", Better::Less),
-        metric("copies_per_message", "", "The number of times that a peer receives a message.", Better::Less),
-        metric("missed_share", "", "The share of peers that never receive a message.", Better::Less),
-        metric("memory_mb", "MB", "The memory of a process. Only for real processes.", Better::Less),
+        metric(
+            "delay_p50_ms",
+            "ms",
+            "The time until half of the peers have a message.",
+            Better::Less,
+        ),
+        metric(
+            "copies_per_message",
+            "",
+            "The number of times that a peer receives a message.",
+            Better::Less,
+        ),
+        metric(
+            "missed_share",
+            "",
+            "The share of peers that never receive a message.",
+            Better::Less,
+        ),
+        metric(
+            "memory_mb",
+            "MB",
+            "The memory of a process. Only for real processes.",
+            Better::Less,
+        ),
     ]
 }
 

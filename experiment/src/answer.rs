@@ -52,7 +52,8 @@ pub struct Difference {
     pub one: Vec<String>,
     /// The labels of the cell that is subtracted from it.
     pub other: Vec<String>,
-    /// The mean difference. The intervals of all differences hold together at the experiment's level (Bonferroni).
+    /// The mean difference. The intervals of all differences hold together at the experiment's
+    /// level (Bonferroni).
     pub difference: Estimate,
 }
 
@@ -61,9 +62,16 @@ pub(crate) fn headline(experiment: &Experiment, metrics: &[Metric]) -> Vec<Strin
     if !experiment.headline.is_empty() {
         return experiment.headline.clone();
     }
-    let shown = experiment.show.iter().filter_map(|name| metrics.iter().find(|metric| metric.name == *name));
+    let shown = experiment
+        .show
+        .iter()
+        .filter_map(|name| metrics.iter().find(|metric| metric.name == *name));
     let candidates = shown.chain(metrics.iter().filter(|_| experiment.show.is_empty()));
-    candidates.filter(|metric| metric.better != Better::Neither).take(3).map(|metric| metric.name.clone()).collect()
+    candidates
+        .filter(|metric| metric.better != Better::Neither)
+        .take(3)
+        .map(|metric| metric.name.clone())
+        .collect()
 }
 
 /// The estimates of a summary, by cell and metric.
@@ -88,13 +96,19 @@ pub(crate) fn with_label(labels: &[String], axis: usize, label: &str) -> Vec<Str
 
 /// The labels of a numeric axis with their numbers, in ascending order.
 pub(crate) fn ascending(summary: &Summary, axis: usize) -> Option<Vec<(&String, f64)>> {
-    let mut labels: Vec<_> = summary.axes[axis].values.iter().zip(summary.axes[axis].numbers()?).collect();
+    let mut labels: Vec<_> =
+        summary.axes[axis].values.iter().zip(summary.axes[axis].numbers()?).collect();
     labels.sort_by(|one, other| one.1.total_cmp(&other.1));
     Some(labels)
 }
 
 /// Makes the answer of a summary that has none yet.
-pub(crate) fn answer(summary: &Summary, results: &Results, cells: &[GridCell], runs: &Runs<'_>) -> Answer {
+pub(crate) fn answer(
+    summary: &Summary,
+    results: &Results,
+    cells: &[GridCell],
+    runs: &Runs<'_>,
+) -> Answer {
     let Results { experiment, manifest, .. } = results;
     let names = headline(experiment, &manifest.metrics);
     let headline: Vec<&Metric> = names.iter().filter_map(|name| summary.metric(name)).collect();
@@ -104,15 +118,23 @@ pub(crate) fn answer(summary: &Summary, results: &Results, cells: &[GridCell], r
     let mut verdict = attack_advice(cells);
     verdict.extend(thresholds::crossings(summary, &experiment.thresholds));
     match &contest {
-        Some(contest) => verdict.extend(headline.iter().filter_map(|metric| contest.verdict(metric, &reference))),
-        None if verdict.is_empty() => verdict.extend(headline.iter().filter_map(|metric| range(summary, metric))),
+        Some(contest) => {
+            verdict.extend(headline.iter().filter_map(|metric| contest.verdict(metric, &reference)))
+        }
+        None if verdict.is_empty() => {
+            verdict.extend(headline.iter().filter_map(|metric| range(summary, metric)))
+        }
         None => {}
     }
     let mut notes = cautions(summary, experiment, cells, &headline);
-    notes.extend(headline.iter().filter_map(|metric| growth(summary, metric, &reference, compared)));
+    notes
+        .extend(headline.iter().filter_map(|metric| growth(summary, metric, &reference, compared)));
     let mut assumptions = assumptions::of(summary, experiment, cells);
     if manifest.origin.models != MODELS {
-        notes.push("Another release began these runs, with other models of lines, energy and searches.".to_owned());
+        notes.push(
+            "Another release began these runs, with other models of lines, energy and searches."
+                .to_owned(),
+        );
         assumptions.retain(|(topic, _)| !["Churn", "Overlays"].contains(&topic.as_str()));
     }
     let command = Some(manifest.origin.command.clone()).filter(|command| !command.is_empty());
@@ -136,16 +158,22 @@ fn compared_axis(summary: &Summary, experiment: &Experiment) -> Option<usize> {
         Some(name) => summary.axes[*index].name == *name,
         None => summary.axes[*index].numbers().is_none(),
     };
-    summary.varied_axes().into_iter().find(is_chosen).filter(|axis| summary.axes[*axis].values.len() <= RIVALS_MAX)
+    summary
+        .varied_axes()
+        .into_iter()
+        .find(is_chosen)
+        .filter(|axis| summary.axes[*axis].values.len() <= RIVALS_MAX)
 }
 
 /// All pairs of competing values are compared, and more would fill no sentence.
 const RIVALS_MAX: usize = 12;
 
-/// A cell in which as many values compete as in any. Among these, it has the most peers, a number from the middle of
-/// other numeric axes, and else the first label.
+/// A cell in which as many values compete as in any. Among these, it has the most peers, a number
+/// from the middle of other numeric axes, and else the first label.
 fn reference(summary: &Summary, compared: Option<usize>) -> Vec<String> {
-    let setting = |labels: &[String]| compared.map_or_else(|| labels.to_vec(), |axis| with_label(labels, axis, ""));
+    let setting = |labels: &[String]| {
+        compared.map_or_else(|| labels.to_vec(), |axis| with_label(labels, axis, ""))
+    };
     let mut rivals: BTreeMap<Vec<String>, usize> = BTreeMap::new();
     summary
         .cells
@@ -153,13 +181,24 @@ fn reference(summary: &Summary, compared: Option<usize>) -> Vec<String> {
         .filter(|cell| cell.runs > 0)
         .for_each(|cell| *rivals.entry(setting(&cell.values)).or_default() += 1);
     let ranks = |axis: usize| -> BTreeMap<&String, usize> {
-        let Some(labels) = ascending(summary, axis) else { return summary.axes[axis].values.iter().zip(0..).collect() };
-        let best = if summary.axes[axis].name == "peers" { labels.len() - 1 } else { (labels.len() - 1) / 2 };
-        labels.into_iter().enumerate().map(|(index, (label, _))| (label, index.abs_diff(best))).collect()
+        let Some(labels) = ascending(summary, axis) else {
+            return summary.axes[axis].values.iter().zip(0..).collect();
+        };
+        let best = if summary.axes[axis].name == "peers" {
+            labels.len() - 1
+        } else {
+            (labels.len() - 1) / 2
+        };
+        labels
+            .into_iter()
+            .enumerate()
+            .map(|(index, (label, _))| (label, index.abs_diff(best)))
+            .collect()
     };
     let ranks: Vec<_> = (0..summary.axes.len()).map(ranks).collect();
     let best = summary.cells.iter().min_by_key(|cell| {
-        let distances: Vec<usize> = cell.values.iter().zip(&ranks).map(|(label, ranks)| ranks[label]).collect();
+        let distances: Vec<usize> =
+            cell.values.iter().zip(&ranks).map(|(label, ranks)| ranks[label]).collect();
         (std::cmp::Reverse(rivals.get(&setting(&cell.values))), distances)
     });
     best.map(|cell| cell.values.clone()).unwrap_or_default()
@@ -181,7 +220,8 @@ fn attack_advice(cells: &[GridCell]) -> Vec<String> {
 
 /// The lowest and the highest value of a metric.
 fn range(summary: &Summary, metric: &Metric) -> Option<String> {
-    let figures = || summary.cells.iter().filter_map(|cell| Some((cell, cell.figures.get(&metric.name)?)));
+    let figures =
+        || summary.cells.iter().filter_map(|cell| Some((cell, cell.figures.get(&metric.name)?)));
     let low = figures().min_by(|one, other| one.1.mean.total_cmp(&other.1.mean))?;
     let high = figures().max_by(|one, other| one.1.mean.total_cmp(&other.1.mean))?;
     let (title, varied) = (capitalised(&title(metric)), summary.varied_axes());
@@ -189,39 +229,76 @@ fn range(summary: &Summary, metric: &Metric) -> Option<String> {
         return Some(format!("{title}: {}.", words::estimate(metric, low.1)));
     }
     let [low, high] = [low, high].map(|(cell, figure)| {
-        format!("{} with {}", words::estimate(metric, figure), words::place(&summary.axes, &cell.values, &varied))
+        format!(
+            "{} with {}",
+            words::estimate(metric, figure),
+            words::place(&summary.axes, &cell.values, &varied)
+        )
     });
     Some(format!("{title}: from {low} to {high}."))
 }
 
-/// What limits the result: loads that were not carried, floods that ended early, intervals that stayed wide.
-fn cautions(summary: &Summary, experiment: &Experiment, cells: &[GridCell], headline: &[&Metric]) -> Vec<String> {
+/// What limits the result: loads that were not carried, floods that ended early, intervals that
+/// stayed wide.
+fn cautions(
+    summary: &Summary,
+    experiment: &Experiment,
+    cells: &[GridCell],
+    headline: &[&Metric],
+) -> Vec<String> {
     let place_of = |is_affected: &dyn Fn(usize) -> bool| {
-        let marked = summary.cells.iter().enumerate().map(|(at, cell)| (&cell.values[..], is_affected(at).to_string()));
+        let marked = summary
+            .cells
+            .iter()
+            .enumerate()
+            .map(|(at, cell)| (&cell.values[..], is_affected(at).to_string()));
         let mut groups = words::group(&summary.axes, &marked.collect::<Vec<_>>()).into_iter();
         let (_, place) = groups.find(|(text, _)| text == "true")?;
-        Some(if place.is_empty() { place } else { format!(" {}", place.replace("otherwise", "in most cells")) })
+        Some(if place.is_empty() {
+            place
+        } else {
+            format!(" {}", place.replace("otherwise", "in most cells"))
+        })
     };
-    let exceeds = |at: usize, name: &str| summary.cells[at].figures.get(name).is_some_and(|it| it.mean > LOSS_MAX);
-    let overloaded = place_of(&|at| exceeds(at, "unconfirmed_share") || exceeds(at, "refused_share"));
-    let cut_short = place_of(&|at| matches!(&cells[at].workload, Workload::Search(it) if it.is_flood_cut_short()));
-    let capped = place_of(&|at| experiment.precision.is_some() && summary.cells[at].runs >= RUNS_MAX);
+    let exceeds = |at: usize, name: &str| {
+        summary.cells[at].figures.get(name).is_some_and(|it| it.mean > LOSS_MAX)
+    };
+    let overloaded =
+        place_of(&|at| exceeds(at, "unconfirmed_share") || exceeds(at, "refused_share"));
+    let cut_short = place_of(
+        &|at| matches!(&cells[at].workload, Workload::Search(it) if it.is_flood_cut_short()),
+    );
+    let capped =
+        place_of(&|at| experiment.precision.is_some() && summary.cells[at].runs >= RUNS_MAX);
     let is_single = summary.cells.iter().all(|cell| cell.runs < 2) && !headline.is_empty();
-    let is_short = |at: usize| summary.cells[at].runs + summary.cells[at].failed < experiment.first_stage();
+    let is_short =
+        |at: usize| summary.cells[at].runs + summary.cells[at].failed < experiment.first_stage();
     let is_mined = summary.cells.iter().any(|cell| cell.figures.contains_key("hashes_per_payment"))
         && summary.metric("cpu_seconds_per_payment").is_some()
         && headline.iter().any(|metric| metric.name == "joules_per_payment");
     let [(_, _, hash_rate, _), ..] = experiment.energy.assumptions();
     let notes = [
-        place_of(&is_short).map(|place| format!("Runs are missing{place}; `synod run --resume` adds them.")),
-        is_mined.then(|| format!("The energy of proof of work is assumed, not measured: {hash_rate}.")),
+        place_of(&is_short)
+            .map(|place| format!("Runs are missing{place}; `synod run --resume` adds them.")),
+        is_mined
+            .then(|| format!("The energy of proof of work is assumed, not measured: {hash_rate}.")),
         overloaded.map(|place| {
-            format!("More than 5 % of the payments were refused or never confirmed{place}. Latencies leave them out.")
+            format!(
+                "More than 5 % of the payments were refused or never confirmed{place}. Latencies \
+                 leave them out."
+            )
         }),
-        cut_short
-            .map(|place| format!("Floods end before they reach every peer{place}, which lowers cost and success.")),
-        capped.map(|place| format!("{RUNS_MAX} runs were too few for the precision that was asked{place}.")),
-        is_single.then(|| "Single runs have no intervals, so no difference can be told from chance.".to_owned()),
+        cut_short.map(|place| {
+            format!(
+                "Floods end before they reach every peer{place}, which lowers cost and success."
+            )
+        }),
+        capped.map(|place| {
+            format!("{RUNS_MAX} runs were too few for the precision that was asked{place}.")
+        }),
+        is_single.then(|| {
+            "Single runs have no intervals, so no difference can be told from chance.".to_owned()
+        }),
     ];
     notes.into_iter().flatten().collect()
 }
@@ -230,16 +307,33 @@ fn cautions(summary: &Summary, experiment: &Experiment, cells: &[GridCell], head
 const LOSS_MAX: f64 = 0.05;
 
 /// How a metric grows with the number of peers.
-fn growth(summary: &Summary, metric: &Metric, reference: &[String], compared: Option<usize>) -> Option<String> {
-    let axis = summary.axes.iter().position(|axis| axis.name == "peers").filter(|_| !words::is_share(metric))?;
-    let fits = summary.growths.iter().filter(|growth| growth.metric == metric.name && growth.axis == "peers");
+fn growth(
+    summary: &Summary,
+    metric: &Metric,
+    reference: &[String],
+    compared: Option<usize>,
+) -> Option<String> {
+    let axis = summary
+        .axes
+        .iter()
+        .position(|axis| axis.name == "peers")
+        .filter(|_| !words::is_share(metric))?;
+    let fits = summary
+        .growths
+        .iter()
+        .filter(|growth| growth.metric == metric.name && growth.axis == "peers");
     let described = fits.filter_map(|growth| {
         let mut labels = growth.at.clone();
         labels.insert(axis, reference[axis].clone());
-        let rival = compared.map(|index| std::mem::replace(&mut labels[index], reference[index].clone()));
+        let rival =
+            compared.map(|index| std::mem::replace(&mut labels[index], reference[index].clone()));
         let half = (growth.high - growth.low) / 2.0;
         let is_partial = growth.over.len() < summary.axes[axis].values.len();
-        let over = if is_partial { format!(" ({} peers)", words::list(&growth.over, "and")) } else { String::new() };
+        let over = if is_partial {
+            format!(" ({} peers)", words::list(&growth.over, "and"))
+        } else {
+            String::new()
+        };
         let rival = rival.map(|rival| format!(" for {rival}")).unwrap_or_default();
         // Adding 0 turns a rounded −0 into 0.
         let exponent = (growth.exponent * 100.0).round() / 100.0 + 0.0;
@@ -247,24 +341,38 @@ fn growth(summary: &Summary, metric: &Metric, reference: &[String], compared: Op
     });
     let described: Vec<String> = described.collect();
     let list = words::list(&described, "and");
-    (!described.is_empty())
-        .then(|| format!("{}: with n peers it grows as n to the power of {list}.", capitalised(&title(metric))))
+    (!described.is_empty()).then(|| {
+        format!(
+            "{}: with n peers it grows as n to the power of {list}.",
+            capitalised(&title(metric))
+        )
+    })
 }
 
-/// The experiment's plots whose axes have several values, or else each headline metric along such axes.
+/// The experiment's plots whose axes have several values, or else each headline metric along such
+/// axes.
 fn plots(
     summary: &Summary,
     experiment: &Experiment,
     headline: &[&Metric],
     compared: Option<usize>,
 ) -> Vec<(String, String)> {
-    let varied: Vec<&str> = summary.varied_axes().into_iter().map(|index| summary.axes[index].name.as_str()).collect();
+    let varied: Vec<&str> =
+        summary.varied_axes().into_iter().map(|index| summary.axes[index].name.as_str()).collect();
     let chosen = experiment.plots.iter().filter_map(|plot| plot.split_once(" by "));
-    let mut plots: Vec<_> =
-        chosen.filter(|(metric, axis)| summary.metric(metric).is_some() && varied.contains(axis)).collect();
+    let mut plots: Vec<_> = chosen
+        .filter(|(metric, axis)| summary.metric(metric).is_some() && varied.contains(axis))
+        .collect();
     let compared = compared.map(|axis| summary.axes[axis].name.as_str());
-    let along: Vec<&str> = varied.iter().copied().filter(|axis| Some(*axis) != compared || varied.len() == 1).collect();
-    for plot in along.into_iter().flat_map(|axis| headline.iter().map(move |metric| (metric.name.as_str(), axis))) {
+    let along: Vec<&str> = varied
+        .iter()
+        .copied()
+        .filter(|axis| Some(*axis) != compared || varied.len() == 1)
+        .collect();
+    for plot in along
+        .into_iter()
+        .flat_map(|axis| headline.iter().map(move |metric| (metric.name.as_str(), axis)))
+    {
         if plots.len() < PLOTS_MIN && !plots.contains(&plot) {
             plots.push(plot);
         }

@@ -1,5 +1,5 @@
-//! The attack workload: a run tries an attack many times with real replicas, and records how it went beside what theory
-//! predicts.
+//! The attack workload: a run tries an attack many times with real replicas, and records how it
+//! went beside what theory predicts.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -20,8 +20,8 @@ use crate::grid::field_error;
 use crate::record::Figures;
 use crate::words::percent;
 
-/// The section `[attack]`. The fields mean what the options of `synod attack` mean; a kind ignores those that it has
-/// no use for.
+/// The section `[attack]`. The fields mean what the options of `synod attack` mean; a kind ignores
+/// those that it has no use for.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct AttackConfig {
@@ -95,19 +95,44 @@ impl Default for AttackConfig {
 
 /// The metrics of attacks.
 pub(crate) const METRICS: [MetricInfo; 10] = [
-    ("attack_success", "", Some(false), "the share of the attempts that took back a payment after its delivery"),
+    (
+        "attack_success",
+        "",
+        Some(false),
+        "the share of the attempts that took back a payment after its delivery",
+    ),
     (
         "success_theory",
         "",
         None,
         "its probability in theory, with this delay and this limit to the attacker's patience",
     ),
-    ("success_rosenfeld", "", None, "its probability by Rosenfeld 2014: an attacker that never gives up, and no delay"),
-    ("success_nakamoto", "", None, "its probability by Nakamoto 2008, who lets honest blocks come at fixed times"),
+    (
+        "success_rosenfeld",
+        "",
+        None,
+        "its probability by Rosenfeld 2014: an attacker that never gives up, and no delay",
+    ),
+    (
+        "success_nakamoto",
+        "",
+        None,
+        "its probability by Nakamoto 2008, who lets honest blocks come at fixed times",
+    ),
     ("attacker_blocks", "", None, "blocks that the attacker finds in an attempt"),
     ("revenue_share", "", Some(false), "the attacker's share of the blocks of the chain"),
-    ("revenue_theory", "", None, "that share by Eyal and Sirer 2014, or its bound for a grinding attacker"),
-    ("depth_mean", "blocks", Some(false), "the mean number of blocks that are taken back after a partition"),
+    (
+        "revenue_theory",
+        "",
+        None,
+        "that share by Eyal and Sirer 2014, or its bound for a grinding attacker",
+    ),
+    (
+        "depth_mean",
+        "blocks",
+        Some(false),
+        "the mean number of blocks that are taken back after a partition",
+    ),
     ("depth_theory", "blocks", None, "that number in theory"),
     ("attack_tries", "", None, "the number of attempts"),
 ];
@@ -121,7 +146,8 @@ impl AttackConfig {
         if !(1..=TRIES_MAX).contains(&self.tries) {
             return Err(field_error("tries", &format!("1 to {TRIES_MAX}"), self.tries));
         }
-        let once = Self { tries: if self.counts_blocks() { self.tries } else { 1 }, ..self.clone() };
+        let once =
+            Self { tries: if self.counts_blocks() { self.tries } else { 1 }, ..self.clone() };
         let checked = once.measure(0, &AtomicBool::new(true));
         checked.map(|_| ()).map_err(|message| ScenarioError::Syntax { message, place: None })
     }
@@ -135,7 +161,8 @@ impl AttackConfig {
     pub(crate) fn measure(&self, seed: u64, stop: &AtomicBool) -> Result<Option<Figures>, String> {
         let mut watch = |_| if stop.load(Ordering::Relaxed) { Watch::Stop } else { Watch::GoOn };
         let figures = self.figures(seed, &mut watch).map_err(|error| error.to_string())?;
-        let figures = figures.into_iter().filter_map(|(name, figure)| Some((name.to_owned(), figure?)));
+        let figures =
+            figures.into_iter().filter_map(|(name, figure)| Some((name.to_owned(), figure?)));
         let tries = (!self.counts_blocks()).then(|| ("attack_tries".to_owned(), self.tries as f64));
         Ok((!stop.load(Ordering::Relaxed)).then(|| figures.chain(tries).collect()))
     }
@@ -145,17 +172,28 @@ impl AttackConfig {
         seed: u64,
         watch: &mut dyn FnMut(synod_scenario::attack::GridProgress) -> Watch,
     ) -> Result<Vec<NamedFigure>, Box<dyn std::error::Error>> {
-        let (shares, confirmations, delays) = (vec![self.share], vec![self.confirmations], vec![self.delay]);
-        let (runs_min, runs_max, behind_max, spans) = (self.tries, self.tries, self.give_up, vec![self.span]);
-        let success = |measured, theory| vec![("attack_success", Some(measured)), ("success_theory", theory)];
-        let revenue = |measured, theory| vec![("revenue_share", Some(measured)), ("revenue_theory", theory)];
+        let (shares, confirmations, delays) =
+            (vec![self.share], vec![self.confirmations], vec![self.delay]);
+        let (runs_min, runs_max, behind_max, spans) =
+            (self.tries, self.tries, self.give_up, vec![self.span]);
+        let success =
+            |measured, theory| vec![("attack_success", Some(measured)), ("success_theory", theory)];
+        let revenue =
+            |measured, theory| vec![("revenue_share", Some(measured)), ("revenue_theory", theory)];
         let strategy = match self.kind {
             AttackKind::Eclipse => Strategy::Eclipse,
             AttackKind::Race => Strategy::Race,
             AttackKind::Vector76 => Strategy::Vector76,
             AttackKind::Grinding => {
                 let (lotteries, variants) = (vec![self.lottery.into()], vec![self.variants]);
-                let grid = GrindingGrid { shares, lotteries, variants, runs: 2, blocks: self.tries / 2, seed };
+                let grid = GrindingGrid {
+                    shares,
+                    lotteries,
+                    variants,
+                    runs: 2,
+                    blocks: self.tries / 2,
+                    seed,
+                };
                 let cell = grid.run(1, watch)?.cells.remove(0);
                 return Ok(revenue(cell.revenue, cell.bound));
             }
@@ -172,50 +210,100 @@ impl AttackConfig {
                 };
                 let cell = grid.run(1, watch)?.cells.remove(0);
                 let mut figures = success(cell.success, Some(cell.expected));
-                figures.push(("success_rosenfeld", Some(theory::rosenfeld(self.share, self.confirmations))));
-                figures.push(("success_nakamoto", Some(theory::nakamoto(self.share, self.confirmations))));
+                figures.push((
+                    "success_rosenfeld",
+                    Some(theory::rosenfeld(self.share, self.confirmations)),
+                ));
+                figures.push((
+                    "success_nakamoto",
+                    Some(theory::nakamoto(self.share, self.confirmations)),
+                ));
                 figures.push(("attacker_blocks", Some(cell.attacker_blocks_mean)));
                 return Ok(figures);
             }
             AttackKind::Partition => {
-                let cell = PartitionGrid { shares, spans, runs: self.tries, seed }.run(1, watch)?.cells.remove(0);
-                return Ok(vec![("depth_mean", Some(cell.depth_mean)), ("depth_theory", Some(cell.expected_mean))]);
+                let cell = PartitionGrid { shares, spans, runs: self.tries, seed }
+                    .run(1, watch)?
+                    .cells
+                    .remove(0);
+                return Ok(vec![
+                    ("depth_mean", Some(cell.depth_mean)),
+                    ("depth_theory", Some(cell.expected_mean)),
+                ]);
             }
             AttackKind::SelfishMining => {
                 let gammas = vec![self.gamma];
-                let grid = SelfishMiningGrid { alphas: shares, gammas, runs: 2, blocks: self.tries / 2, seed };
+                let grid = SelfishMiningGrid {
+                    alphas: shares,
+                    gammas,
+                    runs: 2,
+                    blocks: self.tries / 2,
+                    seed,
+                };
                 let cell = grid.run(1, watch)?.cells.remove(0);
                 return Ok(revenue(cell.revenue, Some(cell.expected)));
             }
             AttackKind::Stake => {
                 let (branches, slashers) = (vec![Branches::Secret], vec![self.slasher]);
-                let grid =
-                    StakeAttackGrid { shares, confirmations, branches, slashers, behind_max, runs_min, runs_max, seed };
+                let grid = StakeAttackGrid {
+                    shares,
+                    confirmations,
+                    branches,
+                    slashers,
+                    behind_max,
+                    runs_min,
+                    runs_max,
+                    seed,
+                };
                 let cell = grid.run(1, watch)?.cells.remove(0);
                 return Ok(success(cell.success, Some(cell.expected)));
             }
         };
         let merchant_shares = vec![self.merchant_share];
         let spans = if strategy == Strategy::Eclipse { spans } else { vec![0.0] };
-        let grid =
-            StrategyGrid { strategy, shares, merchant_shares, confirmations, spans, delays, runs_min, runs_max, seed };
+        let grid = StrategyGrid {
+            strategy,
+            shares,
+            merchant_shares,
+            confirmations,
+            spans,
+            delays,
+            runs_min,
+            runs_max,
+            seed,
+        };
         let cell = grid.run(1, watch)?.cells.remove(0);
-        Ok([success(cell.success, cell.expected), vec![("attacker_blocks", Some(cell.attacker_blocks_mean))]].concat())
+        Ok([
+            success(cell.success, cell.expected),
+            vec![("attacker_blocks", Some(cell.attacker_blocks_mean))],
+        ]
+        .concat())
     }
 }
 
 /// More attempts belong in further runs, which can be made in parallel.
 const TRIES_MAX: u64 = 1_000_000;
 
-/// How many confirmations keep the success of a double spend with this share of the hash rate below 1 % and 0.1 %.
+/// How many confirmations keep the success of a double spend with this share of the hash rate below
+/// 1 % and 0.1 %.
 pub fn confirmations_needed(share: f64) -> String {
     let needed = |risk: f64| {
-        let [rosenfeld, nakamoto] = [Wait::Raced, Wait::Held].map(|wait| theory::confirmations(wait, share, risk));
-        Some(format!("below {} from {} confirmations (Nakamoto: {})", percent(risk), rosenfeld?, nakamoto?))
+        let [rosenfeld, nakamoto] =
+            [Wait::Raced, Wait::Held].map(|wait| theory::confirmations(wait, share, risk));
+        Some(format!(
+            "below {} from {} confirmations (Nakamoto: {})",
+            percent(risk),
+            rosenfeld?,
+            nakamoto?
+        ))
     };
     let against = format!("Against {} of the hash rate", percent(share));
     match [0.01, 0.001].map(needed) {
-        [Some(one), Some(other)] => format!("{against}, by Rosenfeld, success is {one} and {other}."),
-        [_, None] | [None, _] => format!("{against}, no practical number of confirmations is safe."),
+        [Some(one), Some(other)] => {
+            format!("{against}, by Rosenfeld, success is {one} and {other}.")
+        }
+        [_, None] | [None, _] => {
+            format!("{against}, no practical number of confirmations is safe.")
+        }
     }
 }

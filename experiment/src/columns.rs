@@ -1,5 +1,6 @@
-//! The records as Parquet, with the same rows and columns as `records.csv`. Labels on axes are strings, metrics are
-//! floating-point numbers, and missing values are null. The file is not compressed.
+//! The records as Parquet, with the same rows and columns as `records.csv`. Labels on axes are
+//! strings, metrics are floating-point numbers, and missing values are null. The file is not
+//! compressed.
 
 use std::sync::Arc;
 
@@ -22,39 +23,62 @@ fn write(results: &Results) -> Result<Vec<u8>> {
     let metrics = &results.manifest.metrics;
     let mut fields = Vec::new();
     for axis in axes {
-        fields.push(field(&axis.name, Physical::BYTE_ARRAY, Some(LogicalType::String), Repetition::REQUIRED)?);
+        fields.push(field(
+            &axis.name,
+            Physical::BYTE_ARRAY,
+            Some(LogicalType::String),
+            Repetition::REQUIRED,
+        )?);
     }
-    fields.push(field("seed", Physical::INT64, Some(LogicalType::integer(64, false)), Repetition::REQUIRED)?);
+    fields.push(field(
+        "seed",
+        Physical::INT64,
+        Some(LogicalType::integer(64, false)),
+        Repetition::REQUIRED,
+    )?);
     for metric in metrics {
         fields.push(field(&metric.name, Physical::DOUBLE, None, Repetition::OPTIONAL)?);
     }
     let schema = Arc::new(Type::group_type_builder("records").with_fields(fields).build()?);
     let mut writer = SerializedFileWriter::new(Vec::new(), schema, Default::default())?;
     let mut group = writer.next_row_group()?;
-    let mut write_column = |write_values: &dyn Fn(&mut SerializedColumnWriter<'_>) -> Result<usize>| -> Result<()> {
-        let mut column = group.next_column()?.expect("the schema has this column");
-        write_values(&mut column)?;
-        column.close()
-    };
+    let mut write_column =
+        |write_values: &dyn Fn(&mut SerializedColumnWriter<'_>) -> Result<usize>| -> Result<()> {
+            let mut column = group.next_column()?.expect("the schema has this column");
+            write_values(&mut column)?;
+            column.close()
+        };
     for index in 0..axes.len() {
-        let texts: Vec<ByteArray> = records.iter().map(|record| record.cell[index].as_str().into()).collect();
+        let texts: Vec<ByteArray> =
+            records.iter().map(|record| record.cell[index].as_str().into()).collect();
         write_column(&|column| column.typed::<ByteArrayType>().write_batch(&texts, None, None))?;
     }
     let seeds: Vec<i64> = records.iter().map(|record| record.seed as i64).collect();
     write_column(&|column| column.typed::<Int64Type>().write_batch(&seeds, None, None))?;
     for metric in metrics {
-        let values: Vec<Option<f64>> = records.iter().map(|record| record.figures.get(&metric.name).copied()).collect();
+        let values: Vec<Option<f64>> =
+            records.iter().map(|record| record.figures.get(&metric.name).copied()).collect();
         // Definition level 1 marks a value, and 0 a null.
-        let definition_levels: Vec<i16> = values.iter().map(|value| i16::from(value.is_some())).collect();
+        let definition_levels: Vec<i16> =
+            values.iter().map(|value| i16::from(value.is_some())).collect();
         let present: Vec<f64> = values.into_iter().flatten().collect();
-        write_column(&|column| column.typed::<DoubleType>().write_batch(&present, Some(&definition_levels), None))?;
+        write_column(&|column| {
+            column.typed::<DoubleType>().write_batch(&present, Some(&definition_levels), None)
+        })?;
     }
     group.close()?;
     writer.into_inner()
 }
 
-fn field(name: &str, physical: Physical, logical: Option<LogicalType>, repetition: Repetition) -> Result<Arc<Type>> {
-    let builder = Type::primitive_type_builder(name, physical).with_repetition(repetition).with_logical_type(logical);
+fn field(
+    name: &str,
+    physical: Physical,
+    logical: Option<LogicalType>,
+    repetition: Repetition,
+) -> Result<Arc<Type>> {
+    let builder = Type::primitive_type_builder(name, physical)
+        .with_repetition(repetition)
+        .with_logical_type(logical);
     builder.build().map(Arc::new)
 }
 
@@ -126,9 +150,16 @@ mod tests {
                     .collect()
             })
             .collect();
-        let fields = |row: usize| rows[row].iter().map(|(_, field)| field.clone()).collect::<Vec<_>>();
-        assert_eq!(fields(0), [Field::Str("64".into()), Field::ULong(1), Field::Double(3.25), Field::Double(0.1)]);
-        assert_eq!(fields(1), [Field::Str("128".into()), Field::ULong(u64::MAX), Field::Null, Field::Double(0.2)]);
+        let fields =
+            |row: usize| rows[row].iter().map(|(_, field)| field.clone()).collect::<Vec<_>>();
+        assert_eq!(
+            fields(0),
+            [Field::Str("64".into()), Field::ULong(1), Field::Double(3.25), Field::Double(0.1)]
+        );
+        assert_eq!(
+            fields(1),
+            [Field::Str("128".into()), Field::ULong(u64::MAX), Field::Null, Field::Double(0.2)]
+        );
         assert_eq!(rows.len(), 2);
         let names: Vec<&str> = rows[0].iter().map(|(name, _)| name.as_str()).collect();
         assert_eq!(table::records(&results).lines().next(), Some(names.join(",").as_str()));

@@ -1,9 +1,10 @@
 //! The TOML file that describes an experiment. Unknown fields are errors.
 //!
-//! An experiment runs a scenario (`[scenario]`), searches (`[search]`) or an attack (`[attack]`). A scenario has the fields of a file
-//! for `synod sim run`, except those that the experiment sets, such as its name and seed. The axes make a grid of
-//! cells, which differ in the fields that the axes set. An axis has either `values`, which are written to its `fields`,
-//! or named `cases`, each of which sets several fields.
+//! An experiment runs a scenario (`[scenario]`), searches (`[search]`) or an attack (`[attack]`). A
+//! scenario has the fields of a file for `synod sim run`, except those that the experiment sets,
+//! such as its name and seed. The axes make a grid of cells, which differ in the fields that the
+//! axes set. An axis has either `values`, which are written to its `fields`, or named `cases`, each
+//! of which sets several fields.
 
 mod axis;
 
@@ -33,31 +34,34 @@ pub struct Experiment {
     /// The number of runs of each cell, each with another seed.
     #[serde(default = "default_repetitions")]
     pub repetitions: u32,
-    /// Adds runs until the intervals of the `headline` metrics are this narrow, such as `"5 %"` of the mean to either
-    /// side. `repetitions`, but at least ten, are the first stage.
+    /// Adds runs until the intervals of the `headline` metrics are this narrow, such as `"5 %"` of
+    /// the mean to either side. `repetitions`, but at least ten, are the first stage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub precision: Option<Precision>,
-    /// The seed of each cell's first run. The next runs use the following numbers, so all cells have the same seeds.
+    /// The seed of each cell's first run. The next runs use the following numbers, so all cells
+    /// have the same seeds.
     #[serde(default = "default_first_seed")]
     pub first_seed: u64,
-    /// The time before the measurement window. `warm-up`, `duration` and `settle` are for scenarios only, and
-    /// axes can set them like a scenario's fields.
+    /// The time before the measurement window. `warm-up`, `duration` and `settle` are for scenarios
+    /// only, and axes can set them like a scenario's fields.
     #[serde(default)]
     pub warm_up: Span,
     /// The length of the measurement window.
     #[serde(default)]
     pub duration: Span,
-    /// The time after the measurement window, in which payments from the window can still be committed.
+    /// The time after the measurement window, in which payments from the window can still be
+    /// committed.
     #[serde(default)]
     pub settle: Span,
     /// Instead of `duration`: the window lasts this many block times.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub blocks: Option<u32>,
-    /// Shortens the window of a cell with a high load to the time in which this many payments are due, but not below the
-    /// warm-up.
+    /// Shortens the window of a cell with a high load to the time in which this many payments are
+    /// due, but not below the warm-up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub payments_max: Option<u32>,
-    /// The probability that a confidence interval misses the true value: 0.05 for intervals of 95 %.
+    /// The probability that a confidence interval misses the true value: 0.05 for intervals of
+    /// 95 %.
     #[serde(default = "default_doubt")]
     pub doubt: f64,
     /// The attacker that payments must be safe from.
@@ -66,17 +70,20 @@ pub struct Experiment {
     /// The energy of mining, processors and traffic.
     #[serde(default)]
     pub energy: EnergyModel,
-    /// Finds the highest rate that each cell sustains, and measures the cell at a share of it. If left out, a cell is
-    /// measured at the rate of its scenario.
+    /// Finds the highest rate that each cell sustains, and measures the cell at a share of it. If
+    /// left out, a cell is measured at the rate of its scenario.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub knee: Option<Knee>,
-    /// The axis whose values compete. By default, the first axis with several values that are not numbers.
+    /// The axis whose values compete. By default, the first axis with several values that are not
+    /// numbers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub compare: Option<String>,
-    /// The metrics that the experiment is about. By default, the first three for which more or less is better.
+    /// The metrics that the experiment is about. By default, the first three for which more or less
+    /// is better.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub headline: Vec<String>,
-    /// The plots at the top of the report, such as `"stale_rate by peers"`. By default, those of the headline metrics.
+    /// The plots at the top of the report, such as `"stale_rate by peers"`. By default, those of
+    /// the headline metrics.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub plots: Vec<String>,
     /// Values of metrics. The report says where along the last numeric axis each is crossed.
@@ -97,8 +104,9 @@ pub struct Experiment {
     /// The axes of the grid. The last one changes fastest.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub axes: Vec<AxisConfig>,
-    /// Rules for cells to leave out. A rule maps names of axes to values. It applies to the cells that have one of the
-    /// listed values on every axis that the rule names. A value such as `"> 128"` stands for all greater numbers.
+    /// Rules for cells to leave out. A rule maps names of axes to values. It applies to the cells
+    /// that have one of the listed values on every axis that the rule names. A value such as
+    /// `"> 128"` stands for all greater numbers.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skip: Vec<BTreeMap<String, Vec<Value>>>,
 }
@@ -119,23 +127,26 @@ pub struct Attacker {
 pub struct Knee {
     /// The rate at which the cell is measured, as a share of the knee.
     pub share: f64,
-    /// A rate is sustained if this share of the payments is committed within the measurement window.
+    /// A rate is sustained if this share of the payments is committed within the measurement
+    /// window.
     pub committed: f64,
-    /// The relative precision: the search ends when the lowest rate that was not sustained is at most this share higher
-    /// than the highest rate that was.
+    /// The relative precision: the search ends when the lowest rate that was not sustained is at
+    /// most this share higher than the highest rate that was.
     pub precision: f64,
 }
 
 impl Default for Attacker {
-    /// A share of 0.1 and a risk of 0.001: the first line of the table in section 11 of Nakamoto's paper.
+    /// A share of 0.1 and a risk of 0.001: the first line of the table in section 11 of Nakamoto's
+    /// paper.
     fn default() -> Self {
         Self { share: 0.1, risk: 0.001 }
     }
 }
 
 impl Default for Knee {
-    /// At 0.7 of the knee, the queue of a server with random arrivals is still short: 2.3 requests on average for
-    /// M/M/1. A shortfall of 0.05 is within the random variation of arrivals and blocks in a window of some minutes.
+    /// At 0.7 of the knee, the queue of a server with random arrivals is still short: 2.3 requests
+    /// on average for M/M/1. A shortfall of 0.05 is within the random variation of arrivals and
+    /// blocks in a window of some minutes.
     fn default() -> Self {
         Self { share: 0.7, committed: 0.95, precision: 0.1 }
     }
@@ -170,17 +181,25 @@ impl Experiment {
     /// The name and the fields of the section that all cells have in common.
     pub(crate) fn workload(&self) -> (&'static str, &Table) {
         let sections = [("attack", &self.attack), ("search", &self.search)];
-        sections.into_iter().find(|(_, table)| !table.is_empty()).unwrap_or(("scenario", &self.scenario))
+        sections
+            .into_iter()
+            .find(|(_, table)| !table.is_empty())
+            .unwrap_or(("scenario", &self.scenario))
     }
 
     /// Checks that the metrics which the experiment names are among those that are measured.
     pub fn check_metrics(&self, measured: &[Metric]) -> Result<(), ExperimentError> {
         let names: Vec<&str> = measured.iter().map(|metric| metric.name.as_str()).collect();
-        let plotted = self.plots.iter().map(|plot| ("plots", plot.split(" by ").next().unwrap_or_default()));
+        let plotted =
+            self.plots.iter().map(|plot| ("plots", plot.split(" by ").next().unwrap_or_default()));
         let headline = self.headline.iter().map(|name| ("headline", name.as_str()));
-        let mut named = headline.chain(self.thresholds.keys().map(|name| ("thresholds", name.as_str()))).chain(plotted);
+        let mut named = headline
+            .chain(self.thresholds.keys().map(|name| ("thresholds", name.as_str())))
+            .chain(plotted);
         match named.find(|(_, name)| !names.contains(name)) {
-            Some((field, name)) => invalid(field, format!("one of the metrics {}", names.join(", ")), name),
+            Some((field, name)) => {
+                invalid(field, format!("one of the metrics {}", names.join(", ")), name)
+            }
             None => Ok(()),
         }
     }
@@ -188,21 +207,40 @@ impl Experiment {
     /// Checks everything except the scenarios of the cells.
     fn check(&self) -> Result<(), ExperimentError> {
         let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
-        if self.name.is_empty() || self.name.len() > NAME_BYTES_MAX || !self.name.chars().all(is_plain) {
-            return invalid("name", format!("1 to {NAME_BYTES_MAX} letters, digits, - and _"), &self.name);
+        if self.name.is_empty()
+            || self.name.len() > NAME_BYTES_MAX
+            || !self.name.chars().all(is_plain)
+        {
+            return invalid(
+                "name",
+                format!("1 to {NAME_BYTES_MAX} letters, digits, - and _"),
+                &self.name,
+            );
         }
         if !(1..=REPETITIONS_MAX).contains(&self.repetitions) {
-            return invalid("repetitions", format!("from 1 to {REPETITIONS_MAX}"), self.repetitions);
+            return invalid(
+                "repetitions",
+                format!("from 1 to {REPETITIONS_MAX}"),
+                self.repetitions,
+            );
         }
         if self.first_seed.checked_add(u64::from(REPETITIONS_MAX)).is_none() {
-            return invalid("first-seed", "a number that leaves room for the next seeds", self.first_seed);
+            return invalid(
+                "first-seed",
+                "a number that leaves room for the next seeds",
+                self.first_seed,
+            );
         }
-        let sections = [&self.scenario, &self.search, &self.attack].iter().filter(|table| !table.is_empty()).count();
+        let sections = [&self.scenario, &self.search, &self.attack]
+            .iter()
+            .filter(|table| !table.is_empty())
+            .count();
         if sections != 1 {
             let got = if sections == 0 { "none" } else { "several" };
             return invalid("scenario", "one of [scenario], [search] and [attack]", got);
         }
-        let spans = [("warm-up", self.warm_up), ("duration", self.duration), ("settle", self.settle)];
+        let spans =
+            [("warm-up", self.warm_up), ("duration", self.duration), ("settle", self.settle)];
         if self.scenario.is_empty() {
             if let Some((field, span)) = spans.into_iter().find(|(_, span)| *span != Span::ZERO) {
                 return invalid(field, "no such field without a [scenario]", span);
@@ -229,8 +267,14 @@ impl Experiment {
         }
         self.check_knee()?;
         let set_by_experiment = ["name", "seed", "stop", "checks", "outputs"];
-        if let Some(reserved) = set_by_experiment.into_iter().find(|name| self.scenario.contains_key(*name)) {
-            return invalid(format!("scenario.{reserved}"), "no such field, because the experiment sets it", "one");
+        if let Some(reserved) =
+            set_by_experiment.into_iter().find(|name| self.scenario.contains_key(*name))
+        {
+            return invalid(
+                format!("scenario.{reserved}"),
+                "no such field, because the experiment sets it",
+                "one",
+            );
         }
         self.check_axes()?;
         self.check_skips()
@@ -245,7 +289,11 @@ impl Experiment {
             return invalid("knee.share", "a share above 0 and at most 1, such as 0.7", knee.share);
         }
         if !(knee.committed > 0.0 && knee.committed < 1.0) {
-            return invalid("knee.committed", "a share between 0 and 1, such as 0.95", knee.committed);
+            return invalid(
+                "knee.committed",
+                "a share between 0 and 1, such as 0.95",
+                knee.committed,
+            );
         }
         if !(PRECISION_MIN..=1.0).contains(&knee.precision) {
             return invalid("knee.precision", format!("from {PRECISION_MIN} to 1"), knee.precision);
@@ -254,7 +302,11 @@ impl Experiment {
     }
 }
 
-fn invalid(field: impl Into<String>, expected: impl Into<String>, got: impl ToString) -> Result<(), ExperimentError> {
+fn invalid(
+    field: impl Into<String>,
+    expected: impl Into<String>,
+    got: impl ToString,
+) -> Result<(), ExperimentError> {
     Err(ExperimentError::invalid_field(field, expected, got))
 }
 

@@ -1,6 +1,6 @@
-//! Comparison of two executions of an experiment. Each metric of each common cell is compared by a t-test: paired if
-//! both were simulated with the same seeds, otherwise Welch's. Holm's
-//! procedure bounds the probability that any of these tests reports a change by chance.
+//! Comparison of two executions of an experiment. Each metric of each common cell is compared by a
+//! t-test: paired if both were simulated with the same seeds, otherwise Welch's. Holm's procedure
+//! bounds the probability that any of these tests reports a change by chance.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,13 +14,13 @@ use crate::summary::{Better, Metric, Platform};
 /// The differences between two executions of an experiment.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Comparison {
-    /// The differences in how they were run: fields of the experiment, the commit of the program, or where the peers
-    /// ran.
+    /// The differences in how they were run: fields of the experiment, the commit of the program,
+    /// or where the peers ran.
     pub run_differently: Vec<String>,
     /// The number of comparisons.
     pub compared: usize,
-    /// The number of comparisons without a test, because one side has fewer than two values, or because the values do
-    /// not vary on either side but the means differ.
+    /// The number of comparisons without a test, because one side has fewer than two values, or
+    /// because the values do not vary on either side but the means differ.
     pub unjudged: usize,
     /// The cells that only one execution has.
     pub missing: Vec<Vec<String>>,
@@ -45,7 +45,8 @@ pub struct MetricChange {
     pub is_better: Option<bool>,
 }
 
-/// Smaller changes, relative to the mean, are not reported. A paired test finds even one more byte in each run.
+/// Smaller changes, relative to the mean, are not reported. A paired test finds even one more byte
+/// in each run.
 const CHANGE_MIN: f64 = 0.001;
 
 /// The fields of an experiment that do not change what a run measures.
@@ -86,7 +87,8 @@ fn run_differently(before: &Results, after: &Results) -> Vec<String> {
     differences
 }
 
-/// Compares two executions. `doubt` is the accepted probability of reporting any change where there is none.
+/// Compares two executions. `doubt` is the accepted probability of reporting any change where there
+/// is none.
 pub fn compare(before: &Results, after: &Results, doubt: f64) -> Comparison {
     let cells_before = cells(&before.records);
     let cells_after = cells(&after.records);
@@ -96,18 +98,22 @@ pub fn compare(before: &Results, after: &Results, doubt: f64) -> Comparison {
     all.dedup();
     let (shared, missing): (Vec<_>, Vec<_>) = all.into_iter().partition(|cell| is_shared(cell));
     let (mut tested, mut compared, mut unjudged) = (Vec::new(), 0, 0);
-    let is_simulated = [before, after].iter().all(|results| results.manifest.place == Platform::Simulated);
+    let is_simulated =
+        [before, after].iter().all(|results| results.manifest.place == Platform::Simulated);
     for cell in &shared {
         for metric in &before.manifest.metrics {
-            let [by_seed_before, by_seed_after] = [before, after].map(|it| values(&it.records, cell, &metric.name));
+            let [by_seed_before, by_seed_after] =
+                [before, after].map(|it| values(&it.records, cell, &metric.name));
             if by_seed_before.is_empty() || by_seed_after.is_empty() {
                 continue;
             }
             compared += 1;
             let is_paired = is_simulated && by_seed_before.keys().eq(by_seed_after.keys());
-            let [old, new]: [Vec<f64>; 2] = [by_seed_before, by_seed_after].map(|it| it.into_values().collect());
+            let [old, new]: [Vec<f64>; 2] =
+                [by_seed_before, by_seed_after].map(|it| it.into_values().collect());
             let differences: Vec<f64> = old.iter().zip(&new).map(|(old, new)| new - old).collect();
-            let p_value = stats::welch(&old, &new).map(|it| if is_paired { stats::paired(&differences) } else { it });
+            let p_value = stats::welch(&old, &new)
+                .map(|it| if is_paired { stats::paired(&differences) } else { it });
             match p_value {
                 Some(p_value) => tested.push(change(cell, metric, (&old, &new), p_value)),
                 None => unjudged += 1,
@@ -116,14 +122,29 @@ pub fn compare(before: &Results, after: &Results, doubt: f64) -> Comparison {
     }
     let p_values: Vec<f64> = tested.iter().map(|change| change.chance).collect();
     let are_significant = stats::holm(&p_values, doubt);
-    let significant = tested.into_iter().zip(are_significant).filter(|(_, is_significant)| *is_significant);
-    let is_large = |change: &MetricChange| (change.after - change.before).abs() >= CHANGE_MIN * change.before.abs();
-    let mut changes: Vec<MetricChange> = significant.map(|(change, _)| change).filter(is_large).collect();
+    let significant =
+        tested.into_iter().zip(are_significant).filter(|(_, is_significant)| *is_significant);
+    let is_large = |change: &MetricChange| {
+        (change.after - change.before).abs() >= CHANGE_MIN * change.before.abs()
+    };
+    let mut changes: Vec<MetricChange> =
+        significant.map(|(change, _)| change).filter(is_large).collect();
     changes.sort_by(|a, b| a.chance.total_cmp(&b.chance));
-    Comparison { run_differently: run_differently(before, after), compared, unjudged, missing, changes }
+    Comparison {
+        run_differently: run_differently(before, after),
+        compared,
+        unjudged,
+        missing,
+        changes,
+    }
 }
 
-fn change(cell: &[String], metric: &Metric, (before, after): (&[f64], &[f64]), chance: f64) -> MetricChange {
+fn change(
+    cell: &[String],
+    metric: &Metric,
+    (before, after): (&[f64], &[f64]),
+    chance: f64,
+) -> MetricChange {
     let mean = |values: &[f64]| values.iter().sum::<f64>() / values.len() as f64;
     let (before, after) = (mean(before), mean(after));
     let is_better = match metric.better {
@@ -131,7 +152,14 @@ fn change(cell: &[String], metric: &Metric, (before, after): (&[f64], &[f64]), c
         Better::More => Some(after > before),
         Better::Neither => None,
     };
-    MetricChange { cell: cell.to_vec(), metric: metric.name.clone(), before, after, chance, is_better }
+    MetricChange {
+        cell: cell.to_vec(),
+        metric: metric.name.clone(),
+        before,
+        after,
+        chance,
+        is_better,
+    }
 }
 
 fn cells(records: &[RunRecord]) -> Vec<Vec<String>> {

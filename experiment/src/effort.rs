@@ -1,4 +1,5 @@
-//! Estimates how long runs take, from the messages that they will send. The estimate is good to a factor of two or three.
+//! Estimates how long runs take, from the messages that they will send. The estimate is good to a
+//! factor of two or three.
 
 use std::time::Duration;
 
@@ -13,7 +14,9 @@ use crate::summary::Platform;
 pub fn of_run(experiment: &Experiment, cell: &GridCell, platform: Platform) -> Duration {
     let loaded = cell.window.warm_up.secs() + cell.window.duration.secs();
     let seconds = match (&cell.workload, platform) {
-        (Workload::Chain(scenario), Platform::Real) => loaded + START_SECONDS * f64::from(scenario.peers),
+        (Workload::Chain(scenario), Platform::Real) => {
+            loaded + START_SECONDS * f64::from(scenario.peers)
+        }
         (Workload::Chain(scenario), Platform::Simulated) => {
             messages_per_second(scenario) * loaded / MESSAGES_PER_SECOND
         }
@@ -39,9 +42,12 @@ fn messages_per_second(scenario: &Scenario) -> f64 {
     let peers = f64::from(scenario.peers);
     let rate = scenario.load.as_ref().map_or(0.0, |load| load.rate.unwrap_or(10.0));
     let rule = scenario.chain().ok().map(|chain| chain.rule().clone());
-    if let Some(votes) = rule.filter(|rule| rule.about().is_final()).map(|rule| rule.votes_per_block().unwrap_or(peers))
+    if let Some(votes) = rule
+        .filter(|rule| rule.about().is_final())
+        .map(|rule| rule.votes_per_block().unwrap_or(peers))
     {
-        return rate.min(PBFT_BLOCKS_PER_SECOND) * (votes + BLOCK_MESSAGES * peers) + rate * 2.0 * peers;
+        return rate.min(PBFT_BLOCKS_PER_SECOND) * (votes + BLOCK_MESSAGES * peers)
+            + rate * 2.0 * peers;
     }
     let degree = match scenario.topology {
         Topology::RandomRegular { degree } => f64::from(degree),

@@ -62,7 +62,9 @@ impl fmt::Display for ExperimentError {
         }
         match self {
             Self::Cell { cell, error, .. } => write!(f, "{cell}: {error}"),
-            Self::Field { field, expected, got, .. } => write!(f, "{field}: expected {expected}, got {got}"),
+            Self::Field { field, expected, got, .. } => {
+                write!(f, "{field}: expected {expected}, got {got}")
+            }
             Self::File { path, doing, reason } => write!(f, "{doing} {}: {reason}", path.display()),
             Self::Empty(reason) | Self::Slurm(reason) => f.write_str(reason),
             Self::Syntax { message, .. } => f.write_str(message.trim_end()),
@@ -79,8 +81,17 @@ impl From<TextError> for ExperimentError {
 }
 
 impl ExperimentError {
-    pub(crate) fn invalid_field(field: impl Into<String>, expected: impl Into<String>, got: impl ToString) -> Self {
-        Self::Field { field: field.into(), expected: expected.into(), got: got.to_string(), place: None }
+    pub(crate) fn invalid_field(
+        field: impl Into<String>,
+        expected: impl Into<String>,
+        got: impl ToString,
+    ) -> Self {
+        Self::Field {
+            field: field.into(),
+            expected: expected.into(),
+            got: got.to_string(),
+            place: None,
+        }
     }
 
     /// An error in `doing` something with a file.
@@ -92,7 +103,9 @@ impl ExperimentError {
     pub fn unplaced(self) -> Self {
         match self {
             Self::Cell { cell, error, .. } => Self::Cell { cell, error, place: None },
-            Self::Field { field, expected, got, .. } => Self::Field { field, expected, got, place: None },
+            Self::Field { field, expected, got, .. } => {
+                Self::Field { field, expected, got, place: None }
+            }
             Self::Syntax { message, .. } => Self::Syntax { message, place: None },
             Self::File { .. } | Self::Empty(_) | Self::Slurm(_) => self,
         }
@@ -105,7 +118,11 @@ impl ExperimentError {
                 let place = TextPosition::of_field(text, &field);
                 Self::Field { field, expected, got, place }
             }
-            Self::Cell { .. } | Self::File { .. } | Self::Empty(_) | Self::Slurm(_) | Self::Syntax { .. } => self,
+            Self::Cell { .. }
+            | Self::File { .. }
+            | Self::Empty(_)
+            | Self::Slurm(_)
+            | Self::Syntax { .. } => self,
         }
     }
 }

@@ -1,10 +1,12 @@
-//! The directory of an experiment: its definition, a file for each run, and the tables and the summary of all runs.
+//! The directory of an experiment: its definition, a file for each run, and the tables and the
+//! summary of all runs.
 //!
-//! The path is `runs/NAME/TIME/`, and `runs/NAME/latest` links to the newest directory. The outcome of a run is written
-//! as soon as the run ends, to its own file and atomically. An interrupted experiment therefore loses no completed run,
-//! and can be resumed. The tables (`records.csv`, `records.jsonl`, `traffic.csv`, `payments.csv`, `costs.csv`) and the
-//! summary can be made again from the runs' files at any time. If the runs were simulated, the experiment determines
-//! every byte of the tables and the summary, except for `costs.csv`.
+//! The path is `runs/NAME/TIME/`, and `runs/NAME/latest` links to the newest directory. The outcome
+//! of a run is written as soon as the run ends, to its own file and atomically. An interrupted
+//! experiment therefore loses no completed run, and can be resumed. The tables (`records.csv`,
+//! `records.jsonl`, `traffic.csv`, `payments.csv`, `costs.csv`) and the summary can be made again
+//! from the runs' files at any time. If the runs were simulated, the experiment determines every
+//! byte of the tables and the summary, except for `costs.csv`.
 
 use std::fs;
 use std::io::Write as _;
@@ -47,7 +49,8 @@ pub struct Manifest {
 /// How the grid of an experiment was chosen, and what measures it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Origin {
-    /// The command that runs a built-in experiment with this grid. Empty for an experiment from a file.
+    /// The command that runs a built-in experiment with this grid. Empty for an experiment from a
+    /// file.
     pub command: String,
     /// The values of the full grid that are left out, such as `peers = 32, 64`.
     pub left_out: Vec<String>,
@@ -80,8 +83,8 @@ impl ComputerInfo {
             let line = text.lines().find(|line| line.starts_with(name))?;
             Some(line.split_once(':')?.1.trim().to_owned())
         };
-        let kilobytes =
-            field(&read("/proc/meminfo"), "MemTotal").and_then(|text| text.split(' ').next()?.parse::<u64>().ok());
+        let kilobytes = field(&read("/proc/meminfo"), "MemTotal")
+            .and_then(|text| text.split(' ').next()?.parse::<u64>().ok());
         Self {
             system: format!(
                 "{} {} {}",
@@ -89,7 +92,8 @@ impl ComputerInfo {
                 read("/proc/sys/kernel/osrelease").trim(),
                 std::env::consts::ARCH
             ),
-            processor: field(&read("/proc/cpuinfo"), "model name").unwrap_or_else(|| "unknown".to_owned()),
+            processor: field(&read("/proc/cpuinfo"), "model name")
+                .unwrap_or_else(|| "unknown".to_owned()),
             cores: std::thread::available_parallelism().map_or(1, usize::from),
             memory_bytes: kilobytes.map(|kilobytes| kilobytes * 1_024),
         }
@@ -119,9 +123,14 @@ pub struct Results {
 
 impl ExperimentFolder {
     /// Creates a new directory below `runs`, and links `latest` to it.
-    pub fn create(runs: &Path, experiment: &Experiment, manifest: &Manifest) -> Result<Self, ExperimentError> {
+    pub fn create(
+        runs: &Path,
+        experiment: &Experiment,
+        manifest: &Manifest,
+    ) -> Result<Self, ExperimentError> {
         let parent = runs.join(&experiment.name);
-        fs::create_dir_all(&parent).map_err(|error| ExperimentError::file(&parent, "creating", error))?;
+        fs::create_dir_all(&parent)
+            .map_err(|error| ExperimentError::file(&parent, "creating", error))?;
         let name = manifest.begun.replace(':', "-");
         let mut path = parent.join(&name);
         for number in 2.. {
@@ -151,20 +160,21 @@ impl ExperimentFolder {
         Ok(folder)
     }
 
-    /// Locks the directory for a process that runs the whole experiment. The lock lasts until the returned file is
-    /// closed.
+    /// Locks the directory for a process that runs the whole experiment. The lock lasts until the
+    /// returned file is closed.
     pub fn lock(&self) -> Result<fs::File, ExperimentError> {
         self.lock_with(fs::File::try_lock, Duration::ZERO)
     }
 
-    /// Locks the directory for one of several processes that each run a share of the experiment. The lock lasts until
-    /// the returned file is closed.
+    /// Locks the directory for one of several processes that each run a share of the experiment.
+    /// The lock lasts until the returned file is closed.
     pub fn lock_shared(&self) -> Result<fs::File, ExperimentError> {
         self.lock_shared_within(Duration::ZERO)
     }
 
-    /// As [`lock_shared`](Self::lock_shared), but waits up to `limit` for a process that has locked the whole directory.
-    /// The process that submits a job to a cluster does so for a moment, in which the job's first tasks can start.
+    /// As [`lock_shared`](Self::lock_shared), but waits up to `limit` for a process that has locked
+    /// the whole directory. The process that submits a job to a cluster does so for a moment, in
+    /// which the job's first tasks can start.
     pub fn lock_shared_within(&self, limit: Duration) -> Result<fs::File, ExperimentError> {
         self.lock_with(fs::File::try_lock_shared, limit)
     }
@@ -176,17 +186,26 @@ impl ExperimentFolder {
     ) -> Result<fs::File, ExperimentError> {
         let path = self.path.join(LOCK_FILE);
         // Over NFS, a shared lock needs read access.
-        let file = fs::OpenOptions::new().read(true).write(true).create(true).truncate(false).open(&path);
+        let file =
+            fs::OpenOptions::new().read(true).write(true).create(true).truncate(false).open(&path);
         let file = file.map_err(|error| ExperimentError::file(&path, "creating", error))?;
         let start = Instant::now();
         loop {
             match lock(&file) {
                 Ok(()) => return Ok(file),
-                Err(fs::TryLockError::WouldBlock) if start.elapsed() < limit => std::thread::sleep(LOCK_INTERVAL),
-                Err(fs::TryLockError::WouldBlock) => {
-                    return Err(ExperimentError::file(&self.path, "running", "another process is running it"));
+                Err(fs::TryLockError::WouldBlock) if start.elapsed() < limit => {
+                    std::thread::sleep(LOCK_INTERVAL)
                 }
-                Err(fs::TryLockError::Error(error)) => return Err(ExperimentError::file(&path, "locking", error)),
+                Err(fs::TryLockError::WouldBlock) => {
+                    return Err(ExperimentError::file(
+                        &self.path,
+                        "running",
+                        "another process is running it",
+                    ));
+                }
+                Err(fs::TryLockError::Error(error)) => {
+                    return Err(ExperimentError::file(&path, "locking", error));
+                }
             }
         }
     }
@@ -213,16 +232,30 @@ impl ExperimentFolder {
     }
 
     /// Saves the outcome of a run.
-    pub fn save(&self, cell: &GridCell, seed: u64, outcome: &RunOutcome) -> Result<(), ExperimentError> {
+    pub fn save(
+        &self,
+        cell: &GridCell,
+        seed: u64,
+        outcome: &RunOutcome,
+    ) -> Result<(), ExperimentError> {
         // On one line, because the times of the payments would take four lines each.
-        self.write(&run_file(cell, seed), &serde_json::to_vec(outcome).expect("the outcome can be written as JSON"))
+        self.write(
+            &run_file(cell, seed),
+            &serde_json::to_vec(outcome).expect("the outcome can be written as JSON"),
+        )
     }
 
     /// Saves the outcome of a run unless the run already has one. Returns whether it was saved.
-    pub fn save_if_absent(&self, cell: &GridCell, seed: u64, outcome: &RunOutcome) -> Result<bool, ExperimentError> {
+    pub fn save_if_absent(
+        &self,
+        cell: &GridCell,
+        seed: u64,
+        outcome: &RunOutcome,
+    ) -> Result<bool, ExperimentError> {
         let path = self.path.join(run_file(cell, seed));
         let draft = path.with_extension(format!("{}.draft", std::process::id()));
-        let written = fs::write(&draft, to_json(outcome)).and_then(|()| fs::hard_link(&draft, &path));
+        let written =
+            fs::write(&draft, to_json(outcome)).and_then(|()| fs::hard_link(&draft, &path));
         let _ = fs::remove_file(&draft);
         match written {
             Ok(()) => Ok(true),
@@ -242,10 +275,11 @@ impl ExperimentFolder {
         }
     }
 
-    /// Makes files visible that other computers wrote. Over NFS, a new file may otherwise seem to be missing for a
-    /// minute.
+    /// Makes files visible that other computers wrote. Over NFS, a new file may otherwise seem to
+    /// be missing for a minute.
     pub fn refresh(&self) {
-        // Opening a directory makes an NFS client update it. An error would also show when the files are read.
+        // Opening a directory makes an NFS client update it. An error would also show when the
+        // files are read.
         let _ = fs::read_dir(self.path.join(RUNS_DIR)).map(Iterator::count);
     }
 
@@ -266,14 +300,22 @@ impl ExperimentFolder {
             RunOutcome::Failed(failure) => (&failure.cell, failure.seed),
         };
         if (values, saved_seed) != (&cell.values, seed) {
-            let reason = format!("it belongs to cell {}, so the axes were changed after this run", values.join(" "));
+            let reason = format!(
+                "it belongs to cell {}, so the axes were changed after this run",
+                values.join(" ")
+            );
             return Err(ExperimentError::file(self.path.join(name), "reading", reason));
         }
         Ok(Some(outcome))
     }
 
-    /// The number of runs that a cell needs: the first stage until that has ended, and then also the second.
-    pub fn runs_of(&self, experiment: &Experiment, cell: &GridCell) -> Result<u32, ExperimentError> {
+    /// The number of runs that a cell needs: the first stage until that has ended, and then also
+    /// the second.
+    pub fn runs_of(
+        &self,
+        experiment: &Experiment,
+        cell: &GridCell,
+    ) -> Result<u32, ExperimentError> {
         let first_stage = experiment.first_stage();
         if experiment.precision.is_none() {
             return Ok(first_stage);
@@ -335,7 +377,8 @@ impl ExperimentFolder {
 
     fn read_json<T: DeserializeOwned>(&self, name: &str) -> Result<T, ExperimentError> {
         let text = self.read(name)?;
-        serde_json::from_str(&text).map_err(|error| ExperimentError::file(self.path.join(name), "reading", error))
+        serde_json::from_str(&text)
+            .map_err(|error| ExperimentError::file(self.path.join(name), "reading", error))
     }
 
     /// Links `latest` to this directory. The link is a convenience, so errors are ignored.

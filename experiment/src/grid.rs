@@ -1,4 +1,5 @@
-//! The grid of an experiment: a cell for each combination of the axes' values, except those that are skipped.
+//! The grid of an experiment: a cell for each combination of the axes' values, except those that
+//! are skipped.
 
 use serde::de::DeserializeOwned;
 use synod_scenario::config::{ChainConfig, TextPosition};
@@ -56,14 +57,18 @@ impl GridCell {
     }
 }
 
-/// All cells of an experiment, the last axis changing fastest. Each cell is checked, and errors name it. `text` is the
-/// experiment's file, in which errors are located.
+/// All cells of an experiment, the last axis changing fastest. Each cell is checked, and errors
+/// name it. `text` is the experiment's file, in which errors are located.
 pub fn cells(experiment: &Experiment, text: &str) -> Result<Vec<GridCell>, ExperimentError> {
     let mut cells = Vec::new();
     let mut indices = vec![0; experiment.axes.len()];
     loop {
-        let values: Vec<String> =
-            experiment.axes.iter().zip(&indices).map(|(axis, index)| axis.labels()[*index].clone()).collect();
+        let values: Vec<String> = experiment
+            .axes
+            .iter()
+            .zip(&indices)
+            .map(|(axis, index)| axis.labels()[*index].clone())
+            .collect();
         if !is_skipped(experiment, &values) {
             let (workload, window) = workload(experiment, &indices, &values, text)?;
             cells.push(GridCell { number: cells.len(), values, workload, window });
@@ -83,7 +88,8 @@ pub fn cells(experiment: &Experiment, text: &str) -> Result<Vec<GridCell>, Exper
 fn is_skipped(experiment: &Experiment, values: &[String]) -> bool {
     experiment.skip.iter().any(|rule| {
         let matches = |(axis, value): (&AxisConfig, &String)| {
-            rule.get(&axis.name).is_none_or(|skipped| skipped.iter().any(|skipped| matches_rule(skipped, value)))
+            rule.get(&axis.name)
+                .is_none_or(|skipped| skipped.iter().any(|skipped| matches_rule(skipped, value)))
         };
         !rule.is_empty() && experiment.axes.iter().zip(values).all(matches)
     })
@@ -91,7 +97,8 @@ fn is_skipped(experiment: &Experiment, values: &[String]) -> bool {
 
 /// The name of a cell in messages: "engine = pow, peers = 8".
 pub fn cell_name(axes: &[String], values: &[String]) -> String {
-    let named: Vec<String> = axes.iter().zip(values).map(|(axis, value)| format!("{axis} = {value}")).collect();
+    let named: Vec<String> =
+        axes.iter().zip(values).map(|(axis, value)| format!("{axis} = {value}")).collect();
     if named.is_empty() { "the only cell".to_owned() } else { named.join(", ") }
 }
 
@@ -121,70 +128,118 @@ fn workload(
     resolve_references(&mut table, &unresolved)
         .map_err(|(expected, got)| ExperimentError::invalid_field("scenario", expected, got))?;
     let axes: Vec<String> = experiment.axes.iter().map(|axis| axis.name.clone()).collect();
-    let mut window = Window { warm_up: experiment.warm_up, duration: experiment.duration, settle: experiment.settle };
+    let mut window = Window {
+        warm_up: experiment.warm_up,
+        duration: experiment.duration,
+        settle: experiment.settle,
+    };
     let workload = match section {
-        "attack" => read(table).and_then(|attack: AttackConfig| attack.check().map(|()| Workload::Attack(attack))),
+        "attack" => read(table)
+            .and_then(|attack: AttackConfig| attack.check().map(|()| Workload::Attack(attack))),
         "search" => read(table).and_then(|search: SearchConfig| {
-            search.comparison(experiment.first_seed).map_err(ScenarioError::Network).map(|_| Workload::Search(search))
+            search
+                .comparison(experiment.first_seed)
+                .map_err(ScenarioError::Network)
+                .map(|_| Workload::Search(search))
         }),
-        _ => scenario(experiment, table, &mut window).map(|scenario| Workload::Chain(Box::new(scenario))),
+        _ => scenario(experiment, table, &mut window)
+            .map(|scenario| Workload::Chain(Box::new(scenario))),
     };
     workload.map(|workload| (workload, window)).map_err(|error| {
         let place = match &error {
-            ScenarioError::Field { field, .. } => TextPosition::of_field(text, &format!("{section}.{field}")),
-            ScenarioError::Genesis(_) | ScenarioError::Network(_) | ScenarioError::Syntax { .. } => None,
+            ScenarioError::Field { field, .. } => {
+                TextPosition::of_field(text, &format!("{section}.{field}"))
+            }
+            ScenarioError::Genesis(_)
+            | ScenarioError::Network(_)
+            | ScenarioError::Syntax { .. } => None,
         };
-        ExperimentError::Cell { cell: cell_name(&axes, values), error: Box::new(error.unplaced()), place }
+        ExperimentError::Cell {
+            cell: cell_name(&axes, values),
+            error: Box::new(error.unplaced()),
+            place,
+        }
     })
 }
 
 fn read<T: DeserializeOwned>(value: impl Into<Value>) -> Result<T, ScenarioError> {
-    let syntax = |error: toml::de::Error| ScenarioError::Syntax { message: error.message().to_owned(), place: None };
+    let syntax = |error: toml::de::Error| ScenarioError::Syntax {
+        message: error.message().to_owned(),
+        place: None,
+    };
     value.into().try_into().map_err(syntax)
 }
 
 pub(crate) fn field_error(field: &str, expected: &str, got: impl ToString) -> ScenarioError {
-    ScenarioError::Field { field: field.to_owned(), expected: expected.to_owned(), got: got.to_string(), place: None }
+    ScenarioError::Field {
+        field: field.to_owned(),
+        expected: expected.to_owned(),
+        got: got.to_string(),
+        place: None,
+    }
 }
 
 /// Completes and checks the scenario of a cell. Moves the times that axes have set to `window`.
-fn scenario(experiment: &Experiment, mut table: Table, window: &mut Window) -> Result<Scenario, ScenarioError> {
+fn scenario(
+    experiment: &Experiment,
+    mut table: Table,
+    window: &mut Window,
+) -> Result<Scenario, ScenarioError> {
     let Window { warm_up, duration, settle } = window;
     if let Some(blocks) = experiment.blocks {
         let block_time = table.get("chain").and_then(|chain| chain.get("block-time")).cloned();
         let block_time: Span = block_time.map_or(Ok(ChainConfig::default().block_time), read)?;
         *duration = Span::from_nanos(block_time.nanos().saturating_mul(blocks.into()));
     }
-    for (field, span) in [("warm-up", &mut *warm_up), ("duration", &mut *duration), ("settle", &mut *settle)] {
+    for (field, span) in
+        [("warm-up", &mut *warm_up), ("duration", &mut *duration), ("settle", &mut *settle)]
+    {
         *span = table.remove(field).map_or(Ok(*span), read)?;
     }
     if *duration == Span::ZERO {
         return Err(field_error("duration", "more than 0", duration));
     }
     let rate = table.get("load").and_then(|load| read::<f64>(load.get("rate")?.clone()).ok());
-    let is_chosen = experiment.axes.iter().any(|axis| axis.cases.is_empty() && axis.fields == ["duration"]);
+    let is_chosen =
+        experiment.axes.iter().any(|axis| axis.cases.is_empty() && axis.fields == ["duration"]);
     if let Some((count, rate)) = experiment.payments_max.zip(rate).filter(|_| !is_chosen) {
         let enough = Span::from_millis(((f64::from(count) / rate).ceil() * 1_000.0) as u64);
         *duration = (*duration).min(enough.max(*warm_up).max(Span::from_millis(1_000)));
     }
     let end = warm_up.nanos() + duration.nanos();
     set(&mut table, "name", Value::String(experiment.name.clone()));
-    set(&mut table, "seed", Value::Integer(i64::try_from(experiment.first_seed).unwrap_or(i64::MAX)));
+    set(
+        &mut table,
+        "seed",
+        Value::Integer(i64::try_from(experiment.first_seed).unwrap_or(i64::MAX)),
+    );
     let stop = Span::from_nanos(end + settle.nanos());
-    set(&mut table, "stop", Value::Table(Table::from_iter([("time".to_owned(), Value::String(stop.to_string()))])));
+    set(
+        &mut table,
+        "stop",
+        Value::Table(Table::from_iter([("time".to_owned(), Value::String(stop.to_string()))])),
+    );
     if let Some(Value::Table(load)) = table.get_mut("load") {
         load.entry("until").or_insert_with(|| Value::String(Span::from_nanos(end).to_string()));
     }
-    let mut scenario = Scenario::parse(&toml::to_string(&table).expect("a scenario can be written as TOML"))?;
+    let mut scenario =
+        Scenario::parse(&toml::to_string(&table).expect("a scenario can be written as TOML"))?;
     // One topology must serve all sizes of an axis.
     if let Topology::RandomRegular { degree } = scenario.topology {
         // An odd number of peers cannot each have an odd number of links.
         let degree = degree.saturating_add(degree % 2 * (scenario.peers % 2));
-        scenario.topology =
-            if degree >= scenario.peers { Topology::Complete {} } else { Topology::RandomRegular { degree } };
+        scenario.topology = if degree >= scenario.peers {
+            Topology::Complete {}
+        } else {
+            Topology::RandomRegular { degree }
+        };
     }
     if experiment.knee.is_some() && rate.is_none() {
-        return Err(field_error("load.rate", "the rate at which the search for the knee begins", "none"));
+        return Err(field_error(
+            "load.rate",
+            "the rate at which the search for the knee begins",
+            "none",
+        ));
     }
     Ok(scenario)
 }
@@ -193,11 +248,14 @@ fn set(table: &mut Table, name: &str, value: Value) {
     table.insert(name.to_owned(), value);
 }
 
-/// Merges `part` into `table`. If a table in `part` sets another kind than the existing table, it replaces that table.
+/// Merges `part` into `table`. If a table in `part` sets another kind than the existing table, it
+/// replaces that table.
 fn merge(table: &mut Table, part: &Table) {
     for (name, value) in part {
         match (table.get_mut(name), value) {
-            (Some(Value::Table(existing)), Value::Table(new)) if kind(existing) == kind(new) || kind(new).is_none() => {
+            (Some(Value::Table(existing)), Value::Table(new))
+                if kind(existing) == kind(new) || kind(new).is_none() =>
+            {
                 merge(existing, new)
             }
             _ => {
@@ -207,23 +265,32 @@ fn merge(table: &mut Table, part: &Table) {
     }
 }
 
-/// Replaces references to other fields, such as `"= peers"`, by the values of these fields in `whole`.
+/// Replaces references to other fields, such as `"= peers"`, by the values of these fields in
+/// `whole`.
 fn resolve_references(table: &mut Table, whole: &Table) -> Result<(), (String, String)> {
     for (_, value) in table.iter_mut() {
         match value {
             Value::String(text) => {
                 let Some(path) = text.strip_prefix(REFERENCE) else { continue };
                 let found = path.split('.').try_fold(None, |parent: Option<&Value>, name| {
-                    parent.map_or_else(|| whole.get(name), |parent| parent.as_table()?.get(name)).map(Some)
+                    parent
+                        .map_or_else(|| whole.get(name), |parent| parent.as_table()?.get(name))
+                        .map(Some)
                 });
                 let error = || {
-                    let expected = format!("the path of a field after `{REFERENCE}`, such as `{REFERENCE}peers`");
+                    let expected = format!(
+                        "the path of a field after `{REFERENCE}`, such as `{REFERENCE}peers`"
+                    );
                     (expected, format!("`{text}`"))
                 };
                 *value = found.flatten().cloned().ok_or_else(error)?;
             }
             Value::Table(inner) => resolve_references(inner, whole)?,
-            Value::Array(_) | Value::Boolean(_) | Value::Datetime(_) | Value::Float(_) | Value::Integer(_) => {}
+            Value::Array(_)
+            | Value::Boolean(_)
+            | Value::Datetime(_)
+            | Value::Float(_)
+            | Value::Integer(_) => {}
         }
     }
     Ok(())
@@ -232,25 +299,30 @@ fn resolve_references(table: &mut Table, whole: &Table) -> Result<(), (String, S
 /// The prefix of a string that refers to another field.
 const REFERENCE: &str = "= ";
 
-/// The value that selects a variant, such as `pow` in the table of a chain's engine. Its field is named `kind` or
-/// `rule`.
+/// The value that selects a variant, such as `pow` in the table of a chain's engine. Its field is
+/// named `kind` or `rule`.
 fn kind(table: &Table) -> Option<&Value> {
     table.get("kind").or_else(|| table.get("rule"))
 }
 
-/// Writes a value to a field, and creates the tables on its path. If the path ends in `?`, only an existing field is
-/// overwritten. If the path is invalid, returns what was expected.
+/// Writes a value to a field, and creates the tables on its path. If the path ends in `?`, only an
+/// existing field is overwritten. If the path is invalid, returns what was expected.
 pub fn put(table: &mut Table, path: &str, value: &Value) -> Result<(), String> {
     let (path, is_optional) = path.strip_suffix('?').map_or((path, false), |path| (path, true));
     let mut names: Vec<&str> = path.split('.').collect();
-    let last = names.pop().filter(|last| !last.is_empty()).ok_or("the name of a field, such as `load.rate`")?;
+    let last = names
+        .pop()
+        .filter(|last| !last.is_empty())
+        .ok_or("the name of a field, such as `load.rate`")?;
     let mut parent = table;
     for name in names {
         if is_optional && !parent.contains_key(name) {
             return Ok(());
         }
         let inner = parent.entry(name).or_insert_with(|| Value::Table(Table::new()));
-        parent = inner.as_table_mut().ok_or_else(|| format!("a field in a table, but `{name}` is not a table"))?;
+        parent = inner
+            .as_table_mut()
+            .ok_or_else(|| format!("a field in a table, but `{name}` is not a table"))?;
     }
     if !is_optional || parent.contains_key(last) {
         parent.insert(last.to_owned(), value.clone());

@@ -1,10 +1,11 @@
 //! The knee: the highest rate of payments that a network sustains.
 //!
-//! A rate is sustained if a given share of it is [carried](carried_per_second) in the measurement window. The search begins
-//! with the scenario's rate. If the network sustains it, the search doubles the rate until it is no longer sustained.
-//! Otherwise, it halves the rate until it is sustained. It then bisects the interval by geometric means down to the
-//! given precision. Each rate is tested in a separate run up to the end of the window. All these runs have the same
-//! seed, so the seed determines the knee. If blocks are found at random, the knee varies between seeds.
+//! A rate is sustained if a given share of it is [carried](carried_per_second) in the measurement
+//! window. The search begins with the scenario's rate. If the network sustains it, the search
+//! doubles the rate until it is no longer sustained. Otherwise, it halves the rate until it is
+//! sustained. It then bisects the interval by geometric means down to the given precision. Each
+//! rate is tested in a separate run up to the end of the window. All these runs have the same seed,
+//! so the seed determines the knee. If blocks are found at random, the knee varies between seeds.
 
 use synod_scenario::measure::MetricInfo;
 
@@ -15,11 +16,12 @@ pub const KNEE_METRIC: MetricInfo = (
     "knee",
     "1/s",
     Some(true),
-    "the highest rate of payments that the network sustains; all other metrics are measured at a share of it",
+    "the highest rate of payments that the network sustains; all other metrics are measured at a \
+     share of it",
 );
 
-/// Searches for the highest sustained rate, starting at `first`. `is_sustained` tests a rate, and returns `None` if the
-/// run is stopped; then the search returns `None` too.
+/// Searches for the highest sustained rate, starting at `first`. `is_sustained` tests a rate, and
+/// returns `None` if the run is stopped; then the search returns `None` too.
 pub fn find_knee(
     knee: &Knee,
     first: f64,
@@ -38,11 +40,17 @@ pub fn find_knee(
     let (mut low, mut high) = match (sustained, excessive) {
         (Some(low), Some(high)) => (low, high),
         (None, Some(lowest)) => {
-            return Err(not_found(&format!("even {lowest} payments per second are too many"), first));
+            return Err(not_found(
+                &format!("even {lowest} payments per second are too many"),
+                first,
+            ));
         }
         (Some(_), None) | (None, None) => {
             let highest = sustained.unwrap_or(first);
-            return Err(not_found(&format!("even {highest} payments per second are sustained"), first));
+            return Err(not_found(
+                &format!("even {highest} payments per second are sustained"),
+                first,
+            ));
         }
     };
     while high > low * (1.0 + knee.precision) {
@@ -53,9 +61,10 @@ pub fn find_knee(
     Ok(Some(low))
 }
 
-/// The rate of confirmations from the first to the last within the window. Before the first, the window's payments are
-/// still on their way, and after the last they wait for a block. `confirmed` has their number each time that it grew,
-/// with the seconds since the window began, and `span` is the window's length.
+/// The rate of confirmations from the first to the last within the window. Before the first, the
+/// window's payments are still on their way, and after the last they wait for a block. `confirmed`
+/// has their number each time that it grew, with the seconds since the window began, and `span` is
+/// the window's length.
 pub fn carried_per_second(confirmed: &[(f64, u64)], span: f64) -> f64 {
     match confirmed {
         [] => 0.0,
@@ -67,19 +76,27 @@ pub fn carried_per_second(confirmed: &[(f64, u64)], span: f64) -> f64 {
 }
 
 fn not_found(reason: &str, first: f64) -> String {
-    format!("no knee found near a `load.rate` of {first}: {reason}; set another rate or a longer `duration`")
+    format!(
+        "no knee found near a `load.rate` of {first}: {reason}; set another rate or a longer \
+         `duration`"
+    )
 }
 
-/// The maximum number of times that the search doubles or halves the first rate. At more than 2^10 times that rate,
-/// runs would need too much memory.
+/// The maximum number of times that the search doubles or halves the first rate. At more than 2^10
+/// times that rate, runs would need too much memory.
 const STEPS_MAX: u32 = 10;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// Searches in a network that sustains rates up to `capacity`. Returns the result and the rates that were tested.
-    fn search(capacity: f64, first: f64, precision: f64) -> (Result<Option<f64>, String>, Vec<f64>) {
+    /// Searches in a network that sustains rates up to `capacity`. Returns the result and the rates
+    /// that were tested.
+    fn search(
+        capacity: f64,
+        first: f64,
+        precision: f64,
+    ) -> (Result<Option<f64>, String>, Vec<f64>) {
         let mut rates = Vec::new();
         let found = find_knee(&Knee { precision, ..Knee::default() }, first, |rate| {
             rates.push(rate);
@@ -90,11 +107,16 @@ mod tests {
 
     #[test]
     fn the_knee_is_found_from_below_and_from_above_with_the_given_precision() {
-        for (capacity, first) in [(100.0, 1.0), (100.0, 90.0), (100.0, 100.0), (100.0, 3_000.0), (0.3, 1.0)] {
+        for (capacity, first) in
+            [(100.0, 1.0), (100.0, 90.0), (100.0, 100.0), (100.0, 3_000.0), (0.3, 1.0)]
+        {
             for precision in [0.5, 0.1, 0.01] {
                 let (found, rates) = search(capacity, first, precision);
                 let knee = found.expect("the search succeeds").expect("the search is not stopped");
-                assert!(knee <= capacity && capacity < knee * (1.0 + precision), "{capacity} from {first}: {knee}");
+                assert!(
+                    knee <= capacity && capacity < knee * (1.0 + precision),
+                    "{capacity} from {first}: {knee}"
+                );
                 assert!(rates.contains(&knee), "{knee} must be a rate that was tested");
                 assert!(rates.len() <= 16, "{rates:?}");
             }
@@ -106,21 +128,39 @@ mod tests {
     fn throughput_is_what_was_confirmed_within_the_window() {
         // Each block takes 200 payments, however many were offered.
         assert_eq!(carried_per_second(&[(2.5, 200), (4.5, 400), (8.5, 800)], 10.0), 100.0);
-        assert_eq!(carried_per_second(&[(1.0, 200), (2.0, 400)], 10.0), 40.0, "the chain has stopped");
+        assert_eq!(
+            carried_per_second(&[(1.0, 200), (2.0, 400)], 10.0),
+            40.0,
+            "the chain has stopped"
+        );
         assert_eq!(carried_per_second(&[], 10.0), 0.0);
     }
 
     #[test]
     fn the_error_names_the_last_rate_if_there_is_no_knee() {
         let error = |capacity: f64| search(capacity, 1.0, 0.1).0.expect_err("there is no knee");
-        assert!(error(1e9).contains("even 1024 payments per second are sustained"), "{}", error(1e9));
-        assert!(error(0.0).contains("even 0.0009765625 payments per second are too many"), "{}", error(0.0));
+        assert!(
+            error(1e9).contains("even 1024 payments per second are sustained"),
+            "{}",
+            error(1e9)
+        );
+        assert!(
+            error(0.0).contains("even 0.0009765625 payments per second are too many"),
+            "{}",
+            error(0.0)
+        );
         assert_eq!(search(1e9, 1.0, 0.1).1.len(), 11);
     }
 
     #[test]
     fn a_stopped_search_returns_none_and_a_failed_run_returns_its_error() {
-        assert_eq!(find_knee(&Knee::default(), 1.0, |rate| Ok(Some(true).filter(|_| rate < 4.0))), Ok(None));
-        assert_eq!(find_knee(&Knee::default(), 1.0, |_| Err("broken".to_owned())), Err("broken".to_owned()));
+        assert_eq!(
+            find_knee(&Knee::default(), 1.0, |rate| Ok(Some(true).filter(|_| rate < 4.0))),
+            Ok(None)
+        );
+        assert_eq!(
+            find_knee(&Knee::default(), 1.0, |_| Err("broken".to_owned())),
+            Err("broken".to_owned())
+        );
     }
 }

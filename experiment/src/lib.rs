@@ -1,8 +1,9 @@
-//! Experiments: grids of repeated and reproducible runs, which are all measured in the same way and summarised with
-//! confidence intervals.
+//! Experiments: grids of repeated and reproducible runs, which are all measured in the same way and
+//! summarised with confidence intervals.
 //!
-//! [`Experiment`] is the definition that a user writes. [`grid::cells`] makes the cells of its grid, and [`pool::run`]
-//! runs them. [`write_results`] makes tables, a [`Summary`], plots and a report from the results.
+//! [`Experiment`] is the definition that a user writes. [`grid::cells`] makes the cells of its
+//! grid, and [`pool::run`] runs them. [`write_results`] makes tables, a [`Summary`], plots and a
+//! report from the results.
 
 pub mod answer;
 pub mod attack;

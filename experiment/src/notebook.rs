@@ -1,26 +1,30 @@
-//! A Jupyter notebook as a starting point for further analysis. It reads `records.csv` and `summary.json` from its own
-//! directory, shows means, and plots one metric. It needs pandas and matplotlib.
+//! A Jupyter notebook as a starting point for further analysis. It reads `records.csv` and
+//! `summary.json` from its own directory, shows means, and plots one metric. It needs pandas and
+//! matplotlib.
 
 use serde_json::{Value, json};
 
 use crate::summary::Summary;
 
-/// Renders the notebook as JSON in nbformat 4.5. Texts from the summary cannot add markup or code: they are escaped in
-/// Markdown cells, and string literals in code cells.
+/// Renders the notebook as JSON in nbformat 4.5. Texts from the summary cannot add markup or code:
+/// they are escaped in Markdown cells, and string literals in code cells.
 pub fn render_notebook(summary: &Summary) -> String {
     let mut cells = vec![
-        prose("about", &format!("# {}\n\n{}\n\n{READING}", plain(&summary.name), plain(&summary.about))),
+        prose(
+            "about",
+            &format!("# {}\n\n{}\n\n{READING}", plain(&summary.name), plain(&summary.about)),
+        ),
         code("load", LOAD),
         code("means", MEANS),
     ];
     if let Some(metric) = summary.metrics.first() {
-        let numeric = summary
-            .axes
-            .iter()
-            .find(|axis| !axis.values.is_empty() && axis.values.iter().all(|label| label.parse::<f64>().is_ok()));
+        let numeric = summary.axes.iter().find(|axis| {
+            !axis.values.is_empty() && axis.values.iter().all(|label| label.parse::<f64>().is_ok())
+        });
         let along = numeric.or(summary.axes.first());
         let choice = format!(
-            "metric = {}  # or another name from `metrics`\nalong = {}  # or another name from `axes`",
+            "metric = {}  # or another name from `metrics`\nalong = {}  # or another name from \
+             `axes`",
             quoted(&metric.name),
             along.map_or("None".into(), |axis| quoted(&axis.name)),
         );
@@ -48,7 +52,8 @@ fn code(id: &str, text: &str) -> Value {
     json!({ "cell_type": "code", "execution_count": null, "id": id, "metadata": {}, "outputs": [], "source": text })
 }
 
-/// Escapes a text for Markdown and HTML, and puts it on one line. A leading dash is not escaped and makes a list item.
+/// Escapes a text for Markdown and HTML, and puts it on one line. A leading dash is not escaped and
+/// makes a list item.
 fn plain(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for letter in text.chars() {
@@ -63,13 +68,15 @@ fn plain(text: &str) -> String {
     escaped
 }
 
-/// A Python string literal. This is a JSON string, in which `serde_json` only writes escapes that Python has too.
+/// A Python string literal. This is a JSON string, in which `serde_json` only writes escapes that
+/// Python has too.
 fn quoted(text: &str) -> String {
     serde_json::to_string(text).expect("a string can be written as JSON")
 }
 
-const READING: &str = "Each row of `records.csv` is a run: the labels of its cell, its seed, and its metrics. \
-                       `summary.json` has the mean of each metric in each cell, with its confidence interval.";
+const READING: &str = "Each row of `records.csv` is a run: the labels of its cell, its seed, and \
+                       its metrics. `summary.json` has the mean of each metric in each cell, with \
+                       its confidence interval.";
 
 // Only an empty field is a missing value. `NA` and the like can be labels of an axis.
 const LOAD: &str = "import json
@@ -84,19 +91,22 @@ metrics = [metric[\"name\"] for metric in summary[\"metrics\"]]
 records = pd.read_csv(\"records.csv\", keep_default_na=False, na_values=[\"\"])
 records";
 
-const MEANS: &str = "means = records.groupby(axes, sort=False, dropna=False)[metrics].mean() if axes else records[metrics].mean().to_frame().T
+const MEANS: &str = "means = records.groupby(axes, sort=False, dropna=False)[metrics].mean() if \
+                     axes else records[metrics].mean().to_frame().T
 means";
 
-const PLOT_ABOUT: &str = "The mean of one metric along one axis, with confidence intervals. There is a line for each \
-                          combination of labels on the other axes.";
+const PLOT_ABOUT: &str = "The mean of one metric along one axis, with confidence intervals. There \
+                          is a line for each combination of labels on the other axes.";
 
 const PLOT: &str = "
 def literal(text):
-    return str(text).replace(\"$\", r\"\\$\")  # matplotlib typesets text between dollar signs as mathematics
+    return str(text).replace(\"$\", r\"\\$\")  # matplotlib typesets text between dollar signs as \
+                    mathematics
 
 
 rows = [
-    {**dict(zip(axes, cell[\"values\"])), \"_mean\": figure[\"mean\"], \"_low\": figure[\"low\"], \"_high\": figure[\"high\"]}
+    {**dict(zip(axes, cell[\"values\"])), \"_mean\": figure[\"mean\"], \"_low\": figure[\"low\"], \
+                    \"_high\": figure[\"high\"]}
     for cell in summary[\"cells\"]
     if (figure := cell[\"figures\"].get(metric))
 ]
@@ -105,7 +115,8 @@ x = figures[along] if along else pd.Series(\"all runs\", index=figures.index)
 try:
     x, style = pd.to_numeric(x), \"-\"
 except (TypeError, ValueError):
-    x, style = x.map(literal), \"none\"  # the labels are not numbers, so no line connects the points
+    x, style = x.map(literal), \"none\"  # the labels are not numbers, so no line connects the \
+                    points
 others = [axis for axis in axes if axis != along]
 unit = next(entry[\"unit\"] for entry in summary[\"metrics\"] if entry[\"name\"] == metric)
 
@@ -113,7 +124,8 @@ _, plot = plt.subplots(figsize=(9, 5))
 for values, line in figures.groupby(others, sort=False) if others else [((), figures)]:
     name = \", \".join(f\"{axis} = {value}\" for axis, value in zip(others, values))
     bars = [line[\"_mean\"] - line[\"_low\"], line[\"_high\"] - line[\"_mean\"]]
-    plot.errorbar(x[line.index], line[\"_mean\"], yerr=bars, marker=\"o\", linestyle=style, capsize=3, label=literal(name))
+    plot.errorbar(x[line.index], line[\"_mean\"], yerr=bars, marker=\"o\", linestyle=style, \
+                    capsize=3, label=literal(name))
 plot.set_xlabel(literal(along or \"\"))
 plot.set_ylabel(literal(f\"{metric} ({unit})\" if unit else metric))
 if others and rows:
@@ -142,11 +154,15 @@ mod tests {
         for cell in cells {
             assert!(cell["metadata"].is_object());
             assert!(cell["source"].is_string());
-            let keys: Vec<&String> = cell.as_object().expect("a cell is an object").keys().collect();
+            let keys: Vec<&String> =
+                cell.as_object().expect("a cell is an object").keys().collect();
             match cell["cell_type"].as_str() {
                 Some("markdown") => assert_eq!(keys, ["cell_type", "id", "metadata", "source"]),
                 Some("code") => {
-                    assert_eq!(keys, ["cell_type", "execution_count", "id", "metadata", "outputs", "source"]);
+                    assert_eq!(
+                        keys,
+                        ["cell_type", "execution_count", "id", "metadata", "outputs", "source"]
+                    );
                     assert_eq!(cell["outputs"], json!([]));
                     assert!(cell["execution_count"].is_null());
                 }
@@ -159,7 +175,9 @@ mod tests {
     fn the_notebook_plots_the_first_metric_along_the_first_numeric_axis() {
         let notebook = parsed(&sample());
         let plot = notebook["cells"][4]["source"].as_str().expect("the source is a string");
-        assert!(plot.starts_with("metric = \"latency_ms\"  # or another name from `metrics`\nalong = \"peers\"  #"));
+        assert!(plot.starts_with(
+            "metric = \"latency_ms\"  # or another name from `metrics`\nalong = \"peers\"  #"
+        ));
     }
 
     #[test]
@@ -170,7 +188,9 @@ mod tests {
         assert!(about.starts_with(escaped));
         assert!(!about.contains("<img"));
         let plot = notebook["cells"][4]["source"].as_str().expect("the source is a string");
-        assert!(plot.starts_with(r#"metric = "latency_ms</script><img src=x onerror=alert(1)>&\"'\\\n{{""#));
+        assert!(plot.starts_with(
+            r#"metric = "latency_ms</script><img src=x onerror=alert(1)>&\"'\\\n{{""#
+        ));
     }
 
     #[test]
@@ -179,6 +199,10 @@ mod tests {
         assert_eq!(parsed(&bare)["cells"].as_array().map(Vec::len), Some(3));
         let no_axes = Summary { axes: Vec::new(), ..sample() };
         let notebook = parsed(&no_axes);
-        assert!(notebook["cells"][4]["source"].as_str().is_some_and(|plot| plot.contains("along = None  #")));
+        assert!(
+            notebook["cells"][4]["source"]
+                .as_str()
+                .is_some_and(|plot| plot.contains("along = None  #"))
+        );
     }
 }

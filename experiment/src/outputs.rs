@@ -7,12 +7,17 @@ use crate::page::page_in_folder;
 use crate::recordings::recordable_runs;
 use crate::{ExperimentError, Summary, summarise, summary_plots, table};
 
-/// Writes the tables, the summary, the report, the notebook and the plots of all runs so far. Existing files are
-/// replaced, so this function can be called at any time.
-pub fn write_results(folder: &ExperimentFolder, cells: &[GridCell]) -> Result<Summary, ExperimentError> {
+/// Writes the tables, the summary, the report, the notebook and the plots of all runs so far.
+/// Existing files are replaced, so this function can be called at any time.
+pub fn write_results(
+    folder: &ExperimentFolder,
+    cells: &[GridCell],
+) -> Result<Summary, ExperimentError> {
     let results = folder.results(cells)?;
     if results.records.is_empty() && results.failures.is_empty() {
-        return Err(ExperimentError::Empty("there are no results yet, because no run has ended".to_owned()));
+        return Err(ExperimentError::Empty(
+            "there are no results yet, because no run has ended".to_owned(),
+        ));
     }
     let summary = summarise(&results, cells);
     folder.create_dir(PLOTS)?;
@@ -26,9 +31,14 @@ pub fn write_results(folder: &ExperimentFolder, cells: &[GridCell]) -> Result<Su
     folder.write(SUMMARY_FILE, to_json(&summary).as_bytes())?;
     folder.write("summary.md", table::markdown(&summary, &results.experiment.show).as_bytes())?;
     let runs = recordable_runs(folder, cells)?;
-    let links: Vec<_> =
-        runs.iter().map(|run| (&*run.label, folder.path().join(&run.file).exists().then_some(&*run.file))).collect();
-    folder.write(REPORT_FILE, page_in_folder(&[(run_label(folder), summary.clone())], Some(&links)).as_bytes())?;
+    let links: Vec<_> = runs
+        .iter()
+        .map(|run| (&*run.label, folder.path().join(&run.file).exists().then_some(&*run.file)))
+        .collect();
+    folder.write(
+        REPORT_FILE,
+        page_in_folder(&[(run_label(folder), summary.clone())], Some(&links)).as_bytes(),
+    )?;
     folder.write("notebook.ipynb", render_notebook(&summary).as_bytes())?;
     for (name, plot) in summary_plots::all(&summary, &results.experiment.show) {
         folder.write(&format!("{PLOTS}/{name}"), plot.svg().as_bytes())?;
@@ -43,7 +53,8 @@ pub fn write_results(folder: &ExperimentFolder, cells: &[GridCell]) -> Result<Su
 /// The file name of the report.
 pub const REPORT_FILE: &str = "report.html";
 
-/// The label that distinguishes an experiment from others in the same report: the name of its directory.
+/// The label that distinguishes an experiment from others in the same report: the name of its
+/// directory.
 pub fn run_label(folder: &ExperimentFolder) -> String {
     let path = folder.path().canonicalize().unwrap_or_else(|_| folder.path().to_path_buf());
     path.file_name().map_or_else(|| "run".to_owned(), |name| name.to_string_lossy().into_owned())

@@ -1,5 +1,5 @@
-//! Plots as SVG and PDF: measured points with confidence intervals, and lines. They are as wide as a column of a paper,
-//! and their series differ in shape as well as in colour.
+//! Plots as SVG and PDF: measured points with confidence intervals, and lines. They are as wide as
+//! a column of a paper, and their series differ in shape as well as in colour.
 
 mod pdf;
 mod scale;
@@ -88,8 +88,10 @@ impl Plot {
         let (mut text, (width, height)) = (String::new(), self.size());
         self.draw(&SVGBackend::with_string(&mut text, (width, height)).into_drawing_area())
             .expect("a string can be written");
-        let on_paper =
-            format!("width=\"{WIDTH_MM}mm\" height=\"{:.1}mm\"", WIDTH_MM * f64::from(height) / f64::from(width));
+        let on_paper = format!(
+            "width=\"{WIDTH_MM}mm\" height=\"{:.1}mm\"",
+            WIDTH_MM * f64::from(height) / f64::from(width)
+        );
         text.replacen(&format!("width=\"{width}\" height=\"{height}\""), &on_paper, 1)
     }
 
@@ -103,7 +105,8 @@ impl Plot {
 
     /// Renders the plot as PDF if the file's name ends in `.pdf`, and otherwise as SVG.
     pub fn for_file(&self, path: &std::path::Path) -> Vec<u8> {
-        let is_pdf = path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("pdf"));
+        let is_pdf =
+            path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("pdf"));
         if is_pdf { self.pdf() } else { self.svg().into_bytes() }
     }
 
@@ -120,7 +123,10 @@ impl Plot {
         let mut lines: Vec<String> = Vec::new();
         for word in self.title.split_whitespace() {
             // A browser without Helvetica may draw a font that is an eighth wider.
-            match lines.last_mut().filter(|line| text_width(line) + text_width(word) < SIZE.0 * 5 / 6) {
+            match lines
+                .last_mut()
+                .filter(|line| text_width(line) + text_width(word) < SIZE.0 * 5 / 6)
+            {
                 Some(line) => *line += &format!(" {word}"),
                 None => lines.push(word.to_owned()),
             }
@@ -128,7 +134,8 @@ impl Plot {
         lines
     }
 
-    /// The horizontal position and the line of each series in the legend. Series without a name have none.
+    /// The horizontal position and the line of each series in the legend. Series without a name
+    /// have none.
     fn legend(&self) -> Vec<(i32, i32)> {
         let (mut left, mut line) = (0, 0);
         let place = |series: &Series| {
@@ -159,14 +166,21 @@ impl Plot {
 
     fn draw_chart<B: DrawingBackend>(&self, root: &DrawingArea<B, Shift>) -> Drawn<B> {
         let (x, y) = self.scales();
-        let (y_min, y_max, labels_width) = (y.low, y.high, y.labels().map(text_width).max().unwrap_or_default());
+        let (y_min, y_max, labels_width) =
+            (y.low, y.high, y.labels().map(text_width).max().unwrap_or_default());
         let mut builder = ChartBuilder::on(root);
-        builder.margin_top(self.header_height() + 14).margin_right(36).margin_left(8).margin_bottom(8);
+        builder
+            .margin_top(self.header_height() + 14)
+            .margin_right(36)
+            .margin_left(8)
+            .margin_bottom(8);
         builder.x_label_area_size(2 * LINE + 16).y_label_area_size(labels_width + LINE + 34);
         let mut chart = builder.build_cartesian_2d(x, y)?;
         let mut mesh = chart.configure_mesh();
         mesh.x_desc(&self.x).y_desc(&self.y).label_style(FONT).set_all_tick_mark_size(8);
-        mesh.axis_style(BLACK.stroke_width(2)).bold_line_style(RGBColor(225, 225, 225).stroke_width(2)).draw()?;
+        mesh.axis_style(BLACK.stroke_width(2))
+            .bold_line_style(RGBColor(225, 225, 225).stroke_width(2))
+            .draw()?;
         for &(index, x) in &self.marks {
             chart.draw_series(DashedLineSeries::new(
                 [(x, y_min), (x, y_max)],
@@ -178,10 +192,14 @@ impl Plot {
         for (index, series) in self.series.iter().enumerate() {
             let stroke = colour(index).stroke_width(3);
             // Parts of a line below the plotted range are left out.
-            chart.draw_series(LineSeries::new(series.line.iter().copied().filter(|(_, y)| *y >= y_min), stroke))?;
+            chart.draw_series(LineSeries::new(
+                series.line.iter().copied().filter(|(_, y)| *y >= y_min),
+                stroke,
+            ))?;
             for point in &series.points {
                 // Points of the same category stand side by side.
-                let shift = (index as f64 - (self.series.len() - 1) as f64 / 2.0) * 0.5 / self.series.len() as f64;
+                let shift = (index as f64 - (self.series.len() - 1) as f64 / 2.0) * 0.5
+                    / self.series.len() as f64;
                 let x = point.x + if self.categories.is_empty() { 0.0 } else { shift };
                 let at = |y: f64| chart.backend_coord(&(x, y.clamp(y_min, y_max)));
                 let (low, high) = (at(point.low), at(point.high));
@@ -199,9 +217,12 @@ impl Plot {
         let points = || self.series.iter().flat_map(|series| &series.points);
         let lines = || self.series.iter().flat_map(|series| &series.line);
         let marks = self.marks.iter().map(|(_, x)| *x);
-        let xs: Vec<f64> = points().map(|point| point.x).chain(lines().map(|(x, _)| *x)).chain(marks).collect();
-        let mut ys: Vec<f64> =
-            points().flat_map(|point| [point.y, point.high]).chain(lines().map(|(_, y)| *y)).collect();
+        let xs: Vec<f64> =
+            points().map(|point| point.x).chain(lines().map(|(x, _)| *x)).chain(marks).collect();
+        let mut ys: Vec<f64> = points()
+            .flat_map(|point| [point.y, point.high])
+            .chain(lines().map(|(_, y)| *y))
+            .collect();
         // An interval that nearly reaches 0 would take up most of a logarithmic axis.
         ys.extend(points().map(|point| point.low.max(point.y / 10.0)));
         ys.extend((!self.is_log).then_some(0.0));
@@ -219,7 +240,11 @@ fn colour(series: usize) -> RGBColor {
 }
 
 /// Draws a disc, a square, a triangle or a diamond.
-fn draw_marker<B: DrawingBackend>(root: &DrawingArea<B, Shift>, series: usize, (x, y): (i32, i32)) -> Drawn<B> {
+fn draw_marker<B: DrawingBackend>(
+    root: &DrawingArea<B, Shift>,
+    series: usize,
+    (x, y): (i32, i32),
+) -> Drawn<B> {
     let corners: &[(i32, i32)] = match series % 4 {
         0 => return root.draw(&Circle::new((x, y), 9, colour(series).filled())),
         1 => &[(-8, -8), (8, -8), (8, 8), (-8, 8)],
@@ -240,8 +265,10 @@ mod tests {
     use super::*;
 
     fn plot(is_log: bool) -> Plot {
-        let points =
-            vec![Point { x: 1.0, y: 0.2, low: 0.1, high: 0.3 }, Point { x: 6.0, y: 0.0, low: 0.0, high: 1e-3 }];
+        let points = vec![
+            Point { x: 1.0, y: 0.2, low: 0.1, high: 0.3 },
+            Point { x: 6.0, y: 0.0, low: 0.0, high: 1e-3 },
+        ];
         let line = vec![(1.0, 0.21), (6.0, 1e-4)];
         Plot {
             title: "success & share".into(),
@@ -256,15 +283,24 @@ mod tests {
 
     /// The texts of a plot.
     fn texts(svg: &str) -> Vec<&str> {
-        svg.split("</text>").filter_map(|part| Some(part.rsplit_once("<text")?.1.split_once('>')?.1.trim())).collect()
+        svg.split("</text>")
+            .filter_map(|part| Some(part.rsplit_once("<text")?.1.split_once('>')?.1.trim()))
+            .collect()
     }
 
     #[test]
     fn a_plot_has_all_points_and_labels_and_the_width_of_a_column() {
         for is_log in [false, true] {
             let svg = plot(is_log).svg();
-            assert!(svg.starts_with("<svg width=\"85mm\"") && svg.trim_end().ends_with("</svg>"), "{svg}");
-            assert_eq!(svg.matches("<circle").count(), 3, "there must be a dot for each point, and one in the legend");
+            assert!(
+                svg.starts_with("<svg width=\"85mm\"") && svg.trim_end().ends_with("</svg>"),
+                "{svg}"
+            );
+            assert_eq!(
+                svg.matches("<circle").count(),
+                3,
+                "there must be a dot for each point, and one in the legend"
+            );
             for word in ["success &amp; share", "confirmations", "probability", "q = 0.1"] {
                 assert!(texts(&svg).contains(&word), "the plot must contain {word}");
             }
@@ -278,8 +314,12 @@ mod tests {
             let line = vec![(1.0, 0.3 * 10_f64.powi(power)), (6.0, 700.0 * 10_f64.powi(power))];
             let series = vec![Series { name: "a".into(), points: Vec::new(), line }];
             let svg = Plot { series, is_log, ..Plot::default() }.svg();
-            let ticks: Vec<&str> = texts(&svg).into_iter().filter(|text| text.parse::<f64>().is_ok()).collect();
-            assert!(ticks.len() >= 5 && ticks.iter().all(|tick| tick.len() <= 7), "10^{power}: {ticks:?}");
+            let ticks: Vec<&str> =
+                texts(&svg).into_iter().filter(|text| text.parse::<f64>().is_ok()).collect();
+            assert!(
+                ticks.len() >= 5 && ticks.iter().all(|tick| tick.len() <= 7),
+                "10^{power}: {ticks:?}"
+            );
         }
     }
 
@@ -287,7 +327,10 @@ mod tests {
     fn a_pdf_has_one_page_of_the_same_width_with_the_texts() {
         let pdf = String::from_utf8_lossy(&plot(true).pdf()).into_owned();
         assert!(pdf.starts_with("%PDF-") && pdf.trim_end().ends_with("%%EOF"));
-        assert!(pdf.contains("/MediaBox [0 0 240.9") && pdf.contains("(confirmations) Tj"), "{pdf}");
+        assert!(
+            pdf.contains("/MediaBox [0 0 240.9") && pdf.contains("(confirmations) Tj"),
+            "{pdf}"
+        );
     }
 
     #[test]

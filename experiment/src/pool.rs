@@ -1,5 +1,5 @@
-//! Runs an experiment on several threads. The outcome of each run is saved when the run ends, and runs that were
-//! completed before are skipped.
+//! Runs an experiment on several threads. The outcome of each run is saved when the run ends, and
+//! runs that were completed before are skipped.
 
 use std::collections::VecDeque;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -30,20 +30,26 @@ pub struct Progress {
 /// A run to do: a cell and a seed.
 pub type PlannedRun<'a> = (&'a GridCell, u64);
 
-/// All runs of an experiment that are known so far, ordered by seed, so that every cell has results early. With a
-/// `precision`, the list grows at its end once the first stage of all cells has ended.
+/// All runs of an experiment that are known so far, ordered by seed, so that every cell has results
+/// early. With a `precision`, the list grows at its end once the first stage of all cells has
+/// ended.
 pub fn planned_runs<'a>(
     experiment: &Experiment,
     cells: &'a [GridCell],
     folder: &ExperimentFolder,
 ) -> Result<Vec<PlannedRun<'a>>, ExperimentError> {
     let seeds = experiment.seeds(experiment.first_stage());
-    let mut runs: Vec<PlannedRun<'a>> = seeds.flat_map(|seed| cells.iter().map(move |cell| (cell, seed))).collect();
-    if experiment.precision.is_none() || !runs.iter().all(|(cell, seed)| folder.has_ended(cell, *seed)) {
+    let mut runs: Vec<PlannedRun<'a>> =
+        seeds.flat_map(|seed| cells.iter().map(move |cell| (cell, seed))).collect();
+    if experiment.precision.is_none()
+        || !runs.iter().all(|(cell, seed)| folder.has_ended(cell, *seed))
+    {
         return Ok(runs);
     }
     for cell in cells {
-        let seeds = experiment.seeds(folder.runs_of(experiment, cell)?).skip(experiment.first_stage() as usize);
+        let seeds = experiment
+            .seeds(folder.runs_of(experiment, cell)?)
+            .skip(experiment.first_stage() as usize);
         runs.extend(seeds.map(|seed| (cell, seed)));
     }
     runs.sort_by_key(|(_, seed)| *seed);
@@ -60,8 +66,8 @@ pub struct RunShare {
 }
 
 impl RunShare {
-    /// The runs of this share: every `of`-th run, so that all shares take about equally long, even if the duration of
-    /// runs increases along an axis.
+    /// The runs of this share: every `of`-th run, so that all shares take about equally long, even
+    /// if the duration of runs increases along an axis.
     pub fn select<T>(self, runs: Vec<T>) -> Vec<T> {
         runs.into_iter().skip(self.number - 1).step_by(self.of).collect()
     }
@@ -72,7 +78,9 @@ impl FromStr for RunShare {
 
     /// Reads `3/8`.
     fn from_str(text: &str) -> Result<Self, String> {
-        let numbers = text.split_once('/').and_then(|(number, of)| Some((number.parse().ok()?, of.parse().ok()?)));
+        let numbers = text
+            .split_once('/')
+            .and_then(|(number, of)| Some((number.parse().ok()?, of.parse().ok()?)));
         numbers
             .filter(|(number, of)| (1..=*of).contains(number))
             .map(|(number, of)| Self { number, of })
@@ -80,8 +88,9 @@ impl FromStr for RunShare {
     }
 }
 
-/// Does all runs that have not been completed yet, including those that failed before, with at most `jobs` at one time.
-/// Calls `report` at the start and after each run. Returns `false` if `stop` became true before all runs had ended.
+/// Does all runs that have not been completed yet, including those that failed before, with at most
+/// `jobs` at one time. Calls `report` at the start and after each run. Returns `false` if `stop`
+/// became true before all runs had ended.
 pub fn run(
     experiment: &Experiment,
     runs: &[PlannedRun<'_>],
@@ -101,7 +110,8 @@ pub fn run(
     report(&progress);
     let jobs = jobs.clamp(1, runner.jobs_max()).min(waiting.len().max(1));
     let waiting = Mutex::new(waiting);
-    // The channel has no buffer, so a thread starts its next run only when its last outcome is about to be saved.
+    // The channel has no buffer, so a thread starts its next run only when its last outcome is
+    // about to be saved.
     let (sender, receiver) = mpsc::sync_channel(0);
     thread::scope(|scope| {
         for thread_index in 0..jobs {
@@ -109,13 +119,21 @@ pub fn run(
             let work = move || {
                 loop {
                     let next = waiting.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
-                    let Some((cell, seed)) = next.filter(|_| !stop.load(Ordering::Relaxed)) else { return };
-                    // A panic means that the run broke an invariant. It fails, and the other runs continue.
-                    let result = catch_unwind(AssertUnwindSafe(|| runner.run(experiment, cell, seed, stop)));
+                    let Some((cell, seed)) = next.filter(|_| !stop.load(Ordering::Relaxed)) else {
+                        return;
+                    };
+                    // A panic means that the run broke an invariant. It fails, and the other runs
+                    // continue.
+                    let result =
+                        catch_unwind(AssertUnwindSafe(|| runner.run(experiment, cell, seed, stop)));
                     let outcome = match result.unwrap_or_else(|panic| Err(panic_message(&*panic))) {
                         Ok(Some((record, cost))) => RunOutcome::Done { record, cost },
                         Ok(None) => return,
-                        Err(reason) => RunOutcome::Failed(RunFailure { cell: cell.values.clone(), seed, reason }),
+                        Err(reason) => RunOutcome::Failed(RunFailure {
+                            cell: cell.values.clone(),
+                            seed,
+                            reason,
+                        }),
                     };
                     if sender.send((cell, seed, outcome)).is_err() {
                         return;
@@ -141,6 +159,6 @@ pub fn run(
     })
 }
 
-/// The prefix of these threads' names. The program does not print their panics, because reports list them as failed
-/// runs.
+/// The prefix of these threads' names. The program does not print their panics, because reports
+/// list them as failed runs.
 pub const THREAD_PREFIX: &str = "sim-";

@@ -1,8 +1,9 @@
-//! Runs until intervals are as narrow as asked, in two stages (Stein 1945, "A two-sample test for a linear hypothesis
-//! whose power is independent of the variance").
+//! Runs until intervals are as narrow as asked, in two stages (Stein 1945, "A two-sample test for a
+//! linear hypothesis whose power is independent of the variance").
 //!
-//! The variance of the first stage says how many runs are needed in all, and the interval is calculated from that same
-//! variance. To stop as soon as an interval happens to be narrow would make it miss more often than it promises.
+//! The variance of the first stage says how many runs are needed in all, and the interval is
+//! calculated from that same variance. To stop as soon as an interval happens to be narrow would
+//! make it miss more often than it promises.
 
 use std::fmt;
 use std::str::FromStr;
@@ -21,30 +22,39 @@ pub struct Precision(pub f64);
 
 /// Fewer runs say too little about the variance.
 pub(crate) const FIRST_STAGE_MIN: u32 = 10;
-/// The second stage ends at this many runs of a cell. A metric that is nearly 0 could ask for any number.
+/// The second stage ends at this many runs of a cell. A metric that is nearly 0 could ask for any
+/// number.
 pub(crate) const RUNS_MAX: u32 = 1_000;
 
 /// The number of runs that a cell needs in all, given the records of its first stage.
-pub(crate) fn runs_needed(experiment: &Experiment, metrics: &[Metric], first_stage: &[RunRecord]) -> u32 {
+pub(crate) fn runs_needed(
+    experiment: &Experiment,
+    metrics: &[Metric],
+    first_stage: &[RunRecord],
+) -> u32 {
     let Some(Precision(precision)) = experiment.precision else { return experiment.first_stage() };
     let needed = |metric: &String| {
-        let values: Vec<f64> = first_stage.iter().filter_map(|record| record.figures.get(metric).copied()).collect();
+        let values: Vec<f64> =
+            first_stage.iter().filter_map(|record| record.figures.get(metric).copied()).collect();
         let first = crate::estimate(&values, experiment.doubt);
         let ratio = (first.high - first.mean) / (precision * first.mean.abs());
         // Without variation and without a mean the ratio is NaN, which counts as no runs.
         (ratio * ratio * values.len() as f64).ceil() as u32
     };
-    let needed = crate::answer::headline(experiment, metrics).iter().map(needed).max().unwrap_or_default();
+    let needed =
+        crate::answer::headline(experiment, metrics).iter().map(needed).max().unwrap_or_default();
     needed.min(RUNS_MAX).max(experiment.first_stage())
 }
 
-/// The estimate from all `values`, whose interval has the variance of the first `first_stage` of them, if those vary.
+/// The estimate from all `values`, whose interval has the variance of the first `first_stage` of
+/// them, if those vary.
 pub(crate) fn two_stage_estimate(values: &[f64], first_stage: usize, doubt: f64) -> Estimate {
     let all = crate::estimate(values, doubt);
     let varies = |first: &&[f64]| first.iter().any(|value| *value != first[0]);
     let Some(first) = values.get(..first_stage).filter(varies) else { return all };
     let interval = stats::mean(first, doubt);
-    let half = (interval.high - interval.low) / 2.0 * (first.len() as f64 / values.len() as f64).sqrt();
+    let half =
+        (interval.high - interval.low) / 2.0 * (first.len() as f64 / values.len() as f64).sqrt();
     Estimate { low: all.mean - half, high: all.mean + half, ..all }
 }
 
@@ -53,9 +63,14 @@ impl FromStr for Precision {
 
     /// Reads `5 %` or `0.05`.
     fn from_str(text: &str) -> Result<Self, String> {
-        let (number, parts) = text.trim().strip_suffix('%').map_or((text, 1.0), |number| (number, 100.0));
+        let (number, parts) =
+            text.trim().strip_suffix('%').map_or((text, 1.0), |number| (number, 100.0));
         let share = number.trim().parse().ok().map(|number: f64| number / parts);
-        let error = || format!("expected a share of the mean from 0.1 % to 50 %, such as \"5 %\", got `{text}`");
+        let error = || {
+            format!(
+                "expected a share of the mean from 0.1 % to 50 %, such as \"5 %\", got `{text}`"
+            )
+        };
         share.filter(|share| (0.001..=0.5).contains(share)).map(Self).ok_or_else(error)
     }
 }
@@ -101,12 +116,17 @@ mod tests {
         let metrics = [crate::record::metric(&("time", "s", Some(false), ""))];
         let mut rng = Rng::new(1, 0, "noise");
         // Nearly normal, with a mean of 6 and a standard deviation of 1.
-        let mut draw = || (0..12).map(|_| rng.below(1 << 20) as f64 / f64::from(1 << 20)).sum::<f64>();
+        let mut draw =
+            || (0..12).map(|_| rng.below(1 << 20) as f64 / f64::from(1 << 20)).sum::<f64>();
         let (mut misses, mut widths) = (0, 0.0);
         for _ in 0..2_000 {
             let mut values: Vec<f64> = (0..10).map(|_| draw()).collect();
-            let record = |value: &f64| RunRecord { figures: [("time".into(), *value)].into(), ..RunRecord::default() };
-            let runs = runs_needed(&experiment, &metrics, &values.iter().map(record).collect::<Vec<_>>());
+            let record = |value: &f64| RunRecord {
+                figures: [("time".into(), *value)].into(),
+                ..RunRecord::default()
+            };
+            let runs =
+                runs_needed(&experiment, &metrics, &values.iter().map(record).collect::<Vec<_>>());
             values.extend((10..runs).map(|_| draw()));
             let estimate = two_stage_estimate(&values, 10, 0.05);
             misses += u32::from(!(estimate.low..=estimate.high).contains(&6.0));

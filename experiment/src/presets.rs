@@ -14,7 +14,8 @@ pub struct Preset {
     pub name: &'static str,
     /// The experiment file, which defines the full grid.
     pub text: &'static str,
-    /// The values to which axes are restricted by default, so that the experiment takes less than two minutes.
+    /// The values to which axes are restricted by default, so that the experiment takes less than
+    /// two minutes.
     pub small: &'static [(&'static str, &'static [&'static str])],
 }
 
@@ -26,14 +27,22 @@ pub const CONSENSUS: Preset = Preset {
 };
 
 /// The cost of consensus engines, at sizes that also run as real processes.
-pub const CONSENSUS_REAL: Preset =
-    Preset { name: "consensus-real", text: include_str!("../presets/consensus-real.toml"), small: &[] };
+pub const CONSENSUS_REAL: Preset = Preset {
+    name: "consensus-real",
+    text: include_str!("../presets/consensus-real.toml"),
+    small: &[],
+};
 
 /// The capacity of consensus engines, and their latency at a share of this capacity.
 pub const LOAD: Preset = Preset {
     name: "load",
     text: include_str!("../presets/load.toml"),
-    small: &[("peers", &["8"]), ("engine", &["pow", "pos", "pbft"]), ("line", &["1-Mbit"]), ("block", &["10000"])],
+    small: &[
+        ("peers", &["8"]),
+        ("engine", &["pow", "pos", "pbft"]),
+        ("line", &["1-Mbit"]),
+        ("block", &["10000"]),
+    ],
 };
 
 /// How consensus engines handle crashes and partitions.
@@ -44,18 +53,27 @@ pub const FAULTS: Preset = Preset {
 };
 
 /// An added overlay may take any time, so it runs only when it is asked for.
-const BUILT_IN_MODES: (&str, &[&str]) = ("mode", &["chord", "kademlia", "flood", "superpeer", "index"]);
+const BUILT_IN_MODES: (&str, &[&str]) =
+    ("mode", &["chord", "kademlia", "flood", "superpeer", "index"]);
 
 /// The cost of search protocols.
 pub const SEARCH: Preset = Preset {
     name: "search",
     text: include_str!("../presets/search.toml"),
-    small: &[("peers", &["100", "1000"]), ("churn", &["none"]), ("popularity", &["1.0"]), BUILT_IN_MODES],
+    small: &[
+        ("peers", &["100", "1000"]),
+        ("churn", &["none"]),
+        ("popularity", &["1.0"]),
+        BUILT_IN_MODES,
+    ],
 };
 
 /// The cost of gossip protocols.
-pub const GOSSIP: Preset =
-    Preset { name: "gossip", text: include_str!("../presets/gossip.toml"), small: &[("peers", &["16", "32", "64"])] };
+pub const GOSSIP: Preset = Preset {
+    name: "gossip",
+    text: include_str!("../presets/gossip.toml"),
+    small: &[("peers", &["16", "32", "64"])],
+};
 
 /// The cost of gossip protocols, at sizes that also run as real processes.
 pub const GOSSIP_REAL: Preset =
@@ -87,8 +105,11 @@ pub const DOUBLE_SPEND: Preset =
     Preset { name: "double-spend", text: include_str!("../presets/double-spend.toml"), small: &[] };
 
 /// The revenue of selfish mining.
-pub const SELFISH_MINING: Preset =
-    Preset { name: "selfish-mining", text: include_str!("../presets/selfish-mining.toml"), small: &[] };
+pub const SELFISH_MINING: Preset = Preset {
+    name: "selfish-mining",
+    text: include_str!("../presets/selfish-mining.toml"),
+    small: &[],
+};
 
 /// All built-in experiments.
 pub const ALL: [Preset; 12] = [
@@ -109,20 +130,30 @@ pub const ALL: [Preset; 12] = [
 /// Extends a built-in experiment by the engines and overlays that the program has added.
 pub fn add_protocols(experiment: &mut Experiment) {
     add_engines(experiment);
-    let modes = experiment.axes.iter_mut().find(|axis| axis.name == "mode" && !experiment.search.is_empty());
-    modes.into_iter().for_each(|axis| axis.values.extend(added::all().map(|overlay| overlay.about().name.into())));
+    let modes = experiment
+        .axes
+        .iter_mut()
+        .find(|axis| axis.name == "mode" && !experiment.search.is_empty());
+    modes.into_iter().for_each(|axis| {
+        axis.values.extend(added::all().map(|overlay| overlay.about().name.into()))
+    });
 }
 
-/// Gives the axis `engine` of a built-in experiment a case for each engine that the program has added. It is the case of
-/// pBFT if the engine's blocks are final, and otherwise that of proof of stake.
+/// Gives the axis `engine` of a built-in experiment a case for each engine that the program has
+/// added. It is the case of pBFT if the engine's blocks are final, and otherwise that of proof of
+/// stake.
 fn add_engines(experiment: &mut Experiment) {
     let Some(axis) = experiment.axes.iter_mut().find(|axis| axis.name == "engine") else { return };
     for about in engine::added().map(|engine| engine.about()) {
         let model = if about.is_final() { "pbft" } else { "pos" };
-        let Some(Case { mut set, .. }) = axis.cases.iter().find(|case| case.name == model).cloned() else { continue };
+        let Some(Case { mut set, .. }) = axis.cases.iter().find(|case| case.name == model).cloned()
+        else {
+            continue;
+        };
         let mut set_kind = |field: &str, kind: &str| {
             let table = toml::Table::from_iter([("kind".to_owned(), kind.into())]);
-            put(&mut set, field, &table.into()).expect("the cases of built-in experiments have tables there");
+            put(&mut set, field, &table.into())
+                .expect("the cases of built-in experiments have tables there");
         };
         set_kind("chain.engine", about.name);
         if !about.votes.is_empty() {
@@ -131,6 +162,8 @@ fn add_engines(experiment: &mut Experiment) {
         axis.cases.push(Case { name: about.name.to_owned(), set });
         // All peers are validators, of which there can be no more than with pBFT.
         let skipped = experiment.skip.iter_mut().filter_map(|rule| rule.get_mut("engine"));
-        skipped.filter(|names| names.contains(&"pbft".into())).for_each(|names| names.push(about.name.into()));
+        skipped
+            .filter(|names| names.contains(&"pbft".into()))
+            .for_each(|names| names.push(about.name.into()));
     }
 }

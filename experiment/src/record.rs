@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 use synod_machine::Time;
 use synod_scenario::config::Arrivals;
 use synod_scenario::measure::{
-    CLIENT_METRICS, COUNTS, METRICS, MeasureParams, MeasuredPayment, MetricInfo, RECOVERY, THEORY_METRICS,
-    measure_with_energy,
+    CLIENT_METRICS, COUNTS, METRICS, MeasureParams, MeasuredPayment, MetricInfo, RECOVERY,
+    THEORY_METRICS, measure_with_energy,
 };
 use synod_scenario::{Plan, Scenario, Watch};
 
@@ -34,11 +34,12 @@ pub struct RunRecord {
     pub figures: Figures,
     /// The messages sent in the measurement window, by kind.
     pub sent: BTreeMap<String, SentMessages>,
-    /// The payments of the measurement window: the time at which a peer acknowledged the payment, and the time from
-    /// then until it was committed, or `None` if it was not committed. Both are in seconds. Only simulated scenarios
-    /// record payments.
+    /// The payments of the measurement window: the time at which a peer acknowledged the payment,
+    /// and the time from then until it was committed, or `None` if it was not committed. Both are
+    /// in seconds. Only simulated scenarios record payments.
     pub payments: Vec<(f64, Option<f64>)>,
-    /// The rates that the search for the knee has tried, each with the clients' median latency in seconds.
+    /// The rates that the search for the knee has tried, each with the clients' median latency in
+    /// seconds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub curve: Vec<(f64, f64)>,
 }
@@ -52,8 +53,8 @@ pub struct SentMessages {
     pub bytes: u64,
 }
 
-/// The computing time of a run. It is stored apart from the measurements, because it varies even between runs of the
-/// same cell with the same seed.
+/// The computing time of a run. It is stored apart from the measurements, because it varies even
+/// between runs of the same cell with the same seed.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct RunCost {
     /// The name of the computer.
@@ -91,7 +92,8 @@ pub trait Runner: Sync {
     /// The maximum number of simultaneous runs that do not disturb each other.
     fn jobs_max(&self) -> usize;
 
-    /// Runs a cell with a seed. Returns `Ok(None)` if the run ended early because `stop` became true.
+    /// Runs a cell with a seed. Returns `Ok(None)` if the run ended early because `stop` became
+    /// true.
     ///
     /// # Errors
     /// The reason why the run failed.
@@ -146,7 +148,9 @@ impl Runner for SimulationRunner {
         let only_figures = |figures| RunRecord { figures, ..RunRecord::default() };
         let record = match &cell.workload {
             Workload::Attack(attack) => attack.measure(seed, stop)?.map(only_figures),
-            Workload::Chain(scenario) => measure_scenario(experiment, (cell, scenario), seed, stop)?,
+            Workload::Chain(scenario) => {
+                measure_scenario(experiment, (cell, scenario), seed, stop)?
+            }
             Workload::Search(search) => search.measure(seed, stop)?.map(only_figures),
         };
         let cost = RunCost {
@@ -158,8 +162,8 @@ impl Runner for SimulationRunner {
     }
 }
 
-/// Runs a cell in the simulator. If the experiment has a `knee`, first searches for it with the same seed, and then
-/// measures the cell at the configured share of it.
+/// Runs a cell in the simulator. If the experiment has a `knee`, first searches for it with the
+/// same seed, and then measures the cell at the configured share of it.
 fn measure_scenario(
     experiment: &Experiment,
     (cell, scenario): (&GridCell, &Scenario),
@@ -185,10 +189,12 @@ fn measure_scenario(
         knee_rate = find_knee(knee, plan.load.rate, |rate| {
             let mut attempt = plan.clone();
             (attempt.load.rate, attempt.stop.time) = (rate, params.until);
-            // Constant intervals, so that random gaps between payments do not count as a lack of capacity.
+            // Constant intervals, so that random gaps between payments do not count as a lack of
+            // capacity.
             attempt.load.arrivals = Arrivals::Constant;
             let Some(measured) = measure(attempt)? else { return Ok(None) };
-            curve.extend(measured.figures.get("client_latency_p50").map(|latency| (rate, *latency)));
+            curve
+                .extend(measured.figures.get("client_latency_p50").map(|latency| (rate, *latency)));
             Ok(Some(carried(&measured.payments, &params) >= knee.committed * rate))
         })?;
         let Some(knee_rate) = knee_rate else { return Ok(None) };
@@ -211,7 +217,10 @@ fn measure_scenario(
 
 /// The payments per second that the network carried, estimated as for real peers.
 fn carried(payments: &[MeasuredPayment], params: &MeasureParams) -> f64 {
-    let (from, span) = (params.from.since(Time::ZERO).as_secs_f64(), params.until.since(params.from).as_secs_f64());
+    let (from, span) = (
+        params.from.since(Time::ZERO).as_secs_f64(),
+        params.until.since(params.from).as_secs_f64(),
+    );
     let commits = payments.iter().filter_map(|payment| Some(payment.at + payment.took? - from));
     let mut commits: Vec<f64> = commits.filter(|at| *at <= span).collect();
     commits.sort_by(f64::total_cmp);
@@ -226,8 +235,11 @@ fn carried(payments: &[MeasuredPayment], params: &MeasureParams) -> f64 {
 
 /// The plan of a cell's scenario.
 pub(crate) fn plan_without_files(scenario: &Scenario, seed: u64) -> Result<Plan, String> {
-    let no_files =
-        |name: &str| Err(std::io::Error::other(format!("scenarios of experiments cannot use files, such as `{name}`")));
+    let no_files = |name: &str| {
+        Err(std::io::Error::other(format!(
+            "scenarios of experiments cannot use files, such as `{name}`"
+        )))
+    };
     scenario.plan(seed, no_files).map_err(|error| error.unplaced().to_string())
 }
 
@@ -238,7 +250,12 @@ pub fn metric((name, unit, more_is_better, about): &MetricInfo) -> Metric {
         Some(false) => Better::Less,
         Some(true) => Better::More,
     };
-    Metric { name: (*name).to_owned(), unit: (*unit).to_owned(), about: (*about).to_owned(), better }
+    Metric {
+        name: (*name).to_owned(),
+        unit: (*unit).to_owned(),
+        about: (*about).to_owned(),
+        better,
+    }
 }
 
 /// The message of a panic.

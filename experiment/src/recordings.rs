@@ -1,4 +1,5 @@
-//! The runs of an experiment that can be recorded for the live page: the first of each small, simulated cell with a chain.
+//! The runs of an experiment that can be recorded for the live page: the first of each small,
+//! simulated cell with a chain.
 
 use synod_scenario::{Plan, Scenario};
 
@@ -44,10 +45,13 @@ pub fn recordable_runs<'a>(
 ) -> Result<Vec<RecordableRun<'a>>, ExperimentError> {
     let (experiment, _) = folder.experiment()?;
     let axes: Vec<String> = experiment.axes.iter().map(|axis| axis.name.clone()).collect();
-    let (seed, is_simulated) = (experiment.first_seed, folder.manifest()?.place == Platform::Simulated);
+    let (seed, is_simulated) =
+        (experiment.first_seed, folder.manifest()?.place == Platform::Simulated);
     let mut runs = Vec::new();
     for cell in cells.iter().filter(|_| is_simulated) {
-        let Some(scenario) = cell.scenario().filter(|scenario| scenario.peers <= PEERS_MAX) else { continue };
+        let Some(scenario) = cell.scenario().filter(|scenario| scenario.peers <= PEERS_MAX) else {
+            continue;
+        };
         let Some(RunOutcome::Done { record, .. }) = folder.load(cell, seed)? else { continue };
         let knee = experiment.knee.as_ref().zip(record.figures.get(KNEE_METRIC.0));
         runs.push(RecordableRun {

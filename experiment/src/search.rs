@@ -9,7 +9,8 @@ use synod_sim::model::{Churn, ModelError, Span};
 
 use crate::record::Figures;
 
-/// The section `[search]`. [`ComparisonSettings`] describes the last five fields and has their defaults.
+/// The section `[search]`. [`ComparisonSettings`] describes the last five fields and has their
+/// defaults.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct SearchConfig {
@@ -19,11 +20,12 @@ pub struct SearchConfig {
     pub peers: u32,
     /// The number of searches.
     pub queries: u32,
-    /// The exponent of Zipf's law, which determines how often each item is copied and searched for; 0 is uniform. The
-    /// default was measured in Gnutella.
+    /// The exponent of Zipf's law, which determines how often each item is copied and searched for;
+    /// 0 is uniform. The default was measured in Gnutella.
     #[serde(default = "default_popularity")]
     pub popularity: f64,
-    /// The share of peers that share nothing. The default was measured in Gnutella (Adar and Huberman 2000).
+    /// The share of peers that share nothing. The default was measured in Gnutella (Adar and
+    /// Huberman 2000).
     #[serde(default = "default_free_riders")]
     pub free_riders: f64,
     /// How peers leave and return. If left out, all stay online.
@@ -45,17 +47,50 @@ pub(crate) const METRICS: [MetricInfo; 14] = [
     ("latency_p99", "s", Some(false), "the time to the first correct hit, 99th percentile"),
     ("messages_per_question", "", Some(false), "messages per search, including the answers"),
     ("bytes_per_question", "B", Some(false), "bytes per search, including the answers"),
-    ("load_mean", "", Some(false), "messages of all kinds that a peer receives within the hour, mean"),
-    ("load_max_over_mean", "", Some(false), "messages that the busiest peer receives, divided by the mean"),
-    ("load_top_share", "", Some(false), "the share of all messages that the busiest 1 % of the peers receive"),
-    ("upkeep_messages_per_peer_second", "1/s", Some(false), "maintenance messages that a peer sends in a second"),
-    ("upkeep_bytes_per_peer_second", "B/s", Some(false), "bytes of maintenance messages that a peer sends in a second"),
-    ("publish_messages_per_copy", "", Some(false), "messages to publish one provider record of an item"),
+    (
+        "load_mean",
+        "",
+        Some(false),
+        "messages of all kinds that a peer receives within the hour, mean",
+    ),
+    (
+        "load_max_over_mean",
+        "",
+        Some(false),
+        "messages that the busiest peer receives, divided by the mean",
+    ),
+    (
+        "load_top_share",
+        "",
+        Some(false),
+        "the share of all messages that the busiest 1 % of the peers receive",
+    ),
+    (
+        "upkeep_messages_per_peer_second",
+        "1/s",
+        Some(false),
+        "maintenance messages that a peer sends in a second",
+    ),
+    (
+        "upkeep_bytes_per_peer_second",
+        "B/s",
+        Some(false),
+        "bytes of maintenance messages that a peer sends in a second",
+    ),
+    (
+        "publish_messages_per_copy",
+        "",
+        Some(false),
+        "messages to publish one provider record of an item",
+    ),
 ];
 
 impl SearchConfig {
     /// The parameters and the settings of a run with this seed.
-    pub fn comparison(&self, seed: u64) -> Result<(ComparisonConfig, ComparisonSettings), ModelError> {
+    pub fn comparison(
+        &self,
+        seed: u64,
+    ) -> Result<(ComparisonConfig, ComparisonSettings), ModelError> {
         let config = ComparisonConfig {
             churn: self.churn.clone(),
             free_riders: self.free_riders,
@@ -72,7 +107,8 @@ impl SearchConfig {
         settings.timeout = self.timeout.map_or(settings.timeout, Span::duration);
         settings.replicas = self.replicas.unwrap_or(settings.replicas);
         settings.ttl = self.ttl.unwrap_or(settings.ttl);
-        settings.replace_neighbours = self.replace_neighbours.unwrap_or(settings.replace_neighbours);
+        settings.replace_neighbours =
+            self.replace_neighbours.unwrap_or(settings.replace_neighbours);
         settings.stable_servers = self.stable_servers.unwrap_or(settings.stable_servers);
         settings
     }
@@ -82,8 +118,9 @@ impl SearchConfig {
         2.0 * (3_f64.powi(self.settings().ttl.into()) - 1.0)
     }
 
-    /// Whether floods end before they have reached all peers. Their paths overlap, and the fastest copy of a query need
-    /// not take the shortest, so the reach must be several times the number of peers.
+    /// Whether floods end before they have reached all peers. Their paths overlap, and the fastest
+    /// copy of a query need not take the shortest, so the reach must be several times the number of
+    /// peers.
     pub(crate) fn is_flood_cut_short(&self) -> bool {
         self.mode == "flood" && self.flood_reach() < 10.0 * f64::from(self.peers)
     }
@@ -91,11 +128,15 @@ impl SearchConfig {
     /// Runs the searches in the simulator. Returns `None` if `stop` became true.
     pub(crate) fn measure(&self, seed: u64, stop: &AtomicBool) -> Result<Option<Figures>, String> {
         let (config, settings) = self.comparison(seed).map_err(|error| error.to_string())?;
-        let Some(results) = compare::measure_with(&config, settings, || stop.load(Ordering::Relaxed)) else {
+        let Some(results) =
+            compare::measure_with(&config, settings, || stop.load(Ordering::Relaxed))
+        else {
             return Ok(None);
         };
         let seconds = |millis: f64| millis / 1_000.0;
-        let latency = |of: fn(&compare::Latency) -> f64| results.latency.as_ref().map(|latency| seconds(of(latency)));
+        let latency = |of: fn(&compare::Latency) -> f64| {
+            results.latency.as_ref().map(|latency| seconds(of(latency)))
+        };
         let figures = [
             ("asked", Some(results.asked as f64)),
             ("success", Some(results.success).filter(|_| results.asked > 0)),
@@ -112,7 +153,12 @@ impl SearchConfig {
             ("upkeep_bytes_per_peer_second", Some(results.upkeep_bytes_per_peer_s)),
             ("publish_messages_per_copy", results.publish_messages_per_copy),
         ];
-        Ok(Some(figures.into_iter().filter_map(|(name, figure)| Some((name.to_owned(), figure?))).collect()))
+        Ok(Some(
+            figures
+                .into_iter()
+                .filter_map(|(name, figure)| Some((name.to_owned(), figure?)))
+                .collect(),
+        ))
     }
 }
 

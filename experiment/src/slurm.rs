@@ -1,8 +1,9 @@
-//! Runs an experiment on a Slurm cluster, as an array job. Each task does a share of the runs. All computers of the
-//! cluster must have access to the experiment's directory.
+//! Runs an experiment on a Slurm cluster, as an array job. Each task does a share of the runs. All
+//! computers of the cluster must have access to the experiment's directory.
 //!
-//! A task is `synod run --resume DIRECTORY --part I/N`. As on a single computer, completed runs are saved, and the
-//! others can be resumed. The directory also stores the id of the job. The job continues even if no process follows it.
+//! A task is `synod run --resume DIRECTORY --part I/N`. As on a single computer, completed runs are
+//! saved, and the others can be resumed. The directory also stores the id of the job. The job
+//! continues even if no process follows it.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -33,8 +34,8 @@ pub struct SlurmCluster {
     pub options: Vec<String>,
     /// The maximum number of tasks that may run at one time, if there is a limit.
     pub tasks_at_once_max: Option<usize>,
-    /// The maximum number of tasks of a job. `None` stands for 1,000, the greatest index that Slurm allows by default
-    /// (`MaxArraySize` is 1,001). A user's quota can be lower.
+    /// The maximum number of tasks of a job. `None` stands for 1,000, the greatest index that Slurm
+    /// allows by default (`MaxArraySize` is 1,001). A user's quota can be lower.
     pub tasks_max: Option<usize>,
     /// The intervals and timeouts for following a job.
     pub poll_times: PollTimes,
@@ -45,16 +46,19 @@ pub struct SlurmCluster {
 pub struct PollTimes {
     /// The time between two checks of the directory.
     pub folder_interval: Duration,
-    /// The time between two queries of Slurm. Its controller serves the whole cluster, so they should be rare.
+    /// The time between two queries of Slurm. Its controller serves the whole cluster, so they
+    /// should be rare.
     pub queue_interval: Duration,
     /// The longest delay until a file that another computer wrote is visible here.
     pub file_delay_max: Duration,
-    /// The longest time without an answer from Slurm's controller. After that, [`SlurmCluster::follow`] fails.
+    /// The longest time without an answer from Slurm's controller. After that,
+    /// [`SlurmCluster::follow`] fails.
     pub silence_max: Duration,
 }
 
 impl Default for PollTimes {
-    /// `file_delay_max` is for NFS, whose clients may see a new file up to a minute late (the default of `acdirmax`).
+    /// `file_delay_max` is for NFS, whose clients may see a new file up to a minute late (the
+    /// default of `acdirmax`).
     fn default() -> Self {
         Self {
             folder_interval: Duration::from_millis(500),
@@ -73,14 +77,14 @@ pub struct SlurmJob {
     /// The cluster of the job, if `sbatch` named one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster: Option<String>,
-    /// The number of tasks into which all runs are divided. Task i mod `tasks` + 1 does the run with index i. Only
-    /// tasks with pending runs are submitted.
+    /// The number of tasks into which all runs are divided. Task i mod `tasks` + 1 does the run
+    /// with index i. Only tasks with pending runs are submitted.
     pub tasks: usize,
 }
 
 impl SlurmJob {
-    /// Loads the job that was last submitted for an experiment. Returns `None` if there is none, or if
-    /// [`SlurmCluster::follow`] has seen its end.
+    /// Loads the job that was last submitted for an experiment. Returns `None` if there is none, or
+    /// if [`SlurmCluster::follow`] has seen its end.
     pub fn load(folder: &ExperimentFolder) -> Result<Option<Self>, ExperimentError> {
         match fs::read_to_string(folder.path().join(JOB)) {
             Ok(text) => serde_json::from_str(&text)
@@ -93,8 +97,9 @@ impl SlurmJob {
 }
 
 impl SlurmCluster {
-    /// Submits an array job for the runs that have not been completed. Each task does one run, or several if there are
-    /// more runs than [`tasks_max`](Self::tasks_max). Returns `None` if all runs are completed.
+    /// Submits an array job for the runs that have not been completed. Each task does one run, or
+    /// several if there are more runs than [`tasks_max`](Self::tasks_max). Returns `None` if all
+    /// runs are completed.
     pub fn submit(
         &self,
         folder: &ExperimentFolder,
@@ -124,7 +129,8 @@ impl SlurmCluster {
         );
         folder.write(SCRIPT, script.as_bytes())?;
         let at_once = self.tasks_at_once_max.map_or_else(String::new, |count| format!("%{count}"));
-        // Slurm replaces patterns such as `%A` in this path, so the directory's own percent signs are doubled.
+        // Slurm replaces patterns such as `%A` in this path, so the directory's own percent signs
+        // are doubled.
         let log = path.join(LOGS).display().to_string().replace('%', "%%") + "/%A-%a.log";
         let mut arguments = vec![
             "--parsable".to_owned(),
@@ -134,12 +140,16 @@ impl SlurmCluster {
             format!("--output={log}"),
         ];
         match place {
-            // Networks of real processes on one computer would disturb each other's measurements. An exclusive computer
-            // comes with all its processors, but only `--mem=0` asks for all its memory. sbatch refuses it beside
-            // `--mem-per-cpu`.
+            // Networks of real processes on one computer would disturb each other's measurements.
+            // An exclusive computer comes with all its processors, but only `--mem=0` asks for all
+            // its memory. sbatch refuses it beside `--mem-per-cpu`.
             Platform::Real => {
                 arguments.push("--exclusive".to_owned());
-                if !self.options.iter().any(|option| option.starts_with("--mem=") || option.starts_with("--mem-per-")) {
+                if !self
+                    .options
+                    .iter()
+                    .any(|option| option.starts_with("--mem=") || option.starts_with("--mem-per-"))
+                {
                     arguments.push("--mem=0".to_owned());
                 }
             }
@@ -155,12 +165,15 @@ impl SlurmCluster {
             // The output is "ID" or "ID;CLUSTER".
             let mut words = output.trim().split(';').map(str::to_owned);
             let id = words.next().filter(|id| !id.is_empty());
-            let id = id.ok_or_else(|| ExperimentError::Slurm("sbatch did not return the id of a job".to_owned()))?;
+            let id = id.ok_or_else(|| {
+                ExperimentError::Slurm("sbatch did not return the id of a job".to_owned())
+            })?;
             Ok(SlurmJob { id, cluster: words.next(), tasks })
         });
         let job = submitted.inspect_err(|_| {
             for (cell, seed, outcome) in &failed {
-                // If an outcome cannot be restored, its run counts as one that has not been done yet.
+                // If an outcome cannot be restored, its run counts as one that has not been done
+                // yet.
                 let _ = folder.save(cell, *seed, outcome);
             }
         })?;
@@ -170,7 +183,8 @@ impl SlurmCluster {
 
     /// The number of tasks of a job that are pending or running.
     pub fn active_tasks(&self, job: &SlurmJob) -> Result<usize, ExperimentError> {
-        let mut arguments = ["--noheader", "--array", "--format=%T", "--jobs", &job.id].map(str::to_owned).to_vec();
+        let mut arguments =
+            ["--noheader", "--array", "--format=%T", "--jobs", &job.id].map(str::to_owned).to_vec();
         arguments.extend(job.cluster.iter().map(|cluster| format!("--clusters={cluster}")));
         let output = self.run("squeue", &arguments)?;
         let error = String::from_utf8_lossy(&output.stderr);
@@ -184,8 +198,8 @@ impl SlurmCluster {
         if error.contains("Invalid job id") { Ok(0) } else { Err(command_error("squeue", &output)) }
     }
 
-    /// Follows a job until all its tasks have ended, and records a failure for each run that none of them completed.
-    /// Returns `false` if `stop` became true first; the job then continues.
+    /// Follows a job until all its tasks have ended, and records a failure for each run that none
+    /// of them completed. Returns `false` if `stop` became true first; the job then continues.
     pub fn follow(
         &self,
         job: &SlurmJob,
@@ -213,7 +227,9 @@ impl SlurmCluster {
             }
             pending = still_pending;
             report(&progress);
-            if ended_at.is_some_and(|at| pending.is_empty() || at.elapsed() >= self.poll_times.file_delay_max) {
+            if ended_at.is_some_and(|at| {
+                pending.is_empty() || at.elapsed() >= self.poll_times.file_delay_max
+            }) {
                 break;
             }
             if stop.load(Ordering::Relaxed) {
@@ -225,7 +241,8 @@ impl SlurmCluster {
                         last_answer = Instant::now();
                         ended_at = (tasks == 0).then_some(last_answer);
                     }
-                    // A controller that restarts does not answer for a while, but its jobs continue.
+                    // A controller that restarts does not answer for a while, but its jobs
+                    // continue.
                     Err(_) if last_answer.elapsed() < self.poll_times.silence_max => {}
                     Err(error) => return Err(error),
                 }
@@ -237,21 +254,26 @@ impl SlurmCluster {
         }
         for (index, (cell, seed)) in pending {
             let log_line = last_log_line(folder, job, index);
-            let reason = format!("its task of job {} ended without completing the run{log_line}", job.id);
-            let failure = RunOutcome::Failed(RunFailure { cell: cell.values.clone(), seed, reason });
+            let reason =
+                format!("its task of job {} ended without completing the run{log_line}", job.id);
+            let failure =
+                RunOutcome::Failed(RunFailure { cell: cell.values.clone(), seed, reason });
             progress.done += 1;
             progress.failed += usize::from(folder.save_if_absent(cell, seed, &failure)?);
         }
         report(&progress);
-        // Another process that followed the job may have removed the file, and may have submitted another job since.
+        // Another process that followed the job may have removed the file, and may have submitted
+        // another job since.
         if SlurmJob::load(folder)?.as_ref() == Some(job) {
             let path = folder.path().join(JOB);
-            fs::remove_file(&path).map_err(|error| ExperimentError::file(&path, "removing", error))?;
+            fs::remove_file(&path)
+                .map_err(|error| ExperimentError::file(&path, "removing", error))?;
         }
         Ok(true)
     }
 
-    /// Runs one of Slurm's commands and returns its standard output. An unsuccessful exit status is an error.
+    /// Runs one of Slurm's commands and returns its standard output. An unsuccessful exit status is
+    /// an error.
     fn output_of(&self, command: &str, arguments: &[String]) -> Result<String, ExperimentError> {
         let output = self.run(command, arguments)?;
         if !output.status.success() {
@@ -261,10 +283,15 @@ impl SlurmCluster {
     }
 
     fn run(&self, command: &str, arguments: &[String]) -> Result<Output, ExperimentError> {
-        let path = self.commands.as_deref().map_or_else(|| PathBuf::from(command), |folder| folder.join(command));
+        let path = self
+            .commands
+            .as_deref()
+            .map_or_else(|| PathBuf::from(command), |folder| folder.join(command));
         let mut process = Command::new(&path);
         // The user's defaults for `squeue`, such as SQUEUE_STATES, would hide tasks.
-        for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("SQUEUE_")) {
+        for (name, _) in
+            std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("SQUEUE_"))
+        {
             process.env_remove(name);
         }
         // A process group of its own, so that Ctrl-C does not reach the command.
@@ -279,19 +306,29 @@ fn command_error(command: &str, output: &Output) -> ExperimentError {
     let message = String::from_utf8_lossy(&output.stderr);
     let is_too_large = TOO_MANY_TASKS.iter().any(|reason| message.contains(reason));
     let advice = if is_too_large { "; `--tasks N` divides the runs among fewer tasks" } else { "" };
-    ExperimentError::Slurm(format!("{command} failed ({}): {}{advice}", output.status, message.trim()))
+    ExperimentError::Slurm(format!(
+        "{command} failed ({}): {}{advice}",
+        output.status,
+        message.trim()
+    ))
 }
 
-/// The last line in the log of the task for the run with this index, with a colon before it. An empty string if the log
-/// is empty or missing.
+/// The last line in the log of the task for the run with this index, with a colon before it. An
+/// empty string if the log is empty or missing.
 fn last_log_line(folder: &ExperimentFolder, job: &SlurmJob, run_index: usize) -> String {
-    let log = folder.path().join(LOGS).join(format!("{}-{}.log", job.id, task_of_run(run_index, job.tasks)));
+    let log = folder.path().join(LOGS).join(format!(
+        "{}-{}.log",
+        job.id,
+        task_of_run(run_index, job.tasks)
+    ));
     let text = fs::read_to_string(log).unwrap_or_default();
-    text.lines().rfind(|line| !line.trim().is_empty()).map_or_else(String::new, |line| format!(": {}", line.trim()))
+    text.lines()
+        .rfind(|line| !line.trim().is_empty())
+        .map_or_else(String::new, |line| format!(": {}", line.trim()))
 }
 
-/// The number of the task that does the run with this index. The division must be the same as that of
-/// [`RunShare`](crate::pool::RunShare).
+/// The number of the task that does the run with this index. The division must be the same as that
+/// of [`RunShare`](crate::pool::RunShare).
 const fn task_of_run(run_index: usize, tasks: usize) -> usize {
     run_index % tasks + 1
 }
@@ -319,7 +356,8 @@ fn quoted(path: &Path) -> String {
 /// The default of [`SlurmCluster::tasks_max`].
 const TASKS_MAX: usize = 1_000;
 /// Parts of the messages with which `sbatch` refuses a job that has too many tasks.
-const TOO_MANY_TASKS: [&str; 3] = ["Invalid job array specification", "MaxSubmitJob", "submit limit"];
+const TOO_MANY_TASKS: [&str; 3] =
+    ["Invalid job array specification", "MaxSubmitJob", "submit limit"];
 /// The file with the submitted job.
 const JOB: &str = "slurm.json";
 /// The script that each task runs.

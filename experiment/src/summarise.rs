@@ -35,10 +35,13 @@ pub fn summarise(results: &Results, cells: &[GridCell]) -> Summary {
         }
     };
     let summaries: Vec<CellSummary> = cells.iter().map(summarise_cell).collect();
-    let is_measured = |metric: &&Metric| summaries.iter().any(|cell| cell.figures.contains_key(&metric.name));
+    let is_measured =
+        |metric: &&Metric| summaries.iter().any(|cell| cell.figures.contains_key(&metric.name));
     let mut metrics: Vec<Metric> = manifest.metrics.iter().filter(is_measured).cloned().collect();
     // The metrics to show come first, in the order of the experiment.
-    let position = |metric: &Metric| experiment.show.iter().position(|name| *name == metric.name).unwrap_or(usize::MAX);
+    let position = |metric: &Metric| {
+        experiment.show.iter().position(|name| *name == metric.name).unwrap_or(usize::MAX)
+    };
     metrics.sort_by_key(position);
     let summary = Summary {
         name: experiment.name.clone(),
@@ -65,50 +68,72 @@ fn axis(config: &AxisConfig) -> Axis {
     Axis { name: config.name.clone(), values: config.labels(), unit: unit.to_owned() }
 }
 
-fn estimates(records: &[&RunRecord], Results { experiment, manifest, .. }: &Results) -> BTreeMap<String, Estimate> {
+fn estimates(
+    records: &[&RunRecord],
+    Results { experiment, manifest, .. }: &Results,
+) -> BTreeMap<String, Estimate> {
     let mut samples: BTreeMap<&str, Vec<f64>> = BTreeMap::new();
     for (metric, value) in records.iter().flat_map(|record| &record.figures) {
         samples.entry(metric).or_default().push(*value);
     }
-    let staged = experiment.precision.map(|_| answer::headline(experiment, &manifest.metrics)).unwrap_or_default();
+    let staged = experiment
+        .precision
+        .map(|_| answer::headline(experiment, &manifest.metrics))
+        .unwrap_or_default();
     let estimate_of = |(metric, values): (&&str, &Vec<f64>)| {
         let estimate = match staged.iter().any(|name| name == metric) {
             true => two_stage_estimate(values, experiment.first_stage() as usize, experiment.doubt),
             false => estimate(values, experiment.doubt),
         };
-        let trials = PROPORTIONS.iter().find(|(name, _)| name == metric).and_then(|(_, trials)| samples.get(trials));
-        let widened = trials.map(|trials| at_least_binomial(estimate, trials.iter().sum(), experiment.doubt));
+        let trials = PROPORTIONS
+            .iter()
+            .find(|(name, _)| name == metric)
+            .and_then(|(_, trials)| samples.get(trials));
+        let widened =
+            trials.map(|trials| at_least_binomial(estimate, trials.iter().sum(), experiment.doubt));
         ((*metric).to_owned(), widened.unwrap_or(estimate))
     };
     samples.iter().map(estimate_of).collect()
 }
 
 /// The metrics that are shares of rare events, each with the metric that counts the trials.
-const PROPORTIONS: [(&str, &str); 3] =
-    [("attack_success", "attack_tries"), ("fork_rate", "blocks_found"), ("stale_rate", "blocks_found")];
+const PROPORTIONS: [(&str, &str); 3] = [
+    ("attack_success", "attack_tries"),
+    ("fork_rate", "blocks_found"),
+    ("stale_rate", "blocks_found"),
+];
 
-/// Widens the interval of a share to that of so many independent trials. Five runs of 48 blocks may have no stale block
-/// at all, and Student's interval would then claim that there can be none.
+/// Widens the interval of a share to that of so many independent trials. Five runs of 48 blocks may
+/// have no stale block at all, and Student's interval would then claim that there can be none.
 fn at_least_binomial(estimate: Estimate, trials: f64, doubt: f64) -> Estimate {
     if trials < 1.0 || !(0.0..=1.0).contains(&estimate.mean) {
         return estimate;
     }
-    let exact = stats::probability((estimate.mean * trials).round() as u64, trials.round() as u64, doubt);
-    Estimate { low: estimate.low.min(exact.low).max(0.0), high: estimate.high.max(exact.high).min(1.0), ..estimate }
+    let exact =
+        stats::probability((estimate.mean * trials).round() as u64, trials.round() as u64, doubt);
+    Estimate {
+        low: estimate.low.min(exact.low).max(0.0),
+        high: estimate.high.max(exact.high).min(1.0),
+        ..estimate
+    }
 }
 
-/// The latency at each rate that a search for the knee has tried. The searches of all seeds begin at the same rate, so
-/// most rates are common to several.
+/// The latency at each rate that a search for the knee has tried. The searches of all seeds begin
+/// at the same rate, so most rates are common to several.
 fn curve(records: &[&RunRecord], doubt: f64) -> Vec<(f64, Estimate)> {
     // The bits of positive numbers are in the order of the numbers.
     let mut latencies: BTreeMap<u64, Vec<f64>> = BTreeMap::new();
     for (rate, latency) in records.iter().flat_map(|record| &record.curve) {
         latencies.entry(rate.to_bits()).or_default().push(*latency);
     }
-    latencies.into_iter().map(|(rate, values)| (f64::from_bits(rate), estimate(&values, doubt))).collect()
+    latencies
+        .into_iter()
+        .map(|(rate, values)| (f64::from_bits(rate), estimate(&values, doubt)))
+        .collect()
 }
 
-/// The mean of a sample and its confidence interval. For a single value, both ends of the interval are that value.
+/// The mean of a sample and its confidence interval. For a single value, both ends of the interval
+/// are that value.
 pub fn estimate(values: &[f64], doubt: f64) -> Estimate {
     let mean = values.iter().sum::<f64>() / values.len() as f64;
     let (low, high) = if values.len() > 1 {

@@ -1,5 +1,6 @@
-//! The summary of an experiment's runs, from which all tables, plots and reports are made: the mean and confidence
-//! interval of each metric in each cell, the growth of metrics along axes, and the failed runs.
+//! The summary of an experiment's runs, from which all tables, plots and reports are made: the mean
+//! and confidence interval of each metric in each cell, the growth of metrics along axes, and the
+//! failed runs.
 
 use std::collections::BTreeMap;
 
@@ -80,25 +81,33 @@ impl Axis {
         }
     }
 
-    /// The values as numbers, or `None` if one of them is neither a number, a duration nor a bandwidth.
+    /// The values as numbers, or `None` if one of them is neither a number, a duration nor a
+    /// bandwidth.
     pub fn numbers(&self) -> Option<Vec<f64>> {
         self.values.iter().map(|label| number_with_unit(label).map(|(number, _)| number)).collect()
     }
 
     /// The unit of [`numbers`](Self::numbers).
     pub fn numbers_unit(&self) -> &str {
-        let mut units = self.values.iter().filter_map(|label| number_with_unit(label)).map(|(_, unit)| unit);
+        let mut units =
+            self.values.iter().filter_map(|label| number_with_unit(label)).map(|(_, unit)| unit);
         units.find(|unit| !unit.is_empty()).unwrap_or(&self.unit)
     }
 }
 
 /// A label as a number: a plain one, a duration in seconds, or a bandwidth in megabits per second.
 pub(crate) fn number_with_unit(label: &str) -> Option<(f64, &'static str)> {
-    let plain = label.parse().ok().filter(|number: &f64| number.is_finite()).map(|number| (number, ""));
+    let plain =
+        label.parse().ok().filter(|number: &f64| number.is_finite()).map(|number| (number, ""));
     let duration = || label.parse::<Span>().ok().map(|span| (span.secs(), "s"));
     // The name of a case has a hyphen in place of the space: `5-Mbit`.
-    let bandwidth =
-        || label.replace('-', " ").parse::<Rate>().ok().map(|it| (it.bytes_per_sec() as f64 / 125e3, "Mbit/s"));
+    let bandwidth = || {
+        label
+            .replace('-', " ")
+            .parse::<Rate>()
+            .ok()
+            .map(|it| (it.bytes_per_sec() as f64 / 125e3, "Mbit/s"))
+    };
     plain.or_else(duration).or_else(bandwidth)
 }
 
@@ -136,9 +145,11 @@ pub struct CellSummary {
     pub runs: u32,
     /// The number of failed runs.
     pub failed: u32,
-    /// The estimates by the name of the metric. Metrics that none of the cell's runs has are missing.
+    /// The estimates by the name of the metric. Metrics that none of the cell's runs has are
+    /// missing.
     pub figures: BTreeMap<String, Estimate>,
-    /// The rates that the searches for the knee have tried, in ascending order, and the clients' median latency at each.
+    /// The rates that the searches for the knee have tried, in ascending order, and the clients'
+    /// median latency at each.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub curve: Vec<(f64, Estimate)>,
 }
@@ -148,8 +159,8 @@ pub struct CellSummary {
 pub struct Estimate {
     /// The mean over the runs that have the metric.
     pub mean: f64,
-    /// The lower end of the mean's confidence interval by Student's t-distribution. Equal to the mean if there is one
-    /// run.
+    /// The lower end of the mean's confidence interval by Student's t-distribution. Equal to the
+    /// mean if there is one run.
     pub low: f64,
     /// The upper end of the confidence interval.
     pub high: f64,
@@ -157,17 +168,19 @@ pub struct Estimate {
     pub runs: u32,
 }
 
-/// The growth of a metric along an axis: a power law, fitted by least squares on logarithms to the runs of each seed.
+/// The growth of a metric along an axis: a power law, fitted by least squares on logarithms to the
+/// runs of each seed.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Growth {
     /// The metric.
     pub metric: String,
     /// The axis.
     pub axis: String,
-    /// The labels on the other axes, in order. They are the same for all cells that the power law is fitted to.
+    /// The labels on the other axes, in order. They are the same for all cells that the power law
+    /// is fitted to.
     pub at: Vec<String>,
-    /// The labels on this axis that the power law is fitted to. Cells with another topology, or whose floods end early,
-    /// follow another law and are left out.
+    /// The labels on this axis that the power law is fitted to. Cells with another topology, or
+    /// whose floods end early, follow another law and are left out.
     #[serde(default)]
     pub over: Vec<String>,
     /// The exponent of the power law.
@@ -176,7 +189,8 @@ pub struct Growth {
     pub low: f64,
     /// The upper end of the confidence interval.
     pub high: f64,
-    /// The exponent of the same fit to the values that theory predicts. `None` for metrics without a theory.
+    /// The exponent of the same fit to the values that theory predicts. `None` for metrics without
+    /// a theory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub theory: Option<f64>,
 }

@@ -1,11 +1,13 @@
-//! The plots of an experiment: the few that carry its result, and one for each metric and numeric axis.
+//! The plots of an experiment: the few that carry its result, and one for each metric and numeric
+//! axis.
 
 use crate::knee::KNEE_METRIC;
 use crate::plot::{Plot, Point, Series};
 use crate::summary::{Axis, CellSummary, Estimate, Metric, Summary};
 use crate::words::{self, PAYMENTS_PER_SECOND, capitalised, title};
 
-/// The plots that carry the result. Each has a line for each rival, and holds the other axes at the reference.
+/// The plots that carry the result. Each has a line for each rival, and holds the other axes at the
+/// reference.
 pub(crate) fn figures(summary: &Summary) -> Vec<Plot> {
     let index_of = |name: &String| summary.axes.iter().position(|axis| axis.name == *name);
     let compared = summary.answer.compared.as_ref().and_then(index_of);
@@ -16,22 +18,41 @@ pub(crate) fn figures(summary: &Summary) -> Vec<Plot> {
         let lines = compared.filter(|axis| *axis != along).or(fixed.first().copied());
         fixed.retain(|axis| Some(*axis) != lines);
         let place = words::place(&summary.axes, &summary.answer.reference, &fixed);
-        let plot = by_axis(summary, metric, along, &cells_at_reference(summary, &fixed), &Vec::from_iter(lines));
+        let plot = by_axis(
+            summary,
+            metric,
+            along,
+            &cells_at_reference(summary, &fixed),
+            &Vec::from_iter(lines),
+        );
         Some(Plot {
-            title: if place.is_empty() { plot.title.clone() } else { format!("{}, with {place}", plot.title) },
+            title: if place.is_empty() {
+                plot.title.clone()
+            } else {
+                format!("{}, with {place}", plot.title)
+            },
             ..plot
         })
     };
-    knee_plot(summary, compared).into_iter().chain(summary.answer.plots.iter().filter_map(figure)).collect()
+    knee_plot(summary, compared)
+        .into_iter()
+        .chain(summary.answer.plots.iter().filter_map(figure))
+        .collect()
 }
 
-/// The file name and the plot of each metric along each numeric axis, with a line for each combination of labels on the
-/// other axes. `show` names the metrics to plot; if it is empty, all are plotted.
+/// The file name and the plot of each metric along each numeric axis, with a line for each
+/// combination of labels on the other axes. `show` names the metrics to plot; if it is empty, all
+/// are plotted.
 pub(crate) fn all(summary: &Summary, show: &[String]) -> Vec<(String, Plot)> {
     let (mut plots, cells) = (Vec::new(), cells_at_reference(summary, &[]));
-    for along in summary.varied_axes().into_iter().filter(|axis| summary.axes[*axis].numbers().is_some()) {
-        let others: Vec<usize> = summary.varied_axes().into_iter().filter(|axis| *axis != along).collect();
-        for metric in summary.metrics.iter().filter(|metric| show.is_empty() || show.contains(&metric.name)) {
+    for along in
+        summary.varied_axes().into_iter().filter(|axis| summary.axes[*axis].numbers().is_some())
+    {
+        let others: Vec<usize> =
+            summary.varied_axes().into_iter().filter(|axis| *axis != along).collect();
+        for metric in
+            summary.metrics.iter().filter(|metric| show.is_empty() || show.contains(&metric.name))
+        {
             let name = format!("{}-by-{}.svg", metric.name, summary.axes[along].name);
             plots.push((name, by_axis(summary, metric, along, &cells, &others)));
         }
@@ -41,14 +62,25 @@ pub(crate) fn all(summary: &Summary, show: &[String]) -> Vec<(String, Plot)> {
 
 fn cells_at_reference<'a>(summary: &'a Summary, axes: &[usize]) -> Vec<&'a CellSummary> {
     let reference = &summary.answer.reference;
-    summary.cells.iter().filter(|cell| axes.iter().all(|&axis| cell.values.get(axis) == reference.get(axis))).collect()
+    summary
+        .cells
+        .iter()
+        .filter(|cell| axes.iter().all(|&axis| cell.values.get(axis) == reference.get(axis)))
+        .collect()
 }
 
 /// A metric along an axis. Cells that have the same labels on the axes `lines` form a line.
-fn by_axis(summary: &Summary, metric: &Metric, along: usize, cells: &[&CellSummary], lines: &[usize]) -> Plot {
+fn by_axis(
+    summary: &Summary,
+    metric: &Metric,
+    along: usize,
+    cells: &[&CellSummary],
+    lines: &[usize],
+) -> Plot {
     let axis = &summary.axes[along];
     let numbers = axis.numbers();
-    let (factor, unit) = if words::is_share(metric) { (100.0, "%") } else { (1.0, metric.unit.as_str()) };
+    let (factor, unit) =
+        if words::is_share(metric) { (100.0, "%") } else { (1.0, metric.unit.as_str()) };
     let theory = THEORIES.iter().find(|(name, _)| *name == metric.name).map(|(_, theory)| *theory);
     let theory = theory.filter(|theory| numbers.is_some() && summary.metric(theory).is_some());
     let mut series: Vec<Series> = Vec::new();
@@ -60,13 +92,19 @@ fn by_axis(summary: &Summary, metric: &Metric, along: usize, cells: &[&CellSumma
             series.len() - 1
         });
         let position = axis.values.iter().position(|label| *label == cell.values[along]);
-        let (Some(position), Some(figure)) = (position, cell.figures.get(&metric.name)) else { continue };
+        let (Some(position), Some(figure)) = (position, cell.figures.get(&metric.name)) else {
+            continue;
+        };
         let x = numbers.as_ref().map_or(position as f64, |numbers| numbers[position]);
         series[index].points.push(point(x, figure, factor));
-        series[index].line.extend(theory.and_then(|theory| Some((x, cell.figures.get(theory)?.mean * factor))));
+        series[index]
+            .line
+            .extend(theory.and_then(|theory| Some((x, cell.figures.get(theory)?.mean * factor))));
     }
     if theory.is_some() {
-        series.iter_mut().for_each(|series| series.line.sort_by(|one, other| one.0.total_cmp(&other.0)));
+        series
+            .iter_mut()
+            .for_each(|series| series.line.sort_by(|one, other| one.0.total_cmp(&other.0)));
     } else if numbers.is_some() {
         series.iter_mut().for_each(connect);
     }
@@ -75,7 +113,9 @@ fn by_axis(summary: &Summary, metric: &Metric, along: usize, cells: &[&CellSumma
         title: format!("{} by {}{lines}", capitalised(&title(metric)), axis.name.replace('-', " ")),
         x: axis_label(axis),
         y: with_unit(&title(metric), unit),
-        is_log_x: numbers.as_deref().is_some_and(|numbers| ratio(numbers.iter().copied()) >= LOG_X_RATIO_MIN),
+        is_log_x: numbers
+            .as_deref()
+            .is_some_and(|numbers| ratio(numbers.iter().copied()) >= LOG_X_RATIO_MIN),
         is_log: is_log(&series),
         categories: if numbers.is_some() { Vec::new() } else { axis.values.clone() },
         series,
@@ -85,18 +125,25 @@ fn by_axis(summary: &Summary, metric: &Metric, along: usize, cells: &[&CellSumma
 
 /// Latency against load, from the rates that the search for the knee has tried.
 fn knee_plot(summary: &Summary, compared: Option<usize>) -> Option<Plot> {
-    let fixed: Vec<usize> = summary.varied_axes().into_iter().filter(|axis| Some(*axis) != compared).collect();
+    let fixed: Vec<usize> =
+        summary.varied_axes().into_iter().filter(|axis| Some(*axis) != compared).collect();
     let cells = cells_at_reference(summary, &fixed);
     let line = |cell: &&CellSummary| {
         let points = cell.curve.iter().map(|(rate, latency)| point(*rate, latency, 1.0));
         // Most rates have too few runs for an interval.
         let points = points.map(|point| Point { low: point.y, high: point.y, ..point }).collect();
-        let mut series = Series { name: line_name(summary, cell, &Vec::from_iter(compared)), points, line: Vec::new() };
+        let mut series = Series {
+            name: line_name(summary, cell, &Vec::from_iter(compared)),
+            points,
+            line: Vec::new(),
+        };
         connect(&mut series);
         series
     };
     let series: Vec<Series> = cells.iter().map(line).collect();
-    let knee = |(index, cell): (usize, &&CellSummary)| Some((index, cell.figures.get(KNEE_METRIC.0)?.mean));
+    let knee = |(index, cell): (usize, &&CellSummary)| {
+        Some((index, cell.figures.get(KNEE_METRIC.0)?.mean))
+    };
     let place = words::place(&summary.axes, &summary.answer.reference, &fixed);
     let place = if place.is_empty() { place } else { format!(", with {place}") };
     series.iter().any(|series| !series.points.is_empty()).then(|| Plot {
@@ -120,7 +167,12 @@ fn line_name(summary: &Summary, cell: &CellSummary, axes: &[usize]) -> String {
 }
 
 fn point(x: f64, figure: &Estimate, factor: f64) -> Point {
-    Point { x, y: figure.mean * factor, low: figure.low.max(0.0) * factor, high: figure.high * factor }
+    Point {
+        x,
+        y: figure.mean * factor,
+        low: figure.low.max(0.0) * factor,
+        high: figure.high * factor,
+    }
 }
 
 fn connect(series: &mut Series) {
@@ -129,7 +181,10 @@ fn connect(series: &mut Series) {
 }
 
 fn axis_label(axis: &Axis) -> String {
-    with_unit(&axis.name.replace('-', " "), if axis.numbers().is_some() { axis.numbers_unit() } else { "" })
+    with_unit(
+        &axis.name.replace('-', " "),
+        if axis.numbers().is_some() { axis.numbers_unit() } else { "" },
+    )
 }
 
 fn with_unit(name: &str, unit: &str) -> String {
@@ -138,18 +193,22 @@ fn with_unit(name: &str, unit: &str) -> String {
 
 /// Whether the positive values need a logarithmic axis. Zeros then stand at its lower end.
 fn is_log(series: &[Series]) -> bool {
-    ratio(series.iter().flat_map(|series| &series.points).map(|point| point.y).filter(|y| *y > 0.0)) > LOG_Y_RATIO_MIN
+    ratio(series.iter().flat_map(|series| &series.points).map(|point| point.y).filter(|y| *y > 0.0))
+        > LOG_Y_RATIO_MIN
 }
 
 /// The highest value divided by the lowest, or 0 unless all are positive.
 fn ratio(values: impl Iterator<Item = f64>) -> f64 {
-    let (low, high) = values.fold((f64::MAX, 0.0_f64), |(low, high), value| (low.min(value), high.max(value)));
+    let (low, high) =
+        values.fold((f64::MAX, 0.0_f64), |(low, high), value| (low.min(value), high.max(value)));
     if low > 0.0 { high / low } else { 0.0 }
 }
 
 /// The metrics whose plots have another one as their lines.
-const THEORIES: [(&str, &str); 2] =
-    [("client_latency_mean", "latency_theory"), ("messages_to_decide", "messages_to_decide_theory")];
+const THEORIES: [(&str, &str); 2] = [
+    ("client_latency_mean", "latency_theory"),
+    ("messages_to_decide", "messages_to_decide_theory"),
+];
 /// The values of an axis with this ratio usually grow by factors, as 4, 8 and 16 do.
 const LOG_X_RATIO_MIN: f64 = 4.0;
 /// The vertical axis is logarithmic if the values differ by more than this factor.

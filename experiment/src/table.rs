@@ -9,28 +9,35 @@ use crate::config::AxisConfig;
 use crate::folder::Results;
 use crate::summary::{Estimate, Metric, Platform, Summary};
 
-/// The metrics of all runs as CSV, one line per run: its labels on the axes, its seed, and its metrics. A metric that
-/// the run does not have is empty.
+/// The metrics of all runs as CSV, one line per run: its labels on the axes, its seed, and its
+/// metrics. A metric that the run does not have is empty.
 pub fn records(results: &Results) -> String {
     let metrics: Vec<&Metric> = results.manifest.metrics.iter().collect();
-    let header = axes(results).chain(["seed".to_owned()]).chain(metrics.iter().map(|metric| metric.name.clone()));
+    let header = axes(results)
+        .chain(["seed".to_owned()])
+        .chain(metrics.iter().map(|metric| metric.name.clone()));
     let rows = results.records.iter().map(|record| {
-        let figures =
-            metrics.iter().map(|metric| record.figures.get(&metric.name).map_or_else(String::new, f64::to_string));
+        let figures = metrics.iter().map(|metric| {
+            record.figures.get(&metric.name).map_or_else(String::new, f64::to_string)
+        });
         record.cell.iter().cloned().chain([record.seed.to_string()]).chain(figures).collect()
     });
     csv(header.collect(), rows)
 }
 
-/// The records of all runs as JSON, one line per run, without the payments. `cell` has the labels on the axes as text,
-/// and `values` has numbers where the axis has numbers.
+/// The records of all runs as JSON, one line per run, without the payments. `cell` has the labels
+/// on the axes as text, and `values` has numbers where the axis has numbers.
 pub fn json_lines(results: &Results) -> String {
     let axes = &results.experiment.axes;
     let mut text = String::new();
     for record in &results.records {
-        let cell: BTreeMap<&str, &String> = axes.iter().map(|axis| axis.name.as_str()).zip(&record.cell).collect();
-        let values: BTreeMap<&str, Value> =
-            axes.iter().zip(&record.cell).map(|(axis, label)| (axis.name.as_str(), axis_value(axis, label))).collect();
+        let cell: BTreeMap<&str, &String> =
+            axes.iter().map(|axis| axis.name.as_str()).zip(&record.cell).collect();
+        let values: BTreeMap<&str, Value> = axes
+            .iter()
+            .zip(&record.cell)
+            .map(|(axis, label)| (axis.name.as_str(), axis_value(axis, label)))
+            .collect();
         let line = json!({
             "cell": cell,
             "values": values,
@@ -63,83 +70,125 @@ pub fn traffic(results: &Results) -> String {
     let header = axes(results).chain(["seed", "kind", "messages", "bytes"].map(str::to_owned));
     let rows = results.records.iter().flat_map(|record| {
         record.sent.iter().map(|(kind, sent)| {
-            let sent = [record.seed.to_string(), kind.clone(), sent.messages.to_string(), sent.bytes.to_string()];
+            let sent = [
+                record.seed.to_string(),
+                kind.clone(),
+                sent.messages.to_string(),
+                sent.bytes.to_string(),
+            ];
             record.cell.iter().cloned().chain(sent).collect()
         })
     });
     csv(header.collect(), rows)
 }
 
-/// The payments of the measurement window as CSV, one line per payment. `at` is the time at which a peer acknowledged
-/// the payment, and `took` is the time from then until it was committed, both in seconds. `took` is empty if the
-/// payment was not committed.
+/// The payments of the measurement window as CSV, one line per payment. `at` is the time at which a
+/// peer acknowledged the payment, and `took` is the time from then until it was committed, both in
+/// seconds. `took` is empty if the payment was not committed.
 pub fn payments(results: &Results) -> String {
     let header = axes(results).chain(["seed", "at", "took"].map(str::to_owned));
     let rows = results.records.iter().flat_map(|record| {
         record.payments.iter().map(|(at, took)| {
             let took = took.map_or_else(String::new, |took| took.to_string());
-            record.cell.iter().cloned().chain([record.seed.to_string(), at.to_string(), took]).collect()
+            record
+                .cell
+                .iter()
+                .cloned()
+                .chain([record.seed.to_string(), at.to_string(), took])
+                .collect()
         })
     });
     csv(header.collect(), rows)
 }
 
-/// The computing time of each run, and the energy of simulating it, as CSV. Real peers have no such energy: their miners
-/// hash at a toy rate, which would make proof of work look cheap.
+/// The computing time of each run, and the energy of simulating it, as CSV. Real peers have no such
+/// energy: their miners hash at a toy rate, which would make proof of work look cheap.
 pub fn costs(results: &Results) -> String {
-    let header =
-        axes(results).chain(["seed", "machine", "wall_seconds", "cpu_seconds", "cpu_joules"].map(str::to_owned));
+    let header = axes(results)
+        .chain(["seed", "machine", "wall_seconds", "cpu_seconds", "cpu_joules"].map(str::to_owned));
     let watts = results.experiment.energy.watts_per_core;
     let rows = results.records.iter().zip(&results.costs).map(|(record, cost)| {
-        let joules = (results.manifest.place == Platform::Simulated).then_some(cost.cpu_seconds * watts);
+        let joules =
+            (results.manifest.place == Platform::Simulated).then_some(cost.cpu_seconds * watts);
         let figures = [Some(cost.wall_seconds), Some(cost.cpu_seconds), joules];
-        let figures = figures.map(|figure| figure.map(|figure| format!("{figure:.4}")).unwrap_or_default());
-        record.cell.iter().cloned().chain([record.seed.to_string(), cost.machine.clone()]).chain(figures).collect()
+        let figures =
+            figures.map(|figure| figure.map(|figure| format!("{figure:.4}")).unwrap_or_default());
+        record
+            .cell
+            .iter()
+            .cloned()
+            .chain([record.seed.to_string(), cost.machine.clone()])
+            .chain(figures)
+            .collect()
     });
     csv(header.collect(), rows)
 }
 
-/// A summary in Markdown: the metrics of each cell, what they measure, their growth, and the failed runs. `show` names
-/// the metrics to include; if it is empty, all are included.
+/// A summary in Markdown: the metrics of each cell, what they measure, their growth, and the failed
+/// runs. `show` names the metrics to include; if it is empty, all are included.
 pub fn markdown(summary: &Summary, show: &[String]) -> String {
     let mut text = format!("# {}\n\n", summary.name);
     let mut add = |line: &str| writeln!(text, "{line}").expect(WRITE_TO_STRING);
     if !summary.about.is_empty() {
         add(&format!("{}\n", summary.about));
     }
-    summary.answer.verdict.iter().chain(&summary.answer.notes).for_each(|paragraph| add(&format!("{paragraph}\n")));
+    summary
+        .answer
+        .verdict
+        .iter()
+        .chain(&summary.answer.notes)
+        .for_each(|paragraph| add(&format!("{paragraph}\n")));
     let place = match summary.place {
         Platform::Real => "with real processes on one computer",
         Platform::Simulated => "in the simulator",
     };
     let level = 100.0 * (1.0 - summary.doubt);
     add(&format!(
-        "Each cell was run {} times {place}, each time with another seed. The table has the mean of each metric \
-         and half the width of its {level} % confidence interval.\n",
+        "Each cell was run {} times {place}, each time with another seed. The table has the mean \
+         of each metric and half the width of its {level} % confidence interval.\n",
         summary.repetitions
     ));
-    let metrics: Vec<&Metric> =
-        summary.metrics.iter().filter(|metric| show.is_empty() || show.contains(&metric.name)).collect();
-    let header = summary.axes.iter().map(|axis| axis.name.clone()).chain(metrics.iter().map(|metric| title(metric)));
+    let metrics: Vec<&Metric> = summary
+        .metrics
+        .iter()
+        .filter(|metric| show.is_empty() || show.contains(&metric.name))
+        .collect();
+    let header = summary
+        .axes
+        .iter()
+        .map(|axis| axis.name.clone())
+        .chain(metrics.iter().map(|metric| title(metric)));
     add(&row(header.collect()));
-    add(&row(summary.axes.iter().map(|_| "---".to_owned()).chain(metrics.iter().map(|_| "---:".to_owned())).collect()));
+    add(&row(summary
+        .axes
+        .iter()
+        .map(|_| "---".to_owned())
+        .chain(metrics.iter().map(|_| "---:".to_owned()))
+        .collect()));
     for cell in &summary.cells {
-        let figures =
-            metrics.iter().map(|metric| cell.figures.get(&metric.name).map_or_else(|| "–".to_owned(), format_estimate));
+        let figures = metrics.iter().map(|metric| {
+            cell.figures.get(&metric.name).map_or_else(|| "–".to_owned(), format_estimate)
+        });
         add(&row(cell.values.iter().cloned().chain(figures).collect()));
     }
     add("");
     for metric in &metrics {
         add(&format!("- **{}**: {}.", title(metric), metric.about));
     }
-    let growths: Vec<_> =
-        summary.growths.iter().filter(|growth| metrics.iter().any(|metric| metric.name == growth.metric)).collect();
+    let growths: Vec<_> = summary
+        .growths
+        .iter()
+        .filter(|growth| metrics.iter().any(|metric| metric.name == growth.metric))
+        .collect();
     if !growths.is_empty() {
         add("\n## Growth\n\nThe exponent of a power law along an axis, fitted on logarithms.\n");
-        add(&row(["metric", "axis", "other axes", "exponent", "interval", "theory"].map(str::to_owned).to_vec()));
+        add(&row(["metric", "axis", "other axes", "exponent", "interval", "theory"]
+            .map(str::to_owned)
+            .to_vec()));
         add(&row(["---", "---", "---", "---:", "---:", "---:"].map(str::to_owned).to_vec()));
         for growth in growths {
-            let theory = growth.theory.map_or_else(|| "–".to_owned(), |theory| format!("{theory:.2}"));
+            let theory =
+                growth.theory.map_or_else(|| "–".to_owned(), |theory| format!("{theory:.2}"));
             let interval = format!("{:.2} to {:.2}", growth.low, growth.high);
             let line = [
                 &growth.metric,
@@ -159,17 +208,27 @@ pub fn markdown(summary: &Summary, show: &[String]) -> String {
     if !summary.failures.is_empty() {
         add("\n## Failed runs\n");
         for failure in &summary.failures {
-            add(&format!("- {}, seed {}: {}", failure.cell.join(", "), failure.seed, failure.reason));
+            add(&format!(
+                "- {}, seed {}: {}",
+                failure.cell.join(", "),
+                failure.seed,
+                failure.reason
+            ));
         }
     }
     text
 }
 
 fn title(metric: &Metric) -> String {
-    if metric.unit.is_empty() { metric.name.clone() } else { format!("{} [{}]", metric.name, metric.unit) }
+    if metric.unit.is_empty() {
+        metric.name.clone()
+    } else {
+        format!("{} [{}]", metric.name, metric.unit)
+    }
 }
 
-/// A mean and half the width of its confidence interval, as in "12.3 ± 0.450". Both are formatted by [`format_number`].
+/// A mean and half the width of its confidence interval, as in "12.3 ± 0.450". Both are formatted
+/// by [`format_number`].
 pub fn format_estimate(figure: &Estimate) -> String {
     let half_width = (figure.high - figure.low) / 2.0;
     if figure.runs > 1 && half_width > 0.0 {
@@ -179,15 +238,18 @@ pub fn format_estimate(figure: &Estimate) -> String {
     }
 }
 
-/// A number with three significant digits. From 100 to ten million, it is rounded to an integer instead, and keeps all
-/// digits.
+/// A number with three significant digits. From 100 to ten million, it is rounded to an integer
+/// instead, and keeps all digits.
 pub fn format_number(number: f64) -> String {
     let magnitude = number.abs();
     if magnitude != 0.0 && !(1e-3..1e7).contains(&magnitude) {
         return format!("{number:.2e}");
     }
-    let decimals =
-        if magnitude >= 100.0 || magnitude == 0.0 { 0 } else { (2 - magnitude.log10().floor() as i32).max(0) as usize };
+    let decimals = if magnitude >= 100.0 || magnitude == 0.0 {
+        0
+    } else {
+        (2 - magnitude.log10().floor() as i32).max(0) as usize
+    };
     format!("{number:.decimals$}")
 }
 
@@ -219,7 +281,8 @@ mod tests {
     fn cases_have_numbers_as_values_if_all_their_names_are_numbers() {
         let value = |names: [&str; 2], label: &str| {
             let cases = names.map(|name| format!("[[cases]]\nname = \"{name}\"\n")).concat();
-            let axis: AxisConfig = toml::from_str(&format!("name = \"peers\"\n{cases}")).expect("a valid axis");
+            let axis: AxisConfig =
+                toml::from_str(&format!("name = \"peers\"\n{cases}")).expect("a valid axis");
             axis_value(&axis, label)
         };
         assert_eq!(value(["4", "0.5"], "4"), json!(4));

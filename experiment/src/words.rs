@@ -49,7 +49,10 @@ const TITLES: [(&str, &str); 34] = [
 /// Whether a metric is a share, which is shown in per cent.
 pub(crate) fn is_share(metric: &Metric) -> bool {
     let name = metric.name.as_str();
-    name.ends_with("_share") || name.ends_with("_rate") || name.contains("success") || name == "revenue_theory"
+    name.ends_with("_share")
+        || name.ends_with("_rate")
+        || name.contains("success")
+        || name == "revenue_theory"
 }
 
 /// A mean with half the width of its interval, in a unit that suits it: `29.6 ± 2.1 s`.
@@ -96,7 +99,10 @@ fn with_prefix(value: f64, unit: &str) -> (f64, String) {
     };
     let power = if value == 0.0 { 0 } else { (value.abs().log10() / 3.0).floor() as i32 };
     let power = power.clamp(*powers.start(), *powers.end());
-    (1e-3_f64.powi(power), format!(" {}{unit}", ["µ", "m", "", "k", "M", "G", "T"][(power + 2) as usize]))
+    (
+        1e-3_f64.powi(power),
+        format!(" {}{unit}", ["µ", "m", "", "k", "M", "G", "T"][(power + 2) as usize]),
+    )
 }
 
 /// A value with a unit, such as `50 ms` or `1 MB`.
@@ -134,7 +140,9 @@ const PLAIN: std::ops::Range<f64> = 1e-4..1e7;
 pub(crate) fn list<T: AsRef<str>>(items: &[T], conjunction: &str) -> String {
     let items: Vec<&str> = items.iter().map(AsRef::as_ref).collect();
     match items.split_last() {
-        Some((last, others)) if !others.is_empty() => format!("{} {conjunction} {last}", others.join(", ")),
+        Some((last, others)) if !others.is_empty() => {
+            format!("{} {conjunction} {last}", others.join(", "))
+        }
         Some(_) | None => items.concat(),
     }
 }
@@ -163,12 +171,13 @@ pub(crate) const PAYMENTS_PER_SECOND: &str = "payments/s";
 
 /// The labels of a cell on some of the axes: `16 peers and 5 payments/s`.
 pub(crate) fn place(axes: &[Axis], labels: &[String], shown: &[usize]) -> String {
-    let settings = shown.iter().filter_map(|&index| Some(setting(&axes[index], &[labels.get(index)?])));
+    let settings =
+        shown.iter().filter_map(|&index| Some(setting(&axes[index], &[labels.get(index)?])));
     list(&settings.collect::<Vec<_>>(), "and")
 }
 
-/// Groups cells that have the same text. Returns each text and where it holds, which is empty if that is everywhere.
-/// The largest group comes last.
+/// Groups cells that have the same text. Returns each text and where it holds, which is empty if
+/// that is everywhere. The largest group comes last.
 pub(crate) fn group(axes: &[Axis], cells: &[(&[String], String)]) -> Vec<(String, String)> {
     let mut groups: Vec<(&String, Vec<&[String]>)> = Vec::new();
     for (labels, text) in cells {
@@ -184,9 +193,13 @@ pub(crate) fn group(axes: &[Axis], cells: &[(&[String], String)]) -> Vec<(String
         return groups.iter().take(GROUPS_MAX).map(example).collect();
     }
     let all: Vec<&[String]> = cells.iter().map(|(labels, _)| *labels).collect();
-    let mut described: Vec<_> =
-        groups.iter().map(|(text, members)| (*text, members, product(axes, &all, members))).collect();
-    described.sort_by_key(|(_, members, place)| (place.is_none(), place.is_none().then_some(members.len())));
+    let mut described: Vec<_> = groups
+        .iter()
+        .map(|(text, members)| (*text, members, product(axes, &all, members)))
+        .collect();
+    described.sort_by_key(|(_, members, place)| {
+        (place.is_none(), place.is_none().then_some(members.len()))
+    });
     let last = described.len().saturating_sub(1);
     let describe = |index: usize, text: &String, members: &[&[String]], place: Option<String>| {
         let place = place.unwrap_or_else(|| {
@@ -195,7 +208,8 @@ pub(crate) fn group(axes: &[Axis], cells: &[(&[String], String)]) -> Vec<(String
             }
             let varies = |axis: &usize| all.iter().any(|labels| labels[*axis] != all[0][*axis]);
             let varying: Vec<usize> = (0..axes.len()).filter(varies).collect();
-            let places: Vec<String> = members.iter().map(|labels| self::place(axes, labels, &varying)).collect();
+            let places: Vec<String> =
+                members.iter().map(|labels| self::place(axes, labels, &varying)).collect();
             match places.len() {
                 ..=3 => format!("with {}", places.join(", or ")),
                 count => format!("in {count} of {} settings", all.len()),
@@ -216,12 +230,20 @@ const GROUPS_MAX: usize = 12;
 /// Describes `members` by the labels that they have on each axis, if no other cell has such labels.
 fn product(axes: &[Axis], all: &[&[String]], members: &[&[String]]) -> Option<String> {
     let labels_of = |cells: &[&[String]], axis: usize| -> Vec<&String> {
-        axes[axis].values.iter().filter(|label| cells.iter().any(|labels| labels[axis] == **label)).collect()
+        axes[axis]
+            .values
+            .iter()
+            .filter(|label| cells.iter().any(|labels| labels[axis] == **label))
+            .collect()
     };
-    let varying = (0..axes.len()).filter(|axis| all.iter().any(|labels| labels[*axis] != all[0][*axis]));
-    let mut limits: Vec<(usize, Vec<&String>)> = varying.map(|axis| (axis, labels_of(members, axis))).collect();
+    let varying =
+        (0..axes.len()).filter(|axis| all.iter().any(|labels| labels[*axis] != all[0][*axis]));
+    let mut limits: Vec<(usize, Vec<&String>)> =
+        varying.map(|axis| (axis, labels_of(members, axis))).collect();
     let selected = |limits: &[(usize, Vec<&String>)]| {
-        all.iter().filter(|labels| limits.iter().all(|(axis, allowed)| allowed.contains(&&labels[*axis]))).count()
+        all.iter()
+            .filter(|labels| limits.iter().all(|(axis, allowed)| allowed.contains(&&labels[*axis])))
+            .count()
     };
     if selected(&limits) != members.len() {
         return None;
@@ -233,7 +255,8 @@ fn product(axes: &[Axis], all: &[&[String]], members: &[&[String]]) -> Option<St
             limits.insert(index, limit);
         }
     }
-    let parts: Vec<String> = limits.iter().map(|(axis, labels)| setting(&axes[*axis], labels)).collect();
+    let parts: Vec<String> =
+        limits.iter().map(|(axis, labels)| setting(&axes[*axis], labels)).collect();
     Some(if parts.is_empty() { String::new() } else { format!("with {}", parts.join(" and ")) })
 }
 
@@ -264,14 +287,27 @@ mod tests {
     #[test]
     fn groups_of_cells_are_named_by_the_axes_that_set_them_apart() {
         let axes = [Axis::new("peers", &["4", "8", "16"]), Axis::new("engine", &["pow", "pbft"])];
-        let cells: Vec<Vec<String>> =
-            axes[0].values.iter().flat_map(|peers| ["pow", "pbft"].map(|it| vec![peers.clone(), it.into()])).collect();
+        let cells: Vec<Vec<String>> = axes[0]
+            .values
+            .iter()
+            .flat_map(|peers| ["pow", "pbft"].map(|it| vec![peers.clone(), it.into()]))
+            .collect();
         let grouped = |text: fn(&[String]) -> bool| {
-            let texts: Vec<_> = cells.iter().map(|labels| (&labels[..], text(labels).to_string())).collect();
-            group(&axes, &texts).into_iter().map(|(text, place)| format!("{text} {place}")).collect::<Vec<_>>()
+            let texts: Vec<_> =
+                cells.iter().map(|labels| (&labels[..], text(labels).to_string())).collect();
+            group(&axes, &texts)
+                .into_iter()
+                .map(|(text, place)| format!("{text} {place}"))
+                .collect::<Vec<_>>()
         };
         assert_eq!(grouped(|_| true), ["true "]);
-        assert_eq!(grouped(|labels| labels[0] == "16"), ["false with 4 or 8 peers", "true with 16 peers"]);
-        assert_eq!(grouped(|labels| labels == ["16", "pow"]), ["true with 16 peers and pow", "false otherwise"]);
+        assert_eq!(
+            grouped(|labels| labels[0] == "16"),
+            ["false with 4 or 8 peers", "true with 16 peers"]
+        );
+        assert_eq!(
+            grouped(|labels| labels == ["16", "pow"]),
+            ["true with 16 peers and pow", "false otherwise"]
+        );
     }
 }

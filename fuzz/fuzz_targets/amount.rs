@@ -12,8 +12,11 @@ const RATE_MAX: u64 = 1 << 60;
 fuzz_target!(|data: &[u8]| {
     check_display::<Amount>(data, "12.34567809");
     check_display::<BlockId>(data, &BlockId::default().to_string());
-    // Formatting rounds a hash rate to three decimals, so a parsed rate may change when it is formatted and parsed
-    // again. The formatted text must not change any more, so that text is compared.
-    let parse = |text: &str| parse_hash_rate(text).ok().filter(|rate| *rate < RATE_MAX).map(format_hash_rate);
+    // Formatting rounds a hash rate to three decimals, so a parsed rate may change when it is
+    // formatted and parsed again. The formatted text must not change any more, so that text is
+    // compared.
+    let parse = |text: &str| {
+        parse_hash_rate(text).ok().filter(|rate| *rate < RATE_MAX).map(format_hash_rate)
+    };
     check_text(data, "1.5M", parse, Clone::clone);
 });

@@ -1,4 +1,5 @@
-//! Parses the body of a request that submits a payment: JSON with the encoded payment in hexadecimal.
+//! Parses the body of a request that submits a payment: JSON with the encoded payment in
+//! hexadecimal.
 #![no_main]
 
 use std::sync::LazyLock;

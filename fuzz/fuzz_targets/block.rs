@@ -1,4 +1,5 @@
-//! Decodes blocks and connects them to the genesis. The supply must be right after each block that is not rejected.
+//! Decodes blocks and connects them to the genesis. The supply must be right after each block that
+//! is not rejected.
 #![no_main]
 
 use std::sync::LazyLock;

@@ -12,6 +12,7 @@ static SAMPLE: LazyLock<String> = LazyLock::new(|| samples::with_address(samples
 
 fuzz_target!(|data: &[u8]| {
     let parse = |text: &str| Config::parse(text, Path::new("node.toml")).ok();
-    let write = |config: &Config| toml::to_string(config).expect("a configuration can be serialised");
+    let write =
+        |config: &Config| toml::to_string(config).expect("a configuration can be serialised");
     check_text(data, &SAMPLE, parse, write);
 });

@@ -6,7 +6,8 @@ use futures::io::Cursor;
 use libfuzzer_sys::fuzz_target;
 use synod_node::net::frame;
 
-/// The length of the longest accepted frame. It is so short that the fuzzer also creates longer frames.
+/// The length of the longest accepted frame. It is so short that the fuzzer also creates longer
+/// frames.
 const BYTES_MAX: usize = 1_000;
 
 fuzz_target!(|data: &[u8]| {

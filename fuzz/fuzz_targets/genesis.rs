@@ -9,8 +9,8 @@ use synod_fuzz::{check_text, samples};
 use synod_ledger::VersionedGenesis;
 use synod_node::config::parse_genesis;
 
-/// The supply is checked only if the genesis has at most this number of coins. A genesis may have millions, which would
-/// take too long, and far fewer suffice to find errors in sums.
+/// The supply is checked only if the genesis has at most this number of coins. A genesis may have
+/// millions, which would take too long, and far fewer suffice to find errors in sums.
 const COINS_MAX: u64 = 10_000;
 
 static SAMPLE: LazyLock<String> = LazyLock::new(|| samples::with_address(samples::GENESIS));
@@ -25,7 +25,11 @@ fn write(genesis: &VersionedGenesis) -> String {
     let coins: u64 = genesis.balances.iter().map(|balance| u64::from(balance.coins)).sum();
     if coins <= COINS_MAX {
         let total: u64 = genesis.balances.iter().map(|balance| balance.amount.0).sum();
-        assert_eq!(synod_ledger::State::genesis(genesis).supply().0, total, "the supply must equal the balances");
+        assert_eq!(
+            synod_ledger::State::genesis(genesis).supply().0,
+            total,
+            "the supply must equal the balances"
+        );
     }
     toml::to_string(genesis).expect("a genesis can be serialised")
 }

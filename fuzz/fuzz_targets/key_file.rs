@@ -1,4 +1,5 @@
-//! Parses key files and decrypts them. Decrypting an edited file must return an error or the right key.
+//! Parses key files and decrypts them. Decrypting an edited file must return an error or the right
+//! key.
 #![no_main]
 
 use std::sync::LazyLock;
@@ -19,12 +20,16 @@ fuzz_target!(|data: &[u8]| check_text(data, &SAMPLE, parse, write));
 
 fn parse(text: &str) -> Option<KeyFile> {
     let file: KeyFile = serde_json::from_str(text).ok()?;
-    // Files with another acceptable cost are not decrypted, because that could take a second. If the cost is not
-    // acceptable, `decrypt` refuses the file at once.
+    // Files with another acceptable cost are not decrypted, because that could take a second. If
+    // the cost is not acceptable, `decrypt` refuses the file at once.
     if (file.kdf == COST || !file.kdf.is_acceptable())
         && let Ok(secret) = file.decrypt(b"passphrase")
     {
-        assert_eq!(secret.address(), file.address, "the key must belong to the address in the file");
+        assert_eq!(
+            secret.address(),
+            file.address,
+            "the key must belong to the address in the file"
+        );
     }
     Some(file)
 }

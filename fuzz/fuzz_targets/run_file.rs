@@ -1,4 +1,5 @@
-//! Parses run files, with which a running node tells tools on the same machine its addresses and process id.
+//! Parses run files, with which a running node tells tools on the same machine its addresses and
+//! process id.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

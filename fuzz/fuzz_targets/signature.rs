@@ -1,4 +1,5 @@
-//! Edits a valid signature and its public key. Single and batch verification must agree on whether it is still valid.
+//! Edits a valid signature and its public key. Single and batch verification must agree on whether
+//! it is still valid.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
@@ -9,7 +10,8 @@ use synod_machine::Bytes;
 fuzz_target!(|data: &[u8]| {
     let secret = samples::secret();
     let (mut key, mut signature) = (secret.public().0.0, secret.sign(b"message").0.0);
-    // Random bytes are never close to a valid signature, so the fuzzer edits a valid signature and its key.
+    // Random bytes are never close to a valid signature, so the fuzzer edits a valid signature and
+    // its key.
     for edit in data.chunks_exact(2) {
         let position = usize::from(edit[0]);
         match position {

@@ -1,4 +1,5 @@
-//! Decodes payments and validates them with the coins of the genesis. A valid payment must not create money.
+//! Decodes payments and validates them with the coins of the genesis. A valid payment must not
+//! create money.
 #![no_main]
 
 use std::sync::LazyLock;
@@ -19,7 +20,14 @@ fuzz_target!(|data: &[u8]| check_wire(data, &*TXS, inspect));
 
 fn inspect(tx: &Tx) {
     let Ok(fee) = check_payment(&*STATE, &RULES, tx, Height(1)) else { return };
-    let spent = tx.inputs.iter().map(|input| STATE.coin(&input.coin).expect("the payment is valid").output.amount.0);
+    let spent = tx
+        .inputs
+        .iter()
+        .map(|input| STATE.coin(&input.coin).expect("the payment is valid").output.amount.0);
     let paid = tx.outputs.iter().map(|output| output.amount.0);
-    assert_eq!(spent.sum::<u64>(), paid.sum::<u64>() + fee.0, "the inputs must equal the outputs plus the fee");
+    assert_eq!(
+        spent.sum::<u64>(),
+        paid.sum::<u64>() + fee.0,
+        "the inputs must equal the outputs plus the fee"
+    );
 }

@@ -1,8 +1,9 @@
 //! Samples of the messages and records of PBFT validators.
 
 use synod_consensus::pbft::{
-    Checkpoint, Commit, Decision, Hello, Message, NewView, Order, PrePrepare, Prepare, PreparedCertificate, Record,
-    RecoveryPoint, RecoveryReply, ReplicaStatus, Signed, Statement, ValidatorId, View, ViewChange,
+    Checkpoint, Commit, Decision, Hello, Message, NewView, Order, PrePrepare, Prepare,
+    PreparedCertificate, Record, RecoveryPoint, RecoveryReply, ReplicaStatus, Signed, Statement,
+    ValidatorId, View, ViewChange,
 };
 use synod_ledger::{Block, Certificate, Height, Signature};
 use synod_machine::Bytes;

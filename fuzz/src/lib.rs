@@ -1,8 +1,8 @@
 //! What the fuzz targets share: checks, and valid samples.
 //!
-//! Most targets use the fuzzer's bytes twice: as input for the decoder, and as a list of edits to valid samples.
-//! Decoders reject most random bytes at the first length or tag; edited samples reach the code behind it without a
-//! corpus.
+//! Most targets use the fuzzer's bytes twice: as input for the decoder, and as a list of edits to
+//! valid samples. Decoders reject most random bytes at the first length or tag; edited samples
+//! reach the code behind it without a corpus.
 //!
 //! The samples contain numbers whose encodings differ in length, such as 5, 300, 70,000 and 2^40.
 
@@ -19,13 +19,17 @@ use synod_machine::{Wire, wire};
 /// The length of one edit: a position (two bytes) and a bit mask (one byte).
 const EDIT_BYTES: usize = 3;
 
-/// Decodes `data`, and each of the `samples` after editing it, as a `T`. Checks that each decoded value encodes to the
-/// same bytes, and calls `inspect` with the value.
+/// Decodes `data`, and each of the `samples` after editing it, as a `T`. Checks that each decoded
+/// value encodes to the same bytes, and calls `inspect` with the value.
 pub fn check_wire<T: Wire>(data: &[u8], samples: &[T], mut inspect: impl FnMut(&T)) {
     let mut check = |bytes: &[u8]| {
         let Ok(value) = wire::decode::<T>(bytes) else { return };
         assert_eq!(wire::encode(&value), bytes, "a value must have only one encoding");
-        assert_eq!(value.encoded_len(), bytes.len(), "`encoded_len` must return the length of the encoding");
+        assert_eq!(
+            value.encoded_len(),
+            bytes.len(),
+            "`encoded_len` must return the length of the encoding"
+        );
         assert!(bytes.len() <= T::BYTES_MAX, "an encoding must have at most `BYTES_MAX` bytes");
         assert!(!value.kind().is_empty(), "every value must have a kind");
         inspect(&value);
@@ -38,8 +42,8 @@ pub fn check_wire<T: Wire>(data: &[u8], samples: &[T], mut inspect: impl FnMut(&
     }
 }
 
-/// Parses `data` and an edited `sample` as text. Checks that each parsed value stays the same when it is written and
-/// parsed again.
+/// Parses `data` and an edited `sample` as text. Checks that each parsed value stays the same when
+/// it is written and parsed again.
 pub fn check_text<T: PartialEq + Debug>(
     data: &[u8],
     sample: &str,
@@ -50,7 +54,11 @@ pub fn check_text<T: PartialEq + Debug>(
         let Ok(text) = std::str::from_utf8(bytes) else { return };
         let Some(value) = parse(text) else { return };
         let written = write(&value);
-        assert_eq!(parse(&written).as_ref(), Some(&value), "{written:?} must be parsed as the value that was written");
+        assert_eq!(
+            parse(&written).as_ref(),
+            Some(&value),
+            "{written:?} must be parsed as the value that was written"
+        );
     };
     assert!(parse(sample).is_some(), "the sample must be valid");
     check(data);
@@ -62,9 +70,9 @@ pub fn check_display<T: PartialEq + Debug + Display + FromStr>(data: &[u8], samp
     check_text(data, sample, |text| text.parse::<T>().ok(), ToString::to_string);
 }
 
-/// Applies the edits in `data` to `bytes`. Each edit flips bits of one byte, or appends a byte if its position is
-/// beyond the end. If `data` ends with an incomplete edit, the first byte of that edit is the number of bytes to remove
-/// from the end of the result.
+/// Applies the edits in `data` to `bytes`. Each edit flips bits of one byte, or appends a byte if
+/// its position is beyond the end. If `data` ends with an incomplete edit, the first byte of that
+/// edit is the number of bytes to remove from the end of the result.
 fn edited(mut bytes: Vec<u8>, data: &[u8]) -> Vec<u8> {
     let edits = data.chunks_exact(EDIT_BYTES);
     let removed_count = edits.remainder().first().copied();

@@ -1,5 +1,5 @@
-//! Samples of the messages and records of gossip and overlays. They refer to nodes by [`Node`]. Messages on a socket
-//! have contacts instead; [`peers`](crate::peers) replaces the nodes.
+//! Samples of the messages and records of gossip and overlays. They refer to nodes by [`Node`].
+//! Messages on a socket have contacts instead; [`peers`](crate::peers) replaces the nodes.
 
 use synod_dht::gossip::{self, Descriptor};
 use synod_dht::kademlia::StoredEntry;
@@ -84,7 +84,12 @@ pub fn chord() -> Vec<chord::Message> {
         Message::Route { token, origin: node, key, count: 2, hops: 4 },
         Message::Routed { token, hops: 4, node, more: vec![node] },
         Message::Same { number },
-        Message::Stable { number, version: 300, predecessor: Some(node), successors: vec![node, node] },
+        Message::Stable {
+            number,
+            version: 300,
+            predecessor: Some(node),
+            successors: vec![node, node],
+        },
         Message::Stabilise { number, node, seen: 2 },
         Message::Step { number, key, count: 2, avoid: vec![key] },
         Message::Store { number, key, entries: vec![entry()] },
@@ -118,7 +123,14 @@ pub fn flood() -> Vec<flood::Message> {
         Message::Query { id, ttl: 7, hops: 1, question: Question::Name(item().name) },
         Message::Shuffle(node_descriptors()),
         Message::Shuffled(node_descriptors()),
-        Message::Walk(Walk { id, asker: node(), left: 9, hops: 1, check_every: 4, question: question() }),
+        Message::Walk(Walk {
+            id,
+            asker: node(),
+            left: 9,
+            hops: 1,
+            check_every: 4,
+            question: question(),
+        }),
     ]
 }
 
@@ -195,7 +207,8 @@ pub fn contents() -> Vec<content::Record> {
 /// Returns a sample of each record of content routing.
 pub fn records() -> Vec<content_routing::Record> {
     use content_routing::Record;
-    let published = kademlia::Record { version: 300, replicas: 3, at: Time(1_000_000_000), value: vec![5; 20] };
+    let published =
+        kademlia::Record { version: 300, replicas: 3, at: Time(1_000_000_000), value: vec![5; 20] };
     let mut all: Vec<Record> = contents().into_iter().map(Record::Content).collect();
     all.push(Record::Chord(chord::Record(vec![entry()])));
     all.push(Record::Kademlia(published));

@@ -5,7 +5,8 @@ use synod_peer::{Message, Record, relay};
 
 use crate::{overlays, samples};
 
-/// Returns a sample of each message between peers, with contacts instead of nodes, as peers send them over sockets.
+/// Returns a sample of each message between peers, with contacts instead of nodes, as peers send
+/// them over sockets.
 pub fn messages() -> Vec<Message<Contact>> {
     let mut all: Vec<Message> = samples::messages().into_iter().map(Message::Replica).collect();
     all.extend(overlays::gossip().into_iter().map(Message::Gossip));

@@ -7,9 +7,9 @@ use serde::de::DeserializeOwned;
 use synod_consensus::{ChainTip, Message, Record, Reply, StoredHeader, TxStatus, pbft};
 use synod_dht::{Contact, Identity, neighbours};
 use synod_ledger::{
-    Address, Amount, Block, BlockId, BlockStatus, Coin, Coinbase, CompactTarget, Engine, Evidence, Genesis, Header,
-    Height, OutPoint, Output, PaymentBuilder, PosParams, Retarget, Rules, Seal, SecretKey, StakeHistory, State, Tx,
-    TxId, Undo,
+    Address, Amount, Block, BlockId, BlockStatus, Coin, Coinbase, CompactTarget, Engine, Evidence,
+    Genesis, Header, Height, OutPoint, Output, PaymentBuilder, PosParams, Retarget, Rules, Seal,
+    SecretKey, StakeHistory, State, Tx, TxId, Undo,
 };
 use synod_machine::{Bytes, Time, wire};
 
@@ -106,9 +106,13 @@ fn staking_state() -> State {
 pub fn tx() -> Tx {
     let (secret, state) = (secret(), state());
     let coins = state.coins_of(&secret.address());
-    let builder = PaymentBuilder::new(rules().chain).fee(Amount(2000)).pay(Address(Bytes([9; 20])), Amount(40_000_000));
-    let builder =
-        coins.iter().take(2).fold(builder, |builder, (outpoint, coin)| builder.spend(*outpoint, *coin, &secret));
+    let builder = PaymentBuilder::new(rules().chain)
+        .fee(Amount(2000))
+        .pay(Address(Bytes([9; 20])), Amount(40_000_000));
+    let builder = coins
+        .iter()
+        .take(2)
+        .fold(builder, |builder, (outpoint, coin)| builder.spend(*outpoint, *coin, &secret));
     builder.build(secret.address()).expect("the coins suffice")
 }
 
@@ -127,7 +131,11 @@ pub fn block() -> Block {
     let seal = Seal::Work { target: CompactTarget(0x1f00_ffff), nonce: 77 };
     let root = Block::root_of(&coinbase, &payments);
     let parent = state().tip();
-    Block::new(Header { chain, parent, height, time: Time(1_000_000_000), root, seal }, coinbase, payments)
+    Block::new(
+        Header { chain, parent, height, time: Time(1_000_000_000), root, seal },
+        coinbase,
+        payments,
+    )
 }
 
 /// Returns undo data with two spent coins.
@@ -135,12 +143,16 @@ pub fn undo() -> Undo {
     let outpoint = |index| OutPoint { tx: TxId(Bytes([3; 32])), index };
     let output = Output::plain(Amount(5), address());
     let coin = |coinbase| Coin { output, height: Height(300), coinbase };
-    Undo { spent: vec![(outpoint(0), coin(false)), (outpoint(70_000), coin(true))], ..Undo::default() }
+    Undo {
+        spent: vec![(outpoint(0), coin(false)), (outpoint(70_000), coin(true))],
+        ..Undo::default()
+    }
 }
 
 /// Returns the identity and addresses of a peer.
 pub fn contact() -> Contact {
-    // The binary form of `/ip4/127.0.0.1/tcp/4000` and `/ip4/127.0.0.1/tcp/4001`; 4000 is 15 * 256 + 160.
+    // The binary form of `/ip4/127.0.0.1/tcp/4000` and `/ip4/127.0.0.1/tcp/4001`; 4000 is 15 *
+    // 256 + 160.
     let address = |port_low| neighbours::Address(vec![4, 127, 0, 0, 1, 6, 15, port_low]);
     Contact { identity: Identity(secret().public().0), addresses: vec![address(160), address(161)] }
 }
@@ -155,8 +167,14 @@ pub fn messages() -> Vec<Message> {
     let (block, tx) = (block(), tx());
     let tip = ChainTip { tip: block.id(), height: Height(1), work: Bytes([1; 32]) };
     let unknown = BlockId(Bytes([8; 32]));
-    let evidence = Evidence { first: header(), second: Header { time: Time(1_000_000_001), ..header() } };
-    let reply = Reply { view: pbft::View(2), height: Height(1), block: block.id(), payments: vec![tx.id()] };
+    let evidence =
+        Evidence { first: header(), second: Header { time: Time(1_000_000_001), ..header() } };
+    let reply = Reply {
+        view: pbft::View(2),
+        height: Height(1),
+        block: block.id(),
+        payments: vec![tx.id()],
+    };
     let mut all = vec![
         Message::Client(secret().public()),
         Message::Evidence(evidence.into()),
@@ -179,9 +197,15 @@ pub fn messages() -> Vec<Message> {
 
 /// Returns a sample of each record of a replica.
 pub fn records() -> Vec<Record> {
-    let stored = StoredHeader { header: header().into(), arrival: 9, completed: Some(300), status: BlockStatus::Valid };
+    let stored = StoredHeader {
+        header: header().into(),
+        arrival: 9,
+        completed: Some(300),
+        status: BlockStatus::Valid,
+    };
     let first = state().first_snapshot();
-    let coin = first.coins.iter().find_map(|(outpoint, coin)| Some(Record::coin(outpoint, (*coin)?).1));
+    let coin =
+        first.coins.iter().find_map(|(outpoint, coin)| Some(Record::coin(outpoint, (*coin)?).1));
     let staking = staking_state();
     let mut all = vec![
         Record::Stakes(Box::new(staking.stored_stakes().expect("a chain of stake"))),

@@ -57,14 +57,22 @@ Example:
   synod tx send --from alice --to bob --amount 12.5   # in another terminal
   synod wallet balance bob --all
 
-Exit codes: 0 success, 1 failed or refused, 2 wrong command line, 3 wrong configuration, 4 network not in the
-required state, 5 a check failed, 6 peer unreachable, 7 wallet, key or funds, 8 interrupted, 9 unknown result, 10 the
+Exit codes: 0 success, 1 failed or refused, 2 wrong command line, 3 wrong configuration, 4 network \
+                        not in the
+required state, 5 a check failed, 6 peer unreachable, 7 wallet, key or funds, 8 interrupted, 9 \
+                        unknown result, 10 the
 output could not be written.";
 
 #[derive(Debug, Args)]
 struct Global {
     /// The network's directory
-    #[arg(long, global = true, env = "SYNOD_DIR", default_value = ".synod/net", value_name = "DIR")]
+    #[arg(
+        long,
+        global = true,
+        env = "SYNOD_DIR",
+        default_value = ".synod/net",
+        value_name = "DIR"
+    )]
     dir: PathBuf,
     /// Print results and errors as JSON on standard output
     #[arg(long, global = true)]
@@ -90,18 +98,23 @@ enum Command {
     /// Run one peer in the foreground, or create the files of a new peer
     Node(node::NodeArgs),
     /// Create, list, import and export wallets, and show balances
-    #[command(subcommand, after_help = "Example:\n  synod wallet balance\n  synod wallet new frank")]
+    #[command(
+        subcommand,
+        after_help = "Example:\n  synod wallet balance\n  synod wallet new frank"
+    )]
     Wallet(wallet::WalletCommand),
     /// Send, show and list payments
     #[command(
         subcommand,
-        after_help = "Example:\n  synod tx send --from alice --to bob --amount 12.5 --wait 3\n  synod tx list"
+        after_help = "Example:\n  synod tx send --from alice --to bob --amount 12.5 --wait 3\n  \
+                      synod tx list"
     )]
     Tx(tx::TxCommand),
     /// Lock, unlock and show stake on a proof-of-stake network
     #[command(
         subcommand,
-        after_help = "Example:\n  synod stake show\n  synod stake lock --wallet alice --amount 100 --wait 1"
+        after_help = "Example:\n  synod stake show\n  synod stake lock --wallet alice --amount \
+                      100 --wait 1"
     )]
     Stake(stake::StakeCommand),
     /// Show a block
@@ -126,32 +139,43 @@ enum Command {
     /// Attack the local network with dishonest nodes and report the result
     #[command(
         subcommand,
-        after_help = "Example:\n  synod attack double-spend --strategy majority --share 0.6 --confirmations 2"
+        after_help = "Example:\n  synod attack double-spend --strategy majority --share 0.6 \
+                      --confirmations 2"
     )]
     Attack(attack::AttackCommand),
     /// Make blocks at once, on a network that was created with --mine
     #[command(after_help = "Example:\n  synod mine\n  synod mine 6 --to bob")]
     Mine(play::MineArgs),
     /// Replace the last blocks by a longer branch, on a network that was created with --mine
-    #[command(after_help = "Example:\n  synod reorg --depth 3\n  synod reorg --depth 1 --replace 5f1c...")]
+    #[command(
+        after_help = "Example:\n  synod reorg --depth 3\n  synod reorg --depth 1 --replace 5f1c..."
+    )]
     Reorg(play::ReorgArgs),
-    /// Pay coins of a test wallet to an address and confirm the payment, on a network that was created with --mine
+    /// Pay coins of a test wallet to an address and confirm the payment, on a network that was
+    /// created with --mine
     #[command(after_help = "Example:\n  synod fund bob 100\n  synod fund syn1... 0.5")]
     Fund(play::FundArgs),
     /// Move the chain's time, on a network that was created with --mine
     #[command(subcommand, after_help = "Example:\n  synod time forward 1h\n  synod time show")]
     Time(play::TimeCommand),
     /// Save the state of a network that was created with --mine, and return to it
-    #[command(subcommand, after_help = "Example:\n  synod snapshot save paid\n  synod snapshot revert paid")]
+    #[command(
+        subcommand,
+        after_help = "Example:\n  synod snapshot save paid\n  synod snapshot revert paid"
+    )]
     Snapshot(play::SnapshotCommand),
     /// Partition the network, degrade links, and pause, kill or restart peers
     #[command(
         subcommand,
-        after_help = "Example:\n  synod fault partition peer1,peer2\n  synod fault delay all 50ms\n  synod fault heal"
+        after_help = "Example:\n  synod fault partition peer1,peer2\n  synod fault delay all \
+                      50ms\n  synod fault heal"
     )]
     Fault(fault::FaultCommand),
     /// Run scenarios in the simulator, and replay failures
-    #[command(subcommand, after_help = "Example:\n  synod sim list\n  synod sim run pow-small\n  synod sim schema")]
+    #[command(
+        subcommand,
+        after_help = "Example:\n  synod sim list\n  synod sim run pow-small\n  synod sim schema"
+    )]
     Sim(sim::SimCommand),
     /// Compare consensus engines, gossip protocols or search protocols in a prepared experiment
     Compare(experiment::CompareArgs),
@@ -163,16 +187,21 @@ enum Command {
     Diff(experiment::DiffArgs),
     /// Simulate many small networks with random faults, and check the safety and liveness of each
     Swarm(swarm::SwarmArgs),
-    /// Run, break and draw the classic protocols: generals, Paxos, clocks, elections, replication and more
+    /// Run, break and draw the classic protocols: generals, Paxos, clocks, elections, replication
+    /// and more
     Classic(Box<classic::ClassicArgs>),
     /// Run performance benchmarks on this machine
     #[command(subcommand, after_help = "Example:\n  synod bench all\n  synod bench connect --json")]
     Bench(bench::BenchCommand),
     /// Create a crate with a protocol of your own, which has all commands of this program
-    #[command(subcommand, after_help = "Example:\n  synod new engine raffle\n  synod new overlay whisper")]
+    #[command(
+        subcommand,
+        after_help = "Example:\n  synod new engine raffle\n  synod new overlay whisper"
+    )]
     New(new::NewCommand),
     /// Print a completion script for a shell
-    #[command(after_help = "Example:\n  synod completions bash > ~/.local/share/bash-completion/completions/synod")]
+    #[command(after_help = "Example:\n  synod completions bash > \
+                            ~/.local/share/bash-completion/completions/synod")]
     Completions {
         /// The shell that the script is for
         shell: clap_complete::Shell,
@@ -191,7 +220,8 @@ pub(crate) const COMMIT: &str = match option_env!("SYNOD_COMMIT") {
     None => "unknown",
 };
 
-/// Runs the command line `arguments`, which start with the program's name, and returns the exit code.
+/// Runs the command line `arguments`, which start with the program's name, and returns the exit
+/// code.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     let arguments: Vec<OsString> = arguments.into_iter().collect();
     let cli = match Cli::try_parse_from(&arguments) {
@@ -220,12 +250,15 @@ fn dispatch(cli: Cli, shell: Shell) -> Result<Exit, CommandError> {
             context.shell.print(String::from_utf8_lossy(&script).trim_end());
         }
         Command::ManPages { folder } => {
-            clap_mangen::generate_to(Cli::command(), &folder).map_err(|error| CommandError::io(&folder, error))?;
+            clap_mangen::generate_to(Cli::command(), &folder)
+                .map_err(|error| CommandError::io(&folder, error))?;
         }
         command => {
             let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
-            let runtime = runtime.map_err(|error| CommandError::io("the async runtime".as_ref(), error))?;
-            // The command runs on the main thread, because peers stop when the thread that started them ends.
+            let runtime =
+                runtime.map_err(|error| CommandError::io("the async runtime".as_ref(), error))?;
+            // The command runs on the main thread, because peers stop when the thread that started
+            // them ends.
             let result = runtime.block_on(dispatch_async(&context, command));
             // A thread that still waits for a file's lock must not keep an interrupted command.
             runtime.shutdown_background();
@@ -268,20 +301,29 @@ async fn dispatch_async(context: &Context, command: Command) -> Result<Exit, Com
         Command::Time(command) => unless_interrupted(play::time(context, command)).await,
         Command::Snapshot(command) => unless_interrupted(play::snapshot(context, command)).await,
         Command::Mempool(args) => unless_interrupted(chain::mempool(context, args)).await,
-        // These handle signals themselves: after an interruption they still print the id of a submitted payment.
+        // These handle signals themselves: after an interruption they still print the id of a
+        // submitted payment.
         Command::Tx(command) => tx::run(context, command).await,
         Command::Stake(command) => stake::run(context, command).await,
-        Command::Completions { .. } | Command::ManPages { .. } | Command::New(_) | Command::Node(_) => {
+        Command::Completions { .. }
+        | Command::ManPages { .. }
+        | Command::New(_)
+        | Command::Node(_) => {
             unreachable!("`dispatch` runs these commands without the async runtime")
         }
     };
     result.map(|()| Exit::Ok)
 }
 
-/// Prints clap's error, which can also be a requested help text or version, and returns the exit code.
+/// Prints clap's error, which can also be a requested help text or version, and returns the exit
+/// code.
 fn usage(error: &clap::Error, json: bool) -> Exit {
     if error.use_stderr() && json {
-        let value = error_value("usage", &usage_message(error), Some("`synod help` shows the commands and options"));
+        let value = error_value(
+            "usage",
+            &usage_message(error),
+            Some("`synod help` shows the commands and options"),
+        );
         if write_line(&pretty(&value)).is_ok() {
             return Exit::Usage;
         }
@@ -300,7 +342,10 @@ fn usage_message(error: &clap::Error) -> String {
     }
     let text = error.render().to_string();
     // The usage text that follows is the same for every error of a command.
-    let end = ["\n\nUsage:", "\n\nFor more information"].iter().filter_map(|heading| text.find(heading)).min();
+    let end = ["\n\nUsage:", "\n\nFor more information"]
+        .iter()
+        .filter_map(|heading| text.find(heading))
+        .min();
     text[..end.unwrap_or(text.len())].trim_start_matches("error: ").trim_end().to_owned()
 }
 
@@ -332,13 +377,19 @@ mod tests {
     #[test]
     fn a_usage_error_names_missing_arguments_and_possible_values() {
         let message = |line: &str| {
-            usage_message(&Cli::try_parse_from(line.split_whitespace()).expect_err("the command line must be refused"))
+            usage_message(
+                &Cli::try_parse_from(line.split_whitespace())
+                    .expect_err("the command line must be refused"),
+            )
         };
         let missing = message("synod tx send --to bob --amount 1");
         assert!(missing.contains("--from <WALLET>") && !missing.contains("Usage"), "{missing}");
         let possible = message("synod up --transport tpc");
         assert!(possible.contains("quic") && !possible.contains("For more"), "{possible}");
-        for line in ["synod tx send --from alice --to bob --amount -1", "synod load --rate -1 --duration 1s"] {
+        for line in [
+            "synod tx send --from alice --to bob --amount -1",
+            "synod load --rate -1 --duration 1s",
+        ] {
             assert!(message(line).starts_with("invalid value '-1'"), "{}", message(line));
         }
     }
@@ -366,12 +417,15 @@ mod tests {
             for sub in command.get_subcommands() {
                 check(sub, &[path, &[sub.get_name()]].concat());
             }
-            for argument in command.get_arguments().filter(|argument| argument.get_action().takes_values()) {
+            for argument in
+                command.get_arguments().filter(|argument| argument.get_action().takes_values())
+            {
                 let option = argument.get_long().map(|name| OsString::from(format!("--{name}")));
                 for value in VALUES {
                     let line = path.iter().map(OsString::from).chain(option.clone());
                     let line = line.chain([OsStr::from_bytes(value).to_owned()]);
-                    // Most lines are refused, because other arguments are missing. A message is made for them, too.
+                    // Most lines are refused, because other arguments are missing. A message is
+                    // made for them, too.
                     let _ = Cli::try_parse_from(line).map_err(|error| usage_message(&error));
                 }
             }
@@ -401,7 +455,12 @@ mod tests {
     #[test]
     fn option_values_are_validated_while_parsing() {
         let parse = |line: &str| Cli::try_parse_from(line.split_whitespace());
-        assert!(parse("synod up --nodes 3 --hash-rate 1.5M --block-time 500ms --transport quic --detach").is_ok());
+        assert!(
+            parse(
+                "synod up --nodes 3 --hash-rate 1.5M --block-time 500ms --transport quic --detach"
+            )
+            .is_ok()
+        );
         assert!(parse("synod up --block-time 2").is_err());
         assert!(parse("synod up --hash-rate fast").is_err());
         assert!(parse("synod tx send --from alice --to bob --amount 12.5 --json").is_ok());
@@ -412,8 +471,16 @@ mod tests {
         assert!(parse("synod fault delay peer1,peer2 50ms --jitter 5ms").is_ok());
         assert!(parse("synod fault loss all 1.5").is_err());
         assert!(parse("synod load --rate 50 --duration 0s").is_err());
-        assert!(parse("synod sim run a.toml --seeds 1..=20 --jobs 2 --peers 50 --codec --out results").is_ok());
-        assert!(parse("synod sim run a.toml --seed 1 --trace a.json --trace-peers 0,4-7 --trace-from 10s").is_ok());
+        assert!(
+            parse("synod sim run a.toml --seeds 1..=20 --jobs 2 --peers 50 --codec --out results")
+                .is_ok()
+        );
+        assert!(
+            parse(
+                "synod sim run a.toml --seed 1 --trace a.json --trace-peers 0,4-7 --trace-from 10s"
+            )
+            .is_ok()
+        );
         assert!(parse("synod sim run a.toml --seed 1 --seeds 1..3").is_err());
         assert!(parse("synod sim run a.toml --seeds 3..1").is_err());
         assert!(parse("synod sim run a.toml --trace a.txt").is_err());

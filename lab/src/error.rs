@@ -124,14 +124,21 @@ impl CommandError {
                 "check the cluster with `sinfo`; continue with `synod run --resume DIR --on slurm`"
             }
             Self::Experiment { .. } => {
-                "`synod compare consensus --print` prints a valid experiment; docs/experiments.md describes the fields"
+                "`synod compare consensus --print` prints a valid experiment; docs/experiments.md \
+                 describes the fields"
             }
             Self::Localnet(error) => return hints::hint(error),
             Self::NoPassphrase { .. } => "set SYNOD_PASSPHRASE or use --passphrase-file",
             Self::Scenario { .. } => "`synod sim schema` describes the fields of a scenario",
-            Self::ScenarioNotFound { .. } => "give the path of a scenario file, or a name from `synod sim list`",
-            Self::Passphrase { .. } => "a passphrase is the first line of --passphrase-file, or SYNOD_PASSPHRASE",
-            Self::Start(error) => return Some(error.hint().to_string()).filter(|hint| !hint.is_empty()),
+            Self::ScenarioNotFound { .. } => {
+                "give the path of a scenario file, or a name from `synod sim list`"
+            }
+            Self::Passphrase { .. } => {
+                "a passphrase is the first line of --passphrase-file, or SYNOD_PASSPHRASE"
+            }
+            Self::Start(error) => {
+                return Some(error.hint().to_string()).filter(|hint| !hint.is_empty());
+            }
             Self::Usage { .. } | Self::View { .. } => return None,
         };
         Some(hint.to_owned())

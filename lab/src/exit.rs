@@ -14,11 +14,13 @@ pub enum Exit {
     Generic = 1,
     /// 2: the command line is wrong.
     Usage = 2,
-    /// 3: a configuration, scenario, experiment, genesis or data directory is invalid or contradicts the options.
+    /// 3: a configuration, scenario, experiment, genesis or data directory is invalid or
+    /// contradicts the options.
     Config = 3,
     /// 4: the network could not start, or is not in the state that the command needs.
     Setup = 4,
-    /// 5: a check failed, such as that of a Merkle proof, of a benchmark's bound, or of safety and liveness.
+    /// 5: a check failed, such as that of a Merkle proof, of a benchmark's bound, or of safety and
+    /// liveness.
     Check = 5,
     /// 6: a peer could not be reached, or its answer was invalid.
     Network = 6,
@@ -55,7 +57,9 @@ impl From<&LocalnetError> for Exit {
             | E::Setting { .. }
             | E::Toml { .. }
             | E::Unreal { .. } => Self::Config,
-            E::Conflicted { .. } | E::Io { .. } | E::NoRandomness | E::NotShared { .. } => Self::Generic,
+            E::Conflicted { .. } | E::Io { .. } | E::NoRandomness | E::NotShared { .. } => {
+                Self::Generic
+            }
             E::PeerList(_)
             | E::UnknownPeer { .. }
             | E::InvalidRequest { .. }

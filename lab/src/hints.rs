@@ -8,36 +8,55 @@ use synod_node::config::ConfigError;
 pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
     use LocalnetError as E;
     let hint = match error {
-        E::AlreadyRunning { .. } => "`synod status` shows its peers; `synod fault restart PEER` starts a single one",
+        E::AlreadyRunning { .. } => {
+            "`synod status` shows its peers; `synod fault restart PEER` starts a single one"
+        }
         E::Busy { .. } => "wait until it ends; `synod down` stops the network",
         E::Api { source: ClientError::Api(error), .. } => return error.hint.clone(),
-        E::Api { source: ClientError::Unreachable { .. }, .. } => "`synod status` shows which peers are running",
+        E::Api { source: ClientError::Unreachable { .. }, .. } => {
+            "`synod status` shows which peers are running"
+        }
         E::CoinsInUse { .. } => "nothing was paid; try again after the next block",
         E::Config(ConfigError::Read { .. }) => "check that the file exists and is readable",
         E::Config(_) => "correct the file; `synod node --help` lists all configuration fields",
         E::Conflicted { .. } => "`synod mempool` shows the conflicting payments",
         E::Contradiction { .. } => "to create another network, use another --dir",
-        E::ForeignDirectory { .. } | E::NetworkExists { .. } => "use --dir with an empty or new directory",
+        E::ForeignDirectory { .. } | E::NetworkExists { .. } => {
+            "use --dir with an empty or new directory"
+        }
         E::FaultsNeedTcp => "create a network with --transport tcp or --transport both",
         E::Funds { .. } => "`synod wallet balance` shows spendable and pending coins",
         E::NoPlay => "`synod up --mine on-demand` creates one, in a new --dir",
-        E::SnapshotExists { name } => return Some(format!("`synod snapshot remove {name}` removes it")),
+        E::SnapshotExists { name } => {
+            return Some(format!("`synod snapshot remove {name}` removes it"));
+        }
         E::PortInUse { .. } => "choose another --api-port, or leave it out for free ports",
         E::NoStakes { .. } => "`synod up --consensus pos` creates a proof-of-stake network",
-        E::Stake { .. } => "`synod stake show` shows the locked coins; unconfirmed changes do not count yet",
-        E::KeyFormat { .. } => {
-            "a key file contains the output of `synod wallet export`; a secret file contains 64 hexadecimal digits"
+        E::Stake { .. } => {
+            "`synod stake show` shows the locked coins; unconfirmed changes do not count yet"
         }
-        E::NoNetwork { .. } => "`synod up` creates one; --dir or SYNOD_DIR selects another directory",
-        E::NotLoopback { .. } => "attacks only run on networks that `synod up` created and that listen on 127.0.0.1",
-        E::NoPeerAnswers { .. } | E::NotRunning { .. } => "`synod up` or `synod fault restart PEER` starts peers",
+        E::KeyFormat { .. } => {
+            "a key file contains the output of `synod wallet export`; a secret file contains 64 \
+             hexadecimal digits"
+        }
+        E::NoNetwork { .. } => {
+            "`synod up` creates one; --dir or SYNOD_DIR selects another directory"
+        }
+        E::NotLoopback { .. } => {
+            "attacks only run on networks that `synod up` created and that listen on 127.0.0.1"
+        }
+        E::NoPeerAnswers { .. } | E::NotRunning { .. } => {
+            "`synod up` or `synod fault restart PEER` starts peers"
+        }
         E::NotShared { .. } => "`synod find HASH` shows which peers share it",
         E::TooFewPeers { .. } => "`synod fault restart PEER` starts a peer again",
         E::Paused { peer } => return Some(format!("`synod fault resume {peer}` continues it")),
         E::PeerStopped { .. } | E::TimedOut { .. } => "`synod logs PEER` shows the whole log",
         E::Schema { .. } => "use the version of synod that created the network, or another --dir",
         E::InterruptedAfterSend { id } | E::UnknownResult { id, .. } => {
-            return Some(format!("`synod tx show {id}` shows its status; another payment could pay twice"));
+            return Some(format!(
+                "`synod tx show {id}` shows its status; another payment could pay twice"
+            ));
         }
         E::UnknownWallet { .. } => "`synod wallet list` shows the wallets",
         E::Unreal { .. } => "run the scenario without --real, or remove this part from it",

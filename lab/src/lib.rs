@@ -1,7 +1,8 @@
-//! The command line of `synod`: parses arguments, calls [`synod_localnet`] and the simulator, and prints results as
-//! text or JSON.
+//! The command line of `synod`: parses arguments, calls [`synod_localnet`] and the simulator, and
+//! prints results as text or JSON.
 //!
-//! A program of your own is this one with more engines or overlays: see [`Program`], and `synod new`.
+//! A program of your own is this one with more engines or overlays: see [`Program`], and
+//! `synod new`.
 
 pub mod cli;
 mod error;

@@ -1,4 +1,5 @@
-//! The `synod` program. It adds the engines of `engines/` and the overlays of `classics/` as any other program would.
+//! The `synod` program. It adds the engines of `engines/` and the overlays of `classics/` as any
+//! other program would.
 
 use std::process::ExitCode;
 

@@ -20,7 +20,8 @@ use crate::error::CommandError;
 /// The option that names a file with a passphrase.
 #[derive(Debug, Default, clap::Args)]
 pub(crate) struct PassphraseArg {
-    /// Read the wallet's passphrase from the first line of this file [default: SYNOD_PASSPHRASE or a prompt]
+    /// Read the wallet's passphrase from the first line of this file [default: SYNOD_PASSPHRASE or
+    /// a prompt]
     #[arg(long, value_name = "FILE")]
     passphrase_file: Option<PathBuf>,
 }
@@ -39,7 +40,8 @@ impl PassphraseArg {
         if let Some(passphrase) = self.configured()? {
             return not_empty(passphrase);
         }
-        let first = not_empty(prompt(wallet, &format!("Passphrase for the new wallet {wallet}: "))?)?;
+        let first =
+            not_empty(prompt(wallet, &format!("Passphrase for the new wallet {wallet}: "))?)?;
         if *first != *prompt(wallet, "Repeat the passphrase: ")? {
             return Err(CommandError::usage("the two passphrases differ"));
         }
@@ -62,9 +64,12 @@ impl PassphraseArg {
 
     fn read_file(&self) -> Result<Option<Zeroizing<String>>, CommandError> {
         let Some(path) = &self.passphrase_file else { return Ok(None) };
-        let invalid = |reason: String| CommandError::Passphrase { message: format!("{}: {reason}", path.display()) };
+        let invalid = |reason: String| CommandError::Passphrase {
+            message: format!("{}: {reason}", path.display()),
+        };
         let bytes = fs::read(path).map_err(|error| invalid(format!("cannot be read: {error}")))?;
-        let text = text::decode(&Zeroizing::new(bytes)).map_err(|error| invalid(error.to_string()))?;
+        let text =
+            text::decode(&Zeroizing::new(bytes)).map_err(|error| invalid(error.to_string()))?;
         let text = Zeroizing::new(text);
         Ok(Some(Zeroizing::new(text.lines().next().unwrap_or_default().to_owned())))
     }
@@ -82,7 +87,8 @@ fn not_empty(passphrase: Zeroizing<String>) -> Result<Zeroizing<String>, Command
 
 fn from_utf8(source: &str, bytes: Vec<u8>) -> Result<Zeroizing<String>, CommandError> {
     let text = String::from_utf8(bytes);
-    text.map(Zeroizing::new).map_err(|_| CommandError::Passphrase { message: format!("{source}: not UTF-8") })
+    text.map(Zeroizing::new)
+        .map_err(|_| CommandError::Passphrase { message: format!("{source}: not UTF-8") })
 }
 
 /// Prompts for a passphrase on the terminal, with echo turned off. A signal interrupts the prompt.
@@ -156,11 +162,17 @@ mod tests {
 
     #[test]
     fn the_passphrase_is_the_first_line_of_the_file_in_any_encoding() {
-        let utf16: Vec<u8> = "\u{feff}öffne dich\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
-        let forms = ["öffne dich\nmore\n", "\u{feff}öffne dich\r\n", "öffne dich\rmore\r", "öffne dich"];
+        let utf16: Vec<u8> =
+            "\u{feff}öffne dich\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let forms =
+            ["öffne dich\nmore\n", "\u{feff}öffne dich\r\n", "öffne dich\rmore\r", "öffne dich"];
         for bytes in forms.map(str::as_bytes).into_iter().chain([utf16.as_slice()]) {
             let (_dir, arg) = in_file(bytes);
-            assert_eq!(*arg.read("frank").expect("the file can be read"), "öffne dich", "{bytes:x?}");
+            assert_eq!(
+                *arg.read("frank").expect("the file can be read"),
+                "öffne dich",
+                "{bytes:x?}"
+            );
         }
     }
 

@@ -5,7 +5,8 @@ use std::process::ExitCode;
 use synod_consensus::engine::{self, Addable};
 use synod_dht::added::{self, Overlay};
 
-/// The program `synod`, with all its commands. Its nodes are processes of the same program, so they know the same protocols.
+/// The program `synod`, with all its commands. Its nodes are processes of the same program, so they
+/// know the same protocols.
 ///
 /// ```text
 /// fn main() -> std::process::ExitCode {

@@ -1,4 +1,5 @@
-//! The output of commands: text and tables for people, JSON for programs, and progress bars on terminals.
+//! The output of commands: text and tables for people, JSON for programs, and progress bars on
+//! terminals.
 
 use std::io::{self, IsTerminal as _, Write as _};
 use std::path::Path;
@@ -65,8 +66,8 @@ impl Shell {
         }
     }
 
-    /// Prints a line. If it cannot be written, the program ends with [`Exit::Output`], or successfully if the reader has
-    /// closed the pipe, as in `synod chain | head`.
+    /// Prints a line. If it cannot be written, the program ends with [`Exit::Output`], or
+    /// successfully if the reader has closed the pipe, as in `synod chain | head`.
     pub(crate) fn print(&self, text: &str) {
         if let Err(error) = write_line(text) {
             std::process::exit(unwritten(&error) as i32);
@@ -78,33 +79,43 @@ impl Shell {
         self.print_progress(&if self.json { compact(value) } else { text() });
     }
 
-    /// Prints a line about a running network. The network goes on if the line cannot be written, for example because the
-    /// disk with the log is full or the terminal is gone. If the reader has closed the pipe, the program ends as in
-    /// [`Self::print`].
+    /// Prints a line about a running network. The network goes on if the line cannot be written,
+    /// for example because the disk with the log is full or the terminal is gone. If the reader has
+    /// closed the pipe, the program ends as in [`Self::print`].
     pub(crate) fn print_progress(&self, text: &str) {
         match write_line(text) {
-            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => std::process::exit(Exit::Ok as i32),
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => {
+                std::process::exit(Exit::Ok as i32)
+            }
             Ok(()) | Err(_) => {}
         }
     }
 
-    /// Prints an error on standard error. With `--json`, the error takes the place of the result on standard output, so
-    /// that programs always read one value there.
+    /// Prints an error on standard error. With `--json`, the error takes the place of the result on
+    /// standard output, so that programs always read one value there.
     pub(crate) fn error(&self, error: &CommandError) {
-        let value = || pretty(&error_value(error.code(), &error.to_string(), error.hint().as_deref()));
+        let value =
+            || pretty(&error_value(error.code(), &error.to_string(), error.hint().as_deref()));
         if self.json && write_line(&value()).is_ok() {
             return;
         }
-        let (start, end) = if self.color && io::stderr().is_terminal() { ("\x1b[1;31m", "\x1b[0m") } else { ("", "") };
+        let (start, end) = if self.color && io::stderr().is_terminal() {
+            ("\x1b[1;31m", "\x1b[0m")
+        } else {
+            ("", "")
+        };
         let hint = error.hint().map(|hint| format!("  hint: {hint}\n")).unwrap_or_default();
         // If standard error is closed, the exit code still reports the failure.
         let _ = write!(io::stderr().lock(), "{start}error{end}: {error}\n{hint}");
     }
 
-    /// Creates a spinner with a message, to show while a command waits. It is only visible on a terminal.
+    /// Creates a spinner with a message, to show while a command waits. It is only visible on a
+    /// terminal.
     pub(crate) fn spinner(&self, message: &str) -> ProgressBar {
         let bar = ProgressBar::with_draw_target(None, self.draw_target());
-        bar.set_style(ProgressStyle::with_template("{spinner} {msg}").expect("the template is valid"));
+        bar.set_style(
+            ProgressStyle::with_template("{spinner} {msg}").expect("the template is valid"),
+        );
         bar.set_message(message.to_owned());
         bar.enable_steady_tick(Duration::from_millis(100));
         bar
@@ -127,7 +138,8 @@ impl Shell {
         bar
     }
 
-    /// Creates a table with these column headers. A `#` before a header aligns the column to the right, for numbers.
+    /// Creates a table with these column headers. A `#` before a header aligns the column to the
+    /// right, for numbers.
     pub(crate) fn table(&self, header: &[&str]) -> Table {
         let mut table = Table::new();
         table.load_style(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled);
@@ -202,7 +214,8 @@ pub(crate) fn short(hash: impl ToString) -> String {
     text.get(..SHORT_DIGITS).map(str::to_owned).unwrap_or(text)
 }
 
-/// The number of digits of an abbreviated hash, which are enough to distinguish the blocks of a network.
+/// The number of digits of an abbreviated hash, which are enough to distinguish the blocks of a
+/// network.
 pub(crate) const SHORT_DIGITS: usize = 12;
 
 /// Formats a figure, or `-` if it is not a number, because there was nothing to measure.
@@ -210,8 +223,8 @@ pub(crate) fn format_figure(value: f64, format: impl FnOnce(f64) -> String) -> S
     if value.is_nan() { "-".to_owned() } else { format(value) }
 }
 
-/// Formats a measured value: large ones with a suffix, small ones with an exponent, others with three decimals, and a
-/// missing one as `-`.
+/// Formats a measured value: large ones with a suffix, small ones with an exponent, others with
+/// three decimals, and a missing one as `-`.
 pub(crate) fn format_number(value: f64) -> String {
     match value {
         value if value.is_nan() => "-".to_owned(),
@@ -277,6 +290,9 @@ mod tests {
         let value = error_value(error.code(), &error.to_string(), error.hint().as_deref());
         assert_eq!(value["error"]["code"], "no_network");
         assert_eq!(value["error"]["message"], "there is no network in x");
-        assert_eq!(value["error"]["hint"], "`synod up` creates one; --dir or SYNOD_DIR selects another directory");
+        assert_eq!(
+            value["error"]["hint"],
+            "`synod up` creates one; --dir or SYNOD_DIR selects another directory"
+        );
     }
 }

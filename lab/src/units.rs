@@ -1,7 +1,7 @@
 //! Parses the durations, rates and shares of options, and formats figures for people.
 //!
-//! Durations and bandwidths are read as in scenario files, by `synod_sim::model`. The parsers of amounts and hash rates
-//! are in `synod_ledger::Amount` and `synod_node::config`.
+//! Durations and bandwidths are read as in scenario files, by `synod_sim::model`. The parsers of
+//! amounts and hash rates are in `synod_ledger::Amount` and `synod_node::config`.
 
 use std::time::Duration;
 
@@ -26,7 +26,11 @@ pub(crate) fn positive_duration(text: &str) -> Result<Duration, ModelError> {
 /// Parses an amount of coins, but refuses zero, which nobody can be paid.
 pub(crate) fn positive_amount(text: &str) -> Result<Amount, String> {
     let amount: Amount = text.parse().map_err(|error: ParseAmountError| error.to_string())?;
-    if amount == Amount::ZERO { Err("a payment must be more than 0".to_owned()) } else { Ok(amount) }
+    if amount == Amount::ZERO {
+        Err("a payment must be more than 0".to_owned())
+    } else {
+        Ok(amount)
+    }
 }
 
 /// Parses a rate in bytes per second, such as `500000`, `500k` or `20 Mbit/s`.
@@ -40,7 +44,9 @@ pub(crate) fn share(text: &str) -> Result<f64, ModelError> {
         Some(percent) => number(percent).map(|percent| percent / 100.0),
         None => number(text),
     };
-    share.filter(|share| *share <= 1.0).ok_or_else(|| wrong("a share between 0 and 1, such as 0.01 or 1 %", text))
+    share
+        .filter(|share| *share <= 1.0)
+        .ok_or_else(|| wrong("a share between 0 and 1, such as 0.01 or 1 %", text))
 }
 
 /// Parses a number that is 0 or more, such as a number of block times.
@@ -51,7 +57,9 @@ pub(crate) fn non_negative_number(text: &str) -> Result<f64, ModelError> {
 /// Parses a rate in payments per second.
 pub(crate) fn rate(text: &str) -> Result<f64, ModelError> {
     let rate = number(text).filter(|rate| *rate > 0.0 && *rate <= RATE_MAX);
-    rate.ok_or_else(|| wrong("a number per second above 0 and up to 100000, such as 50 or 0.5", text))
+    rate.ok_or_else(|| {
+        wrong("a number per second above 0 and up to 100000, such as 50 or 0.5", text)
+    })
 }
 
 fn number(text: &str) -> Option<f64> {
@@ -89,12 +97,15 @@ pub(crate) fn format_count(count: f64) -> String {
 
 /// Parses `NAME=VALUE`.
 pub(crate) fn assignment(text: &str) -> Result<(String, String), String> {
-    let (name, value) =
-        text.split_once('=').filter(|(name, _)| !name.trim().is_empty()).ok_or("expected NAME=VALUE")?;
+    let (name, value) = text
+        .split_once('=')
+        .filter(|(name, _)| !name.trim().is_empty())
+        .ok_or("expected NAME=VALUE")?;
     Ok((name.trim().to_owned(), value.trim().to_owned()))
 }
 
-/// A value as TOML has it: a number, a list, a table and so on. Anything else is text, which needs no quotes.
+/// A value as TOML has it: a number, a list, a table and so on. Anything else is text, which needs
+/// no quotes.
 pub(crate) fn toml_value(text: &str) -> toml::Value {
     text.parse().unwrap_or_else(|_| text.into())
 }
@@ -105,7 +116,14 @@ mod tests {
 
     #[test]
     fn a_duration_needs_a_number_and_a_unit() {
-        let cases = [("250ms", 250), ("200 ms", 200), ("2s", 2_000), ("1min", 60_000), ("10 s", 10_000), (".5s", 500)];
+        let cases = [
+            ("250ms", 250),
+            ("200 ms", 200),
+            ("2s", 2_000),
+            ("1min", 60_000),
+            ("10 s", 10_000),
+            (".5s", 500),
+        ];
         for (text, millis) in cases {
             assert_eq!(duration(text), Ok(Duration::from_millis(millis)), "{text:?}");
         }

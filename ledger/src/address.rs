@@ -1,4 +1,5 @@
-//! Addresses: the owners of outputs. Their text form is bech32m, whose checksum detects up to four wrong characters.
+//! Addresses: the owners of outputs. Their text form is bech32m, whose checksum detects up to four
+//! wrong characters.
 
 use alloc::string::String;
 use core::fmt;
@@ -48,7 +49,8 @@ impl FromStr for Address {
     type Err = ParseAddressError;
 
     fn from_str(text: &str) -> Result<Self, ParseAddressError> {
-        let checked = CheckedHrpstring::new::<Bech32m>(text).map_err(|_| ParseAddressError::Checksum)?;
+        let checked =
+            CheckedHrpstring::new::<Bech32m>(text).map_err(|_| ParseAddressError::Checksum)?;
         if checked.hrp() != HRP {
             return Err(ParseAddressError::Prefix);
         }
@@ -69,7 +71,11 @@ impl FromStr for Address {
 
 impl Serialize for Address {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        if serializer.is_human_readable() { serializer.collect_str(self) } else { self.0.serialize(serializer) }
+        if serializer.is_human_readable() {
+            serializer.collect_str(self)
+        } else {
+            self.0.serialize(serializer)
+        }
     }
 }
 
@@ -98,9 +104,13 @@ mod tests {
         let text = address.to_string();
         assert!(text.starts_with("syn1"), "{text}");
         assert_eq!(text.parse(), Ok(address));
-        assert_eq!(serde_json::to_string(&address).expect("an address serialises"), alloc::format!("\"{text}\""));
         assert_eq!(
-            serde_json::from_str::<Address>(&alloc::format!("\"{text}\"")).expect("an address deserialises"),
+            serde_json::to_string(&address).expect("an address serialises"),
+            alloc::format!("\"{text}\"")
+        );
+        assert_eq!(
+            serde_json::from_str::<Address>(&alloc::format!("\"{text}\""))
+                .expect("an address deserialises"),
             address
         );
         // The length takes one byte, the address 20.

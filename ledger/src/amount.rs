@@ -1,4 +1,5 @@
-//! Amounts of money, in units. A coin has 100,000,000 units. Arithmetic is checked: it neither wraps nor rounds.
+//! Amounts of money, in units. A coin has 100,000,000 units. Arithmetic is checked: it neither
+//! wraps nor rounds.
 
 use core::fmt;
 use core::str::FromStr;
@@ -7,7 +8,9 @@ use serde::{Deserialize, Serialize};
 use synod_machine::Decimal;
 
 /// An amount of money, in units.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 #[serde(transparent)]
 pub struct Amount(pub u64);
 
@@ -81,9 +84,16 @@ impl FromStr for Amount {
     fn from_str(text: &str) -> Result<Self, ParseAmountError> {
         let number = Decimal::parse(text).ok_or(ParseAmountError::Malformed)?;
         if number.places() > PLACES_MAX {
-            return Err(ParseAmountError::TooPrecise { expected: PLACES_MAX, got: number.places() });
+            return Err(ParseAmountError::TooPrecise {
+                expected: PLACES_MAX,
+                got: number.places(),
+            });
         }
-        number.exact(Self::COIN).map(Self).filter(|total| *total <= Self::MAX).ok_or(ParseAmountError::TooLarge)
+        number
+            .exact(Self::COIN)
+            .map(Self)
+            .filter(|total| *total <= Self::MAX)
+            .ok_or(ParseAmountError::TooLarge)
     }
 }
 

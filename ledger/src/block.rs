@@ -12,8 +12,8 @@ use synod_machine::{Bytes, Wire, wire};
 
 use crate::connect_cache::ConnectCache;
 use crate::{
-    BlockError, BlockId, Certificate, Coinbase, ConnectedBlock, Evidence, Header, Height, Rules, Seal, SharedHeader,
-    Signatures, State, Tx, digest, merkle,
+    BlockError, BlockId, Certificate, Coinbase, ConnectedBlock, Evidence, Header, Height, Rules,
+    Seal, SharedHeader, Signatures, State, Tx, digest, merkle,
 };
 
 /// The longest encoding of a block, in bytes. The genesis of a chain can set a lower limit.
@@ -21,7 +21,8 @@ pub const BLOCK_BYTES_MAX: usize = 4 << 20;
 
 /// A shared, immutable block. A clone only increments a reference count.
 ///
-/// All clones share the cached length, Merkle root and fingerprint, and the cached result of connecting the block.
+/// All clones share the cached length, Merkle root and fingerprint, and the cached result of
+/// connecting the block.
 #[derive(Clone)]
 pub struct Block(Arc<Shared>);
 
@@ -100,22 +101,30 @@ impl Block {
     /// Returns the length of the encoding, in bytes.
     #[expect(clippy::len_without_is_empty, reason = "an encoding is never empty")]
     pub fn len(&self) -> usize {
-        let compute = || NonZeroUsize::new(wire::encoded_len(&self.0.parts)).expect("an encoding is never empty");
+        let compute = || {
+            NonZeroUsize::new(wire::encoded_len(&self.0.parts)).expect("an encoding is never empty")
+        };
         self.0.len.get_or_init(compute).get()
     }
 
-    /// Returns the length of the encoding without the certificate, in bytes. A chain's block size limit applies to this
-    /// length: the votes are added only after the validators have agreed on the content. The seal of an engine that is
-    /// not built in does not count, up to [`Seal::OTHER_BYTES_MAX`].
+    /// Returns the length of the encoding without the certificate, in bytes. A chain's block size
+    /// limit applies to this length: the votes are added only after the validators have agreed on
+    /// the content. The seal of an engine that is not built in does not count, up to
+    /// [`Seal::OTHER_BYTES_MAX`].
     pub fn len_without_votes(&self) -> usize {
         match &self.header().seal {
             Seal::Agreed { certificate } => self.len() - wire::encoded_len(certificate),
-            seal @ Seal::Other { .. } => self.len() - wire::encoded_len(seal).min(Seal::OTHER_BYTES_MAX),
-            Seal::Declared { .. } | Seal::Genesis | Seal::Stake { .. } | Seal::Work { .. } => self.len(),
+            seal @ Seal::Other { .. } => {
+                self.len() - wire::encoded_len(seal).min(Seal::OTHER_BYTES_MAX)
+            }
+            Seal::Declared { .. } | Seal::Genesis | Seal::Stake { .. } | Seal::Work { .. } => {
+                self.len()
+            }
         }
     }
 
-    /// Returns the Merkle leaves: those of the coinbase, the payments and the evidence, in this order.
+    /// Returns the Merkle leaves: those of the coinbase, the payments and the evidence, in this
+    /// order.
     pub fn leaves(&self) -> Vec<Bytes<32>> {
         leaves(self.coinbase(), self.payments(), self.evidence())
     }
@@ -127,9 +136,9 @@ impl Block {
 
     /// Returns a hash of everything in the block, including all signatures and votes.
     ///
-    /// Blocks with the same id can have different contents, but only one content matches the header's Merkle root.
-    /// Gossip identifies blocks by fingerprint, so that an invalid block does not suppress the valid block with the
-    /// same id.
+    /// Blocks with the same id can have different contents, but only one content matches the
+    /// header's Merkle root. Gossip identifies blocks by fingerprint, so that an invalid block does
+    /// not suppress the valid block with the same id.
     pub fn fingerprint(&self) -> Bytes<32> {
         let compute = || {
             let content = (self.id(), self.merkle_root());
@@ -141,18 +150,23 @@ impl Block {
         *self.0.fingerprint.get_or_init(compute)
     }
 
-    /// Returns the Merkle root that the header of a block with this content and no evidence must have.
+    /// Returns the Merkle root that the header of a block with this content and no evidence must
+    /// have.
     pub fn root_of(coinbase: &Coinbase, payments: &[Tx]) -> Bytes<32> {
         Self::root_with_evidence(coinbase, payments, &[])
     }
 
     /// Returns the Merkle root that the header of a block with this content and evidence must have.
-    pub fn root_with_evidence(coinbase: &Coinbase, payments: &[Tx], evidence: &[Evidence]) -> Bytes<32> {
+    pub fn root_with_evidence(
+        coinbase: &Coinbase,
+        payments: &[Tx],
+        evidence: &[Evidence],
+    ) -> Bytes<32> {
         merkle::root(&leaves(coinbase, payments, evidence))
     }
 
-    /// Connects the block to `parent`, the state after its parent block ([`State::connect`]). Panics if `parent` is the
-    /// state after another block.
+    /// Connects the block to `parent`, the state after its parent block ([`State::connect`]).
+    /// Panics if `parent` is the state after another block.
     pub fn connect(
         &self,
         parent: &State,
@@ -162,12 +176,12 @@ impl Block {
         self.connect_with_seed(parent, rules, signatures, &self.header().parent.0)
     }
 
-    /// Connects the block to `parent` like [`connect`](Self::connect), but for any [`Lottery`](crate::Lottery)
-    /// ([`State::connect_with_seed`]).
+    /// Connects the block to `parent` like [`connect`](Self::connect), but for any
+    /// [`Lottery`](crate::Lottery) ([`State::connect_with_seed`]).
     ///
-    /// The result is cached for all clones of this block. A valid result stays cached as long as a caller keeps a
-    /// reference to it. The result of connecting with [`Signatures::Trust`] is never returned for
-    /// [`Signatures::Check`].
+    /// The result is cached for all clones of this block. A valid result stays cached as long as a
+    /// caller keeps a reference to it. The result of connecting with [`Signatures::Trust`] is never
+    /// returned for [`Signatures::Check`].
     pub fn connect_with_seed(
         &self,
         parent: &State,
@@ -175,9 +189,13 @@ impl Block {
         signatures: Signatures,
         seed: &Bytes<32>,
     ) -> Result<Arc<ConnectedBlock>, BlockError> {
-        // The cache belongs to the block's content and not to its id: another block with the same header can have other
-        // payments. The parent's id determines the parent's state and the seed.
-        assert!(parent.tip() == self.header().parent, "a block must be connected to the state after its parent");
+        // The cache belongs to the block's content and not to its id: another block with the same
+        // header can have other payments. The parent's id determines the parent's state and the
+        // seed.
+        assert!(
+            parent.tip() == self.header().parent,
+            "a block must be connected to the state after its parent"
+        );
         let cache = match signatures {
             Signatures::Check => &self.0.checked,
             Signatures::Trust => &self.0.trusted,
@@ -189,21 +207,22 @@ impl Block {
         cache.set(result.map(|(state, undo)| Arc::new(ConnectedBlock { state, undo })))
     }
 
-    /// Returns the cached result of [`connect`](Self::connect) if the block was valid and a caller still keeps the
-    /// result.
+    /// Returns the cached result of [`connect`](Self::connect) if the block was valid and a caller
+    /// still keeps the result.
     pub fn connected(&self) -> Option<Arc<ConnectedBlock>> {
         let cached = self.0.checked.get().or_else(|| self.0.trusted.get());
         cached.and_then(Result::ok)
     }
 
-    /// Verifies the signatures of the payments, so that connecting the block or a clone need not. This only saves time:
-    /// invalid signatures are found again then.
+    /// Verifies the signatures of the payments, so that connecting the block or a clone need not.
+    /// This only saves time: invalid signatures are found again then.
     pub fn check_signatures_ahead(&self) {
         let _ = crate::check::check_signatures_batched(self.payments());
     }
 
-    /// Returns the block with `certificate` in its seal. Panics if the seal has no place for one. The cached result
-    /// of connecting the block is kept, because it does not depend on the certificate.
+    /// Returns the block with `certificate` in its seal. Panics if the seal has no place for one.
+    /// The cached result of connecting the block is kept, because it does not depend on the
+    /// certificate.
     pub fn with_certificate(&self, certificate: Certificate) -> Self {
         let Parts { header, coinbase, payments, evidence } = &self.0.parts;
         let id = header.id();
@@ -212,11 +231,15 @@ impl Block {
             _ => Seal::Agreed { certificate },
         };
         let header = Header { seal, ..Header::clone(header) };
-        let block = Self::with_evidence(header, coinbase.clone(), payments.clone(), evidence.clone());
+        let block =
+            Self::with_evidence(header, coinbase.clone(), payments.clone(), evidence.clone());
         assert!(block.id() == id, "a certificate must not change the block's id");
-        for (cache, previous) in [(&block.0.checked, &self.0.checked), (&block.0.trusted, &self.0.trusted)] {
+        for (cache, previous) in
+            [(&block.0.checked, &self.0.checked), (&block.0.trusted, &self.0.trusted)]
+        {
             if let Some(result) = previous.get() {
-                // `set` returns `result` again, because no other thread can have filled the new block's cache.
+                // `set` returns `result` again, because no other thread can have filled the new
+                // block's cache.
                 let _ = cache.set(result);
             }
         }
@@ -253,7 +276,13 @@ impl Eq for Block {}
 
 impl fmt::Debug for Block {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Block({:?} at {}, {} payments)", self.id().0, self.height(), self.payments().len())
+        write!(
+            f,
+            "Block({:?} at {}, {} payments)",
+            self.id().0,
+            self.height(),
+            self.payments().len()
+        )
     }
 }
 

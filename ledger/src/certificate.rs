@@ -1,5 +1,5 @@
-//! Certificates: proofs that a quorum of validators agreed on a block. Anyone who knows the chain's genesis can verify
-//! them.
+//! Certificates: proofs that a quorum of validators agreed on a block. Anyone who knows the chain's
+//! genesis can verify them.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -13,14 +13,15 @@ use crate::{BlockId, ChainId, Height, PublicKey, Signature, SignatureBatch, dige
 /// The maximum number of votes in a certificate, and of validators of a chain.
 pub const VOTES_MAX: usize = 128;
 
-/// The longest encoding of a certificate, in bytes: the view (9), the number of votes (1), and for each vote the
-/// validator's index (1) and the signature (65).
+/// The longest encoding of a certificate, in bytes: the view (9), the number of votes (1), and for
+/// each vote the validator's index (1) and the signature (65).
 pub(crate) const CERTIFICATE_BYTES_MAX: usize = 9 + 1 + VOTES_MAX * (1 + 65);
 
-/// The votes of validators that committed a block in one view. A clone only increments a reference count.
+/// The votes of validators that committed a block in one view. A clone only increments a reference
+/// count.
 ///
-/// A block can have several valid certificates, from different views or with votes of different validators. The block's
-/// id therefore does not depend on the certificate.
+/// A block can have several valid certificates, from different views or with votes of different
+/// validators. The block's id therefore does not depend on the certificate.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Certificate(Arc<Content>);
 
@@ -32,8 +33,8 @@ struct Content {
     votes: Vec<(u8, Signature)>,
 }
 
-/// Returns the digest that a vote signs. It covers the chain, the view, the height and the block's id, with the tag
-/// "commit".
+/// Returns the digest that a vote signs. It covers the chain, the view, the height and the block's
+/// id, with the tag "commit".
 pub fn commit_digest(chain: ChainId, view: u64, height: Height, id: BlockId) -> Bytes<32> {
     digest("commit", &Commit { chain, view, height, id })
 }
@@ -47,8 +48,8 @@ struct Commit {
 }
 
 impl Certificate {
-    /// Creates a certificate. Each vote is the index of a validator in the genesis and its signature of
-    /// [`commit_digest`]. Checks nothing.
+    /// Creates a certificate. Each vote is the index of a validator in the genesis and its
+    /// signature of [`commit_digest`]. Checks nothing.
     pub fn new(view: u64, votes: Vec<(u8, Signature)>) -> Self {
         Self(Arc::new(Content { view, votes }))
     }
@@ -73,11 +74,19 @@ impl Certificate {
         self.0.votes.is_empty()
     }
 
-    /// Returns whether at least `quorum` of the `validators` have signed the block `id` at `height` of `chain`.
+    /// Returns whether at least `quorum` of the `validators` have signed the block `id` at `height`
+    /// of `chain`.
     ///
-    /// The votes must be sorted by validator index without duplicates. All of them must be valid, including those
-    /// beyond the quorum.
-    pub fn verify(&self, validators: &[PublicKey], quorum: usize, chain: ChainId, height: Height, id: BlockId) -> bool {
+    /// The votes must be sorted by validator index without duplicates. All of them must be valid,
+    /// including those beyond the quorum.
+    pub fn verify(
+        &self,
+        validators: &[PublicKey],
+        quorum: usize,
+        chain: ChainId,
+        height: Height,
+        id: BlockId,
+    ) -> bool {
         let votes = self.votes();
         if votes.len() < quorum || !votes.is_sorted_by(|left, right| left.0 < right.0) {
             return false;
@@ -161,7 +170,10 @@ mod tests {
         let unsorted = Certificate::new(2, alloc::vec![good[1], good[0], good[2]]);
         assert!(!is_valid(&unsorted), "unsorted votes must be rejected");
         let not_a_validator = Certificate::new(2, alloc::vec![good[0], good[1], vote(4, 2)]);
-        assert!(!is_valid(&not_a_validator), "a vote with an index beyond the validators must be rejected");
+        assert!(
+            !is_valid(&not_a_validator),
+            "a vote with an index beyond the validators must be rejected"
+        );
         let another_view = Certificate::new(3, good.clone());
         assert!(!is_valid(&another_view), "votes for another view must be rejected");
         let mut tampered: Vec<(u8, Signature)> = (0..4).map(|index| vote(index, 2)).collect();
@@ -179,15 +191,21 @@ mod tests {
     fn a_certificate_with_too_many_votes_is_not_decoded() {
         let votes = |count: usize| Certificate::new(0, alloc::vec![(0, Signature::NONE); count]);
         let decode = |certificate: &Certificate| {
-            serde_json::from_str::<Certificate>(&serde_json::to_string(certificate).expect("a certificate serialises"))
+            serde_json::from_str::<Certificate>(
+                &serde_json::to_string(certificate).expect("a certificate serialises"),
+            )
         };
-        assert_eq!(decode(&votes(VOTES_MAX)).expect("this many votes are allowed"), votes(VOTES_MAX));
+        assert_eq!(
+            decode(&votes(VOTES_MAX)).expect("this many votes are allowed"),
+            votes(VOTES_MAX)
+        );
         assert!(decode(&votes(VOTES_MAX + 1)).is_err());
     }
 
     #[test]
     fn the_longest_certificate_has_8_458_bytes() {
-        let longest = Certificate::new(u64::MAX, alloc::vec![(u8::MAX, Signature::NONE); VOTES_MAX]);
+        let longest =
+            Certificate::new(u64::MAX, alloc::vec![(u8::MAX, Signature::NONE); VOTES_MAX]);
         // The number of votes takes one byte because it is below 251.
         assert_eq!(CERTIFICATE_BYTES_MAX, 8_458);
         assert_eq!(synod_machine::wire::encoded_len(&longest), CERTIFICATE_BYTES_MAX);

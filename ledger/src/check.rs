@@ -4,15 +4,16 @@ use alloc::vec::Vec;
 
 use crate::payment::TX_BYTES_MAX;
 use crate::{
-    Amount, Coin, Height, OutPoint, Output, OutputKind, Payment, Rules, Signature, SignatureBatch, Tx, TxError, TxInput,
+    Amount, Coin, Height, OutPoint, Output, OutputKind, Payment, Rules, Signature, SignatureBatch,
+    Tx, TxError, TxInput,
 };
 
-/// The maximum number of inputs of a payment. With this many inputs and one output, its encoding is shorter than
-/// [`TX_BYTES_MAX`].
+/// The maximum number of inputs of a payment. With this many inputs and one output, its encoding is
+/// shorter than [`TX_BYTES_MAX`].
 pub const INPUTS_MAX: usize = 512;
 
-/// The maximum number of outputs of a payment or a coinbase. With one input and this many outputs, the encoding of a
-/// payment is shorter than [`TX_BYTES_MAX`].
+/// The maximum number of outputs of a payment or a coinbase. With one input and this many outputs,
+/// the encoding of a payment is shorter than [`TX_BYTES_MAX`].
 pub const OUTPUTS_MAX: usize = 2048;
 
 /// A source of coins: a [`State`](crate::State), or a state together with unconfirmed payments.
@@ -27,7 +28,12 @@ pub fn payment_bytes_max(rules: &Rules) -> usize {
 }
 
 /// Validates a payment for a block at `height` and returns its fee.
-pub fn check_payment(view: &impl CoinView, rules: &Rules, tx: &Tx, height: Height) -> Result<Amount, TxError> {
+pub fn check_payment(
+    view: &impl CoinView,
+    rules: &Rules,
+    tx: &Tx,
+    height: Height,
+) -> Result<Amount, TxError> {
     check_form(rules, tx)?;
     let fee = check_coins(view, rules, tx, height, |_, _| {})?;
     check_signatures(tx)?;
@@ -40,7 +46,8 @@ pub fn check_without_coins(rules: &Rules, tx: &Tx) -> Result<(), TxError> {
     check_signatures(tx)
 }
 
-/// Validates the form of a payment: everything that needs neither its coins nor the verification of signatures.
+/// Validates the form of a payment: everything that needs neither its coins nor the verification of
+/// signatures.
 pub(crate) fn check_form(rules: &Rules, tx: &Tx) -> Result<(), TxError> {
     if tx.chain != rules.chain {
         return Err(TxError::ForeignChain { expected: rules.chain, got: tx.chain });
@@ -72,8 +79,8 @@ pub(crate) fn check_form(rules: &Rules, tx: &Tx) -> Result<(), TxError> {
     }
 }
 
-/// Validates a payment against the coins that it spends, and returns its fee. Calls `spend` for each coin, in order,
-/// and stops before the first invalid one.
+/// Validates a payment against the coins that it spends, and returns its fee. Calls `spend` for
+/// each coin, in order, and stops before the first invalid one.
 pub(crate) fn check_coins(
     view: &impl CoinView,
     rules: &Rules,
@@ -93,7 +100,8 @@ pub(crate) fn check_coins(
         }
         available = available.checked_add(coin.output.amount).ok_or(TxError::AmountOverflow)?;
         if coin.output.kind == OutputKind::Stake {
-            spent_stake = spent_stake.checked_add(coin.output.amount).ok_or(TxError::AmountOverflow)?;
+            spent_stake =
+                spent_stake.checked_add(coin.output.amount).ok_or(TxError::AmountOverflow)?;
         }
         spend(input.coin, coin);
     }
@@ -103,7 +111,8 @@ pub(crate) fn check_coins(
     available.checked_sub(paid).ok_or(TxError::Overspend { expected: available, got: paid })
 }
 
-/// Verifies the signature of every input. Valid signatures are recorded in the payment and not verified again.
+/// Verifies the signature of every input. Valid signatures are recorded in the payment and not
+/// verified again.
 pub(crate) fn check_signatures(tx: &Tx) -> Result<(), TxError> {
     if tx.has_verified_signatures() {
         return Ok(());
@@ -117,7 +126,8 @@ pub(crate) fn check_signatures(tx: &Tx) -> Result<(), TxError> {
     Ok(())
 }
 
-/// Verifies the signatures of many payments in batches. An error comes with the index of the invalid payment.
+/// Verifies the signatures of many payments in batches. An error comes with the index of the
+/// invalid payment.
 pub(crate) fn check_signatures_batched(payments: &[Tx]) -> Result<(), (usize, TxError)> {
     let mut first = 0;
     while first < payments.len() {
@@ -139,18 +149,19 @@ pub(crate) fn check_signatures_batched(payments: &[Tx]) -> Result<(), (usize, Tx
             for (offset, tx) in members.iter().enumerate() {
                 check_signatures(tx).map_err(|error| (first + offset, error))?;
             }
-            // Under ZIP-215 a batch of valid signatures is always valid, so the loop should have returned an error. If
-            // it has not, the single verification decides.
+            // Under ZIP-215 a batch of valid signatures is always valid, so the loop should have
+            // returned an error. If it has not, the single verification decides.
         }
         first = end;
     }
     Ok(())
 }
 
-/// Validates the locked outputs of a payment that spends `spent_stake` of staked coins. All inputs and all locked
-/// outputs must have the same owner. The payment must keep at least `spent_stake` locked, as stake or unbonding, so
-/// fees are paid with other coins. It must not start to unbond more than `spent_stake`. Without these rules, an owner
-/// could move stake out of reach of slashing.
+/// Validates the locked outputs of a payment that spends `spent_stake` of staked coins. All inputs
+/// and all locked outputs must have the same owner. The payment must keep at least `spent_stake`
+/// locked, as stake or unbonding, so fees are paid with other coins. It must not start to unbond
+/// more than `spent_stake`. Without these rules, an owner could move stake out of reach of
+/// slashing.
 fn check_stake_amounts(payment: &Payment, spent_stake: Amount) -> Result<(), TxError> {
     if spent_stake == Amount::ZERO && !payment.outputs.iter().any(is_locked) {
         return Ok(());
@@ -166,7 +177,9 @@ fn check_stake_amounts(payment: &Payment, spent_stake: Amount) -> Result<(), TxE
         return Err(TxError::StakeShared { input: position + 1 });
     }
     let owner = first_key.address();
-    if let Some(output) = payment.outputs.iter().position(|output| is_locked(output) && output.to != owner) {
+    if let Some(output) =
+        payment.outputs.iter().position(|output| is_locked(output) && output.to != owner)
+    {
         return Err(TxError::StakeForeign { output });
     }
     let (stake, unbonding) = (sum(OutputKind::Stake)?, sum(OutputKind::Unbonding)?);
@@ -203,5 +216,6 @@ fn duplicate_coin(inputs: &[TxInput]) -> Option<OutPoint> {
     coins.windows(2).find(|pair| pair[0] == pair[1]).map(|pair| pair[0])
 }
 
-/// The number of signatures at which a batch is complete. Larger batches are hardly faster and need more memory.
+/// The number of signatures at which a batch is complete. Larger batches are hardly faster and need
+/// more memory.
 const BATCH_MAX: usize = 1024;

@@ -1,4 +1,5 @@
-//! The coinbase: the first transaction of a block. It pays the block's producer and spends no coins.
+//! The coinbase: the first transaction of a block. It pays the block's producer and spends no
+//! coins.
 
 use alloc::vec::Vec;
 
@@ -7,8 +8,8 @@ use synod_machine::Bytes;
 
 use crate::{Amount, ChainId, Height, OutPoint, Output, TxId, digest};
 
-/// A coinbase transaction. It pays at most the sum of the subsidy, the block's fees and the rewards for evidence. The
-/// coinbase of the genesis creates the initial balances.
+/// A coinbase transaction. It pays at most the sum of the subsidy, the block's fees and the rewards
+/// for evidence. The coinbase of the genesis creates the initial balances.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Coinbase {
     /// The chain on which the coinbase is valid.
@@ -27,7 +28,8 @@ impl Coinbase {
         TxId(digest("coinbase", self))
     }
 
-    /// Returns the Merkle leaf. Like the id, it is a digest of the whole coinbase, but with another tag.
+    /// Returns the Merkle leaf. Like the id, it is a digest of the whole coinbase, but with another
+    /// tag.
     pub fn leaf(&self) -> Bytes<32> {
         digest("coinbase leaf", self)
     }

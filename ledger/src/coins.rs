@@ -1,8 +1,8 @@
-//! The set of coins (unspent outputs) as a persistent map: copies share their data, and a block costs time and memory
-//! in proportion to its changes.
+//! The set of coins (unspent outputs) as a persistent map: copies share their data, and a block
+//! costs time and memory in proportion to its changes.
 //!
-//! A simulated peer has all coins in memory. A node keeps most of them on disk: then the set consists of the changes
-//! since the coins on disk, and of those coins that were loaded.
+//! A simulated peer has all coins in memory. A node keeps most of them on disk: then the set
+//! consists of the changes since the coins on disk, and of those coins that were loaded.
 
 mod on_disk;
 mod tables;
@@ -61,9 +61,11 @@ impl Coins {
         match (self.changes.get(outpoint), &self.disk) {
             (Some(coin), _) => coin.as_ref(),
             (None, None) => None,
-            (None, Some(disk)) => {
-                disk.loaded.get(outpoint).expect("a coin on disk must be loaded before it is looked up").as_ref()
-            }
+            (None, Some(disk)) => disk
+                .loaded
+                .get(outpoint)
+                .expect("a coin on disk must be loaded before it is looked up")
+                .as_ref(),
         }
     }
 
@@ -82,9 +84,14 @@ impl Coins {
     }
 
     /// Returns the coins of `owner` that are in memory, in no particular order.
-    pub(crate) fn iter_of<'a>(&'a self, owner: &'a Address) -> impl Iterator<Item = (&'a OutPoint, &'a Coin)> {
+    pub(crate) fn iter_of<'a>(
+        &'a self,
+        owner: &'a Address,
+    ) -> impl Iterator<Item = (&'a OutPoint, &'a Coin)> {
         let on_disk = self.disk.iter().flat_map(|disk| disk.loaded.iter_of(owner));
-        self.changes.iter_of(owner).chain(on_disk.filter(|(outpoint, _)| self.changes.get(outpoint).is_none()))
+        self.changes
+            .iter_of(owner)
+            .chain(on_disk.filter(|(outpoint, _)| self.changes.get(outpoint).is_none()))
     }
 
     /// Starts a changed copy of the set. `changes` is the expected number of changes.
@@ -113,14 +120,20 @@ impl Coins {
         self.set_disk(|disk| disk.with_loaded(coins));
     }
 
-    /// Knows the coins on disk as `latest` does, which has the same snapshot or is an ancestor with a newer one.
+    /// Knows the coins on disk as `latest` does, which has the same snapshot or is an ancestor with
+    /// a newer one.
     pub(crate) fn build_on(&mut self, latest: &Self) {
         let (Some(own), Some(newer)) = (&self.disk, &latest.disk) else {
-            return assert!(self.disk.is_none() && latest.disk.is_none(), "both states must have their coins on disk");
+            return assert!(
+                self.disk.is_none() && latest.disk.is_none(),
+                "both states must have their coins on disk"
+            );
         };
         if own.snapshot != newer.snapshot {
             // The ancestor has written some of these changes.
-            let is_written = |(outpoint, coin): &(&OutPoint, &Option<Coin>)| newer.loaded.get(outpoint) == Some(*coin);
+            let is_written = |(outpoint, coin): &(&OutPoint, &Option<Coin>)| {
+                newer.loaded.get(outpoint) == Some(*coin)
+            };
             let changes = self.changes.iter().filter(|change| !is_written(change));
             let changes = changes.map(|(outpoint, coin)| (*outpoint, *coin)).collect();
             self.changes = CoinTables::new().with(changes, false);
@@ -133,10 +146,11 @@ impl Coins {
         self.set_disk(|disk| disk.trimmed(is_needed));
     }
 
-    /// Moves the changes to disk: returns them, sorted by outpoint. `None` marks a coin to delete. `snapshot` describes
-    /// this state, which builds on the changed disk from here on.
+    /// Moves the changes to disk: returns them, sorted by outpoint. `None` marks a coin to delete.
+    /// `snapshot` describes this state, which builds on the changed disk from here on.
     pub(crate) fn write(&mut self, snapshot: Snapshot) -> Vec<(OutPoint, Option<Coin>)> {
-        let mut writes: Vec<_> = self.changes.iter().map(|(outpoint, coin)| (*outpoint, *coin)).collect();
+        let mut writes: Vec<_> =
+            self.changes.iter().map(|(outpoint, coin)| (*outpoint, *coin)).collect();
         writes.sort_unstable_by_key(|(outpoint, _)| *outpoint);
         self.changes = CoinTables::new();
         self.set_disk(|disk| CoinsOnDisk {
@@ -161,7 +175,8 @@ impl CoinsEdit {
         }
     }
 
-    /// Returns whether the coin at `outpoint` is known to be spent. A coin on disk need not be loaded.
+    /// Returns whether the coin at `outpoint` is known to be spent. A coin on disk need not be
+    /// loaded.
     pub(crate) fn is_spent(&self, outpoint: &OutPoint) -> bool {
         let is_known = self.changes.contains_key(outpoint) || self.below.is_loaded(outpoint);
         is_known && self.get(outpoint).is_none()
@@ -175,7 +190,8 @@ impl CoinsEdit {
 
     /// Removes a coin. The set must contain it.
     pub(crate) fn remove(&mut self, outpoint: &OutPoint) {
-        // A coin that the set below may contain must be marked as spent. One that only this edit added is simply removed.
+        // A coin that the set below may contain must be marked as spent. One that only this edit
+        // added is simply removed.
         if !self.below.is_loaded(outpoint) || self.below.get(outpoint).is_some() {
             self.changes.insert(*outpoint, None);
         } else {
@@ -219,7 +235,8 @@ mod tests {
     }
 
     proptest! {
-        /// Applies random changes to the set and to a `BTreeMap`, and checks that earlier copies stay as they were.
+        /// Applies random changes to the set and to a `BTreeMap`, and checks that earlier copies
+        /// stay as they were.
         #[test]
         fn coins_behave_like_a_map_whose_copies_are_independent(
             edits in prop::collection::vec(prop::collection::vec(0_u8..40, 0..12), 1..40),

@@ -1,10 +1,11 @@
 //! Deprecated names of this crate's items, for programs written against an earlier release.
 
 use crate::{
-    Address, Amount, Block, BlockId, BlockNode, BlockStatus, BlockTree, Certificate, Coinbase, ConnectedBlock,
-    Evidence, Height, InsertedHeader, KdfCost, KeyFile, KeyFileError, Mempool, MempoolCoinView, NextBlockLimits,
-    NodeIndex, Orphans, OutPoint, Output, RETARGET_WINDOW_MAX, RemovedPayments, Rules, SecretKey, SharedHeader,
-    SignatureBatch, SlashedStake, State, TreeError, Tx, TxError, TxId, U256,
+    Address, Amount, Block, BlockId, BlockNode, BlockStatus, BlockTree, Certificate, Coinbase,
+    ConnectedBlock, Evidence, Height, InsertedHeader, KdfCost, KeyFile, KeyFileError, Mempool,
+    MempoolCoinView, NextBlockLimits, NodeIndex, Orphans, OutPoint, Output, RETARGET_WINDOW_MAX,
+    RemovedPayments, Rules, SecretKey, SharedHeader, SignatureBatch, SlashedStake, State,
+    TreeError, Tx, TxError, TxId, U256,
 };
 
 /// The old name of [`SignatureBatch`].
@@ -91,7 +92,11 @@ impl Block {
 
     /// The old name of [`root_with_evidence`](Self::root_with_evidence).
     #[deprecated(note = "renamed to `root_with_evidence`")]
-    pub fn root_with(coinbase: &Coinbase, payments: &[Tx], evidence: &[Evidence]) -> synod_machine::Bytes<32> {
+    pub fn root_with(
+        coinbase: &Coinbase,
+        payments: &[Tx],
+        evidence: &[Evidence],
+    ) -> synod_machine::Bytes<32> {
         Self::root_with_evidence(coinbase, payments, evidence)
     }
 }

@@ -1,5 +1,5 @@
-//! Golden vectors: encodings and ids as literals. If one of them changes, the protocol is no longer compatible
-//! with earlier versions.
+//! Golden vectors: encodings and ids as literals. If one of them changes, the protocol is no longer
+//! compatible with earlier versions.
 
 use alloc::string::{String, ToString};
 use alloc::vec;
@@ -9,9 +9,9 @@ use core::fmt::Write;
 use synod_machine::{Bytes, Time, Wire, WireError, wire};
 
 use crate::{
-    Amount, Block, BlockId, Certificate, ChainId, Coin, Coinbase, CompactTarget, Evidence, Header, Height, OutPoint,
-    Output, Payment, PublicKey, Seal, SecretKey, Signature, SlashedStake, Tx, TxId, TxInput, Undo, commit_digest,
-    testing,
+    Amount, Block, BlockId, Certificate, ChainId, Coin, Coinbase, CompactTarget, Evidence, Header,
+    Height, OutPoint, Output, Payment, PublicKey, Seal, SecretKey, Signature, SlashedStake, Tx,
+    TxId, TxInput, Undo, commit_digest, testing,
 };
 
 const CHAIN: ChainId = ChainId(Bytes(*b"goldenid"));
@@ -31,7 +31,11 @@ fn payment() -> Tx {
     let secret = SecretKey::from_bytes([1; 32]);
     let coin = OutPoint { tx: TxId(Bytes([3; 32])), index: 300 };
     let input = TxInput { coin, key: secret.public(), ..TxInput::default() };
-    let mut payment = Payment { chain: CHAIN, inputs: vec![input], outputs: vec![output(5), output(Amount::COIN)] };
+    let mut payment = Payment {
+        chain: CHAIN,
+        inputs: vec![input],
+        outputs: vec![output(5), output(Amount::COIN)],
+    };
     payment.inputs[0].signature = secret.sign(payment.digest().0.as_slice());
     Tx::from(payment)
 }
@@ -61,7 +65,11 @@ fn round_trip<T: Wire + PartialEq>(value: &T) {
     assert_eq!(value.encoded_len(), bytes.len());
     assert_eq!(wire::decode::<T>(&bytes).as_ref(), Ok(value));
     for end in 0..bytes.len() {
-        assert_eq!(wire::decode::<T>(&bytes[..end]).err(), Some(WireError::Malformed), "cut at {end}");
+        assert_eq!(
+            wire::decode::<T>(&bytes[..end]).err(),
+            Some(WireError::Malformed),
+            "cut at {end}"
+        );
     }
     let mut longer = bytes;
     longer.push(0);
@@ -125,14 +133,20 @@ fn the_encodings_of_seals_do_not_change_and_each_seal_gives_a_different_block_id
 fn a_block_id_covers_the_signature_of_the_producer_but_not_the_votes_of_validators() {
     let signature = Signature(Bytes([6; 64]));
     let agreed = |certificate| header(Seal::Agreed { certificate });
-    assert_eq!(agreed(Certificate::none()).id(), agreed(Certificate::new(3, vec![(1, signature)])).id());
+    assert_eq!(
+        agreed(Certificate::none()).id(),
+        agreed(Certificate::new(3, vec![(1, signature)])).id()
+    );
     let key = SecretKey::from_bytes([1; 32]).public();
     let stake = |difficulty, signature| header(Seal::Stake { key, difficulty, signature });
     let unsigned = stake(9, Signature::NONE);
     assert_ne!(unsigned.id(), stake(9, signature).id());
     assert_eq!(unsigned.stake_digest(), stake(9, signature).stake_digest());
     assert_ne!(unsigned.stake_digest(), stake(8, signature).stake_digest());
-    assert_eq!(unsigned.stake_digest().map(|digest| digest.to_string()).as_deref(), Some(GOLDEN_STAKE_DIGEST));
+    assert_eq!(
+        unsigned.stake_digest().map(|digest| digest.to_string()).as_deref(),
+        Some(GOLDEN_STAKE_DIGEST)
+    );
     assert_eq!(agreed(Certificate::none()).stake_digest(), None);
     let signed = unsigned.clone().signed(&SecretKey::from_bytes([1; 32]));
     assert!(signed.is_signed());
@@ -143,16 +157,22 @@ fn a_block_id_covers_the_signature_of_the_producer_but_not_the_votes_of_validato
 #[test]
 fn the_encodings_of_stakes_and_evidence_do_not_change() {
     let to = SecretKey::from_bytes([2; 32]).address();
-    let outputs = [Output::plain(Amount(5), to), Output::stake(Amount(5), to), Output::unbonding(Amount(5), to)];
+    let outputs = [
+        Output::plain(Amount(5), to),
+        Output::stake(Amount(5), to),
+        Output::unbonding(Amount(5), to),
+    ];
     let bytes = outputs.map(|output| hex(&wire::encode(&output)));
     let body = "051467a96b9b81529d8a2b7640b0d5c24b5aba666796";
     assert_eq!(bytes, ["00", "01", "02"].map(|kind| [body, kind].concat()));
     let secret = SecretKey::from_bytes([1; 32]);
-    let seal = |difficulty| Seal::Stake { key: secret.public(), difficulty, signature: Signature::NONE };
+    let seal =
+        |difficulty| Seal::Stake { key: secret.public(), difficulty, signature: Signature::NONE };
     let evidence = Evidence::new(header(seal(1)).signed(&secret), header(seal(2)).signed(&secret));
     assert_eq!(evidence.check(CHAIN), Ok(secret.public()));
     assert_eq!(evidence.leaf().to_string(), GOLDEN_EVIDENCE_LEAF);
-    let block = Block::with_evidence(block().header().clone(), coinbase(), vec![payment()], vec![evidence]);
+    let block =
+        Block::with_evidence(block().header().clone(), coinbase(), vec![payment()], vec![evidence]);
     round_trip(&block);
     let loss = SlashedStake { owner: to, amount: Amount(300), coins: 2 };
     let undo = Undo { spent: vec![], losses: vec![loss], forgotten: vec![(to, Amount(7))] };
@@ -165,7 +185,8 @@ fn the_encodings_of_stakes_and_evidence_do_not_change() {
 
 #[test]
 fn a_fingerprint_covers_votes_but_the_block_size_limit_does_not_count_them() {
-    let block_with = |certificate| Block::new(header(Seal::Agreed { certificate }), coinbase(), vec![payment()]);
+    let block_with =
+        |certificate| Block::new(header(Seal::Agreed { certificate }), coinbase(), vec![payment()]);
     let proposed = block_with(Certificate::none());
     let agreed = block_with(Certificate::new(3, vec![(1, Signature(Bytes([6; 64])))]));
     assert_eq!(proposed.id(), agreed.id());
@@ -179,13 +200,17 @@ fn a_fingerprint_covers_votes_but_the_block_size_limit_does_not_count_them() {
 
 #[test]
 fn the_digest_that_a_vote_signs_does_not_change() {
-    assert_eq!(commit_digest(CHAIN, 3, Height(7), BlockId(Bytes([4; 32]))).to_string(), GOLDEN_COMMIT);
+    assert_eq!(
+        commit_digest(CHAIN, 3, Height(7), BlockId(Bytes([4; 32]))).to_string(),
+        GOLDEN_COMMIT
+    );
 }
 
 #[test]
 fn only_the_last_eight_bytes_of_a_preimage_depend_on_the_nonce() {
     let target = CompactTarget(0x1d00_ffff);
-    let [one, two] = [1, 0x0200_0000_0000_0000].map(|nonce| header(Seal::Work { target, nonce }).preimage());
+    let [one, two] =
+        [1, 0x0200_0000_0000_0000].map(|nonce| header(Seal::Work { target, nonce }).preimage());
     assert_eq!(one[..72], two[..72]);
     assert_eq!(one[72..], [1, 0, 0, 0, 0, 0, 0, 0]);
     assert_eq!(two[72..], [0, 0, 0, 0, 0, 0, 0, 2]);
@@ -200,7 +225,9 @@ fn a_block_id_covers_every_field_of_the_header() {
         |header| header.height.0 += 1,
         |header| header.time.0 += 1,
         |header| header.root.0[31] ^= 1,
-        |header| header.seal = Seal::Work { target: CompactTarget(1), nonce: 0x0102_0304_0506_0708 },
+        |header| {
+            header.seal = Seal::Work { target: CompactTarget(1), nonce: 0x0102_0304_0506_0708 }
+        },
         |header| header.seal = Seal::Work { target: CompactTarget(0x1d00_ffff), nonce: 1 },
     ];
     let id_after = |change: &fn(&mut Header)| {
@@ -289,10 +316,13 @@ const GOLDEN_PAYMENT: &str = "\
     7e2945e74ce8d34b8d5b845c57eb5d98b4b7010a0a90db17c2180ecc2e36423774b5302b3045a3a73077ca0f02051467a96b\
     9b81529d8a2b7640b0d5c24b5aba66679600fc00e1f5051467a96b9b81529d8a2b7640b0d5c24b5aba66679600";
 const GOLDEN_PAYMENT_ID: &str = "bfaf1b02def17bac75f64f7a47731ea062dde1dda44db72e46be7a75d335b232";
-const GOLDEN_PAYMENT_LEAF: &str = "31e53c1106e04726864a1276b70b9b81a6439ef55ca1883872d08dfeb57d096d";
-const GOLDEN_COINBASE: &str = "08676f6c64656e6964070901321467a96b9b81529d8a2b7640b0d5c24b5aba66679600";
+const GOLDEN_PAYMENT_LEAF: &str =
+    "31e53c1106e04726864a1276b70b9b81a6439ef55ca1883872d08dfeb57d096d";
+const GOLDEN_COINBASE: &str =
+    "08676f6c64656e6964070901321467a96b9b81529d8a2b7640b0d5c24b5aba66679600";
 const GOLDEN_COINBASE_ID: &str = "857ee85534089a7eef4ba44230dd196921b5127e1aedd0f63f3b7e59a9eb7c9a";
-const GOLDEN_COINBASE_LEAF: &str = "bbc56a2a17470b6dc1505b4339b219056edba5afc73dc6314b21a9c69b87a51a";
+const GOLDEN_COINBASE_LEAF: &str =
+    "bbc56a2a17470b6dc1505b4339b219056edba5afc73dc6314b21a9c69b87a51a";
 const GOLDEN_HEADER: &str = "\
     08676f6c64656e696420040404040404040404040404040404040404040404040404040404040404040407fc005ed0b220b5\
     ecb66f880d3b5c0bd8278fffdc6a3c83083ef2621bdadf94e95eb8a003c01401fcffff001dfd0807060504030201";
@@ -305,9 +335,13 @@ const GOLDEN_UNDO: &str = "\
     0120030303030303030303030303030303030303030303030303030303030303030301061467a96b9b81529d8a2b7640b0d5\
     c24b5aba6667960002010000";
 const GOLDEN_ADDRESS: &str = "syn1dfrhrjt0q9cmtqjl6r9k5r7fv0w65g7j2fvusm";
-const GOLDEN_STAKE_DIGEST: &str = "d671e70689138c5a7f90f01b0370a7fa6ca7c8b0c2cc73c8ec392a6b3eaaca48";
-const GOLDEN_EVIDENCE_LEAF: &str = "24b862cb7f5c6f2ce9c23461af24e019c66721e47b9c6779021fdf60ee1669c8";
-const GOLDEN_STAKE_GENESIS: &str = "bb7ead743308e7ac321821a3ac6fd110112973e1e039af71966207a247265e3a";
+const GOLDEN_STAKE_DIGEST: &str =
+    "d671e70689138c5a7f90f01b0370a7fa6ca7c8b0c2cc73c8ec392a6b3eaaca48";
+const GOLDEN_EVIDENCE_LEAF: &str =
+    "24b862cb7f5c6f2ce9c23461af24e019c66721e47b9c6779021fdf60ee1669c8";
+const GOLDEN_STAKE_GENESIS: &str =
+    "bb7ead743308e7ac321821a3ac6fd110112973e1e039af71966207a247265e3a";
 const GOLDEN_COMMIT: &str = "adb364c4a4e1b9dcd88947f3640e2688335ce4976e70ee9fb37d9b9a93d7be2f";
 const GOLDEN_GENESIS: &str = "f8dadcfdb6c7267742127ce9c21b5fcecd76e6f7ff42cb6db6090cbbbeae49d5";
-const GOLDEN_GENESIS_BLOCK: &str = "9ea1805aa00311aa565bdb3ea218c38f8dc0a156dc28d056c3c059a41a72823c";
+const GOLDEN_GENESIS_BLOCK: &str =
+    "9ea1805aa00311aa565bdb3ea218c38f8dc0a156dc28d056c3c059a41a72823c";

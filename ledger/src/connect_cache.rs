@@ -1,8 +1,8 @@
 //! The cached result of connecting a block, shared by all clones of the block.
 //!
-//! The cache has only a weak reference to the resulting state. Blocks live long: in a simulator with in-memory disks,
-//! until the simulation ends. A strong reference would keep the coin tables of every state alive. Replicas keep strong
-//! references to the states of recent blocks.
+//! The cache has only a weak reference to the resulting state. Blocks live long: in a simulator
+//! with in-memory disks, until the simulation ends. A strong reference would keep the coin tables
+//! of every state alive. Replicas keep strong references to the states of recent blocks.
 
 use alloc::sync::{Arc, Weak};
 
@@ -19,7 +19,8 @@ pub struct ConnectedBlock {
     pub undo: Arc<Undo>,
 }
 
-/// The cached result. The lock is held only to read or replace it, never while a block is being connected.
+/// The cached result. The lock is held only to read or replace it, never while a block is being
+/// connected.
 #[derive(Default)]
 pub(crate) struct ConnectCache(Mutex<CachedResult>);
 
@@ -32,7 +33,8 @@ enum CachedResult {
 }
 
 impl ConnectCache {
-    /// Returns the cached result. Returns `None` if the block was not connected yet or its state was dropped.
+    /// Returns the cached result. Returns `None` if the block was not connected yet or its state
+    /// was dropped.
     pub(crate) fn get(&self) -> Option<Result<Arc<ConnectedBlock>, BlockError>> {
         match &*self.0.lock() {
             CachedResult::Unknown => None,
@@ -41,8 +43,8 @@ impl ConnectCache {
         }
     }
 
-    /// Caches `result` and returns it. If another thread has cached a state in the meantime, returns that state
-    /// instead, so that all clones of the block share one state.
+    /// Caches `result` and returns it. If another thread has cached a state in the meantime,
+    /// returns that state instead, so that all clones of the block share one state.
     pub(crate) fn set(
         &self,
         result: Result<Arc<ConnectedBlock>, BlockError>,

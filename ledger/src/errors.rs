@@ -1,4 +1,5 @@
-//! Why a payment or a block is not valid, and the reason with which a peer that sent it is rejected.
+//! Why a payment or a block is not valid, and the reason with which a peer that sent it is
+//! rejected.
 
 use synod_machine::{Bytes, Reject};
 
@@ -42,8 +43,12 @@ pub enum TxError {
         /// The chain in the payment.
         got: ChainId,
     },
-    /// The mempool is full, and evicting the payments with lower fee rates would not make enough room.
-    #[error("the mempool is full, and a fee of {got} for {bytes} bytes is too low to evict other payments")]
+    /// The mempool is full, and evicting the payments with lower fee rates would not make enough
+    /// room.
+    #[error(
+        "the mempool is full, and a fee of {got} for {bytes} bytes is too low to evict other \
+         payments"
+    )]
     Full {
         /// The fee of the payment.
         got: Amount,
@@ -111,21 +116,28 @@ pub enum TxError {
         got: usize,
     },
     /// The owner of a staked or unbonding output is not the owner of the inputs.
-    #[error("output {output} is stake for another address; only the owner of the spent coins can lock or unlock stake")]
+    #[error(
+        "output {output} is stake for another address; only the owner of the spent coins can lock \
+         or unlock stake"
+    )]
     StakeForeign {
         /// The index of the output, from zero.
         output: usize,
     },
     /// The inputs of a payment that locks or unlocks stake have different keys.
     #[error(
-        "input {input} has another key; all inputs of a payment that locks or unlocks stake must have the same key"
+        "input {input} has another key; all inputs of a payment that locks or unlocks stake must \
+         have the same key"
     )]
     StakeShared {
         /// The index of the input, from zero.
         input: usize,
     },
     /// The payment spends stake without keeping it staked or unbonding.
-    #[error("spends {expected} of stake, but only {got} stays locked; pay fees and recipients with other coins")]
+    #[error(
+        "spends {expected} of stake, but only {got} stays locked; pay fees and recipients with \
+         other coins"
+    )]
     StakeSpent {
         /// The stake that the payment spends.
         expected: Amount,
@@ -171,7 +183,9 @@ impl TxError {
             Self::Full { .. } => Reject::TxPoolFull,
             Self::ForeignChain { .. } => Reject::TxForeignChain,
             Self::Immature { .. } => Reject::TxImmature,
-            Self::InputCount { .. } | Self::OutputCount { .. } | Self::ZeroOutput { .. } => Reject::TxForm,
+            Self::InputCount { .. } | Self::OutputCount { .. } | Self::ZeroOutput { .. } => {
+                Reject::TxForm
+            }
             Self::Key { .. } => Reject::TxKey,
             Self::MissingCoin { .. } => Reject::TxMissingCoin,
             Self::Overspend { .. } => Reject::TxOverspend,
@@ -276,8 +290,8 @@ pub enum BlockError {
     },
     /// The Merkle root in the header does not match the content.
     ///
-    /// This is the only error that does not make the block's id invalid: another block with the same header can have
-    /// content that matches.
+    /// This is the only error that does not make the block's id invalid: another block with the
+    /// same header can have content that matches.
     #[error("the Merkle root of the content is {got}, but the header has {expected}")]
     Root {
         /// The root in the header.

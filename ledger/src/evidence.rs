@@ -1,21 +1,24 @@
-//! Evidence of double signing: two conflicting headers signed with the same key of a proof-of-stake producer.
+//! Evidence of double signing: two conflicting headers signed with the same key of a proof-of-stake
+//! producer.
 //!
-//! An honest producer signs at most one header for each height and for each second, on any branch, and stores the
-//! header before sending it. Two headers with valid signatures of one key, different content, and the same height or
-//! the same second are therefore proof of double signing. The proof needs neither a state nor a branch.
+//! An honest producer signs at most one header for each height and for each second, on any branch,
+//! and stores the header before sending it. Two headers with valid signatures of one key, different
+//! content, and the same height or the same second are therefore proof of double signing. The proof
+//! needs neither a state nor a branch.
 //!
-//! The reward goes to the producer of the block that includes the evidence, and not to the peer that found the
-//! evidence. An address in the evidence would not help that peer: the two headers are public, and a producer could
-//! replace the address with its own. Ethereum pays the proposer for the same reason (consensus specification,
-//! `slash_validator`). A producer that includes evidence against itself gets the reward back and loses the rest of its
-//! stake.
+//! The reward goes to the producer of the block that includes the evidence, and not to the peer
+//! that found the evidence. An address in the evidence would not help that peer: the two headers
+//! are public, and a producer could replace the address with its own. Ethereum pays the proposer
+//! for the same reason (consensus specification, `slash_validator`). A producer that includes
+//! evidence against itself gets the reward back and loses the rest of its stake.
 
 use serde::{Deserialize, Serialize};
 use synod_machine::{Bytes, Reject};
 
 use crate::{ChainId, Header, Height, PublicKey, Seal, digest};
 
-/// The maximum number of pieces of evidence in one block. Verifying each takes two signature checks.
+/// The maximum number of pieces of evidence in one block. Verifying each takes two signature
+/// checks.
 pub const EVIDENCE_MAX: usize = 4;
 
 /// Evidence of double signing: two conflicting headers signed with the same key.
@@ -39,7 +42,9 @@ pub enum EvidenceError {
         got: ChainId,
     },
     /// A header is above the block with the evidence. The evidence is valid in a later block.
-    #[error("the double signing is at height {got}, above the block with the evidence at {expected}")]
+    #[error(
+        "the double signing is at height {got}, above the block with the evidence at {expected}"
+    )]
     Early {
         /// The height of the block with the evidence.
         expected: Height,
@@ -55,7 +60,10 @@ pub enum EvidenceError {
         got: Height,
     },
     /// The headers are equal, do not conflict, have different keys, or are in the wrong order.
-    #[error("the headers are no evidence of double signing: they do not conflict or are in the wrong order")]
+    #[error(
+        "the headers are no evidence of double signing: they do not conflict or are in the wrong \
+         order"
+    )]
     Form,
     /// The key has no stake that could be slashed.
     #[error("the key has no stake to slash")]
@@ -115,8 +123,8 @@ impl Evidence {
         digest("evidence leaf", self)
     }
 
-    /// Returns the key that signed twice, if the evidence is valid on this chain. Does not check whether the key has
-    /// stake.
+    /// Returns the key that signed twice, if the evidence is valid on this chain. Does not check
+    /// whether the key has stake.
     pub fn check(&self, chain: ChainId) -> Result<PublicKey, EvidenceError> {
         for header in [&self.first, &self.second] {
             if header.chain != chain {
@@ -124,13 +132,19 @@ impl Evidence {
             }
         }
         let Seal::Stake { key, .. } = self.first.seal else { return Err(EvidenceError::Form) };
-        let Seal::Stake { key: other, .. } = self.second.seal else { return Err(EvidenceError::Form) };
+        let Seal::Stake { key: other, .. } = self.second.seal else {
+            return Err(EvidenceError::Form);
+        };
         let agree = self.first.height == self.second.height || self.first.time == self.second.time;
         // Digests are compared instead of ids, because they are what was signed.
         if key != other || !agree || self.first.stake_digest() >= self.second.stake_digest() {
             return Err(EvidenceError::Form);
         }
-        if self.first.is_signed() && self.second.is_signed() { Ok(key) } else { Err(EvidenceError::Signature) }
+        if self.first.is_signed() && self.second.is_signed() {
+            Ok(key)
+        } else {
+            Err(EvidenceError::Signature)
+        }
     }
 }
 
@@ -146,12 +160,15 @@ mod tests {
         chain().0.chain
     }
 
-    /// Returns a header signed by `user`. `content` tells apart headers with the same height and time.
+    /// Returns a header signed by `user`. `content` tells apart headers with the same height and
+    /// time.
     fn signed(user: u8, height: u64, second: u64, content: u8) -> Header {
         let (rules, state) = chain();
-        let seal = Seal::Stake { key: key(user).public(), difficulty: 1, signature: Signature::NONE };
+        let seal =
+            Seal::Stake { key: key(user).public(), difficulty: 1, signature: Signature::NONE };
         let (time, root) = (Time::from_secs(second), Bytes([content; 32]));
-        Header { height: Height(height), time, root, seal, ..header(&rules, &state) }.signed(&key(user))
+        Header { height: Height(height), time, root, seal, ..header(&rules, &state) }
+            .signed(&key(user))
     }
 
     fn check(one: Header, other: Header) -> Result<PublicKey, EvidenceError> {
@@ -161,9 +178,14 @@ mod tests {
     #[test]
     fn two_headers_with_the_same_key_and_the_same_height_or_second_are_double_signing() {
         let one = signed(1, 5, 50, 1);
-        for other in [signed(1, 5, 50, 2), signed(1, 5, 51, 1), signed(1, 6, 50, 1), signed(1, 5, 3, 9)] {
+        for other in
+            [signed(1, 5, 50, 2), signed(1, 5, 51, 1), signed(1, 6, 50, 1), signed(1, 5, 3, 9)]
+        {
             assert_eq!(check(one.clone(), other.clone()), Ok(key(1).public()));
-            assert_eq!(Evidence::new(one.clone(), other.clone()), Evidence::new(other, one.clone()));
+            assert_eq!(
+                Evidence::new(one.clone(), other.clone()),
+                Evidence::new(other, one.clone())
+            );
         }
         assert_eq!(Evidence::new(one, signed(1, 6, 50, 1)).height(), Height(6));
     }
@@ -179,7 +201,11 @@ mod tests {
         assert_eq!(check(genesis.clone(), genesis), Err(EvidenceError::Form));
         let ordered = Evidence::new(one, signed(1, 5, 50, 2));
         let swapped = Evidence { first: ordered.second, second: ordered.first };
-        assert_eq!(swapped.check(chain_id()), Err(EvidenceError::Form), "headers in the wrong order must be rejected");
+        assert_eq!(
+            swapped.check(chain_id()),
+            Err(EvidenceError::Form),
+            "headers in the wrong order must be rejected"
+        );
     }
 
     #[test]
@@ -193,7 +219,11 @@ mod tests {
         signature.0.0[5] ^= 1;
         let tampered = Header { seal: Seal::Stake { key, difficulty, signature }, ..one.clone() };
         assert_ne!(tampered.id(), one.id());
-        assert_eq!(check(one.clone(), tampered), Err(EvidenceError::Form), "the signed contents must differ");
+        assert_eq!(
+            check(one.clone(), tampered),
+            Err(EvidenceError::Form),
+            "the signed contents must differ"
+        );
         let got = ChainId(Bytes([9; 8]));
         let elsewhere = Header { chain: got, ..signed(1, 5, 50, 2) };
         assert_eq!(check(one, elsewhere), Err(EvidenceError::Chain { expected: chain_id(), got }));

@@ -12,20 +12,21 @@ use serde::{Deserialize, Serialize};
 use synod_machine::{Bytes, Time};
 
 pub use self::engine::{
-    Engine, PbftParams, PosParams, PowParams, RETARGET_WINDOW_MAX, Retarget, STAKE_BLOCK_TIME_MIN_MS, STAKE_DEPTH_MAX,
-    VALIDATORS_MAX, VALIDATORS_MIN, Validator, faulty_max, quorum,
+    Engine, PbftParams, PosParams, PowParams, RETARGET_WINDOW_MAX, Retarget,
+    STAKE_BLOCK_TIME_MIN_MS, STAKE_DEPTH_MAX, VALIDATORS_MAX, VALIDATORS_MIN, Validator,
+    faulty_max, quorum,
 };
 pub use self::other::{EngineFields, FieldValue, OtherParams};
 pub use self::version::{Lottery, RulesVersion, UnknownRules, VersionedGenesis};
 use crate::certificate::CERTIFICATE_BYTES_MAX;
 use crate::rules::BLOCK_OVERHEAD;
 use crate::{
-    Address, Amount, BLOCK_BYTES_MAX, Block, BlockId, ChainId, Coinbase, CompactTarget, Header, Height, LedgerParams,
-    Output, Rules, Seal, digest,
+    Address, Amount, BLOCK_BYTES_MAX, Block, BlockId, ChainId, Coinbase, CompactTarget, Header,
+    Height, LedgerParams, Output, Rules, Seal, digest,
 };
 
-/// The definition of a chain, without the version of its rules ([`VersionedGenesis`]). All peers of a chain use the same
-/// genesis, because the chain's id depends on all fields.
+/// The definition of a chain, without the version of its rules ([`VersionedGenesis`]). All peers of
+/// a chain use the same genesis, because the chain's id depends on all fields.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Genesis {
@@ -51,11 +52,12 @@ pub struct Balance {
     pub address: Address,
     /// The total amount, including the stake.
     pub amount: Amount,
-    /// The number of coins into which the spendable part is split. An owner needs several coins to send
-    /// several payments at the same time.
+    /// The number of coins into which the spendable part is split. An owner needs several coins to
+    /// send several payments at the same time.
     #[serde(default = "default_coins")]
     pub coins: u32,
-    /// The part of the amount that is staked, in one coin. Zero unless the chain uses proof of stake.
+    /// The part of the amount that is staked, in one coin. Zero unless the chain uses proof of
+    /// stake.
     #[serde(default)]
     pub stake: Amount,
 }
@@ -79,7 +81,8 @@ pub enum GenesisError {
     /// `block_time_ms` is zero.
     #[error("`block_time_ms` is 0")]
     BlockTime,
-    /// `block_time_ms` is too short for proof of stake, where each stake gets one chance per second.
+    /// `block_time_ms` is too short for proof of stake, where each stake gets one chance per
+    /// second.
     #[error("`block_time_ms` is {got}, but proof of stake needs at least {expected}")]
     BlockTimeShort {
         /// The lowest valid value.
@@ -95,8 +98,8 @@ pub enum GenesisError {
         /// The number of coins in the genesis.
         got: u64,
     },
-    /// The spendable part of a balance cannot be split into `got` coins, because `got` is zero or larger than the
-    /// number of units.
+    /// The spendable part of a balance cannot be split into `got` coins, because `got` is zero or
+    /// larger than the number of units.
     #[error("the balance of \"{name}\" cannot be split into {got} coins")]
     CoinSplit {
         /// The name of the balance.
@@ -105,7 +108,10 @@ pub enum GenesisError {
         got: u32,
     },
     /// The longest block with the votes of all validators would be longer than peers accept.
-    #[error("`block_bytes_max` and the validators' votes take {got} bytes, but at most {expected} are allowed")]
+    #[error(
+        "`block_bytes_max` and the validators' votes take {got} bytes, but at most {expected} are \
+         allowed"
+    )]
     CertificateBytes {
         /// The maximum number of bytes that peers accept.
         expected: usize,
@@ -116,10 +122,15 @@ pub enum GenesisError {
     #[error("`difficulty` is 0")]
     Difficulty,
     /// `halving_interval` is zero.
-    #[error("`halving_interval` is 0; for a chain that issues no coins, set `subsidy` to 0 instead")]
+    #[error(
+        "`halving_interval` is 0; for a chain that issues no coins, set `subsidy` to 0 instead"
+    )]
     HalvingInterval,
     /// The initial balances and all future subsidies exceed the maximum supply.
-    #[error("balances of {balances} and future subsidies of {subsidies} exceed the maximum supply of {expected}")]
+    #[error(
+        "balances of {balances} and future subsidies of {subsidies} exceed the maximum supply of \
+         {expected}"
+    )]
     Money {
         /// The maximum supply.
         expected: Amount,
@@ -197,7 +208,10 @@ pub enum GenesisError {
     #[error("`view_timeout_ms` is 0")]
     ViewTimeout,
     /// `checkpoint_interval` is zero or larger than `watermark_window`.
-    #[error("`checkpoint_interval` must be at least 1, and `watermark_window` at least {expected}, but got {got}")]
+    #[error(
+        "`checkpoint_interval` must be at least 1, and `watermark_window` at least {expected}, \
+         but got {got}"
+    )]
     Watermarks {
         /// The value of `checkpoint_interval`, but at least 1.
         expected: u64,
@@ -221,21 +235,33 @@ impl Genesis {
         self.engine.check()?;
         self.check_ledger()?;
         self.check_balances()?;
-        let balances = self.balances.iter().fold(0_u64, |sum, balance| sum.saturating_add(balance.amount.0));
+        let balances =
+            self.balances.iter().fold(0_u64, |sum, balance| sum.saturating_add(balance.amount.0));
         let subsidies = self.rules().issued(Height(u64::MAX));
         if Amount(balances).checked_add(subsidies).is_none() {
-            return Err(GenesisError::Money { expected: Amount::MAX, balances: Amount(balances), subsidies });
+            return Err(GenesisError::Money {
+                expected: Amount::MAX,
+                balances: Amount(balances),
+                subsidies,
+            });
         }
         Ok(())
     }
 
-    /// Returns the digest of all fields. It does not depend on the file format or the order of the fields in the file.
+    /// Returns the digest of all fields. It does not depend on the file format or the order of the
+    /// fields in the file.
     pub fn digest(&self) -> Bytes<32> {
         let engine = self.engine.canonical();
         let balances = &self.balances;
         digest(
             "genesis",
-            &Canonical { name: &self.name, time_unix_ms: self.time_unix_ms, engine, ledger: &self.ledger, balances },
+            &Canonical {
+                name: &self.name,
+                time_unix_ms: self.time_unix_ms,
+                engine,
+                ledger: &self.ledger,
+                balances,
+            },
         )
     }
 
@@ -263,7 +289,11 @@ impl Genesis {
         let coinbase = Coinbase { chain, height: Height::GENESIS, extra: 0, outputs };
         let root = Block::root_of(&coinbase, &[]);
         let (parent, height, time) = (BlockId(Bytes::ZERO), Height::GENESIS, Time::ZERO);
-        Block::new(Header { chain, parent, height, time, root, seal: Seal::Genesis }, coinbase, Vec::new())
+        Block::new(
+            Header { chain, parent, height, time, root, seal: Seal::Genesis },
+            coinbase,
+            Vec::new(),
+        )
     }
 
     fn check_ledger(&self) -> Result<(), GenesisError> {
@@ -272,11 +302,19 @@ impl Genesis {
         }
         let got = self.ledger.block_bytes_max as usize;
         if !(BLOCK_BYTES_MIN..=BLOCK_BYTES_MAX).contains(&got) {
-            return Err(GenesisError::BlockBytes { least: BLOCK_BYTES_MIN, most: BLOCK_BYTES_MAX, got });
+            return Err(GenesisError::BlockBytes {
+                least: BLOCK_BYTES_MIN,
+                most: BLOCK_BYTES_MAX,
+                got,
+            });
         }
-        let certificate_bytes = if self.engine.validators().is_empty() { 0 } else { CERTIFICATE_BYTES_MAX };
+        let certificate_bytes =
+            if self.engine.validators().is_empty() { 0 } else { CERTIFICATE_BYTES_MAX };
         if got + certificate_bytes > BLOCK_BYTES_MAX {
-            return Err(GenesisError::CertificateBytes { expected: BLOCK_BYTES_MAX, got: got + certificate_bytes });
+            return Err(GenesisError::CertificateBytes {
+                expected: BLOCK_BYTES_MAX,
+                got: got + certificate_bytes,
+            });
         }
         Ok(())
     }
@@ -290,15 +328,24 @@ impl Genesis {
         for balance in &self.balances {
             let expected = if is_proof_of_stake { balance.amount } else { Amount::ZERO };
             if balance.stake > expected {
-                return Err(GenesisError::Stake { name: balance.name.clone(), expected, got: balance.stake });
+                return Err(GenesisError::Stake {
+                    name: balance.name.clone(),
+                    expected,
+                    got: balance.stake,
+                });
             }
             check_name(&balance.name)?;
             if !names.insert(&balance.name) {
                 return Err(GenesisError::NameTwice { got: balance.name.clone() });
             }
             let is_all_staked = balance.stake == balance.amount && balance.stake > Amount::ZERO;
-            if balance.coins == 0 || (!is_all_staked && balance.unstaked().0 < u64::from(balance.coins)) {
-                return Err(GenesisError::CoinSplit { name: balance.name.clone(), got: balance.coins });
+            if balance.coins == 0
+                || (!is_all_staked && balance.unstaked().0 < u64::from(balance.coins))
+            {
+                return Err(GenesisError::CoinSplit {
+                    name: balance.name.clone(),
+                    got: balance.coins,
+                });
             }
         }
         let got = self.balances.iter().map(|balance| u64::from(balance.coins)).sum();
@@ -310,8 +357,9 @@ impl Genesis {
 }
 
 impl Balance {
-    /// Returns the outputs that create the balance: the stake, then coins of equal amounts. If the spendable part is
-    /// not divisible by the number of coins, the first coins are larger by one unit.
+    /// Returns the outputs that create the balance: the stake, then coins of equal amounts. If the
+    /// spendable part is not divisible by the number of coins, the first coins are larger by one
+    /// unit.
     fn outputs(&self) -> impl Iterator<Item = Output> + '_ {
         let rest = self.unstaked();
         let coins = if rest == Amount::ZERO { 0 } else { u64::from(self.coins) };
@@ -328,7 +376,8 @@ impl Balance {
     }
 }
 
-/// A genesis in the form that is hashed. It omits the tags of enums, which only the file format needs.
+/// A genesis in the form that is hashed. It omits the tags of enums, which only the file format
+/// needs.
 #[derive(Serialize)]
 struct Canonical<'a> {
     name: &'a str,
@@ -355,7 +404,8 @@ const fn default_coins() -> u32 {
     1
 }
 
-/// The longest name of a chain, balance or validator, in bytes. A name of this length fits into a table column.
+/// The longest name of a chain, balance or validator, in bytes. A name of this length fits into a
+/// table column.
 const NAME_BYTES_MAX: usize = 64;
 
 /// The maximum number of coins in a genesis. This many coins need about a gigabyte of memory.

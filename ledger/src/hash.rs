@@ -1,7 +1,8 @@
 //! The hash function of the ledger: SHA-256 over the wire encoding of a domain tag and a value.
 //!
-//! The tag separates domains: values of two types have different hashes even if their encodings are equal. The tag does
-//! not identify the chain: a value that belongs to a chain contains the chain's id.
+//! The tag separates domains: values of two types have different hashes even if their encodings are
+//! equal. The tag does not identify the chain: a value that belongs to a chain contains the chain's
+//! id.
 
 use alloc::vec::Vec;
 

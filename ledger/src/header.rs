@@ -9,7 +9,9 @@ use sha2::{Digest, Sha256};
 use synod_machine::{Bytes, Time};
 
 pub use self::shared::{NextBlockLimits, SharedHeader};
-use crate::{BlockId, Certificate, ChainId, CompactTarget, Height, PublicKey, SecretKey, Signature, digest};
+use crate::{
+    BlockId, Certificate, ChainId, CompactTarget, Height, PublicKey, SecretKey, Signature, digest,
+};
 
 /// The proof that the consensus engine requires in a header.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,8 +25,8 @@ pub enum Seal {
         /// The number that the miner found.
         nonce: u64,
     },
-    /// A simulated proof of work: instead of computing hashes, the simulator draws at random when a block is found.
-    /// Valid only if the genesis allows it.
+    /// A simulated proof of work: instead of computing hashes, the simulator draws at random when a
+    /// block is found. Valid only if the genesis allows it.
     Declared {
         /// The target for which the simulator drew the block.
         target: CompactTarget,
@@ -42,7 +44,8 @@ pub enum Seal {
     },
     /// Agreement of a quorum of validators.
     Agreed {
-        /// The validators' votes; empty in a proposal. The votes sign the block's id, so the id does not cover them.
+        /// The validators' votes; empty in a proposal. The votes sign the block's id, so the id
+        /// does not cover them.
         certificate: Certificate,
     },
     /// The seal of an engine that is not built in.
@@ -55,8 +58,8 @@ pub enum Seal {
 }
 
 impl Seal {
-    /// The longest seal of an engine that is not built in, with its signatures. Two thirds of 128 validators can sign, and
-    /// a full answer of such headers fits into a message.
+    /// The longest seal of an engine that is not built in, with its signatures. Two thirds of 128
+    /// validators can sign, and a full answer of such headers fits into a message.
     pub const OTHER_BYTES_MAX: usize = 6_400;
 
     /// Returns the votes of validators, if the seal has a place for them.
@@ -72,7 +75,8 @@ impl Seal {
         if let Self::Stake { key, .. } = self { Some(*key) } else { None }
     }
 
-    /// Returns the number that a miner varies or, in a simulated proof of work, `draw`. Returns zero for other seals.
+    /// Returns the number that a miner varies or, in a simulated proof of work, `draw`. Returns
+    /// zero for other seals.
     pub const fn nonce(&self) -> u64 {
         match self {
             Self::Agreed { .. } | Self::Genesis | Self::Other { .. } | Self::Stake { .. } => 0,
@@ -95,15 +99,17 @@ impl Seal {
             Self::Genesis => SealWithoutNonce::Genesis,
             Self::Work { target, .. } => SealWithoutNonce::Work { target },
             Self::Declared { target, .. } => SealWithoutNonce::Declared { target },
-            Self::Stake { key, difficulty, signature } => SealWithoutNonce::Stake { key, difficulty, signature },
+            Self::Stake { key, difficulty, signature } => {
+                SealWithoutNonce::Stake { key, difficulty, signature }
+            }
             Self::Agreed { .. } => SealWithoutNonce::Agreed,
             Self::Other { ref data, .. } => SealWithoutNonce::Other { data },
         }
     }
 }
 
-/// The part of a seal that goes into the digest at the start of the preimage: everything except the nonce, which
-/// follows at the end, and the certificate, whose votes sign the block's id.
+/// The part of a seal that goes into the digest at the start of the preimage: everything except the
+/// nonce, which follows at the end, and the certificate, whose votes sign the block's id.
 #[derive(Serialize)]
 enum SealWithoutNonce<'a> {
     Genesis,
@@ -132,13 +138,16 @@ pub struct Header {
 }
 
 impl Header {
-    /// Returns the 80 bytes whose hash is the block's id: a digest of all fields except the nonce and the certificate
-    /// (32 bytes), the parent's id (32), the chain's id (8) and the nonce (8, little endian).
+    /// Returns the 80 bytes whose hash is the block's id: a digest of all fields except the nonce
+    /// and the certificate (32 bytes), the parent's id (32), the chain's id (8) and the nonce (8,
+    /// little endian).
     ///
-    /// SHA-256 processes 64 bytes at a time. The first 64 do not contain the nonce, so miners process them only once.
+    /// SHA-256 processes 64 bytes at a time. The first 64 do not contain the nonce, so miners
+    /// process them only once.
     pub fn preimage(&self) -> [u8; 80] {
         let seal = self.seal.without_nonce();
-        let core = digest("header", &(self.chain, self.parent, self.height, self.time, self.root, seal));
+        let core =
+            digest("header", &(self.chain, self.parent, self.height, self.time, self.root, seal));
         let mut bytes = [0; 80];
         bytes[..32].copy_from_slice(core.as_slice());
         bytes[32..64].copy_from_slice(self.parent.0.as_slice());
@@ -147,16 +156,18 @@ impl Header {
         bytes
     }
 
-    /// Returns the digest that the producer of a proof-of-stake block signs. It covers all fields except the signature.
-    /// Returns `None` for other seals.
+    /// Returns the digest that the producer of a proof-of-stake block signs. It covers all fields
+    /// except the signature. Returns `None` for other seals.
     ///
-    /// The block's id covers the signature. A header whose signature was corrupted in transit therefore has another id,
-    /// and rejecting it does not affect the valid header. Only the owner of the key can create a second valid signature
-    /// of the same content (ed25519 is strongly unforgeable under ZIP-215). That is no double signing, although the two
-    /// ids differ, so evidence compares these digests instead of block ids.
+    /// The block's id covers the signature. A header whose signature was corrupted in transit
+    /// therefore has another id, and rejecting it does not affect the valid header. Only the owner
+    /// of the key can create a second valid signature of the same content (ed25519 is strongly
+    /// unforgeable under ZIP-215). That is no double signing, although the two ids differ, so
+    /// evidence compares these digests instead of block ids.
     pub fn stake_digest(&self) -> Option<Bytes<32>> {
         let Seal::Stake { key, difficulty, .. } = self.seal else { return None };
-        let unsigned = (self.chain, self.parent, self.height, self.time, self.root, key, difficulty);
+        let unsigned =
+            (self.chain, self.parent, self.height, self.time, self.root, key, difficulty);
         Some(digest("stake header", &unsigned))
     }
 
@@ -166,17 +177,22 @@ impl Header {
         self.stake_digest().is_some_and(|digest| key.verify(digest.as_slice(), signature))
     }
 
-    /// Signs a proof-of-stake header. Panics for other seals, or if `secret` does not belong to the key in the seal.
+    /// Signs a proof-of-stake header. Panics for other seals, or if `secret` does not belong to the
+    /// key in the seal.
     pub fn signed(mut self, secret: &SecretKey) -> Self {
         let digest = self.stake_digest().expect("only a proof-of-stake header can be signed");
         if let Seal::Stake { key, signature, .. } = &mut self.seal {
-            assert!(*key == secret.public(), "the secret key must belong to the public key in the seal");
+            assert!(
+                *key == secret.public(),
+                "the secret key must belong to the public key in the seal"
+            );
             *signature = secret.sign(digest.as_slice());
         }
         self
     }
 
-    /// Returns the block's id: the SHA-256 hash of the preimage. Proof of work reads it as a big-endian number.
+    /// Returns the block's id: the SHA-256 hash of the preimage. Proof of work reads it as a
+    /// big-endian number.
     pub fn id(&self) -> BlockId {
         BlockId(Bytes(Sha256::digest(self.preimage()).into()))
     }

@@ -1,7 +1,7 @@
 //! Identifiers of chains, blocks and transactions, and block heights.
 //!
-//! Every identifier is a hash, so equal identifiers mean equal content. The hash covers everything except signatures of
-//! the identifier itself.
+//! Every identifier is a hash, so equal identifiers mean equal content. The hash covers everything
+//! except signatures of the identifier itself.
 
 use core::fmt;
 use core::str::FromStr;
@@ -10,23 +10,32 @@ use serde::{Deserialize, Serialize};
 use synod_machine::{Bytes, ParseBytesError};
 
 /// The identifier of a chain: the first eight bytes of its genesis's digest.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 #[serde(transparent)]
 pub struct ChainId(pub Bytes<8>);
 
 /// The identifier of a block: the SHA-256 hash of its header's preimage
 /// ([`Header::preimage`](crate::Header::preimage)).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 #[serde(transparent)]
 pub struct BlockId(pub Bytes<32>);
 
 /// The identifier of a payment or coinbase: the digest of all its fields except the signatures.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 #[serde(transparent)]
 pub struct TxId(pub Bytes<32>);
 
-/// A block's height: the number of blocks before it in its chain. The genesis block has height zero.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+/// A block's height: the number of blocks before it in its chain. The genesis block has height
+/// zero.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 #[serde(transparent)]
 pub struct Height(pub u64);
 

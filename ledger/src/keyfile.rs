@@ -1,7 +1,8 @@
 //! Key files: secret keys on disk, encrypted with a passphrase.
 //!
-//! Argon2id (RFC 9106) derives an encryption key from the passphrase, and XChaCha20-Poly1305 encrypts the secret key
-//! with it. The other fields of the file are not encrypted, but decryption fails if they were modified.
+//! Argon2id (RFC 9106) derives an encryption key from the passphrase, and XChaCha20-Poly1305
+//! encrypts the secret key with it. The other fields of the file are not encrypted, but decryption
+//! fails if they were modified.
 
 use alloc::string::String;
 
@@ -14,8 +15,8 @@ use zeroize::Zeroizing;
 
 use crate::{Address, PublicKey, SecretKey};
 
-/// The cost parameters of Argon2id, the key derivation function (KDF). They also determine how much it costs an
-/// attacker to try a passphrase.
+/// The cost parameters of Argon2id, the key derivation function (KDF). They also determine how much
+/// it costs an attacker to try a passphrase.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct KdfCost {
@@ -33,8 +34,9 @@ impl KdfCost {
 
     /// Returns whether the cost is at most [`KdfCost::MAX`] and supported by Argon2.
     pub fn is_acceptable(self) -> bool {
-        let is_within_max =
-            self.memory_kib <= Self::MAX.memory_kib && self.passes <= Self::MAX.passes && self.lanes <= Self::MAX.lanes;
+        let is_within_max = self.memory_kib <= Self::MAX.memory_kib
+            && self.passes <= Self::MAX.passes
+            && self.lanes <= Self::MAX.lanes;
         is_within_max && self.params().is_some()
     }
 
@@ -107,8 +109,8 @@ pub enum KeyFileError {
 
 /// Encrypts `secret` with `passphrase`.
 ///
-/// `salt` and `nonce` must be random and new for each file; they are arguments because this crate has no source of
-/// randomness. Panics if `cost` is not acceptable ([`KdfCost::is_acceptable`]).
+/// `salt` and `nonce` must be random and new for each file; they are arguments because this crate
+/// has no source of randomness. Panics if `cost` is not acceptable ([`KdfCost::is_acceptable`]).
 pub fn encrypt_key(
     secret: &SecretKey,
     name: &str,
@@ -131,7 +133,8 @@ pub fn encrypt_key(
     let cipher = file.cipher(passphrase).expect("the cost is acceptable");
     let associated_data = file.associated_data();
     let payload = Payload { msg: &*secret.to_bytes(), aad: &associated_data };
-    let ciphertext = cipher.encrypt(&nonce.into(), payload).expect("32 bytes are not too long to encrypt");
+    let ciphertext =
+        cipher.encrypt(&nonce.into(), payload).expect("32 bytes are not too long to encrypt");
     file.ciphertext.0.copy_from_slice(&ciphertext);
     file
 }
@@ -145,7 +148,8 @@ impl KeyFile {
         let cipher = self.cipher(passphrase)?;
         let associated_data = self.associated_data();
         let payload = Payload { msg: self.ciphertext.as_slice(), aad: &associated_data };
-        let plain = cipher.decrypt(&self.nonce.0.into(), payload).map_err(|_| KeyFileError::Passphrase)?;
+        let plain =
+            cipher.decrypt(&self.nonce.0.into(), payload).map_err(|_| KeyFileError::Passphrase)?;
         let plain = Zeroizing::new(plain);
         let bytes: [u8; 32] = plain.as_slice().try_into().map_err(|_| KeyFileError::Passphrase)?;
         let secret = SecretKey::from_bytes(bytes);
@@ -195,8 +199,14 @@ mod tests {
         let text = serde_json::to_string(&file()).expect("a key file serialises");
         let restored: KeyFile = serde_json::from_str(&text).expect("a key file deserialises");
         assert_eq!(restored, file());
-        assert_eq!(*restored.decrypt(b"secret").expect("the passphrase is right").to_bytes(), [7; 32]);
-        assert_eq!(restored.decrypt(b"Secret").expect_err("the passphrase is wrong"), KeyFileError::Passphrase);
+        assert_eq!(
+            *restored.decrypt(b"secret").expect("the passphrase is right").to_bytes(),
+            [7; 32]
+        );
+        assert_eq!(
+            restored.decrypt(b"Secret").expect_err("the passphrase is wrong"),
+            KeyFileError::Passphrase
+        );
         assert!(!text.contains(&"07".repeat(32)), "the secret key must be encrypted");
     }
 
@@ -221,13 +231,16 @@ mod tests {
 
     #[test]
     fn a_key_that_does_not_belong_to_the_files_address_is_rejected() {
-        // Anyone who knows the passphrase can create an authenticated file that names another address.
+        // Anyone who knows the passphrase can create an authenticated file that names another
+        // address.
         let mut file = file();
         file.address = SecretKey::from_bytes([8; 32]).address();
         let cipher = file.cipher(b"secret").expect("the cost is acceptable");
         let associated_data = file.associated_data();
         let payload = Payload { msg: &[7; 32], aad: &associated_data };
-        let ciphertext = cipher.encrypt(&file.nonce.0.into(), payload).expect("32 bytes are not too long to encrypt");
+        let ciphertext = cipher
+            .encrypt(&file.nonce.0.into(), payload)
+            .expect("32 bytes are not too long to encrypt");
         file.ciphertext.0.copy_from_slice(&ciphertext);
         let got = SecretKey::from_bytes([7; 32]).address();
         let expected = KeyFileError::Address { expected: file.address, got };
@@ -249,7 +262,10 @@ mod tests {
             KdfCost { memory_kib: u32::MAX, passes: u32::MAX, lanes: u32::MAX },
         ] {
             let file = KeyFile { kdf, ..file() };
-            assert_eq!(file.decrypt(b"secret").expect_err("out of range"), KeyFileError::Cost { got: kdf });
+            assert_eq!(
+                file.decrypt(b"secret").expect_err("out of range"),
+                KeyFileError::Cost { got: kdf }
+            );
         }
         let file = KeyFile { version: 2, ..file() };
         assert_eq!(

@@ -1,7 +1,8 @@
 //! Keys and signatures (ed25519).
 //!
-//! `ed25519-dalek` signs and `ed25519-zebra` verifies, by the rules of ZIP-215. Under these rules single and batch
-//! verification always agree. Otherwise two peers could disagree on whether a block is valid.
+//! `ed25519-dalek` signs and `ed25519-zebra` verifies, by the rules of ZIP-215. Under these rules
+//! single and batch verification always agree. Otherwise two peers could disagree on whether a
+//! block is valid.
 
 use alloc::vec::Vec;
 use core::fmt;
@@ -18,9 +19,11 @@ use zeroize::Zeroizing;
 use crate::signature_memo::{self, SignatureDigest};
 use crate::{Address, digest, signature_count};
 
-/// An ed25519 public key. Bytes that do not encode a point of the curve are allowed, but no signature is valid under
-/// them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+/// An ed25519 public key. Bytes that do not encode a point of the curve are allowed, but no
+/// signature is valid under them.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 #[serde(transparent)]
 pub struct PublicKey(pub Bytes<32>);
 
@@ -33,7 +36,8 @@ impl PublicKey {
         Address(short)
     }
 
-    /// Returns whether `signature` is a valid signature of `message` under this key, by the rules of ZIP-215.
+    /// Returns whether `signature` is a valid signature of `message` under this key, by the rules
+    /// of ZIP-215.
     pub fn verify(&self, message: &[u8], signature: &Signature) -> bool {
         signature_count::count_verified(1);
         let digest = signature_memo::digest(*self, *signature, message);
@@ -48,7 +52,9 @@ impl PublicKey {
 }
 
 /// An ed25519 signature. Any 64 bytes are allowed; [`PublicKey::verify`] checks them.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 #[serde(transparent)]
 pub struct Signature(pub Bytes<64>);
 
@@ -87,11 +93,14 @@ impl SecretKey {
         self.public().address()
     }
 
-    /// Signs `message`. Signatures are deterministic: the same key and message give the same signature.
+    /// Signs `message`. Signatures are deterministic: the same key and message give the same
+    /// signature.
     pub fn sign(&self, message: &[u8]) -> Signature {
         signature_count::count_signed();
         let signature = Signature(Bytes(self.0.sign(message).to_bytes()));
-        signature_memo::digest(self.public(), signature, message).iter().for_each(SignatureDigest::remember);
+        signature_memo::digest(self.public(), signature, message)
+            .iter()
+            .for_each(SignatureDigest::remember);
         signature
     }
 }
@@ -102,10 +111,12 @@ impl fmt::Debug for SecretKey {
     }
 }
 
-/// A batch of signatures to verify together, in less than half the time of verifying them one by one.
+/// A batch of signatures to verify together, in less than half the time of verifying them one by
+/// one.
 ///
-/// Batch verification needs random coefficients that the signers cannot predict. The coefficients come from a generator
-/// that is seeded with all queued keys, signatures and messages, so the result is a pure function of the batch.
+/// Batch verification needs random coefficients that the signers cannot predict. The coefficients
+/// come from a generator that is seeded with all queued keys, signatures and messages, so the
+/// result is a pure function of the batch.
 #[derive(Default)]
 pub struct SignatureBatch {
     verifier: batch::Verifier,
@@ -149,7 +160,8 @@ impl SignatureBatch {
         self.len == 0
     }
 
-    /// Returns whether [`PublicKey::verify`] accepts every queued signature. An empty batch is valid.
+    /// Returns whether [`PublicKey::verify`] accepts every queued signature. An empty batch is
+    /// valid.
     pub fn verify(self) -> bool {
         signature_count::count_verified(self.len);
         if !self.needs_verifier {
@@ -170,14 +182,16 @@ mod tests {
 
     use super::*;
 
-    /// All encodings of points of small order. The last six are not canonical; ZIP-215 accepts them, too.
+    /// All encodings of points of small order. The last six are not canonical; ZIP-215 accepts
+    /// them, too.
     fn small_order_keys() -> Vec<[u8; 32]> {
         let bytes = |low: u8, middle: u8, high: u8| {
             let mut bytes = [middle; 32];
             (bytes[0], bytes[31]) = (low, high);
             bytes
         };
-        let hex = |text: &str| text.parse::<Bytes<32>>().expect("a key has 64 hexadecimal digits").0;
+        let hex =
+            |text: &str| text.parse::<Bytes<32>>().expect("a key has 64 hexadecimal digits").0;
         alloc::vec![
             bytes(0x01, 0x00, 0x00),
             bytes(0xec, 0xff, 0x7f),
@@ -196,10 +210,11 @@ mod tests {
         ]
     }
 
-    /// The order of the group, little endian. Adding it to a signature's scalar gives an equivalent scalar.
+    /// The order of the group, little endian. Adding it to a signature's scalar gives an equivalent
+    /// scalar.
     const ORDER: [u8; 32] = [
-        0xed, 0xd3, 0xf5, 0x5c, 0x1a, 0x63, 0x12, 0x58, 0xd6, 0x9c, 0xf7, 0xa2, 0xde, 0xf9, 0xde, 0x14, 0, 0, 0, 0, 0,
-        0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0x10,
+        0xed, 0xd3, 0xf5, 0x5c, 0x1a, 0x63, 0x12, 0x58, 0xd6, 0x9c, 0xf7, 0xa2, 0xde, 0xf9, 0xde,
+        0x14, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0x10,
     ];
 
     fn with_order_added(signature: Signature) -> Signature {
@@ -291,8 +306,9 @@ mod tests {
         assert!(SignatureBatch::new().verify());
     }
 
-    /// Returns a key, a signature and a message. Up to kind 5 the user signed the message. The other kinds are invalid
-    /// signatures, and signatures on which ed25519 implementations disagree.
+    /// Returns a key, a signature and a message. Up to kind 5 the user signed the message. The
+    /// other kinds are invalid signatures, and signatures on which ed25519 implementations
+    /// disagree.
     fn signature_case(kind: u8, user: u8) -> (PublicKey, Signature, [u8; 1]) {
         let secret = SecretKey::from_bytes([user; 32]);
         let valid = secret.sign(&[user]);
@@ -300,7 +316,11 @@ mod tests {
         let small_order_point = points[usize::from(user) % points.len()];
         match kind {
             0..=5 => (secret.public(), valid, [user]),
-            6 => (PublicKey(Bytes(small_order_point)), signature_with_point(small_order_point), [user]),
+            6 => (
+                PublicKey(Bytes(small_order_point)),
+                signature_with_point(small_order_point),
+                [user],
+            ),
             7 => (secret.public(), valid, [user.wrapping_add(1)]),
             8 => (secret.public(), with_order_added(valid), [user]),
             // A valid signature whose point was replaced by one of small order.

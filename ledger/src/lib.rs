@@ -1,8 +1,9 @@
-//! The ledger: keys, payments, blocks, the Merkle tree, the set of unspent outputs, the mempool and the block tree.
+//! The ledger: keys, payments, blocks, the Merkle tree, the set of unspent outputs, the mempool and
+//! the block tree.
 //!
-//! The functions here are pure: they use neither the clock nor randomness nor the disk. (The only global state is a
-//! [count of signatures](SignatureCount) for benchmarks.) The consensus engines decide what else a chain requires
-//! of a block, such as its seal, target and time.
+//! The functions here are pure: they use neither the clock nor randomness nor the disk. (The only
+//! global state is a [count of signatures](SignatureCount) for benchmarks.) The consensus engines
+//! decide what else a chain requires of a block, such as its seal, target and time.
 
 #![no_std]
 
@@ -48,27 +49,32 @@ pub use address::{Address, ParseAddressError};
 pub use amount::{Amount, ParseAmountError};
 pub use block::{BLOCK_BYTES_MAX, Block};
 pub use certificate::{Certificate, VOTES_MAX, commit_digest};
-pub use check::{CoinView, INPUTS_MAX, OUTPUTS_MAX, check_payment, check_without_coins, payment_bytes_max};
+pub use check::{
+    CoinView, INPUTS_MAX, OUTPUTS_MAX, check_payment, check_without_coins, payment_bytes_max,
+};
 pub use coinbase::Coinbase;
 #[expect(deprecated, reason = "previous names stay available")]
 pub use compat::{
-    Batch, Connected, Inserted, Loss, Node, Outcome, Outlook, Overlay, Place, Status, WINDOW_MAX, check_alone, kernel,
-    seal, threshold,
+    Batch, Connected, Inserted, Loss, Node, Outcome, Outlook, Overlay, Place, Status, WINDOW_MAX,
+    check_alone, kernel, seal, threshold,
 };
 pub use connect_cache::ConnectedBlock;
 pub use errors::{BlockError, TxError};
 pub use evidence::{EVIDENCE_MAX, Evidence, EvidenceError};
 pub use genesis::{
-    Balance, Engine, EngineFields, FieldValue, Genesis, GenesisError, Lottery, OtherParams, PbftParams, PosParams,
-    PowParams, RETARGET_WINDOW_MAX, Retarget, RulesVersion, STAKE_BLOCK_TIME_MIN_MS, STAKE_DEPTH_MAX, UnknownRules,
-    VALIDATORS_MAX, VALIDATORS_MIN, Validator, VersionedGenesis, faulty_max, quorum,
+    Balance, Engine, EngineFields, FieldValue, Genesis, GenesisError, Lottery, OtherParams,
+    PbftParams, PosParams, PowParams, RETARGET_WINDOW_MAX, Retarget, RulesVersion,
+    STAKE_BLOCK_TIME_MIN_MS, STAKE_DEPTH_MAX, UnknownRules, VALIDATORS_MAX, VALIDATORS_MIN,
+    Validator, VersionedGenesis, faulty_max, quorum,
 };
 pub use hash::digest;
 pub use header::{Header, NextBlockLimits, Seal, SharedHeader};
 pub use ids::{BlockId, ChainId, Height, TxId};
 pub use keyfile::{KdfCost, KeyFile, KeyFileError, encrypt_key};
 pub use keys::{PublicKey, SecretKey, Signature, SignatureBatch};
-pub use mempool::{Conflict, Mempool, MempoolCoinView, MempoolLimits, RemovedPayments, Revalidated};
+pub use mempool::{
+    Conflict, Mempool, MempoolCoinView, MempoolLimits, RemovedPayments, Revalidated,
+};
 pub use orphans::Orphans;
 pub use payment::{OutPoint, Output, OutputKind, Payment, TX_BYTES_MAX, Tx, TxInput};
 pub use payment_builder::{PaymentBuilder, PaymentError, choose_coins, lock_stake, unlock_stake};
@@ -76,7 +82,8 @@ pub use rules::{LedgerParams, Rules, StakeRules};
 pub use signature_count::SignatureCount;
 pub use signature_memo::remember_valid_signatures;
 pub use stake::{
-    STAKE_HISTORY_BLOCKS, SlashedStake, StakeHistory, StoredStakeHistory, StoredStakes, stake_draw, stake_threshold,
+    STAKE_HISTORY_BLOCKS, SlashedStake, StakeHistory, StoredStakeHistory, StoredStakes, stake_draw,
+    stake_threshold,
 };
 pub use state::{Coin, Signatures, Snapshot, SnapshotUpdate, State, Undo};
 pub use target::CompactTarget;

@@ -1,12 +1,12 @@
 //! The mempool: payments that wait for a block.
 //!
-//! The first payment to spend a coin is kept. A later one that spends the same coin is rejected, whatever its fee
-//! (there is no replacement), and recorded as a double spend.
+//! The first payment to spend a coin is kept. A later one that spends the same coin is rejected,
+//! whatever its fee (there is no replacement), and recorded as a double spend.
 //!
-//! A payment may spend the outputs of unconfirmed payments, up to a limit. When the mempool is full, it evicts the
-//! payment with the lowest fee rate, together with those that depend on it. Pinned payments are never evicted, nor are
-//! those on which they depend. A peer pins the payments that it has acknowledged to its user; they leave only when they
-//! are confirmed or become invalid.
+//! A payment may spend the outputs of unconfirmed payments, up to a limit. When the mempool is
+//! full, it evicts the payment with the lowest fee rate, together with those that depend on it.
+//! Pinned payments are never evicted, nor are those on which they depend. A peer pins the payments
+//! that it has acknowledged to its user; they leave only when they are confirmed or become invalid.
 
 mod chain_update;
 mod conflicts;
@@ -22,7 +22,9 @@ use conflicts::Conflicts;
 use fee::FeeRate;
 
 use crate::check::{check_coins, check_form, check_signatures, check_signatures_batched};
-use crate::{Amount, Coin, CoinView, Height, OutPoint, OutputKind, Rules, State, Tx, TxError, TxId};
+use crate::{
+    Amount, Coin, CoinView, Height, OutPoint, OutputKind, Rules, State, Tx, TxError, TxId,
+};
 
 /// The limits of a mempool.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,7 +33,8 @@ pub struct MempoolLimits {
     pub bytes_max: usize,
     /// The maximum number of payments.
     pub payments_max: usize,
-    /// The maximum number of unconfirmed payments on which a payment may depend, directly or indirectly.
+    /// The maximum number of unconfirmed payments on which a payment may depend, directly or
+    /// indirectly.
     pub ancestors_max: usize,
     /// The maximum number of double spends that are recorded. The oldest are dropped first.
     pub conflicts_max: usize,
@@ -78,8 +81,9 @@ struct Entry {
     children: BTreeSet<TxId>,
 }
 
-/// Whether a payment is new or comes from a disconnected block. Only new payments must pay the minimum fee and respect
-/// the limits. After a reorganisation, [`Mempool::revalidate`] enforces the limits on size at the end.
+/// Whether a payment is new or comes from a disconnected block. Only new payments must pay the
+/// minimum fee and respect the limits. After a reorganisation, [`Mempool::revalidate`] enforces the
+/// limits on size at the end.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Admission {
     New,
@@ -101,14 +105,22 @@ impl Mempool {
         }
     }
 
-    /// Adds a payment if it would be valid in the next block after `state`, together with the payments in the mempool.
-    /// Returns the payments that were evicted to make room. If `pinned` is true, the payment is never evicted. If the
-    /// mempool already contains the payment, this can only pin it.
-    pub fn insert(&mut self, state: &State, rules: &Rules, tx: Tx, pinned: bool) -> Result<Vec<TxId>, TxError> {
+    /// Adds a payment if it would be valid in the next block after `state`, together with the
+    /// payments in the mempool. Returns the payments that were evicted to make room. If `pinned` is
+    /// true, the payment is never evicted. If the mempool already contains the payment, this can
+    /// only pin it.
+    pub fn insert(
+        &mut self,
+        state: &State,
+        rules: &Rules,
+        tx: Tx,
+        pinned: bool,
+    ) -> Result<Vec<TxId>, TxError> {
         self.admit(state, rules, tx, pinned, Admission::New)
     }
 
-    /// Returns the fee of a payment that [`insert`](Self::insert) would accept, or why it would not. Changes nothing.
+    /// Returns the fee of a payment that [`insert`](Self::insert) would accept, or why it would
+    /// not. Changes nothing.
     pub fn examine(&self, state: &State, rules: &Rules, tx: &Tx) -> Result<Amount, TxError> {
         if let Some(fee) = self.fee(&tx.id()) {
             return Ok(fee);
@@ -120,25 +132,28 @@ impl Mempool {
         self.find_room(tx, FeeRate::new(fee, tx.len(), self.arrivals)).map(|_| fee)
     }
 
-    /// Verifies the signatures of payments that are about to be inserted. It verifies them in batches, which takes less
-    /// than half the time of verifying them one by one. Ignores payments that [`insert`](Self::insert) would reject
-    /// before it verifies their signatures, and those whose coins are not in memory.
+    /// Verifies the signatures of payments that are about to be inserted. It verifies them in
+    /// batches, which takes less than half the time of verifying them one by one. Ignores payments
+    /// that [`insert`](Self::insert) would reject before it verifies their signatures, and those
+    /// whose coins are not in memory.
     pub fn check_signatures_ahead(&self, state: &State, rules: &Rules, payments: &[Tx]) {
         let coins = self.coin_view(state);
         let height = state.height().next();
         let needs_check = |tx: &&Tx| {
             let is_new = !tx.has_verified_signatures() && !self.contains(&tx.id());
             let is_loaded = || tx.inputs.iter().all(|input| coins.is_known(&input.coin));
-            let has_coins = || is_loaded() && check_coins(&coins, rules, tx, height, |_, _| {}).is_ok();
+            let has_coins =
+                || is_loaded() && check_coins(&coins, rules, tx, height, |_, _| {}).is_ok();
             is_new && check_form(rules, tx).is_ok() && has_coins()
         };
         let unchecked: Vec<Tx> = payments.iter().filter(needs_check).cloned().collect();
-        // The result is not needed: `insert` verifies every payment that is not marked as verified here.
+        // The result is not needed: `insert` verifies every payment that is not marked as verified
+        // here.
         let _ = check_signatures_batched(&unchecked);
     }
 
-    /// Marks the signatures of a payment in a block as verified if the mempool contains the same payment with the same
-    /// signatures.
+    /// Marks the signatures of a payment in a block as verified if the mempool contains the same
+    /// payment with the same signatures.
     pub fn mark_verified(&self, payments: &[Tx]) {
         for tx in payments.iter().filter(|tx| !tx.has_verified_signatures()) {
             if self.get(&tx.id()) == Some(tx) {
@@ -172,7 +187,8 @@ impl Mempool {
         self.spenders.get(coin).copied()
     }
 
-    /// Returns the ids of all payments, highest fee rate first. Payments with equal fee rates are in order of arrival.
+    /// Returns the ids of all payments, highest fee rate first. Payments with equal fee rates are
+    /// in order of arrival.
     pub fn ids(&self) -> impl Iterator<Item = TxId> + '_ {
         self.by_fee_rate.values().copied()
     }
@@ -208,21 +224,32 @@ impl Mempool {
     }
 
     /// Asserts the invariants:
-    /// 1. The indexes contain exactly the payments in the mempool, and `bytes` is their total length.
+    /// 1. The indexes contain exactly the payments in the mempool, and `bytes` is their total
+    ///    length.
     /// 2. No two payments spend the same coin.
     /// 3. Parents and children refer to each other, and a child spends an output of its parent.
-    /// 4. A payment is protected if and only if it is pinned or has a protected child. All others can be evicted.
+    /// 4. A payment is protected if and only if it is pinned or has a protected child. All others
+    ///    can be evicted.
     /// 5. The number of recorded double spends is within its limit.
     pub fn check(&self) {
-        assert!(self.by_fee_rate.len() == self.entries.len(), "the index by fee rate must contain every payment once");
+        assert!(
+            self.by_fee_rate.len() == self.entries.len(),
+            "the index by fee rate must contain every payment once"
+        );
         let bytes: usize = self.entries.values().map(|entry| entry.tx.len()).sum();
         assert!(bytes == self.bytes, "`bytes` must be the total length of the payments");
         let inputs: usize = self.entries.values().map(|entry| entry.tx.inputs.len()).sum();
         assert!(inputs == self.spenders.len(), "no two payments may spend the same coin");
         for (id, entry) in &self.entries {
-            assert!(self.by_fee_rate.get(&entry.rate) == Some(id), "the index by fee rate must have the payment's id");
+            assert!(
+                self.by_fee_rate.get(&entry.rate) == Some(id),
+                "the index by fee rate must have the payment's id"
+            );
             for input in &entry.tx.inputs {
-                assert!(self.spenders.get(&input.coin) == Some(id), "`spenders` must have the payment's id");
+                assert!(
+                    self.spenders.get(&input.coin) == Some(id),
+                    "`spenders` must have the payment's id"
+                );
                 let is_parent = entry.parents.contains(&input.coin.tx);
                 assert!(
                     is_parent == self.contains(&input.coin.tx),
@@ -230,12 +257,16 @@ impl Mempool {
                 );
             }
             for parent in &entry.parents {
-                assert!(self.entry(parent).children.contains(id), "a parent must refer to its child");
+                assert!(
+                    self.entry(parent).children.contains(id),
+                    "a parent must refer to its child"
+                );
             }
             for child in &entry.children {
                 assert!(self.entry(child).parents.contains(id), "a child must refer to its parent");
             }
-            let is_protected = entry.pinned || entry.children.iter().any(|child| self.entry(child).protected);
+            let is_protected =
+                entry.pinned || entry.children.iter().any(|child| self.entry(child).protected);
             assert!(
                 is_protected == entry.protected,
                 "a payment must be protected if and only if it is pinned or has a protected child"
@@ -245,7 +276,10 @@ impl Mempool {
                 "a payment must be evictable if and only if it is not protected"
             );
         }
-        assert!(self.conflicts.iter().count() <= self.limits.conflicts_max, "too many double spends are recorded");
+        assert!(
+            self.conflicts.iter().count() <= self.limits.conflicts_max,
+            "too many double spends are recorded"
+        );
     }
 
     fn admit(
@@ -263,8 +297,8 @@ impl Mempool {
             }
             return Ok(Vec::new());
         }
-        // Signatures are verified before the search for conflicts, so that only payments signed by the owner are
-        // recorded as double spends.
+        // Signatures are verified before the search for conflicts, so that only payments signed by
+        // the owner are recorded as double spends.
         let (fee, spent_stakes) = self.check_payment(state, rules, &tx, admission)?;
         if let Some((coin, kept)) = self.first_conflict(&tx) {
             self.conflicts.push(Conflict { coin, kept, seen: tx });
@@ -283,8 +317,8 @@ impl Mempool {
         Ok(evicted)
     }
 
-    /// Checks a payment without regard to others that spend the same coins. Returns its fee and the staked coins that it
-    /// spends.
+    /// Checks a payment without regard to others that spend the same coins. Returns its fee and the
+    /// staked coins that it spends.
     fn check_payment(
         &self,
         state: &State,
@@ -299,7 +333,8 @@ impl Mempool {
                 spent_stakes.push(outpoint);
             }
         };
-        let fee = check_coins(&self.coin_view(state), rules, tx, state.height().next(), record_stake)?;
+        let fee =
+            check_coins(&self.coin_view(state), rules, tx, state.height().next(), record_stake)?;
         if admission == Admission::New && fee < rules.params.fee_min {
             return Err(TxError::FeeTooLow { expected: rules.params.fee_min, got: fee });
         }
@@ -307,8 +342,8 @@ impl Mempool {
         Ok((fee, spent_stakes))
     }
 
-    /// Evicts payments with a lower fee rate until `tx` fits. If that is not possible, evicts nothing and returns an
-    /// error.
+    /// Evicts payments with a lower fee rate until `tx` fits. If that is not possible, evicts
+    /// nothing and returns an error.
     fn make_room(&mut self, tx: &Tx, rate: FeeRate) -> Result<Vec<TxId>, TxError> {
         let evicted = self.find_room(tx, rate)?;
         for payment in &evicted {
@@ -321,25 +356,32 @@ impl Mempool {
     fn find_room(&self, tx: &Tx, rate: FeeRate) -> Result<Vec<TxId>, TxError> {
         let ancestors = self.ancestors(tx)?;
         // `FeeRate` sorts higher rates first, so the greater of two has the lower rate.
-        let evicted = self.payments_to_evict(tx.len(), |other, id| other > &rate && !ancestors.contains(id));
+        let evicted =
+            self.payments_to_evict(tx.len(), |other, id| other > &rate && !ancestors.contains(id));
         evicted.ok_or(TxError::Full { got: rate.fee(), bytes: tx.len() })
     }
 
-    /// Returns the payments to evict so that a payment of `bytes` bytes fits: lowest fee rate first, each with its
-    /// descendants.
+    /// Returns the payments to evict so that a payment of `bytes` bytes fits: lowest fee rate
+    /// first, each with its descendants.
     /// Returns `None` if evicting all that satisfy `may_evict` is not enough.
-    fn payments_to_evict(&self, bytes: usize, may_evict: impl Fn(&FeeRate, &TxId) -> bool) -> Option<Vec<TxId>> {
+    fn payments_to_evict(
+        &self,
+        bytes: usize,
+        may_evict: impl Fn(&FeeRate, &TxId) -> bool,
+    ) -> Option<Vec<TxId>> {
         let mut evicted = Vec::new();
         let mut chosen = BTreeSet::new();
         let mut bytes_left = self.bytes;
         let mut candidates = self.evictable.iter().rev();
         loop {
             let count = self.len() - evicted.len();
-            let fits = bytes_left.saturating_add(bytes) <= self.limits.bytes_max && count < self.limits.payments_max;
+            let fits = bytes_left.saturating_add(bytes) <= self.limits.bytes_max
+                && count < self.limits.payments_max;
             if fits {
                 return Some(evicted);
             }
-            let (_, id) = candidates.find(|(rate, id)| may_evict(rate, id) && !chosen.contains(*id))?;
+            let (_, id) =
+                candidates.find(|(rate, id)| may_evict(rate, id) && !chosen.contains(*id))?;
             for payment in self.with_descendants(*id) {
                 if chosen.insert(payment) {
                     bytes_left -= self.entry(&payment).tx.len();
@@ -361,7 +403,10 @@ impl Mempool {
                 continue;
             }
             if found.len() > self.limits.ancestors_max {
-                return Err(TxError::Ancestors { expected: self.limits.ancestors_max, got: found.len() });
+                return Err(TxError::Ancestors {
+                    expected: self.limits.ancestors_max,
+                    got: found.len(),
+                });
             }
             stack.extend(&self.entry(&id).parents);
         }
@@ -385,8 +430,8 @@ impl Mempool {
         tx.inputs.iter().find_map(|input| Some((input.coin, self.spender(&input.coin)?)))
     }
 
-    /// Adds a payment to the indexes. If it comes from a disconnected block, its children may be in the mempool
-    /// already.
+    /// Adds a payment to the indexes. If it comes from a disconnected block, its children may be in
+    /// the mempool already.
     fn add_entry(&mut self, id: TxId, tx: Tx, rate: FeeRate, spent_stakes: Vec<OutPoint>) {
         let mut parents = BTreeSet::new();
         for input in &tx.inputs {
@@ -397,14 +442,18 @@ impl Mempool {
             }
         }
         let outputs = OutPoint { tx: id, index: 0 }..=OutPoint { tx: id, index: u32::MAX };
-        let children: BTreeSet<TxId> = self.spenders.range(outputs).map(|(_, child)| *child).collect();
+        let children: BTreeSet<TxId> =
+            self.spenders.range(outputs).map(|(_, child)| *child).collect();
         for child in &children {
             self.entry_mut(child).parents.insert(id);
         }
         self.bytes += tx.len();
         self.by_fee_rate.insert(rate, id);
         self.evictable.insert(rate, id);
-        self.entries.insert(id, Entry { tx, rate, pinned: false, protected: false, spent_stakes, parents, children });
+        self.entries.insert(
+            id,
+            Entry { tx, rate, pinned: false, protected: false, spent_stakes, parents, children },
+        );
         self.update_protection(id);
     }
 
@@ -437,7 +486,8 @@ impl Mempool {
         let mut stack = alloc::vec![id];
         while let Some(id) = stack.pop() {
             let entry = self.entry(&id);
-            let is_protected = entry.pinned || entry.children.iter().any(|child| self.entry(child).protected);
+            let is_protected =
+                entry.pinned || entry.children.iter().any(|child| self.entry(child).protected);
             if is_protected == entry.protected {
                 continue;
             }
@@ -461,8 +511,8 @@ impl Mempool {
     }
 }
 
-/// A view of the coins in a state and of the outputs that payments in a mempool create. It includes coins that these
-/// payments spend; [`Mempool::spender`] tells which are spent.
+/// A view of the coins in a state and of the outputs that payments in a mempool create. It includes
+/// coins that these payments spend; [`Mempool::spender`] tells which are spent.
 #[derive(Clone, Copy, Debug)]
 pub struct MempoolCoinView<'a> {
     pool: &'a Mempool,
@@ -483,7 +533,8 @@ impl CoinView for MempoolCoinView<'_> {
 }
 
 impl MempoolCoinView<'_> {
-    /// Returns whether memory tells if the coin exists. Outputs of unconfirmed payments are not on disk.
+    /// Returns whether memory tells if the coin exists. Outputs of unconfirmed payments are not on
+    /// disk.
     fn is_known(&self, outpoint: &OutPoint) -> bool {
         self.state.is_loaded(outpoint) || self.pool.contains(&outpoint.tx)
     }

@@ -1,8 +1,9 @@
 //! The Merkle tree of a block's transactions, and proofs that a transaction is in the tree.
 //!
-//! No two lists of leaves have the same root: leaves, inner nodes and the root are hashed with different tags, the root
-//! includes the number of leaves, and a node without a sibling moves up a level unchanged. (Bitcoin hashes such a node
-//! with a copy of itself, so that two lists can have the same root: CVE-2012-2459.)
+//! No two lists of leaves have the same root: leaves, inner nodes and the root are hashed with
+//! different tags, the root includes the number of leaves, and a node without a sibling moves up a
+//! level unchanged. (Bitcoin hashes such a node with a copy of itself, so that two lists can have
+//! the same root: CVE-2012-2459.)
 
 use alloc::vec::Vec;
 
@@ -26,8 +27,8 @@ pub struct Proof {
     pub index: u64,
     /// The number of leaves in the tree.
     pub leaves: u64,
-    /// The siblings of the nodes on the path from the leaf to the root. A level where the node has no sibling is left
-    /// out.
+    /// The siblings of the nodes on the path from the leaf to the root. A level where the node has
+    /// no sibling is left out.
     pub siblings: Vec<Bytes<32>>,
 }
 
@@ -57,7 +58,11 @@ impl Proof {
         while width > 1 {
             if position ^ 1 < width {
                 let Some(sibling) = siblings.next() else { return false };
-                hash = if position % 2 == 0 { hash_node(&hash, sibling) } else { hash_node(sibling, &hash) };
+                hash = if position % 2 == 0 {
+                    hash_node(&hash, sibling)
+                } else {
+                    hash_node(sibling, &hash)
+                };
             }
             position /= 2;
             width = width.div_ceil(2);
@@ -118,11 +123,19 @@ mod tests {
     fn check_modified_proofs(proof: &Proof, leaf: &Bytes<32>, root: &Bytes<32>) {
         for index in 0..=proof.leaves {
             let modified = Proof { index, ..proof.clone() };
-            assert_eq!(modified.verify(leaf, root), index == proof.index, "index {index} for {proof:?}");
+            assert_eq!(
+                modified.verify(leaf, root),
+                index == proof.index,
+                "index {index} for {proof:?}"
+            );
         }
         for leaves in 0..=proof.leaves + 2 {
             let modified = Proof { leaves, ..proof.clone() };
-            assert_eq!(modified.verify(leaf, root), leaves == proof.leaves, "{leaves} leaves for {proof:?}");
+            assert_eq!(
+                modified.verify(leaf, root),
+                leaves == proof.leaves,
+                "{leaves} leaves for {proof:?}"
+            );
         }
         for position in 0..proof.siblings.len() {
             let mut modified = proof.clone();
@@ -157,6 +170,9 @@ mod tests {
     #[test]
     fn a_node_without_a_sibling_moves_up_unchanged() {
         let [first, second, third] = [Bytes([0; 32]), Bytes([1; 32]), Bytes([2; 32])];
-        assert_eq!(root(&[first, second, third]), hash_root(3, &hash_node(&hash_node(&first, &second), &third)));
+        assert_eq!(
+            root(&[first, second, third]),
+            hash_root(3, &hash_node(&hash_node(&first, &second), &third))
+        );
     }
 }

@@ -1,14 +1,16 @@
 //! Orphan blocks: blocks that arrived before their parents.
 //!
-//! The pool identifies blocks by id. Callers must verify a block's Merkle root before they insert it. Otherwise a block
-//! with wrong content could take the place of the valid block with the same header.
+//! The pool identifies blocks by id. Callers must verify a block's Merkle root before they insert
+//! it. Otherwise a block with wrong content could take the place of the valid block with the same
+//! header.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use crate::{Block, BlockId};
 
-/// A bounded pool of blocks whose parents are unknown. When it is full, the oldest blocks are evicted.
+/// A bounded pool of blocks whose parents are unknown. When it is full, the oldest blocks are
+/// evicted.
 #[derive(Clone, Debug)]
 pub struct Orphans {
     blocks_max: usize,
@@ -20,7 +22,8 @@ pub struct Orphans {
     by_arrival: BTreeMap<u64, Block>,
     /// The arrival number of each block.
     by_id: BTreeMap<BlockId, u64>,
-    /// The children of each parent. The key consists of the parent's id and the child's arrival number.
+    /// The children of each parent. The key consists of the parent's id and the child's arrival
+    /// number.
     by_parent: BTreeMap<(BlockId, u64), BlockId>,
 }
 
@@ -38,8 +41,8 @@ impl Orphans {
         }
     }
 
-    /// Adds a block, unless the pool contains it. Returns the blocks that were evicted. If `block` alone exceeds the
-    /// bounds, it is one of them.
+    /// Adds a block, unless the pool contains it. Returns the blocks that were evicted. If `block`
+    /// alone exceeds the bounds, it is one of them.
     pub fn insert(&mut self, block: Block) -> Vec<Block> {
         let id = block.id();
         if self.by_id.contains_key(&id) {
@@ -70,11 +73,12 @@ impl Orphans {
         self.by_id.contains_key(id)
     }
 
-    /// Returns the closest ancestor of `id` that is not in the pool: the block to request next. Returns `None` if the
-    /// pool does not contain `id`.
+    /// Returns the closest ancestor of `id` that is not in the pool: the block to request next.
+    /// Returns `None` if the pool does not contain `id`.
     pub fn missing_ancestor(&self, id: &BlockId) -> Option<BlockId> {
         let mut block = self.get(id)?;
-        // The loop ends because a block contains the hash of its parent, so a chain of parents has no cycle.
+        // The loop ends because a block contains the hash of its parent, so a chain of parents has
+        // no cycle.
         while let Some(parent) = self.get(&block.header().parent) {
             block = parent;
         }
@@ -101,7 +105,9 @@ impl Orphans {
     }
 
     fn children(&self, parent: &BlockId) -> impl Iterator<Item = (u64, BlockId)> + '_ {
-        self.by_parent.range((*parent, 0)..=(*parent, u64::MAX)).map(|(&(_, arrival), &id)| (arrival, id))
+        self.by_parent
+            .range((*parent, 0)..=(*parent, u64::MAX))
+            .map(|(&(_, arrival), &id)| (arrival, id))
     }
 
     fn remove(&mut self, arrival: u64) -> Option<Block> {
@@ -122,7 +128,8 @@ mod tests {
     use super::*;
     use crate::testing;
 
-    /// Returns a block whose parent has an id of 32 bytes `parent`. The value of `draw` makes the block unique.
+    /// Returns a block whose parent has an id of 32 bytes `parent`. The value of `draw` makes the
+    /// block unique.
     fn block(parent: u8, draw: u64) -> Block {
         let (rules, state) = testing::chain();
         let template = testing::block(&rules, &state, 1, 50, vec![]);
@@ -164,7 +171,11 @@ mod tests {
         for (blocks_max, bytes_max) in [(2, 10_000), (10, 2 * bytes)] {
             let mut orphans = Orphans::new(blocks_max, bytes_max);
             assert_eq!(orphans.insert(blocks[0].clone()), []);
-            assert_eq!(orphans.insert(blocks[1].clone()), [], "a pool that is exactly full must not evict blocks");
+            assert_eq!(
+                orphans.insert(blocks[1].clone()),
+                [],
+                "a pool that is exactly full must not evict blocks"
+            );
             assert_eq!(orphans.insert(blocks[2].clone()), [blocks[0].clone()]);
             assert!(!orphans.contains(&blocks[0].id()));
             assert_eq!(orphans.len(), 2);

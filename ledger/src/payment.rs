@@ -1,5 +1,5 @@
-//! Payments: transactions that spend coins (unspent outputs) and create new ones. [`Tx`] is a shared, immutable
-//! payment.
+//! Payments: transactions that spend coins (unspent outputs) and create new ones. [`Tx`] is a
+//! shared, immutable payment.
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -16,8 +16,8 @@ use synod_machine::{Bytes, Wire, wire};
 
 use crate::{Address, Amount, ChainId, PublicKey, Signature, TxId, digest};
 
-/// The longest encoding of a payment, in bytes. Bitcoin Core relays transactions up to about the same size, 100,000
-/// virtual bytes (`MAX_STANDARD_TX_WEIGHT`).
+/// The longest encoding of a payment, in bytes. Bitcoin Core relays transactions up to about the
+/// same size, 100,000 virtual bytes (`MAX_STANDARD_TX_WEIGHT`).
 pub const TX_BYTES_MAX: usize = 100 * 1024;
 
 /// The identifier of a transaction output, and thereby of the coin that it creates.
@@ -30,7 +30,8 @@ pub struct OutPoint {
 }
 
 impl Hash for OutPoint {
-    /// Hashes only eight bytes of the transaction id. They are enough because the id is a hash itself.
+    /// Hashes only eight bytes of the transaction id. They are enough because the id is a hash
+    /// itself.
     fn hash<H: Hasher>(&self, state: &mut H) {
         let mut first = [0; 8];
         first.copy_from_slice(&self.tx.0.0[..8]);
@@ -56,17 +57,19 @@ pub struct Output {
     pub kind: OutputKind,
 }
 
-/// Whether an output is freely spendable, staked or unbonding. Only proof-of-stake chains have staked and unbonding
-/// ones.
+/// Whether an output is freely spendable, staked or unbonding. Only proof-of-stake chains have
+/// staked and unbonding ones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum OutputKind {
     /// Freely spendable.
     #[default]
     Plain,
-    /// Locked as stake, with which the owner can produce blocks. It can only be staked again or start to unbond.
+    /// Locked as stake, with which the owner can produce blocks. It can only be staked again or
+    /// start to unbond.
     Stake,
-    /// Unlocked stake. It becomes spendable after the unbonding period and can be slashed until then.
+    /// Unlocked stake. It becomes spendable after the unbonding period and can be slashed until
+    /// then.
     Unbonding,
 }
 
@@ -110,8 +113,8 @@ pub struct Payment {
 }
 
 impl Payment {
-    /// Computes the payment's id: the digest of all fields except the signatures. The owner of each spent coin signs
-    /// the 32 bytes of the id. [`Tx::id`] computes the id only once.
+    /// Computes the payment's id: the digest of all fields except the signatures. The owner of each
+    /// spent coin signs the 32 bytes of the id. [`Tx::id`] computes the id only once.
     pub fn digest(&self) -> TxId {
         TxId(digest("payment", &(self.chain, Unsigned(&self.inputs), &self.outputs)))
     }
@@ -126,10 +129,11 @@ impl Serialize for Unsigned<'_> {
     }
 }
 
-/// A shared, immutable payment. A clone only increments a reference count. On the wire it is a [`Payment`].
+/// A shared, immutable payment. A clone only increments a reference count. On the wire it is a
+/// [`Payment`].
 ///
-/// The id, the Merkle leaf and the encoded length are computed at most once, and valid signatures are verified only
-/// once, for all clones together.
+/// The id, the Merkle leaf and the encoded length are computed at most once, and valid signatures
+/// are verified only once, for all clones together.
 #[derive(Clone)]
 pub struct Tx(Arc<Shared>);
 
@@ -152,8 +156,8 @@ impl Tx {
         *self.0.leaf.get_or_init(|| Box::new(digest("payment leaf", &self.0.payment)))
     }
 
-    /// Returns the hash of all fields, including the signatures. It tells apart payments that have the same id but
-    /// different signatures. It equals the Merkle leaf.
+    /// Returns the hash of all fields, including the signatures. It tells apart payments that have
+    /// the same id but different signatures. It equals the Merkle leaf.
     pub fn fingerprint(&self) -> Bytes<32> {
         self.leaf()
     }
@@ -161,17 +165,23 @@ impl Tx {
     /// Returns the length of the encoding, in bytes.
     #[expect(clippy::len_without_is_empty, reason = "an encoding is never empty")]
     pub fn len(&self) -> usize {
-        let compute = || NonZeroUsize::new(wire::encoded_len(&self.0.payment)).expect("an encoding is never empty");
+        let compute = || {
+            NonZeroUsize::new(wire::encoded_len(&self.0.payment))
+                .expect("an encoding is never empty")
+        };
         self.0.len.get_or_init(compute).get()
     }
 
     /// Returns the outputs that the payment creates, in order, each with its outpoint.
     pub fn created_outputs(&self) -> impl Iterator<Item = (OutPoint, Output)> + '_ {
         let tx = self.id();
-        (0..).zip(&self.0.payment.outputs).map(move |(index, output)| (OutPoint { tx, index }, *output))
+        (0..)
+            .zip(&self.0.payment.outputs)
+            .map(move |(index, output)| (OutPoint { tx, index }, *output))
     }
 
-    /// Returns whether all signatures are known to be valid because this or another clone has verified them.
+    /// Returns whether all signatures are known to be valid because this or another clone has
+    /// verified them.
     pub(crate) fn has_verified_signatures(&self) -> bool {
         self.0.signatures_verified.load(Ordering::Relaxed)
     }

@@ -4,8 +4,8 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 
 use crate::{
-    Address, Amount, ChainId, Coin, INPUTS_MAX, OUTPUTS_MAX, OutPoint, Output, OutputKind, Payment, SecretKey,
-    Signature, Tx, TxInput,
+    Address, Amount, ChainId, Coin, INPUTS_MAX, OUTPUTS_MAX, OutPoint, Output, OutputKind, Payment,
+    SecretKey, Signature, Tx, TxInput,
 };
 
 /// Why a payment could not be built.
@@ -36,7 +36,9 @@ pub enum PaymentError {
     #[error("the sum of the amounts exceeds the maximum of {} coins", Amount::MAX)]
     Overflow,
     /// The payment needs too many coins.
-    #[error("needs {got} coins, but a payment can spend at most {expected}; combine small coins first")]
+    #[error(
+        "needs {got} coins, but a payment can spend at most {expected}; combine small coins first"
+    )]
     TooManyInputs {
         /// The maximum number of inputs of a payment.
         expected: usize,
@@ -56,16 +58,23 @@ pub enum PaymentError {
     ZeroOutput,
 }
 
-/// Chooses coins that are together worth at least `needed`: the largest first, and equal ones in the order of their
-/// outpoints. Ignores staked coins, but does not check whether the other coins are mature.
+/// Chooses coins that are together worth at least `needed`: the largest first, and equal ones in
+/// the order of their outpoints. Ignores staked coins, but does not check whether the other coins
+/// are mature.
 ///
 /// Spending the largest coins first keeps the payment short.
-pub fn choose_coins(coins: &[(OutPoint, Coin)], needed: Amount) -> Result<Vec<(OutPoint, Coin)>, PaymentError> {
+pub fn choose_coins(
+    coins: &[(OutPoint, Coin)],
+    needed: Amount,
+) -> Result<Vec<(OutPoint, Coin)>, PaymentError> {
     let is_not_staked = |(_, coin): &&(OutPoint, Coin)| coin.output.kind != OutputKind::Stake;
     choose_largest(coins.iter().filter(is_not_staked).copied().collect(), needed)
 }
 
-fn choose_largest(mut coins: Vec<(OutPoint, Coin)>, needed: Amount) -> Result<Vec<(OutPoint, Coin)>, PaymentError> {
+fn choose_largest(
+    mut coins: Vec<(OutPoint, Coin)>,
+    needed: Amount,
+) -> Result<Vec<(OutPoint, Coin)>, PaymentError> {
     coins.sort_unstable_by_key(|(outpoint, coin)| (Reverse(coin.output.amount), *outpoint));
     let mut got = Amount::ZERO;
     let mut count = 0;
@@ -86,7 +95,8 @@ fn choose_largest(mut coins: Vec<(OutPoint, Coin)>, needed: Amount) -> Result<Ve
     Ok(coins)
 }
 
-/// Builds a payment that locks `amount` as stake of `owner`. `coins` are the spendable coins of `owner`.
+/// Builds a payment that locks `amount` as stake of `owner`. `coins` are the spendable coins of
+/// `owner`.
 pub fn lock_stake(
     chain: ChainId,
     coins: &[(OutPoint, Coin)],
@@ -102,9 +112,9 @@ pub fn lock_stake(
     builder.lock(owner.address(), amount).fee(fee).build(owner.address())
 }
 
-/// Builds a payment that starts to unlock `amount` of the stake of `owner`. `coins` are the spendable coins and the
-/// stake of `owner`. Spendable coins pay the fee. If the spent stake is worth more than `amount`, the rest is staked
-/// again.
+/// Builds a payment that starts to unlock `amount` of the stake of `owner`. `coins` are the
+/// spendable coins and the stake of `owner`. Spendable coins pay the fee. If the spent stake is
+/// worth more than `amount`, the rest is staked again.
 pub fn unlock_stake(
     chain: ChainId,
     coins: &[(OutPoint, Coin)],
@@ -115,7 +125,8 @@ pub fn unlock_stake(
     let locked: Vec<(OutPoint, Coin)> =
         coins.iter().filter(|(_, coin)| coin.output.kind == OutputKind::Stake).copied().collect();
     let stakes = choose_largest(locked, amount)?;
-    let taken = Amount::checked_sum(stakes.iter().map(|(_, coin)| coin.output.amount)).ok_or(PaymentError::Overflow)?;
+    let taken = Amount::checked_sum(stakes.iter().map(|(_, coin)| coin.output.amount))
+        .ok_or(PaymentError::Overflow)?;
     let rest = taken.checked_sub(amount).expect("the chosen stake covers the amount");
     let mut builder = PaymentBuilder::new(chain);
     for (outpoint, coin) in stakes.into_iter().chain(choose_coins(coins, fee)?) {
@@ -164,7 +175,8 @@ impl<'a> PaymentBuilder<'a> {
         self
     }
 
-    /// Adds an output that starts to unlock `amount` of the spent stake. All spent coins must belong to `owner`.
+    /// Adds an output that starts to unlock `amount` of the spent stake. All spent coins must
+    /// belong to `owner`.
     ///
     /// The rest of the spent stake must be locked again, and other coins must pay the fee.
     #[must_use]
@@ -180,13 +192,15 @@ impl<'a> PaymentBuilder<'a> {
         self
     }
 
-    /// Builds and signs the payment. If the coins are worth more than the outputs and the fee, the difference is paid
-    /// to the address `change`.
+    /// Builds and signs the payment. If the coins are worth more than the outputs and the fee, the
+    /// difference is paid to the address `change`.
     pub fn build(mut self, change: Address) -> Result<Tx, PaymentError> {
-        let available = Amount::checked_sum(self.coins.iter().map(|(_, coin, _)| coin.output.amount));
+        let available =
+            Amount::checked_sum(self.coins.iter().map(|(_, coin, _)| coin.output.amount));
         let available = available.ok_or(PaymentError::Overflow)?;
         let paid = Amount::checked_sum(self.outputs.iter().map(|output| output.amount));
-        let needed = paid.and_then(|paid| paid.checked_add(self.fee)).ok_or(PaymentError::Overflow)?;
+        let needed =
+            paid.and_then(|paid| paid.checked_add(self.fee)).ok_or(PaymentError::Overflow)?;
         let insufficient = PaymentError::InsufficientFunds { expected: needed, got: available };
         let remainder = available.checked_sub(needed).ok_or(insufficient)?;
         if remainder > Amount::ZERO {
@@ -215,10 +229,16 @@ impl<'a> PaymentBuilder<'a> {
             }
         }
         if self.coins.len() > INPUTS_MAX {
-            return Err(PaymentError::TooManyInputs { expected: INPUTS_MAX, got: self.coins.len() });
+            return Err(PaymentError::TooManyInputs {
+                expected: INPUTS_MAX,
+                got: self.coins.len(),
+            });
         }
         if self.outputs.len() > OUTPUTS_MAX {
-            return Err(PaymentError::TooManyOutputs { expected: OUTPUTS_MAX, got: self.outputs.len() });
+            return Err(PaymentError::TooManyOutputs {
+                expected: OUTPUTS_MAX,
+                got: self.outputs.len(),
+            });
         }
         if self.outputs.is_empty() {
             return Err(PaymentError::NoOutput);
@@ -256,11 +276,16 @@ mod tests {
     #[test]
     fn change_is_paid_only_if_the_coins_exceed_the_outputs_and_the_fee() {
         let (rules, state) = chain();
-        let builder = spend_first_coin(&state, static_key()).pay(address(2), Amount(60)).fee(Amount(5));
+        let builder =
+            spend_first_coin(&state, static_key()).pay(address(2), Amount(60)).fee(Amount(5));
         let tx = builder.clone().build(address(1)).expect("the coin of 100 suffices");
         assert_eq!(amounts(&tx), [60, 35]);
         assert_eq!(check_payment(&state, &rules, &tx, Height(1)), Ok(Amount(5)));
-        let tx = builder.clone().pay(address(3), Amount(35)).build(address(1)).expect("the coin of 100 suffices");
+        let tx = builder
+            .clone()
+            .pay(address(3), Amount(35))
+            .build(address(1))
+            .expect("the coin of 100 suffices");
         assert_eq!(amounts(&tx), [60, 35]);
         assert_eq!(tx.outputs[1].to, address(3));
         let error = PaymentError::InsufficientFunds { expected: Amount(101), got: Amount(100) };
@@ -271,12 +296,17 @@ mod tests {
     fn each_invalid_payment_is_rejected_with_its_own_error() {
         let (rules, state) = chain();
         let builder = spend_first_coin(&state, static_key());
-        let error_of = |builder: PaymentBuilder<'_>| builder.build(address(1)).expect_err("the payment is not valid");
+        let error_of = |builder: PaymentBuilder<'_>| {
+            builder.build(address(1)).expect_err("the payment is not valid")
+        };
         assert_eq!(
             error_of(builder.clone().pay(address(2), Amount::MAX).pay(address(2), Amount(1))),
             PaymentError::Overflow
         );
-        assert_eq!(error_of(builder.clone().pay(address(2), Amount(1)).fee(Amount::MAX)), PaymentError::Overflow);
+        assert_eq!(
+            error_of(builder.clone().pay(address(2), Amount(1)).fee(Amount::MAX)),
+            PaymentError::Overflow
+        );
         assert_eq!(error_of(builder.clone().pay(address(2), Amount(0))), PaymentError::ZeroOutput);
         assert_eq!(error_of(builder.clone().fee(Amount(100))), PaymentError::NoOutput);
         let (outpoint, coin) = coin(&state, 2, 0);
@@ -290,14 +320,20 @@ mod tests {
                 static_key(),
             );
         }
-        assert_eq!(error_of(too_many_inputs), PaymentError::TooManyInputs { expected: 512, got: 513 });
+        assert_eq!(
+            error_of(too_many_inputs),
+            PaymentError::TooManyInputs { expected: 512, got: 513 }
+        );
         let large = Coin { output: crate::testing::output(1, 3_000), ..coin };
         let mut too_many_outputs = builder.spend(outpoint, large, static_key());
         for _ in 0..2_048 {
             too_many_outputs = too_many_outputs.pay(address(2), Amount(1));
         }
         // The change is one more output.
-        assert_eq!(error_of(too_many_outputs), PaymentError::TooManyOutputs { expected: 2_048, got: 2_049 });
+        assert_eq!(
+            error_of(too_many_outputs),
+            PaymentError::TooManyOutputs { expected: 2_048, got: 2_049 }
+        );
     }
 
     #[test]
@@ -309,20 +345,34 @@ mod tests {
             tx.outputs.iter().map(|output| (output.kind, output.amount.0)).collect()
         };
         let checked = |tx: &Tx| check_payment(&state, &rules, tx, Height(1));
-        let lock = lock_stake(rules.chain, &coins, &owner, Amount(100), Amount(5)).expect("600 are spendable");
+        let lock = lock_stake(rules.chain, &coins, &owner, Amount(100), Amount(5))
+            .expect("600 are spendable");
         assert_eq!(kinds(&lock), [(OutputKind::Stake, 100), (OutputKind::Plain, 15)]);
         assert_eq!(checked(&lock), Ok(Amount(5)));
-        let unlock = unlock_stake(rules.chain, &coins, &owner, Amount(150), Amount(5)).expect("400 are staked");
-        let expected = [(OutputKind::Unbonding, 150), (OutputKind::Stake, 250), (OutputKind::Plain, 55)];
+        let unlock = unlock_stake(rules.chain, &coins, &owner, Amount(150), Amount(5))
+            .expect("400 are staked");
+        let expected =
+            [(OutputKind::Unbonding, 150), (OutputKind::Stake, 250), (OutputKind::Plain, 55)];
         assert_eq!(kinds(&unlock), expected);
         assert_eq!(checked(&unlock), Ok(Amount(5)));
-        let all = unlock_stake(rules.chain, &coins, &owner, Amount(400), Amount::ZERO).expect("400 are staked");
+        let all = unlock_stake(rules.chain, &coins, &owner, Amount(400), Amount::ZERO)
+            .expect("400 are staked");
         assert_eq!(kinds(&all), [(OutputKind::Unbonding, 400)]);
-        let insufficient =
-            |expected, got| Err(PaymentError::InsufficientFunds { expected: Amount(expected), got: Amount(got) });
-        assert_eq!(lock_stake(rules.chain, &coins, &owner, Amount(600), Amount(1)), insufficient(601, 600));
-        assert_eq!(unlock_stake(rules.chain, &coins, &owner, Amount(401), Amount(1)), insufficient(401, 400));
-        assert_eq!(unlock_stake(rules.chain, &coins, &owner, Amount(1), Amount(601)), insufficient(601, 600));
+        let insufficient = |expected, got| {
+            Err(PaymentError::InsufficientFunds { expected: Amount(expected), got: Amount(got) })
+        };
+        assert_eq!(
+            lock_stake(rules.chain, &coins, &owner, Amount(600), Amount(1)),
+            insufficient(601, 600)
+        );
+        assert_eq!(
+            unlock_stake(rules.chain, &coins, &owner, Amount(401), Amount(1)),
+            insufficient(401, 400)
+        );
+        assert_eq!(
+            unlock_stake(rules.chain, &coins, &owner, Amount(1), Amount(601)),
+            insufficient(601, 600)
+        );
         assert!(
             choose_coins(&coins, Amount(1))
                 .expect("600 are spendable")
@@ -336,7 +386,10 @@ mod tests {
         let (_, state) = chain();
         let coin_with = |index: u32, amount: u64| {
             let (outpoint, coin) = coin(&state, 1, 0);
-            (OutPoint { index, ..outpoint }, Coin { output: crate::testing::output(1, amount), ..coin })
+            (
+                OutPoint { index, ..outpoint },
+                Coin { output: crate::testing::output(1, amount), ..coin },
+            )
         };
         let coins = vec![coin_with(3, 5), coin_with(1, 7), coin_with(2, 5), coin_with(0, 1)];
         let chosen = |needed| choose_coins(&coins, Amount(needed));
@@ -344,7 +397,10 @@ mod tests {
         assert_eq!(chosen(7), Ok(vec![coin_with(1, 7)]));
         assert_eq!(chosen(8), Ok(vec![coin_with(1, 7), coin_with(2, 5)]));
         assert_eq!(chosen(18).map(|coins| coins.len()), Ok(4));
-        assert_eq!(chosen(19), Err(PaymentError::InsufficientFunds { expected: Amount(19), got: Amount(18) }));
+        assert_eq!(
+            chosen(19),
+            Err(PaymentError::InsufficientFunds { expected: Amount(19), got: Amount(18) })
+        );
         let many: Vec<_> = (0..600).map(|index| coin_with(index, 1)).collect();
         assert_eq!(choose_coins(&many, Amount(512)).map(|coins| coins.len()), Ok(512));
         let error = PaymentError::TooManyInputs { expected: 512, got: 513 };

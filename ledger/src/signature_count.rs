@@ -1,5 +1,5 @@
-//! Counts the signatures that this process creates and verifies. Benchmarks report them as part of the cost of
-//! consensus.
+//! Counts the signatures that this process creates and verifies. Benchmarks report them as part of
+//! the cost of consensus.
 
 use core::sync::atomic::{AtomicU64, Ordering};
 
@@ -11,7 +11,8 @@ static SIGNED: AtomicU64 = AtomicU64::new(0);
 pub struct SignatureCount {
     /// Signatures created.
     pub made: u64,
-    /// Signatures verified, one by one or in a batch. Skipped verifications of known valid signatures do not count.
+    /// Signatures verified, one by one or in a batch. Skipped verifications of known valid
+    /// signatures do not count.
     pub checked: u64,
 }
 
@@ -35,7 +36,8 @@ mod tests {
     use super::*;
     use crate::{SecretKey, SignatureBatch};
 
-    /// Other tests of this process create and verify signatures at the same time, so the counts are lower bounds.
+    /// Other tests of this process create and verify signatures at the same time, so the counts are
+    /// lower bounds.
     #[test]
     fn created_and_verified_signatures_are_counted() {
         let before = SignatureCount::of_process();
@@ -46,6 +48,9 @@ mod tests {
         (0..5).for_each(|_| batch.queue(secret.public(), signature, b"message"));
         assert!(batch.verify());
         let after = SignatureCount::of_process();
-        assert!(after.made > before.made && after.checked >= before.checked + 6, "{before:?}, {after:?}");
+        assert!(
+            after.made > before.made && after.checked >= before.checked + 6,
+            "{before:?}, {after:?}"
+        );
     }
 }

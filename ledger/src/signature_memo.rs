@@ -1,9 +1,10 @@
-//! Remembers valid signatures, for simulations. Hundreds of simulated replicas in one process receive messages that
-//! others of them have signed, and not verifying them saves most of the time. The simulator's oracles verify them.
+//! Remembers valid signatures, for simulations. Hundreds of simulated replicas in one process
+//! receive messages that others of them have signed, and not verifying them saves most of the time.
+//! The simulator's oracles verify them.
 //!
-//! Each slot of a fixed table has 64 bits of a digest over key, message and signature, and the slot's position stands for
-//! 16 more. That rules out mistakes, but would be a poor defence against a peer that searches for a match. Nodes of real
-//! networks therefore never turn this on.
+//! Each slot of a fixed table has 64 bits of a digest over key, message and signature, and the
+//! slot's position stands for 16 more. That rules out mistakes, but would be a poor defence against
+//! a peer that searches for a match. Nodes of real networks therefore never turn this on.
 
 use core::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
@@ -16,16 +17,21 @@ const SLOTS: usize = 1 << 16;
 static IS_ON: AtomicBool = AtomicBool::new(false);
 static VALID: [AtomicU64; SLOTS] = [const { AtomicU64::new(0) }; SLOTS];
 
-/// From now on, verifies no signature that was made or found to be valid in this process. Only for simulations: see the
-/// module's reasons.
+/// From now on, verifies no signature that was made or found to be valid in this process. Only for
+/// simulations: see the module's reasons.
 pub fn remember_valid_signatures() {
     IS_ON.store(true, Ordering::Relaxed);
 }
 
 /// The key, the signature and the message, hashed. `None` unless valid signatures are remembered.
-pub(crate) fn digest(key: PublicKey, signature: Signature, message: &[u8]) -> Option<SignatureDigest> {
+pub(crate) fn digest(
+    key: PublicKey,
+    signature: Signature,
+    message: &[u8],
+) -> Option<SignatureDigest> {
     IS_ON.load(Ordering::Relaxed).then(|| {
-        let hash = Sha256::new().chain_update(key.0).chain_update(signature.0).chain_update(message);
+        let hash =
+            Sha256::new().chain_update(key.0).chain_update(signature.0).chain_update(message);
         SignatureDigest(hash.finalize().into())
     })
 }

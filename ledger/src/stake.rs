@@ -1,13 +1,14 @@
 //! Stakes on a proof-of-stake chain: who has locked how much, since when, and who was slashed.
 //!
-//! Stake can win a block only if it was locked throughout the `stake_depth` blocks before that block. Nobody can
-//! therefore wait for the parent's hash and then move coins to an address that wins, and stake that was unlocked or
-//! slashed wins no more blocks. For this purpose the stakes after each of the last blocks are kept in tables. States
-//! share the tables, and only a block that changes a stake copies a table. With ten thousand stakes a copy takes a
-//! third of a megabyte.
+//! Stake can win a block only if it was locked throughout the `stake_depth` blocks before that
+//! block. Nobody can therefore wait for the parent's hash and then move coins to an address that
+//! wins, and stake that was unlocked or slashed wins no more blocks. For this purpose the stakes
+//! after each of the last blocks are kept in tables. States share the tables, and only a block that
+//! changes a stake copies a table. With ten thousand stakes a copy takes a third of a megabyte.
 //!
-//! Slashed coins stay in the set of coins, because an owner can have any number of them. They are recognised by their
-//! owner and the heights at which that owner was slashed, and lookups skip them.
+//! Slashed coins stay in the set of coins, because an owner can have any number of them. They are
+//! recognised by their owner and the heights at which that owner was slashed, and lookups skip
+//! them.
 
 mod history;
 mod kernel;
@@ -27,12 +28,13 @@ use crate::{Address, Amount, Coin, Height, OutPoint, Output, OutputKind, StakeRu
 /// The stake of each address that has any.
 type StakeTable = BTreeMap<Address, Amount>;
 
-/// The heights at which each address was slashed. All of them are needed: an unbonding coin that was slashed at the
-/// first height may mature before the second, and then only the first height shows that the coin was slashed.
+/// The heights at which each address was slashed. All of them are needed: an unbonding coin that
+/// was slashed at the first height may mature before the second, and then only the first height
+/// shows that the coin was slashed.
 type SlashHeights = BTreeMap<Address, Vec<Height>>;
 
-/// The staked and unbonding coins by owner, with those that were slashed. Evidence against an owner is checked with
-/// them, so that it costs no search among all coins.
+/// The staked and unbonding coins by owner, with those that were slashed. Evidence against an owner
+/// is checked with them, so that it costs no search among all coins.
 type LockedCoins = BTreeSet<(Address, OutPoint)>;
 
 /// A stake that was slashed.
@@ -51,8 +53,8 @@ pub struct SlashedStake {
 pub(crate) struct Stakes {
     rules: StakeRules,
     height: Height,
-    /// The stakes after each of the last blocks, oldest first. There are `stake_depth` + 1 tables, or fewer on a short
-    /// chain.
+    /// The stakes after each of the last blocks, oldest first. There are `stake_depth` + 1 tables,
+    /// or fewer on a short chain.
     tables: Vec<Arc<StakeTable>>,
     /// The heights at which each address was slashed, in ascending order.
     slash_heights: Arc<SlashHeights>,
@@ -63,11 +65,21 @@ pub(crate) struct Stakes {
 
 impl Stakes {
     /// Returns the stakes after the genesis block.
-    pub(crate) fn genesis(rules: StakeRules, outputs: impl Iterator<Item = (OutPoint, Output)>) -> Self {
+    pub(crate) fn genesis(
+        rules: StakeRules,
+        outputs: impl Iterator<Item = (OutPoint, Output)>,
+    ) -> Self {
         let mut edit = StakesEdit::default();
         outputs.for_each(|(outpoint, output)| edit.lock(outpoint, &output));
         let StakesEdit { table, slash_heights, slashed_coins, locked } = edit;
-        Self { rules, height: Height::GENESIS, tables: alloc::vec![table], slash_heights, slashed_coins, locked }
+        Self {
+            rules,
+            height: Height::GENESIS,
+            tables: alloc::vec![table],
+            slash_heights,
+            slashed_coins,
+            locked,
+        }
     }
 
     /// Returns the height of the last block.
@@ -89,14 +101,21 @@ impl Stakes {
         minimum
     }
 
-    /// Returns an upper bound of the eligible stake of `owner` for a block whose parent has the height `parent`. That
-    /// block may be on another branch, which has the blocks up to the height `shared` in common with this one. Returns
-    /// `None` if no table covers the relevant heights.
-    pub(crate) fn eligible_max(&self, owner: &Address, shared: Height, parent: Height) -> Option<Amount> {
+    /// Returns an upper bound of the eligible stake of `owner` for a block whose parent has the
+    /// height `parent`. That block may be on another branch, which has the blocks up to the height
+    /// `shared` in common with this one. Returns `None` if no table covers the relevant heights.
+    pub(crate) fn eligible_max(
+        &self,
+        owner: &Address,
+        shared: Height,
+        parent: Height,
+    ) -> Option<Amount> {
         let oldest_height = self.height.0 + 1 - self.tables.len() as u64;
         let from = parent.0.saturating_sub(u64::from(self.rules.depth)).max(oldest_height);
         let heights = from..=shared.0.min(parent.0).min(self.height.0);
-        heights.map(|height| amount_of(&self.tables[(height - oldest_height) as usize], owner)).min()
+        heights
+            .map(|height| amount_of(&self.tables[(height - oldest_height) as usize], owner))
+            .min()
     }
 
     /// Returns the sum of all current stakes.
@@ -147,8 +166,8 @@ impl Stakes {
         }
     }
 
-    /// Returns the stakes after the next block, which makes the changes `edit`. If this drops the oldest table, also
-    /// returns the entries of that table that differ from the table after it.
+    /// Returns the stakes after the next block, which makes the changes `edit`. If this drops the
+    /// oldest table, also returns the entries of that table that differ from the table after it.
     pub(crate) fn connect(&self, edit: StakesEdit) -> (Self, Vec<(Address, Amount)>) {
         let is_full = self.tables.len() > self.rules.depth as usize;
         let mut tables = Vec::with_capacity(self.rules.depth as usize + 1);
@@ -157,13 +176,20 @@ impl Stakes {
         let forgotten = if is_full { old_amounts(self.oldest(), &tables[0]) } else { Vec::new() };
         let StakesEdit { slash_heights, slashed_coins, locked, .. } = edit;
         (
-            Self { rules: self.rules, height: self.height.next(), tables, slash_heights, slashed_coins, locked },
+            Self {
+                rules: self.rules,
+                height: self.height.next(),
+                tables,
+                slash_heights,
+                slashed_coins,
+                locked,
+            },
             forgotten,
         )
     }
 
-    /// Returns the stakes before the last block, which dropped the entries `forgotten` and slashed `slashed`. `edit` has
-    /// the reverse of the block's other changes.
+    /// Returns the stakes before the last block, which dropped the entries `forgotten` and slashed
+    /// `slashed`. `edit` has the reverse of the block's other changes.
     pub(crate) fn disconnect(
         &self,
         mut edit: StakesEdit,
@@ -182,7 +208,14 @@ impl Stakes {
         tables.extend_from_slice(kept);
         slashed.iter().rev().for_each(|slashed| edit.undo_slash(slashed));
         let StakesEdit { slash_heights, slashed_coins, locked, .. } = edit;
-        Self { rules: self.rules, height: Height(self.height.0 - 1), tables, slash_heights, slashed_coins, locked }
+        Self {
+            rules: self.rules,
+            height: Height(self.height.0 - 1),
+            tables,
+            slash_heights,
+            slashed_coins,
+            locked,
+        }
     }
 
     fn newest(&self) -> &Arc<StakeTable> {
@@ -249,7 +282,8 @@ impl StakesEdit {
         self.slashed_coins += slashed.coins;
     }
 
-    /// Removes the record that an owner was slashed. The previous table still contains the owner's stake.
+    /// Removes the record that an owner was slashed. The previous table still contains the owner's
+    /// stake.
     fn undo_slash(&mut self, slashed: &SlashedStake) {
         let slash_heights = Arc::make_mut(&mut self.slash_heights);
         let heights = slash_heights.get_mut(&slashed.owner).expect("the owner was slashed");
@@ -280,7 +314,10 @@ fn old_amounts(older: &Arc<StakeTable>, newer: &Arc<StakeTable>) -> Vec<(Address
         return Vec::new();
     }
     let changed = older.iter().filter(|(owner, amount)| newer.get(*owner) != Some(*amount));
-    let added = newer.keys().filter(|owner| !older.contains_key(*owner)).map(|owner| (*owner, Amount::ZERO));
+    let added = newer
+        .keys()
+        .filter(|owner| !older.contains_key(*owner))
+        .map(|owner| (*owner, Amount::ZERO));
     let mut found: Vec<_> = changed.map(|(owner, amount)| (*owner, *amount)).chain(added).collect();
     found.sort_unstable_by_key(|(owner, _)| *owner);
     found

@@ -1,7 +1,7 @@
 //! The ledger state after a block: the set of coins (unspent outputs), the supply and the stakes.
 //!
-//! States share their common data. The states after many blocks, or the same state in thousands of simulated peers,
-//! therefore need little more memory than one state.
+//! States share their common data. The states after many blocks, or the same state in thousands of
+//! simulated peers, therefore need little more memory than one state.
 
 mod slashing;
 mod snapshot;
@@ -20,8 +20,8 @@ use crate::check::{check_coins, check_form, check_signatures_batched, has_zero_a
 use crate::coins::{Coins, CoinsEdit};
 use crate::stake::Stakes;
 use crate::{
-    Address, Amount, BLOCK_BYTES_MAX, Block, BlockError, BlockId, CoinView, Height, OUTPUTS_MAX, OutPoint, Output,
-    OutputKind, Rules, SlashedStake, VersionedGenesis,
+    Address, Amount, BLOCK_BYTES_MAX, Block, BlockError, BlockId, CoinView, Height, OUTPUTS_MAX,
+    OutPoint, Output, OutputKind, Rules, SlashedStake, VersionedGenesis,
 };
 
 /// A coin: an unspent transaction output.
@@ -31,8 +31,8 @@ pub struct Coin {
     pub output: Output,
     /// The height of the block that created the coin.
     pub height: Height,
-    /// Whether a coinbase created the coin, which must then mature before it can be spent. False for coins of the
-    /// genesis.
+    /// Whether a coinbase created the coin, which must then mature before it can be spent. False
+    /// for coins of the genesis.
     pub coinbase: bool,
 }
 
@@ -40,26 +40,32 @@ impl Coin {
     /// Returns the first height at which the coin can be spent.
     pub fn spendable_from(&self, rules: &Rules) -> Height {
         let unbonding = rules.stake.filter(|_| self.output.kind == OutputKind::Unbonding);
-        let wait = if self.coinbase { rules.params.maturity } else { unbonding.map_or(0, |stake| stake.unbonding) };
+        let wait = if self.coinbase {
+            rules.params.maturity
+        } else {
+            unbonding.map_or(0, |stake| stake.unbonding)
+        };
         Height(self.height.0.saturating_add(wait))
     }
 }
 
-/// The data that [`State::disconnect`] needs, in addition to the block, to restore the previous state.
+/// The data that [`State::disconnect`] needs, in addition to the block, to restore the previous
+/// state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Undo {
     /// The coins that the block spent, in the order of its inputs.
     pub spent: Vec<(OutPoint, Coin)>,
     /// The stakes that the block slashed, in the order of its evidence.
     pub losses: Vec<SlashedStake>,
-    /// If connecting the block dropped the oldest stake table: the entries of that table that differ from the table
-    /// after it.
+    /// If connecting the block dropped the oldest stake table: the entries of that table that
+    /// differ from the table after it.
     pub forgotten: Vec<(Address, Amount)>,
 }
 
 impl Wire for Undo {
-    /// The undo data of a block is shorter than the longest block: a spent coin takes at most 75 bytes and a dropped
-    /// stake entry 30, whereas the input that spent the coin or changed the stake takes at least 132 bytes of a block.
+    /// The undo data of a block is shorter than the longest block: a spent coin takes at most 75
+    /// bytes and a dropped stake entry 30, whereas the input that spent the coin or changed the
+    /// stake takes at least 132 bytes of a block.
     const BYTES_MAX: usize = BLOCK_BYTES_MAX;
 
     fn kind(&self) -> &'static str {
@@ -88,23 +94,34 @@ pub struct State {
 }
 
 impl State {
-    /// Returns the state after the genesis block, with the initial balances. The genesis must be valid.
+    /// Returns the state after the genesis block, with the initial balances. The genesis must be
+    /// valid.
     pub fn genesis(genesis: impl Into<VersionedGenesis>) -> Self {
         let genesis = genesis.into();
         Self::after_genesis_block(&genesis, &genesis.block())
     }
 
-    /// The same as [`genesis`](Self::genesis), for a caller that has built the genesis's block already.
+    /// The same as [`genesis`](Self::genesis), for a caller that has built the genesis's block
+    /// already.
     pub fn after_genesis_block(genesis: &VersionedGenesis, block: &Block) -> Self {
         let mut coins = Coins::new().edit(block.coinbase().outputs.len());
         for (outpoint, output) in block.coinbase().created_outputs() {
             coins.insert(outpoint, Coin { output, height: Height::GENESIS, coinbase: false });
         }
         let coins = coins.finish();
-        let supply = block.coinbase().total().expect("a valid genesis has at most the maximum supply");
-        let stakes =
-            genesis.engine.stake_rules().map(|rules| Stakes::genesis(rules, block.coinbase().created_outputs()));
-        Self { coins, height: Height::GENESIS, supply, tip: block.id(), stakes: stakes.map(Arc::new) }
+        let supply =
+            block.coinbase().total().expect("a valid genesis has at most the maximum supply");
+        let stakes = genesis
+            .engine
+            .stake_rules()
+            .map(|rules| Stakes::genesis(rules, block.coinbase().created_outputs()));
+        Self {
+            coins,
+            height: Height::GENESIS,
+            supply,
+            tip: block.id(),
+            stakes: stakes.map(Arc::new),
+        }
     }
 
     /// Returns the id of the last block.
@@ -136,14 +153,17 @@ impl State {
         self.coins.len() - self.stakes.as_ref().map_or(0, |stakes| stakes.slashed_coins() as usize)
     }
 
-    /// Returns whether both states share the data of their coins and stakes, so that they are equal. Equal states may not.
+    /// Returns whether both states share the data of their coins and stakes, so that they are
+    /// equal. Equal states may not.
     pub fn shares_coins(&self, other: &Self) -> bool {
-        let stakes = (self.stakes.as_ref().map(Arc::as_ptr), other.stakes.as_ref().map(Arc::as_ptr));
+        let stakes =
+            (self.stakes.as_ref().map(Arc::as_ptr), other.stakes.as_ref().map(Arc::as_ptr));
         self.coins.shares_data(&other.coins) && stakes.0 == stakes.1
     }
 
-    /// Returns all coins of `owner` that are in memory, sorted by outpoint. Takes time in proportion to their number, and
-    /// to the number of coins that have changed since the last call.
+    /// Returns all coins of `owner` that are in memory, sorted by outpoint. Takes time in
+    /// proportion to their number, and to the number of coins that have changed since the last
+    /// call.
     pub fn coins_of(&self, owner: &Address) -> Vec<(OutPoint, Coin)> {
         self.sorted(self.coins.iter_of(owner))
     }
@@ -153,14 +173,16 @@ impl State {
         self.sorted(self.coins.iter())
     }
 
-    /// Adds up all coins in memory. If none are on disk, the result differs from [`supply`](State::supply) only if there is a bug.
+    /// Adds up all coins in memory. If none are on disk, the result differs from
+    /// [`supply`](State::supply) only if there is a bug.
     pub fn audit(&self) -> Amount {
         let kept = self.coins.iter().filter(|(_, coin)| !self.is_slashed(coin));
         let amounts = kept.map(|(_, coin)| coin.output.amount);
         Amount::checked_sum(amounts).expect("a chain issues at most the maximum supply")
     }
 
-    /// Validates `block` and returns the state after it, with the undo data for [`disconnect`](Self::disconnect).
+    /// Validates `block` and returns the state after it, with the undo data for
+    /// [`disconnect`](Self::disconnect).
     ///
     /// On a proof-of-stake chain, this is for [`Lottery::Parent`](crate::Lottery) only.
     pub fn connect(
@@ -172,8 +194,8 @@ impl State {
         self.connect_with_seed(rules, block, signatures, &block.header().parent.0)
     }
 
-    /// Like [`connect`](Self::connect), but for any [`Lottery`](crate::Lottery). `seed` is the one from which the stakes
-    /// draw for this block.
+    /// Like [`connect`](Self::connect), but for any [`Lottery`](crate::Lottery). `seed` is the one
+    /// from which the stakes draw for this block.
     pub fn connect_with_seed(
         &self,
         rules: &Rules,
@@ -194,7 +216,8 @@ impl State {
             let first = spent.len();
             let spend = |outpoint, coin| spent.push((outpoint, coin));
             let view = PartialBlockView { coins: &coins, state: self };
-            let fee = check_coins(&view, rules, tx, block.height(), spend).map_err(payment_error)?;
+            let fee =
+                check_coins(&view, rules, tx, block.height(), spend).map_err(payment_error)?;
             for (outpoint, coin) in &spent[first..] {
                 coins.remove(outpoint);
                 stakes.iter_mut().for_each(|stakes| stakes.unlock(*outpoint, &coin.output));
@@ -213,7 +236,8 @@ impl State {
             coins.insert(outpoint, Coin { output, height: block.height(), coinbase: true });
         }
         let coins = coins.finish();
-        // Slashing comes last, so that it includes stake that a payment in this block locks or unlocks.
+        // Slashing comes last, so that it includes stake that a payment in this block locks or
+        // unlocks.
         let losses = self.slashed_by(rules, &coins, stakes.as_ref(), block)?;
         let supply = self.supply_after(rules, block, fees, &losses)?;
         let (stakes, forgotten) = self.stakes_after(block.height(), stakes, &losses);
@@ -221,7 +245,8 @@ impl State {
         Ok((after, Arc::new(Undo { spent, losses, forgotten })))
     }
 
-    /// Returns the state before `block`, which must be the tip. `undo` is the undo data that connecting it returned.
+    /// Returns the state before `block`, which must be the tip. `undo` is the undo data that
+    /// connecting it returned.
     pub fn disconnect(&self, block: &Block, undo: &Undo) -> Self {
         assert!(block.id() == self.tip, "only the tip can be disconnected");
         let inputs: usize = block.payments().iter().map(|tx| tx.inputs.len()).sum();
@@ -230,34 +255,50 @@ impl State {
         let mut stakes = self.stakes.as_ref().map(|stakes| stakes.edit());
         let mut removed = Amount::ZERO;
         for (outpoint, output) in block.coinbase().created_outputs() {
-            removed = removed.checked_add(output.amount).expect("the coinbase is part of the supply");
+            removed =
+                removed.checked_add(output.amount).expect("the coinbase is part of the supply");
             assert!(!coins.is_spent(&outpoint), "the tip's coinbase must be unspent");
             coins.remove(&outpoint);
         }
         let mut end = undo.spent.len();
-        let mut supply = self.supply.checked_sub(removed).expect("the coinbase is part of the supply");
+        let mut supply =
+            self.supply.checked_sub(removed).expect("the coinbase is part of the supply");
         for tx in block.payments().iter().rev() {
             for (outpoint, output) in tx.created_outputs() {
                 supply = supply.checked_sub(output.amount).expect("outputs are part of the supply");
-                assert!(!coins.is_spent(&outpoint), "the payment that spent this output must be undone first");
+                assert!(
+                    !coins.is_spent(&outpoint),
+                    "the payment that spent this output must be undone first"
+                );
                 coins.remove(&outpoint);
                 stakes.iter_mut().for_each(|stakes| stakes.remove_locked(outpoint, &output));
             }
             let start = end - tx.inputs.len();
             for (outpoint, coin) in &undo.spent[start..end] {
-                supply = supply.checked_add(coin.output.amount).expect("the coin was part of the previous supply");
+                supply = supply
+                    .checked_add(coin.output.amount)
+                    .expect("the coin was part of the previous supply");
                 coins.insert(*outpoint, *coin);
                 stakes.iter_mut().for_each(|stakes| stakes.insert_locked(*outpoint, &coin.output));
             }
             end = start;
         }
         for slashed in &undo.losses {
-            supply = supply.checked_add(slashed.amount).expect("the stake was part of the previous supply");
+            supply = supply
+                .checked_add(slashed.amount)
+                .expect("the stake was part of the previous supply");
         }
         let coins = coins.finish();
         let stakes = self.stakes.as_ref().zip(stakes);
-        let stakes = stakes.map(|(stakes, edit)| Arc::new(stakes.disconnect(edit, &undo.forgotten, &undo.losses)));
-        Self { coins, height: Height(self.height.0 - 1), supply, tip: block.header().parent, stakes }
+        let stakes = stakes
+            .map(|(stakes, edit)| Arc::new(stakes.disconnect(edit, &undo.forgotten, &undo.losses)));
+        Self {
+            coins,
+            height: Height(self.height.0 - 1),
+            supply,
+            tip: block.header().parent,
+            stakes,
+        }
     }
 
     fn check_header(&self, rules: &Rules, block: &Block) -> Result<(), BlockError> {
@@ -275,7 +316,8 @@ impl State {
         if header.root != root {
             return Err(BlockError::Root { expected: header.root, got: root });
         }
-        // The header commits to this content. If a check fails from here on, no valid block has this id.
+        // The header commits to this content. If a check fails from here on, no valid block has
+        // this id.
         let bytes_max = rules.params.block_bytes_max as usize;
         let got = block.len_without_votes();
         if got > bytes_max {
@@ -284,8 +326,8 @@ impl State {
         Ok(())
     }
 
-    /// Returns the supply after the block, unless its coinbase claims too much. Fees, subsidies and rewards that the
-    /// coinbase does not claim are burnt.
+    /// Returns the supply after the block, unless its coinbase claims too much. Fees, subsidies and
+    /// rewards that the coinbase does not claim are burnt.
     fn supply_after(
         &self,
         rules: &Rules,
@@ -303,14 +345,17 @@ impl State {
         if claimed > allowed {
             return Err(BlockError::Subsidy { expected: allowed, got: claimed });
         }
-        let lost =
-            Amount::checked_sum(losses.iter().map(|slashed| slashed.amount)).expect("stakes are part of the supply");
+        let lost = Amount::checked_sum(losses.iter().map(|slashed| slashed.amount))
+            .expect("stakes are part of the supply");
         let rest = self.supply.checked_sub(fees).expect("fees are part of the supply");
         let rest = rest.checked_sub(lost).expect("stakes are part of the supply");
         Ok(rest.checked_add(claimed).expect("a valid genesis issues at most the maximum supply"))
     }
 
-    fn sorted<'a>(&self, coins: impl Iterator<Item = (&'a OutPoint, &'a Coin)>) -> Vec<(OutPoint, Coin)> {
+    fn sorted<'a>(
+        &self,
+        coins: impl Iterator<Item = (&'a OutPoint, &'a Coin)>,
+    ) -> Vec<(OutPoint, Coin)> {
         let kept = coins.filter(|(_, coin)| !self.is_slashed(coin));
         let mut coins: Vec<_> = kept.map(|(outpoint, coin)| (*outpoint, *coin)).collect();
         coins.sort_unstable_by_key(|(outpoint, _)| *outpoint);
@@ -334,7 +379,10 @@ impl PartialEq for State {
     /// Compares all coins in memory, which takes time in proportion to their number.
     fn eq(&self, other: &Self) -> bool {
         let is_same_tip = self.tip == other.tip && self.height == other.height;
-        is_same_tip && self.supply == other.supply && self.stakes == other.stakes && self.coins() == other.coins()
+        is_same_tip
+            && self.supply == other.supply
+            && self.stakes == other.stakes
+            && self.coins() == other.coins()
     }
 }
 
@@ -361,7 +409,10 @@ fn check_coinbase(rules: &Rules, block: &Block) -> Result<(), BlockError> {
         return Err(BlockError::CoinbaseHeight { expected: block.height(), got: coinbase.height });
     }
     if coinbase.outputs.len() > OUTPUTS_MAX {
-        return Err(BlockError::CoinbaseOutputCount { expected: OUTPUTS_MAX, got: coinbase.outputs.len() });
+        return Err(BlockError::CoinbaseOutputCount {
+            expected: OUTPUTS_MAX,
+            got: coinbase.outputs.len(),
+        });
     }
     if let Some(output) = coinbase.outputs.iter().position(is_locked) {
         return Err(BlockError::CoinbaseStake { output });

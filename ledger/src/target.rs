@@ -1,4 +1,5 @@
-//! Proof-of-work targets in Bitcoin's compact form. A block's id, read as a number, must not exceed the block's target.
+//! Proof-of-work targets in Bitcoin's compact form. A block's id, read as a number, must not exceed
+//! the block's target.
 
 use core::fmt;
 
@@ -6,17 +7,20 @@ use serde::{Deserialize, Serialize};
 
 use crate::U256;
 
-/// A 256-bit target in 32 bits, as in Bitcoin's `nBits`: one byte of exponent and three bytes of signed mantissa. The
-/// target is mantissa × 256^(exponent − 3).
+/// A 256-bit target in 32 bits, as in Bitcoin's `nBits`: one byte of exponent and three bytes of
+/// signed mantissa. The target is mantissa × 256^(exponent − 3).
 ///
 /// Some values have the same target, and some have none. Only one value for each target
 /// [is canonical](CompactTarget::is_canonical).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 #[serde(transparent)]
 pub struct CompactTarget(pub u32);
 
 impl CompactTarget {
-    /// The target that half of all hashes meet. It is also the highest target of Bitcoin's regtest network.
+    /// The target that half of all hashes meet. It is also the highest target of Bitcoin's regtest
+    /// network.
     pub const MAX: Self = Self(0x207f_ffff);
 
     /// Returns the target, or `None` if it would be zero, negative or longer than 256 bits.
@@ -98,7 +102,10 @@ mod tests {
             assert!(!CompactTarget(other).is_canonical(), "{other:#x}");
         }
         assert!(CompactTarget(0x0101_0000).is_canonical(), "target 1");
-        assert!(CompactTarget(0x0200_8000).is_canonical(), "target 128 needs two bytes because of the sign bit");
+        assert!(
+            CompactTarget(0x0200_8000).is_canonical(),
+            "target 128 needs two bytes because of the sign bit"
+        );
     }
 
     proptest! {

@@ -7,9 +7,9 @@ use alloc::vec::Vec;
 use synod_machine::{Bytes, Time};
 
 use crate::{
-    Address, Amount, Balance, Block, Coin, Coinbase, CompactTarget, Engine, Evidence, Genesis, Header, Height,
-    LedgerParams, OutPoint, Output, Payment, PaymentBuilder, PosParams, PowParams, Retarget, Rules, Seal, SecretKey,
-    Signature, Signatures, State, Tx, TxInput,
+    Address, Amount, Balance, Block, Coin, Coinbase, CompactTarget, Engine, Evidence, Genesis,
+    Header, Height, LedgerParams, OutPoint, Output, Payment, PaymentBuilder, PosParams, PowParams,
+    Retarget, Rules, Seal, SecretKey, Signature, Signatures, State, Tx, TxInput,
 };
 
 /// The key of a test user, identified by a number.
@@ -22,7 +22,8 @@ pub(crate) fn address(user: u8) -> Address {
     key(user).address()
 }
 
-/// A proof-of-work chain on which four users own 1,000 units each, in ten coins. Blocks pay 50 units.
+/// A proof-of-work chain on which four users own 1,000 units each, in ten coins. Blocks pay 50
+/// units.
 pub(crate) fn genesis() -> Genesis {
     let balance = |user: u8| {
         let (name, address) = (user.to_string(), address(user));
@@ -48,9 +49,9 @@ pub(crate) fn genesis() -> Genesis {
     }
 }
 
-/// A proof-of-stake chain on which four users own 1,000 units each. The first three have staked 400 of them. The
-/// difficulty is so low that each stake may produce a block in any second. The reward for evidence is a quarter of the
-/// slashed stake.
+/// A proof-of-stake chain on which four users own 1,000 units each. The first three have staked 400
+/// of them. The difficulty is so low that each stake may produce a block in any second. The reward
+/// for evidence is a quarter of the slashed stake.
 pub(crate) fn stake_genesis() -> Genesis {
     let mut genesis = genesis();
     genesis.engine = Engine::Pos(PosParams {
@@ -71,7 +72,8 @@ pub(crate) fn stake_genesis() -> Genesis {
 
 /// An unsigned proof-of-stake header on `parent` by `producer`.
 pub(crate) fn stake_header(rules: &Rules, parent: &State, producer: u8) -> Header {
-    let seal = Seal::Stake { key: key(producer).public(), difficulty: 1, signature: Signature::NONE };
+    let seal =
+        Seal::Stake { key: key(producer).public(), difficulty: 1, signature: Signature::NONE };
     Header { seal, ..header(rules, parent) }
 }
 
@@ -92,7 +94,8 @@ pub(crate) fn stake_block(
     Block::with_evidence(header, coinbase, payments, evidence)
 }
 
-/// Evidence that `user` signed two headers at `height`. Each `salt` below 128 gives different evidence.
+/// Evidence that `user` signed two headers at `height`. Each `salt` below 128 gives different
+/// evidence.
 pub(crate) fn evidence(rules: &Rules, parent: &State, user: u8, height: u64, salt: u8) -> Evidence {
     let header = |root| {
         let (height, root) = (Height(height), Bytes([root; 32]));
@@ -113,11 +116,23 @@ pub(crate) fn coin(state: &State, user: u8, index: usize) -> (OutPoint, Coin) {
     state.coins_of(&address(user))[index]
 }
 
-/// A signed payment of `amount` to `to` that spends `coin`, which belongs to `user`. The change goes back to `user`.
-pub(crate) fn pay(rules: &Rules, user: u8, coin: (OutPoint, Coin), to: u8, amount: u64, fee: u64) -> Tx {
+/// A signed payment of `amount` to `to` that spends `coin`, which belongs to `user`. The change
+/// goes back to `user`.
+pub(crate) fn pay(
+    rules: &Rules,
+    user: u8,
+    coin: (OutPoint, Coin),
+    to: u8,
+    amount: u64,
+    fee: u64,
+) -> Tx {
     let owner = key(user);
     let builder = PaymentBuilder::new(rules.chain).spend(coin.0, coin.1, &owner);
-    builder.pay(address(to), Amount(amount)).fee(Amount(fee)).build(owner.address()).expect("the coin is large enough")
+    builder
+        .pay(address(to), Amount(amount))
+        .fee(Amount(fee))
+        .build(owner.address())
+        .expect("the coin is large enough")
 }
 
 /// The coin that output `index` of `tx` creates in a block at `height`.
@@ -149,9 +164,15 @@ pub(crate) fn output(to: u8, amount: u64) -> Output {
     Output::plain(Amount(amount), address(to))
 }
 
-/// A block on `parent` with these payments. Its coinbase pays `reward` to `producer`, or has no outputs if `reward` is
-/// zero.
-pub(crate) fn block(rules: &Rules, parent: &State, producer: u8, reward: u64, payments: Vec<Tx>) -> Block {
+/// A block on `parent` with these payments. Its coinbase pays `reward` to `producer`, or has no
+/// outputs if `reward` is zero.
+pub(crate) fn block(
+    rules: &Rules,
+    parent: &State,
+    producer: u8,
+    reward: u64,
+    payments: Vec<Tx>,
+) -> Block {
     let outputs = if reward == 0 { vec![] } else { vec![output(producer, reward)] };
     let height = parent.height().next();
     let coinbase = Coinbase { chain: rules.chain, height, extra: u64::from(producer), outputs };
@@ -183,7 +204,12 @@ pub(crate) fn state_after(rules: &Rules, parent: &State, block: &Block) -> State
 }
 
 /// The state after `count` blocks by `producer` without payments.
-pub(crate) fn mine_empty_blocks(rules: &Rules, parent: &State, producer: u8, count: usize) -> State {
+pub(crate) fn mine_empty_blocks(
+    rules: &Rules,
+    parent: &State,
+    producer: u8,
+    count: usize,
+) -> State {
     (0..count).fold(parent.clone(), |state, _| {
         let reward = rules.subsidy(state.height().next()).0;
         state_after(rules, &state, &block(rules, &state, producer, reward, vec![]))

@@ -1,8 +1,9 @@
 //! The tree of block headers: parents and children, weights, and the best chain.
 //!
-//! The consensus engine determines the weight of each block: its work (proof of work), its difficulty (proof of stake)
-//! or 1 (PBFT). Among chains of equal weight, the one whose bodies were all stored first is best. A miner therefore
-//! gains nothing by sending a header early and withholding the body.
+//! The consensus engine determines the weight of each block: its work (proof of work), its
+//! difficulty (proof of stake) or 1 (PBFT). Among chains of equal weight, the one whose bodies were
+//! all stored first is best. A miner therefore gains nothing by sending a header early and
+//! withholding the body.
 
 mod ancestry;
 mod tips;
@@ -16,7 +17,8 @@ use tips::{TieBreaker, Tips};
 
 use crate::{BlockId, Header, Height, SharedHeader, U256};
 
-/// What is known about a block. Later variants imply the earlier ones, except for [`Invalid`](Self::Invalid).
+/// What is known about a block. Later variants imply the earlier ones, except for
+/// [`Invalid`](Self::Invalid).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum BlockStatus {
     /// Only the header is known.
@@ -29,7 +31,8 @@ pub enum BlockStatus {
     Invalid,
 }
 
-/// The index of a block in a particular tree. It never changes, and lookups by index are faster than by id.
+/// The index of a block in a particular tree. It never changes, and lookups by index are faster
+/// than by id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NodeIndex(NonZeroU32);
 
@@ -37,7 +40,8 @@ impl NodeIndex {
     /// The index of the genesis.
     pub const ROOT: Self = Self(NonZeroU32::MIN);
 
-    /// Converts a position in `BlockTree::nodes`. Adds one, so that an `Option<NodeIndex>` takes no additional memory.
+    /// Converts a position in `BlockTree::nodes`. Adds one, so that an `Option<NodeIndex>` takes no
+    /// additional memory.
     fn of(position: usize) -> Self {
         let number = u32::try_from(position + 1).ok().and_then(NonZeroU32::new);
         Self(number.expect("a tree has fewer than 2^32 blocks"))
@@ -50,8 +54,8 @@ impl NodeIndex {
 
 /// A block in the tree.
 ///
-/// All trees of a process share the header and the values derived from it. The other fields are small, because a
-/// simulator has millions of nodes.
+/// All trees of a process share the header and the values derived from it. The other fields are
+/// small, because a simulator has millions of nodes.
 #[derive(Clone, Debug)]
 pub struct BlockNode {
     header: SharedHeader,
@@ -59,13 +63,15 @@ pub struct BlockNode {
     weight: U256,
     /// The position in the order of arrival.
     arrival: u64,
-    /// The position in the order of completion, or [`INCOMPLETE`] until the bodies of this block and all its ancestors
-    /// are stored.
+    /// The position in the order of completion, or [`INCOMPLETE`] until the bodies of this block
+    /// and all its ancestors are stored.
     completed: u64,
     parent: NodeIndex,
-    /// A more distant ancestor, for fast walks to old blocks (Myers 1983: skew-binary jump pointers).
+    /// A more distant ancestor, for fast walks to old blocks (Myers 1983: skew-binary jump
+    /// pointers).
     jump: NodeIndex,
-    /// The first child, the last child and the next sibling. [`ROOT`] stands for none, because it is nobody's child.
+    /// The first child, the last child and the next sibling. [`ROOT`] stands for none, because it
+    /// is nobody's child.
     first_child: NodeIndex,
     last_child: NodeIndex,
     sibling: NodeIndex,
@@ -103,8 +109,8 @@ impl BlockNode {
         self.arrival
     }
 
-    /// Returns the position of this block in the order of completion. A block is complete when its body and those of
-    /// all its ancestors are stored. Returns `None` before that.
+    /// Returns the position of this block in the order of completion. A block is complete when its
+    /// body and those of all its ancestors are stored. Returns `None` before that.
     pub const fn completed(&self) -> Option<u64> {
         if self.completed == INCOMPLETE { None } else { Some(self.completed) }
     }
@@ -183,7 +189,8 @@ pub struct BlockTree {
 }
 
 impl BlockTree {
-    /// Creates a tree with only the genesis, which is valid. Panics if `genesis` is not at height zero.
+    /// Creates a tree with only the genesis, which is valid. Panics if `genesis` is not at height
+    /// zero.
     pub fn new(genesis: impl Into<SharedHeader>, weight: U256) -> Self {
         let header = genesis.into();
         assert!(header.height == Height::GENESIS, "the root of a tree must be at height zero");
@@ -204,19 +211,26 @@ impl BlockTree {
     }
 
     /// Inserts a header. `weight` is that of this block alone. Panics if `weight` is zero.
-    pub fn insert(&mut self, header: impl Into<SharedHeader>, weight: U256) -> Result<InsertedHeader, TreeError> {
+    pub fn insert(
+        &mut self,
+        header: impl Into<SharedHeader>,
+        weight: U256,
+    ) -> Result<InsertedHeader, TreeError> {
         self.insert_with_arrival(header, weight, self.next_arrival)
     }
 
-    /// Inserts a header with its original position in the order of arrival, to restore a tree from disk. No other
-    /// header may have the same position.
+    /// Inserts a header with its original position in the order of arrival, to restore a tree from
+    /// disk. No other header may have the same position.
     pub fn insert_with_arrival(
         &mut self,
         header: impl Into<SharedHeader>,
         weight: U256,
         arrival: u64,
     ) -> Result<InsertedHeader, TreeError> {
-        assert!(!weight.is_zero(), "a block must add weight to its chain, otherwise the best tip would be ambiguous");
+        assert!(
+            !weight.is_zero(),
+            "a block must add weight to its chain, otherwise the best tip would be ambiguous"
+        );
         let header = header.into();
         let id = header.id();
         if self.contains(&id) {
@@ -239,11 +253,17 @@ impl BlockTree {
         self.append_child(parent, index);
         self.header_tips.remove(&self.nodes, parent);
         self.header_tips.add(&self.nodes, index);
-        Ok(InsertedHeader { id, place: index, weight, best_header: self.header_tips.best() == index })
+        Ok(InsertedHeader {
+            id,
+            place: index,
+            weight,
+            best_header: self.header_tips.best() == index,
+        })
     }
 
-    /// Updates what is known about a block. Has no effect if `status` is already implied, or if the block is invalid.
-    /// Panics if the tree does not contain the block, or if the genesis is to be marked as invalid.
+    /// Updates what is known about a block. Has no effect if `status` is already implied, or if the
+    /// block is invalid. Panics if the tree does not contain the block, or if the genesis is to be
+    /// marked as invalid.
     pub fn set_status(&mut self, id: &BlockId, status: BlockStatus) {
         let index = self.known_index(id);
         match status {
@@ -259,8 +279,9 @@ impl BlockTree {
         }
     }
 
-    /// Marks a block and all its descendants as invalid. Returns the ids of those that were not marked before,
-    /// ancestors first. Panics for the genesis or if the tree does not contain the block.
+    /// Marks a block and all its descendants as invalid. Returns the ids of those that were not
+    /// marked before, ancestors first. Panics for the genesis or if the tree does not contain the
+    /// block.
     pub fn invalidate(&mut self, id: &BlockId) -> Vec<BlockId> {
         let first = self.known_index(id);
         assert!(first != ROOT, "the genesis must not be marked as invalid");
@@ -281,14 +302,15 @@ impl BlockTree {
         marked
     }
 
-    /// Returns the tip of the best complete chain: the one with the highest weight, and among equally heavy ones the
-    /// first that was complete. Its blocks are valid or not checked yet.
+    /// Returns the tip of the best complete chain: the one with the highest weight, and among
+    /// equally heavy ones the first that was complete. Its blocks are valid or not checked yet.
     pub fn best(&self) -> &BlockNode {
         self.at(self.body_tips.best())
     }
 
-    /// Returns the tip of the best chain of headers: the one with the highest weight, and among equally heavy ones
-    /// the first that arrived. Its blocks are valid or not checked yet, and some bodies may be missing.
+    /// Returns the tip of the best chain of headers: the one with the highest weight, and among
+    /// equally heavy ones the first that arrived. Its blocks are valid or not checked yet, and some
+    /// bodies may be missing.
     pub fn best_header(&self) -> &BlockNode {
         self.at(self.header_tips.best())
     }
@@ -345,11 +367,13 @@ impl BlockTree {
         self.nodes.len()
     }
 
-    /// Returns the cache lines of the latest blocks and of the place for the next one, so that a host can prefetch them.
+    /// Returns the cache lines of the latest blocks and of the place for the next one, so that a
+    /// host can prefetch them.
     pub fn hot_memory(&self) -> impl Iterator<Item = *const u8> {
         let next = self.nodes.as_ptr_range().end.cast::<u8>();
         let latest = &self.nodes[self.nodes.len().saturating_sub(3)..];
-        synod_machine::cache_lines(latest).chain([next, next.wrapping_add(size_of::<BlockNode>() - 1)])
+        synod_machine::cache_lines(latest)
+            .chain([next, next.wrapping_add(size_of::<BlockNode>() - 1)])
     }
 
     /// Returns the indexes of a block's children, in order of arrival.
@@ -386,15 +410,33 @@ impl BlockTree {
 
 impl BlockNode {
     /// Creates a node without children, of which only the header is known.
-    const fn new(header: SharedHeader, weight: U256, arrival: u64, parent: NodeIndex, jump: NodeIndex) -> Self {
+    const fn new(
+        header: SharedHeader,
+        weight: U256,
+        arrival: u64,
+        parent: NodeIndex,
+        jump: NodeIndex,
+    ) -> Self {
         let (completed, status) = (INCOMPLETE, BlockStatus::Header);
         let (first_child, last_child, sibling) = (ROOT, ROOT, ROOT);
-        Self { header, weight, arrival, completed, parent, jump, first_child, last_child, sibling, status }
+        Self {
+            header,
+            weight,
+            arrival,
+            completed,
+            parent,
+            jump,
+            first_child,
+            last_child,
+            sibling,
+            status,
+        }
     }
 }
 
-/// Returns the last eight bytes of an id, which is a hash already. The first bytes would be zero with proof of work.
-/// Finding headers whose ids collide here takes as much hashing as proof of work, and would only make lookups slower.
+/// Returns the last eight bytes of an id, which is a hash already. The first bytes would be zero
+/// with proof of work. Finding headers whose ids collide here takes as much hashing as proof of
+/// work, and would only make lookups slower.
 fn hash_id(id: &BlockId) -> u64 {
     let mut last = [0; 8];
     last.copy_from_slice(&id.0.0[24..]);

@@ -1,7 +1,8 @@
-//! Measures the success and the cost of searches in every mode on real peers, over time: under a load of payments, and
-//! with silent or hostile peers. `scripts/searches` runs it.
+//! Measures the success and the cost of searches in every mode on real peers, over time: under a
+//! load of payments, and with silent or hostile peers. `scripts/searches` runs it.
 //!
-//! In each round an honest peer shares a new file, and other honest peers search for random files of all rounds so far.
+//! In each round an honest peer shares a new file, and other honest peers search for random files
+//! of all rounds so far.
 
 use std::path::PathBuf;
 use std::process::{ExitCode, Stdio};
@@ -35,7 +36,8 @@ struct Options {
     /// The number of peers that sabotage the overlays
     #[arg(long, value_name = "N", default_value_t = 0)]
     hostile: usize,
-    /// The number of peers that are suspended after the files of the first round have been published
+    /// The number of peers that are suspended after the files of the first round have been
+    /// published
     #[arg(long, value_name = "N", default_value_t = 0)]
     silent: usize,
     /// The number of payments per second
@@ -74,7 +76,8 @@ async fn main() -> ExitCode {
     }
     let folder = tempfile::tempdir().expect("a temporary folder");
     // The first peer is the index, so the last ones are faulty.
-    let hostile = (options.nodes - options.hostile..options.nodes).map(|index| format!("peer{}", index + 1));
+    let hostile =
+        (options.nodes - options.hostile..options.nodes).map(|index| format!("peer{}", index + 1));
     let settings = Settings {
         nodes: options.nodes,
         dht: DhtKind::ALL.to_vec(),
@@ -98,16 +101,29 @@ async fn main() -> ExitCode {
 async fn measure(network: &mut Network, options: &Options) -> Result<(), LocalnetError> {
     let started_at = Instant::now();
     network.start_all(true, START_MAX, |_| {}).await?;
-    println!("{} peers are connected after {:.1} s", options.nodes, started_at.elapsed().as_secs_f64());
+    println!(
+        "{} peers are connected after {:.1} s",
+        options.nodes,
+        started_at.elapsed().as_secs_f64()
+    );
     let honest_count = options.nodes - options.hostile - options.silent;
     let mut peers: Vec<ReachablePeer> =
-        join_all((0..options.nodes).map(|index| network.reach(index))).await.into_iter().collect::<Result<_, _>>()?;
-    wait_published(&peers[..honest_count].iter().map(|peer| peer.client.clone()).collect::<Vec<_>>()).await?;
+        join_all((0..options.nodes).map(|index| network.reach(index)))
+            .await
+            .into_iter()
+            .collect::<Result<_, _>>()?;
+    wait_published(
+        &peers[..honest_count].iter().map(|peer| peer.client.clone()).collect::<Vec<_>>(),
+    )
+    .await?;
     println!("they are in all overlays after {:.1} s", started_at.elapsed().as_secs_f64());
     let mut load = tokio::process::Command::new(&options.program);
-    load.args(["load", "--duration", "1000h", "--rate", &options.rate.to_string(), "--dir"]).arg(network.dir());
+    load.args(["load", "--duration", "1000h", "--rate", &options.rate.to_string(), "--dir"])
+        .arg(network.dir());
     let load = (options.rate > 0).then(|| load.stdout(Stdio::null()).kill_on_drop(true).spawn());
-    let _load = load.transpose().map_err(|error| LocalnetError::Check { what: format!("no load: {error}") })?;
+    let _load = load
+        .transpose()
+        .map_err(|error| LocalnetError::Check { what: format!("no load: {error}") })?;
     let (mut rng, mut holders) = (Rng::new(options.seed, 0, "searches"), Vec::new());
     let started_at = Instant::now();
     for round in 0..options.rounds {
@@ -134,30 +150,51 @@ async fn measure(network: &mut Network, options: &Options) -> Result<(), Localne
             let mut results = Vec::new();
             for _ in 0..options.searches {
                 let file = rng.below(holders.len() as u64) as usize;
-                let searcher = (holders[file] + 1 + rng.below(honest_count as u64 - 1) as usize) % honest_count;
+                let searcher = (holders[file] + 1 + rng.below(honest_count as u64 - 1) as usize)
+                    % honest_count;
                 let question = FindQuestion::Name(format!("file {file}"));
-                let request = FindRequest { mode, question, ttl: 0, wanted: None, replicas: None, read: None };
+                let request = FindRequest {
+                    mode,
+                    question,
+                    ttl: 0,
+                    wanted: None,
+                    replicas: None,
+                    read: None,
+                };
                 results.push(content::search(&peers[searcher], &peers, &request).await?);
             }
             print_searches(mode, results);
         }
     }
     // A suspended process does not end when it is asked to.
-    (honest_count..honest_count + options.silent).try_for_each(|index| network.signal(index, Signal::SIGCONT).map(drop))
+    (honest_count..honest_count + options.silent)
+        .try_for_each(|index| network.signal(index, Signal::SIGCONT).map(drop))
 }
 
 /// Prints the largest tables and the most memory of any peer.
 async fn print_state(network: &Network, peers: &[ReachablePeer], elapsed: Duration) {
-    let overlays: Vec<_> =
-        join_all(peers.iter().map(|peer| peer.client.overlays())).await.into_iter().flatten().collect();
-    let chord = overlays.iter().filter_map(|overlays| Some(overlays.chord.as_ref()?.keys)).max().unwrap_or(0);
-    let kademlia = overlays.iter().filter_map(|overlays| Some(overlays.kademlia_lab.as_ref()?.keys)).max().unwrap_or(0);
+    let overlays: Vec<_> = join_all(peers.iter().map(|peer| peer.client.overlays()))
+        .await
+        .into_iter()
+        .flatten()
+        .collect();
+    let chord = overlays
+        .iter()
+        .filter_map(|overlays| Some(overlays.chord.as_ref()?.keys))
+        .max()
+        .unwrap_or(0);
+    let kademlia = overlays
+        .iter()
+        .filter_map(|overlays| Some(overlays.kademlia_lab.as_ref()?.keys))
+        .max()
+        .unwrap_or(0);
     let usage = network.resource_usage();
     let memory = usage.iter().map(|usage| usage.memory_bytes).max().unwrap_or(0) / 1_000_000;
     let cpu: f64 = usage.iter().map(|usage| usage.cpu_seconds).sum();
     let height = peers[0].client.status().await.map_or(0, |status| status.height.0);
     println!(
-        "\nafter {} s, at height {height}: at most {chord} keys in Chord, {kademlia} in our Kademlia and {memory} MB a peer; {cpu:.0} s of processor time",
+        "\nafter {} s, at height {height}: at most {chord} keys in Chord, {kademlia} in our \
+         Kademlia and {memory} MB a peer; {cpu:.0} s of processor time",
         elapsed.as_secs()
     );
     println!("{:<14}{:>7}{:>10}{:>9}{:>9}", "MODE", "FOUND", "MESSAGES", "P50 MS", "MAX MS");
@@ -165,9 +202,13 @@ async fn print_state(network: &Network, peers: &[ReachablePeer], elapsed: Durati
 
 fn print_searches(mode: FindMode, mut results: Vec<SearchResult>) {
     results.sort_by_key(|result| result.latency_us);
-    let found = format!("{}/{}", results.iter().filter(|result| result.found).count(), results.len());
-    let messages = results.iter().map(|result| result.messages).sum::<u64>() as f64 / results.len() as f64;
-    let ms = |result: Option<&SearchResult>| result.map_or(0.0, |result| result.latency_us as f64 / 1_000.0);
+    let found =
+        format!("{}/{}", results.iter().filter(|result| result.found).count(), results.len());
+    let messages =
+        results.iter().map(|result| result.messages).sum::<u64>() as f64 / results.len() as f64;
+    let ms = |result: Option<&SearchResult>| {
+        result.map_or(0.0, |result| result.latency_us as f64 / 1_000.0)
+    };
     println!(
         "{:<14}{found:>7}{messages:>10.1}{:>9.1}{:>9.1}",
         mode.name(),

@@ -1,8 +1,8 @@
 //! Attacks on a running local network, carried out by real processes.
 //!
-//! An [`AttackedNetwork`] is the network with a merchant and an attacker's wallet. The attacker runs a node of
-//! its own, or controls some of the network's peers. Attacks only act on networks that this crate created and whose
-//! peers all listen on loopback.
+//! An [`AttackedNetwork`] is the network with a merchant and an attacker's wallet. The attacker
+//! runs a node of its own, or controls some of the network's peers. Attacks only act on networks
+//! that this crate created and whose peers all listen on loopback.
 
 mod attacked_network;
 mod attacker;
@@ -28,7 +28,7 @@ pub use journal::{AttackStep, journal_path};
 pub use nothing_at_stake::{NothingAtStakeReport, mint_on_every_branch};
 pub use params::{DoubleSpendParams, Strategy};
 pub use report::{
-    AttackCosts, DoubleSpendEvidence, DoubleSpendOutcome, DoubleSpendReport, DoubleSpendRun, PairStatus, PaymentStatus,
-    TimelineEntry,
+    AttackCosts, DoubleSpendEvidence, DoubleSpendOutcome, DoubleSpendReport, DoubleSpendRun,
+    PairStatus, PaymentStatus, TimelineEntry,
 };
 pub use selfish_mining::{BLOCKS_MAX, SelfishMiningParams, SelfishMiningReport, mine_selfishly};

@@ -21,7 +21,8 @@ pub struct Balance {
     pub balance: Amount,
     /// The part of `balance` that a new payment can spend.
     pub spendable: Amount,
-    /// The part of `balance` that cannot be spent yet, such as recent mining rewards and locked stake.
+    /// The part of `balance` that cannot be spent yet, such as recent mining rewards and locked
+    /// stake.
     pub immature: Amount,
     /// The sum that unconfirmed payments pay to the address, including change.
     pub pending_in: Amount,
@@ -61,11 +62,17 @@ impl ReachablePeer {
 }
 
 /// An address's balance at each of several peers, which are asked concurrently.
-pub async fn balances(peers: &[Result<ReachablePeer, UnreachablePeer>], address: Address) -> Vec<BalanceAnswer> {
+pub async fn balances(
+    peers: &[Result<ReachablePeer, UnreachablePeer>],
+    address: Address,
+) -> Vec<BalanceAnswer> {
     let requests = peers.iter().map(async |peer| match peer {
         Ok(peer) => match peer.balance(address).await {
             Ok(balance) => BalanceAnswer::Known(balance),
-            Err(error) => BalanceAnswer::Missing(UnreachablePeer { peer: peer.name.clone(), error: error.to_string() }),
+            Err(error) => BalanceAnswer::Missing(UnreachablePeer {
+                peer: peer.name.clone(),
+                error: error.to_string(),
+            }),
         },
         Err(missing) => BalanceAnswer::Missing(missing.clone()),
     });

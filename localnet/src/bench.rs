@@ -1,7 +1,8 @@
 //! Benchmarks. Each reports the ratio of a measurement to a reference, and a bound for this ratio.
 //!
-//! The reference is a fixed limit or a second measurement in the same run. Ratios of two measurements vary less than
-//! the measurements themselves when the machine is noisy. `docs/benchmarks.md` has the results and the bounds.
+//! The reference is a fixed limit or a second measurement in the same run. Ratios of two
+//! measurements vary less than the measurements themselves when the machine is noisy.
+//! `docs/benchmarks.md` has the results and the bounds.
 
 mod chain_builder;
 mod connect;

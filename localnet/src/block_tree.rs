@@ -31,8 +31,8 @@ pub struct BlockTree {
 }
 
 impl BlockTree {
-    /// Requests the last `depth` heights of each peer's tree, and unites them. If the branches join further below,
-    /// requests the blocks down to there, too.
+    /// Requests the last `depth` heights of each peer's tree, and unites them. If the branches join
+    /// further below, requests the blocks down to there, too.
     pub async fn of(peers: &[ReachablePeer], depth: u32) -> Result<Self, LocalnetError> {
         let mut tree = Self::request(peers, depth).await?;
         let mut depth = depth;
@@ -54,7 +54,8 @@ impl BlockTree {
 
     /// Adds the blocks of a deeper tree, without counting them among [`blocks`](Self::blocks).
     pub fn add_lower(&mut self, deeper: Self) {
-        self.lower_blocks.extend(deeper.blocks.into_iter().filter(|(id, _)| !self.blocks.contains_key(id)));
+        self.lower_blocks
+            .extend(deeper.blocks.into_iter().filter(|(id, _)| !self.blocks.contains_key(id)));
     }
 
     /// Adds the block tree of `peer`, whose tip is `tip`.
@@ -92,8 +93,8 @@ impl BlockTree {
         highest_first(self.blocks.values().chain(self.lower_blocks.values()))
     }
 
-    /// The blocks whose parents are unknown, lowest first. If there are several, it is unknown where their branches
-    /// join.
+    /// The blocks whose parents are unknown, lowest first. If there are several, it is unknown
+    /// where their branches join.
     pub fn roots(&self) -> Vec<&TreeBlock> {
         let mut roots = self.all_blocks();
         roots.retain(|block| self.get(&block.node.parent).is_none());

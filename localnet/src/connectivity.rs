@@ -20,8 +20,8 @@ pub struct Connectivity {
 }
 
 impl Network {
-    /// Waits until the peers at `indices` form one connected network, agree on a tip, and each have at least three
-    /// connections (or as many as there are other peers).
+    /// Waits until the peers at `indices` form one connected network, agree on a tip, and each have
+    /// at least three connections (or as many as there are other peers).
     pub async fn wait_connected(
         &self,
         indices: &[usize],
@@ -33,10 +33,13 @@ impl Network {
         // Only the next block breaks a tie, and in a network to play with nobody makes one unasked.
         let settings = &self.manifest().settings;
         let allows_ties = settings.play.is_some() && settings.validator_count() == 0;
-        let is_same = |(one, other): (&Tip, &Tip)| one.id == other.id || allows_ties && one.work == other.work;
+        let is_same = |(one, other): (&Tip, &Tip)| {
+            one.id == other.id || allows_ties && one.work == other.work
+        };
         loop {
             let peers = join_all(indices.iter().map(|&index| self.connections(index))).await;
-            let is_connected = |peer: &Connections| peer.others.len() >= connections_min && peer.tip.is_some();
+            let is_connected =
+                |peer: &Connections| peer.others.len() >= connections_min && peer.tip.is_some();
             let connected = peers.iter().filter(|peer| is_connected(peer)).count();
             let first = peers.first().and_then(|peer| peer.tip.as_ref());
             let agree = peers.iter().all(|peer| peer.tip.as_ref().zip(first).is_some_and(is_same));
@@ -52,7 +55,8 @@ impl Network {
                     Some(found) => {
                         let count = peers[found].others.len();
                         format!(
-                            "waiting until {name} has a settled tip and {connections_min} connections (it has {count})"
+                            "waiting until {name} has a settled tip and {connections_min} \
+                             connections (it has {count})"
                         )
                     }
                     None => "connecting all peers to one network with the same tip".to_owned(),
@@ -66,8 +70,15 @@ impl Network {
     async fn connections(&self, index: usize) -> Connections {
         let client = self.client(index);
         let (status, others) = futures::join!(client.status(), client.peers());
-        let tip = status.ok().filter(|status| status.settled).map(|status| Tip { id: status.tip, work: status.work });
-        Connections { peer_id: self.peers()[index].peer_id.clone(), others: others.unwrap_or_default(), tip }
+        let tip = status
+            .ok()
+            .filter(|status| status.settled)
+            .map(|status| Tip { id: status.tip, work: status.work });
+        Connections {
+            peer_id: self.peers()[index].peer_id.clone(),
+            others: others.unwrap_or_default(),
+            tip,
+        }
     }
 }
 
@@ -84,15 +95,16 @@ struct Tip {
     work: String,
 }
 
-/// The minimum number of connections of each peer. A random graph in which each node has three neighbours is almost
-/// always connected.
+/// The minimum number of connections of each peer. A random graph in which each node has three
+/// neighbours is almost always connected.
 const CONNECTIONS_MIN: usize = 3;
 /// The interval between requests to the peers.
 const POLL: Duration = Duration::from_millis(200);
 /// In a large network the interval is longer, so that the requests do not slow the peers down.
 pub(crate) const POLL_PER_PEER: Duration = Duration::from_millis(10);
 
-/// Whether every peer can be reached from the first peer. A connection counts if at least one of its ends reports it.
+/// Whether every peer can be reached from the first peer. A connection counts if at least one of
+/// its ends reports it.
 fn is_one_network(peers: &[Connections]) -> bool {
     let mut links: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for peer in peers {
@@ -133,15 +145,24 @@ mod tests {
             received_bytes: 0,
             dropped_frames: 0,
         };
-        Connections { peer_id: peer.to_owned(), others: others.iter().map(other).collect(), tip: None }
+        Connections {
+            peer_id: peer.to_owned(),
+            others: others.iter().map(other).collect(),
+            tip: None,
+        }
     }
 
     #[test]
     fn a_partitioned_network_is_not_one_network() {
         assert!(is_one_network(&[]));
         assert!(is_one_network(&[connections("a", &[])]));
-        assert!(is_one_network(&[connections("a", &["b"]), connections("b", &[]), connections("c", &["b"])]));
-        let halves = [("a", "b"), ("b", "a"), ("c", "d"), ("d", "c")].map(|(peer, other)| connections(peer, &[other]));
+        assert!(is_one_network(&[
+            connections("a", &["b"]),
+            connections("b", &[]),
+            connections("c", &["b"])
+        ]));
+        let halves = [("a", "b"), ("b", "a"), ("c", "d"), ("d", "c")]
+            .map(|(peer, other)| connections(peer, &[other]));
         assert!(!is_one_network(&halves));
     }
 }

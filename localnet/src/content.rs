@@ -6,7 +6,8 @@ use futures::future::join_all;
 use serde::Serialize;
 use synod_machine::Bytes;
 use synod_node::api::types::{
-    FetchRequest, FindAnswer, FindMode, FindRequest, HitInfo, ItemInfo, NewItem, OverlaysInfo, TrafficInfo,
+    FetchRequest, FindAnswer, FindMode, FindRequest, HitInfo, ItemInfo, NewItem, OverlaysInfo,
+    TrafficInfo,
 };
 
 use crate::error::LocalnetError;
@@ -25,10 +26,12 @@ pub struct SearchResult {
     pub failure: Option<String>,
     /// The length of the path to the answer; unknown for libp2p's Kademlia.
     pub hops: Option<u32>,
-    /// The number of messages that all peers sent for the search. For libp2p's Kademlia, the number of requests. If
-    /// [`search`] was not given all peers, only the messages that the searching peer knows of.
+    /// The number of messages that all peers sent for the search. For libp2p's Kademlia, the number
+    /// of requests. If [`search`] was not given all peers, only the messages that the searching
+    /// peer knows of.
     pub messages: u64,
-    /// The size of these messages; `None` for libp2p's Kademlia, and if [`search`] was not given all peers.
+    /// The size of these messages; `None` for libp2p's Kademlia, and if [`search`] was not given
+    /// all peers.
     pub bytes: Option<u64>,
     /// The time until the answer, in microseconds.
     pub latency_us: u64,
@@ -41,7 +44,11 @@ pub struct SearchResult {
 }
 
 /// Shares a file at each of `peers`. It is an error if there are none.
-pub async fn share(peers: &[ReachablePeer], new: &NewItem, content: &[u8]) -> Result<ItemInfo, LocalnetError> {
+pub async fn share(
+    peers: &[ReachablePeer],
+    new: &NewItem,
+    content: &[u8],
+) -> Result<ItemInfo, LocalnetError> {
     let mut shared = None;
     for peer in peers {
         let item = peer.client.add_item(new, content.to_vec()).await;
@@ -51,14 +58,21 @@ pub async fn share(peers: &[ReachablePeer], new: &NewItem, content: &[u8]) -> Re
 }
 
 /// Removes a shared file from all of `peers` that have it, and returns their names.
-pub async fn unshare(peers: &[ReachablePeer], hash: &Bytes<32>) -> Result<Vec<String>, LocalnetError> {
+pub async fn unshare(
+    peers: &[ReachablePeer],
+    hash: &Bytes<32>,
+) -> Result<Vec<String>, LocalnetError> {
     let mut names = Vec::new();
     for peer in peers {
         if peer.client.remove_item(hash).await.is_ok() {
             names.push(peer.name.clone());
         }
     }
-    if names.is_empty() { Err(LocalnetError::NotShared { hash: hash.to_string() }) } else { Ok(names) }
+    if names.is_empty() {
+        Err(LocalnetError::NotShared { hash: hash.to_string() })
+    } else {
+        Ok(names)
+    }
 }
 
 /// The overlays and search methods that a peer takes part in.
@@ -75,8 +89,8 @@ pub fn search_modes(overlays: &OverlaysInfo) -> Vec<FindMode> {
     FindMode::all().into_iter().filter(has).collect()
 }
 
-/// Searches from `peer`, and measures what `all` peers of the network send for this search. If `all` is empty, the
-/// result has only the messages that the searching peer knows of.
+/// Searches from `peer`, and measures what `all` peers of the network send for this search. If
+/// `all` is empty, the result has only the messages that the searching peer knows of.
 pub async fn search(
     peer: &ReachablePeer,
     all: &[ReachablePeer],
@@ -107,12 +121,21 @@ pub async fn search(
     })
 }
 
-/// Fetches the first hit's content through `peer`, from any of its holders, and checks its hash. Returns the
-/// content and the peer id of the holder that sent it.
-pub async fn fetch(peer: &ReachablePeer, hits: &[HitInfo]) -> Result<(Vec<u8>, String), LocalnetError> {
-    let Some(first) = hits.first() else { return Err(LocalnetError::NotShared { hash: "the content".to_owned() }) };
+/// Fetches the first hit's content through `peer`, from any of its holders, and checks its hash.
+/// Returns the content and the peer id of the holder that sent it.
+pub async fn fetch(
+    peer: &ReachablePeer,
+    hits: &[HitInfo],
+) -> Result<(Vec<u8>, String), LocalnetError> {
+    let Some(first) = hits.first() else {
+        return Err(LocalnetError::NotShared { hash: "the content".to_owned() });
+    };
     let item = first.item.clone();
-    let holders = hits.iter().filter(|hit| hit.item.hash == item.hash).map(|hit| hit.holder.clone()).collect();
+    let holders = hits
+        .iter()
+        .filter(|hit| hit.item.hash == item.hash)
+        .map(|hit| hit.holder.clone())
+        .collect();
     peer.client.fetch(&FetchRequest { item, holders }).await.map_err(|error| peer.error(error))
 }
 
@@ -122,7 +145,11 @@ async fn search_traffic(mode: FindMode, all: &[ReachablePeer]) -> TrafficInfo {
     let mut sum = TrafficInfo::default();
     for overlays in overlays.iter().flatten() {
         let steps = (mode == FindMode::Chord).then_some(&overlays.chord_search_steps);
-        for sent in search_message_kinds(mode).iter().filter_map(|kind| overlays.traffic.get(*kind)).chain(steps) {
+        for sent in search_message_kinds(mode)
+            .iter()
+            .filter_map(|kind| overlays.traffic.get(*kind))
+            .chain(steps)
+        {
             sum.messages += sent.messages;
             sum.bytes += sent.bytes;
         }
@@ -130,7 +157,8 @@ async fn search_traffic(mode: FindMode, all: &[ReachablePeer]) -> TrafficInfo {
     sum
 }
 
-/// Waits until [`search_traffic`] has stopped growing, and returns it. A flood continues after its first hit.
+/// Waits until [`search_traffic`] has stopped growing, and returns it. A flood continues after its
+/// first hit.
 async fn settled_traffic(mode: FindMode, all: &[ReachablePeer]) -> TrafficInfo {
     let mut last = search_traffic(mode, all).await;
     for _ in 0..POLLS_MAX {
@@ -144,7 +172,8 @@ async fn settled_traffic(mode: FindMode, all: &[ReachablePeer]) -> TrafficInfo {
     last
 }
 
-/// The interval between two measurements of the traffic. It is longer than a message takes on one machine.
+/// The interval between two measurements of the traffic. It is longer than a message takes on one
+/// machine.
 const POLL: Duration = Duration::from_millis(30);
 /// The maximum number of measurements, in case the traffic does not stop growing.
 const POLLS_MAX: usize = 40;

@@ -17,10 +17,12 @@ use std::time::{Duration, SystemTime};
 
 use synod_consensus::pow::target_for;
 use synod_ledger::{
-    Amount, Balance, CompactTarget, Engine, Genesis, Lottery, OtherParams, PbftParams, PosParams, PowParams, PublicKey,
-    Retarget, SecretKey, Validator, VersionedGenesis,
+    Amount, Balance, CompactTarget, Engine, Genesis, Lottery, OtherParams, PbftParams, PosParams,
+    PowParams, PublicKey, Retarget, SecretKey, Validator, VersionedGenesis,
 };
-use synod_node::config::{Config, MineWhen, MiningConfig, NetworkConfig, OverlaysConfig, RunFile, SearchKind};
+use synod_node::config::{
+    Config, MineWhen, MiningConfig, NetworkConfig, OverlaysConfig, RunFile, SearchKind,
+};
 use synod_node::net::{Identity, IdentityError, Multiaddr};
 
 use crate::error::LocalnetError;
@@ -40,11 +42,12 @@ pub const LOG: &str = "node.log";
 /// The name of a peer's data folder.
 pub const DATA: &str = "data";
 
-/// Creates a network in `dir`, which must be new or empty, and returns its lock. The directory appears complete or not
-/// at all.
+/// Creates a network in `dir`, which must be new or empty, and returns its lock. The directory
+/// appears complete or not at all.
 ///
-/// The files are first written to a hidden directory beside `dir`. Its lock keeps other commands away, and moves with it
-/// when it gets its final name. What an interrupted command left there is removed.
+/// The files are first written to a hidden directory beside `dir`. Its lock keeps other commands
+/// away, and moves with it when it gets its final name. What an interrupted command left there is
+/// removed.
 pub fn create(dir: &Path, settings: &Settings) -> Result<NetworkLock, LocalnetError> {
     settings.check()?;
     create_with(dir, |draft| fill(draft, settings))
@@ -65,10 +68,12 @@ pub(crate) fn create_with(
     let lock = NetworkLock::acquire(&draft).map_err(|error| LocalnetError::io(&draft, error))?;
     let lock = lock.ok_or_else(|| LocalnetError::Busy { dir: dir.to_owned() })?;
     let create = || {
-        check_empty(dir)?; // Another command may have created the network before this one had the lock.
+        // Another command may have created the network before this one had the lock.
+        check_empty(dir)?;
         remove_files(&draft)?;
         fill(&draft)?;
-        // A rename replaces an empty directory and fails on any other, so nothing is ever overwritten.
+        // A rename replaces an empty directory and fails on any other, so nothing is ever
+        // overwritten.
         fs::rename(&draft, dir).map_err(|error| LocalnetError::io(dir, error))
     };
     let created = create();
@@ -134,7 +139,8 @@ pub fn node_config(manifest: &Manifest, index: usize) -> Config {
             threads: 1,
         }),
         mine: match &manifest.settings.play {
-            // One peer makes the blocks, so that there are no forks. With pBFT, all let their payments go.
+            // One peer makes the blocks, so that there are no forks. With pBFT, all let their
+            // payments go.
             Some(play) if index == 0 || validators > 0 => play.mine,
             Some(_) | None => MineWhen::OnDemand,
         },
@@ -146,7 +152,8 @@ pub fn node_config(manifest: &Manifest, index: usize) -> Config {
     }
 }
 
-/// The overlays of the network, which all peers join. The first peer is the server of the central index.
+/// The overlays of the network, which all peers join. The first peer is the server of the central
+/// index.
 pub fn overlays_config(manifest: &Manifest) -> OverlaysConfig {
     let Settings { transport, dht, search, .. } = &manifest.settings;
     let index = manifest.peers[0].addresses(*transport).into_iter().take(1);
@@ -161,17 +168,21 @@ pub fn overlays_config(manifest: &Manifest) -> OverlaysConfig {
     }
 }
 
-/// The peers share one machine, so the upkeep of more than twenty is slowed down to cost no more than theirs.
+/// The peers share one machine, so the upkeep of more than twenty is slowed down to cost no more
+/// than theirs.
 const ROUND_MS_PER_PEER: u64 = 50;
 
-/// The network parameters. Each peer may have additional connections, because validators connect to all other
-/// validators. With overlays it has room for all peers, up to a limit: their lookups go to any peer, and to open a
-/// connection costs far more than a message.
+/// The network parameters. Each peer may have additional connections, because validators connect to
+/// all other validators. With overlays it has room for all peers, up to a limit: their lookups go
+/// to any peer, and to open a connection costs far more than a message.
 fn network_config(manifest: &Manifest, validators: usize) -> NetworkConfig {
     let defaults = NetworkConfig::default();
     // A node begins to close connections at five eighths of its limit.
-    let for_overlays =
-        if overlays_config(manifest).is_on() { (2 * manifest.peers.len()).min(CONNECTIONS_MAX) } else { 0 };
+    let for_overlays = if overlays_config(manifest).is_on() {
+        (2 * manifest.peers.len()).min(CONNECTIONS_MAX)
+    } else {
+        0
+    };
     let connections_max = defaults.connections_max.max(for_overlays) + validators;
     NetworkConfig { gossip: manifest.settings.gossip.kind(), connections_max, ..defaults }
 }
@@ -185,9 +196,9 @@ pub fn save_config(path: &Path, config: &Config) -> Result<(), LocalnetError> {
     files::write(path, text.as_bytes())
 }
 
-/// The bootstrap peers of a peer, if all peers form a ring: the next two, and those after a third and after half of the
-/// ring. The network stays connected when some peers are offline, and no peer is a bootstrap peer of all others. Each
-/// peer discovers the remaining peers itself.
+/// The bootstrap peers of a peer, if all peers form a ring: the next two, and those after a third
+/// and after half of the ring. The network stays connected when some peers are offline, and no peer
+/// is a bootstrap peer of all others. Each peer discovers the remaining peers itself.
 fn bootstrap_peers(index: usize, count: usize) -> Vec<usize> {
     let mut known = Vec::new();
     for step in [1, 2, count / 3, count / 2] {
@@ -203,7 +214,9 @@ fn bootstrap_peers(index: usize, count: usize) -> Vec<usize> {
 fn check_empty(dir: &Path) -> Result<(), LocalnetError> {
     match fs::read_dir(dir).map(|mut entries| entries.next().is_none()) {
         Ok(true) => Ok(()),
-        Ok(false) if dir.join(MANIFEST).exists() => Err(LocalnetError::NetworkExists { dir: dir.to_owned() }),
+        Ok(false) if dir.join(MANIFEST).exists() => {
+            Err(LocalnetError::NetworkExists { dir: dir.to_owned() })
+        }
         Ok(false) => Err(LocalnetError::ForeignDirectory { dir: dir.to_owned() }),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(error) => Err(LocalnetError::io(dir, error)),
@@ -231,10 +244,13 @@ fn fill(dir: &Path, settings: &Settings) -> Result<(), LocalnetError> {
     }
     let peers = make_peers(dir, settings, &wallets)?;
     if settings.consensus == Consensus::Pos {
-        balances.extend(peers.iter().map(|(entry, key)| stake_of(&entry.name, *key, settings.stake)));
+        balances
+            .extend(peers.iter().map(|(entry, key)| stake_of(&entry.name, *key, settings.stake)));
     }
-    let validators: Vec<Validator> =
-        peers.iter().map(|(entry, key)| Validator { name: entry.name.clone(), key: *key }).collect();
+    let validators: Vec<Validator> = peers
+        .iter()
+        .map(|(entry, key)| Validator { name: entry.name.clone(), key: *key })
+        .collect();
     let peers = peers.into_iter().map(|(entry, _)| entry).collect();
     let genesis = make_genesis(settings, balances, validators);
     genesis.check().map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
@@ -248,8 +264,8 @@ fn fill(dir: &Path, settings: &Settings) -> Result<(), LocalnetError> {
     manifest.save(&dir.join(MANIFEST))
 }
 
-/// Creates each peer's files except the configuration. Returns each peer with its public key, which also owns the
-/// peer's block rewards.
+/// Creates each peer's files except the configuration. Returns each peer with its public key, which
+/// also owns the peer's block rewards.
 fn make_peers(
     dir: &Path,
     settings: &Settings,
@@ -261,7 +277,10 @@ fn make_peers(
         None => Vec::new(),
     };
     for port in &api_ports {
-        let in_use = |source: io::Error| LocalnetError::PortInUse { port: *port, reason: source.to_string() };
+        let in_use = |source: io::Error| LocalnetError::PortInUse {
+            port: *port,
+            reason: source.to_string(),
+        };
         ports::check_free(*port, Transport::Tcp).map_err(in_use)?;
     }
     let ports = ports::free(2 * count, &api_ports.iter().copied().collect())?;
@@ -272,7 +291,10 @@ fn make_peers(
         files::create_dir(&data)?;
         let identity = match settings.play.as_ref().and_then(|play| play.seed) {
             Some(seed) => {
-                let stored = Identity::store_new(&data.join(IDENTITY_FILE), seeded_key("play peer", seed, &name));
+                let stored = Identity::store_new(
+                    &data.join(IDENTITY_FILE),
+                    seeded_key("play peer", seed, &name),
+                );
                 stored.map_err(|error| identity_error(&data, error))?
             }
             None => load_identity(&data)?,
@@ -294,7 +316,9 @@ pub fn load_identity(data: &Path) -> Result<Identity, LocalnetError> {
 fn identity_error(data: &Path, error: IdentityError) -> LocalnetError {
     match error {
         IdentityError::File { path, source } => LocalnetError::Io { path, source },
-        other => LocalnetError::KeyFormat { path: data.join(IDENTITY_FILE), reason: other.to_string() },
+        other => {
+            LocalnetError::KeyFormat { path: data.join(IDENTITY_FILE), reason: other.to_string() }
+        }
     }
 }
 
@@ -306,7 +330,8 @@ fn wallet_key(settings: &Settings, name: &str) -> Result<SecretKey, LocalnetErro
     }
 }
 
-/// The secret key that follows from a seed, for a wallet or peer of this name. Anybody can compute it.
+/// The secret key that follows from a seed, for a wallet or peer of this name. Anybody can compute
+/// it.
 fn seeded_key(purpose: &'static str, seed: u64, name: &str) -> [u8; 32] {
     synod_ledger::digest(purpose, &(seed, name)).0
 }
@@ -326,9 +351,15 @@ fn stake_of(peer: &str, key: PublicKey, amount: Amount) -> Balance {
     Balance { name: miner_wallet(peer), address: key.address(), amount, stake: amount, coins: 1 }
 }
 
-/// The genesis of a new network. `validators` are all peers; the first of them become the validators, if the engine has any.
-fn make_genesis(settings: &Settings, balances: Vec<Balance>, mut validators: Vec<Validator>) -> VersionedGenesis {
-    let block_time_ms = u64::try_from(settings.block_time.as_millis()).expect("the block time is at most a day");
+/// The genesis of a new network. `validators` are all peers; the first of them become the
+/// validators, if the engine has any.
+fn make_genesis(
+    settings: &Settings,
+    balances: Vec<Balance>,
+    mut validators: Vec<Validator>,
+) -> VersionedGenesis {
+    let block_time_ms =
+        u64::try_from(settings.block_time.as_millis()).expect("the block time is at most a day");
     let is_play = settings.play.is_some();
     let retarget = match settings.retarget_window {
         0 => Retarget::Off,
@@ -339,7 +370,12 @@ fn make_genesis(settings: &Settings, balances: Vec<Balance>, mut validators: Vec
     let engine = match settings.consensus {
         Consensus::Other(engine) => {
             let params = engine.complete(&settings.params).expect("the settings are checked");
-            Engine::Other(OtherParams { name: engine.about().name.to_owned(), block_time_ms, validators, params })
+            Engine::Other(OtherParams {
+                name: engine.about().name.to_owned(),
+                block_time_ms,
+                validators,
+                params,
+            })
         }
         Consensus::Pbft => {
             Engine::Pbft(PbftParams {
@@ -358,12 +394,14 @@ fn make_genesis(settings: &Settings, balances: Vec<Balance>, mut validators: Vec
             difficulty: if is_play {
                 1
             } else {
-                settings.stake.0.saturating_mul(settings.nodes as u64).saturating_mul(block_time_ms) / 1_000
+                settings.stake.0.saturating_mul(settings.nodes as u64).saturating_mul(block_time_ms)
+                    / 1_000
             },
             block_time_ms,
             retarget,
             stake_depth: match settings.lottery {
-                // Three epochs of 64 blocks. Of the 64 bits of a seed, honest stakers with a majority give more than 32.
+                // Three epochs of 64 blocks. Of the 64 bits of a seed, honest stakers with a
+                // majority give more than 32.
                 Lottery::Epoch => 192,
                 Lottery::Parent => 32,
             },
@@ -377,14 +415,18 @@ fn make_genesis(settings: &Settings, balances: Vec<Balance>, mut validators: Vec
             target: if is_play {
                 CompactTarget::MAX
             } else {
-                target_for(settings.hash_rate.saturating_mul(settings.full_count() as u64), settings.block_time)
+                target_for(
+                    settings.hash_rate.saturating_mul(settings.full_count() as u64),
+                    settings.block_time,
+                )
             },
             block_time_ms,
             retarget,
             declared: false,
         }),
     };
-    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).expect("the clock is after 1970");
+    let now =
+        SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).expect("the clock is after 1970");
     let now = if is_play { PLAY_START } else { now };
     let genesis = Genesis {
         name: settings.name.clone(),
@@ -397,7 +439,8 @@ fn make_genesis(settings: &Settings, balances: Vec<Balance>, mut validators: Vec
     if is_play { genesis.for_play() } else { genesis }
 }
 
-/// The time at which all chains to play with begin: 1 January 2026, since 1970. Their time moves by their blocks.
+/// The time at which all chains to play with begin: 1 January 2026, since 1970. Their time moves by
+/// their blocks.
 const PLAY_START: Duration = Duration::from_secs(1_767_225_600);
 
 /// The name of a node's key in its data folder.
@@ -419,15 +462,20 @@ mod tests {
         let dir = base.path().join("net");
         create(&dir, &small_settings()).expect("the directory is new");
         let manifest = Manifest::load(&dir).expect("a valid manifest").expect("the network exists");
-        let genesis = synod_node::config::load_genesis(&dir.join(GENESIS)).expect("a valid genesis");
+        let genesis =
+            synod_node::config::load_genesis(&dir.join(GENESIS)).expect("a valid genesis");
         assert_eq!(genesis.chain_id().to_string(), manifest.chain_id);
         assert_eq!(genesis.version(), RulesVersion::NEWEST);
         for entry in &manifest.peers {
-            let config = Config::load(&dir.join(&entry.name).join(CONFIG)).expect("a valid configuration");
+            let config =
+                Config::load(&dir.join(&entry.name).join(CONFIG)).expect("a valid configuration");
             assert_eq!(config.api.port(), entry.api_port);
             assert!(config.bootstrap.len() >= 2, "{config:?}");
             assert_eq!(
-                load_identity(&dir.join(&entry.name).join(DATA)).expect("a valid key").peer().to_string(),
+                load_identity(&dir.join(&entry.name).join(DATA))
+                    .expect("a valid key")
+                    .peer()
+                    .to_string(),
                 entry.peer_id
             );
         }
@@ -446,7 +494,10 @@ mod tests {
         let other = base.path().join("other");
         fs::create_dir(&other).expect("a new directory");
         fs::write(other.join("thesis.tex"), "years of work").expect("a writable directory");
-        assert!(matches!(create(&other, &small_settings()), Err(LocalnetError::ForeignDirectory { .. })));
+        assert!(matches!(
+            create(&other, &small_settings()),
+            Err(LocalnetError::ForeignDirectory { .. })
+        ));
         assert!(other.join("thesis.tex").exists());
     }
 
@@ -457,7 +508,9 @@ mod tests {
         // Another command has created a part of the network.
         fs::create_dir_all(draft.join("wallets")).expect("a new directory");
         fs::write(draft.join("wallets/mallory.json"), "a key").expect("a writable directory");
-        let other = NetworkLock::acquire(&draft).expect("a writable directory").expect("nobody else holds the lock");
+        let other = NetworkLock::acquire(&draft)
+            .expect("a writable directory")
+            .expect("nobody else holds the lock");
         let error = create(&dir, &small_settings()).expect_err("the other command still works");
         assert!(matches!(error, LocalnetError::Busy { .. }), "{error}");
         assert!(draft.join("wallets/mallory.json").exists());

@@ -43,14 +43,17 @@ pub enum LocalnetError {
         /// The error of the client.
         source: ClientError,
     },
-    /// A check failed, for example because a peer's answer is inconsistent or a process was not ready in time.
+    /// A check failed, for example because a peer's answer is inconsistent or a process was not
+    /// ready in time.
     #[error("{what}")]
     Check {
         /// The description.
         what: String,
     },
     /// The wallet has enough coins, but other payments are spending them.
-    #[error("other payments are spending the coins of {wallet}, and their change cannot be spent yet")]
+    #[error(
+        "other payments are spending the coins of {wallet}, and their change cannot be spent yet"
+    )]
     CoinsInUse {
         /// The wallet.
         wallet: String,
@@ -129,7 +132,10 @@ pub enum LocalnetError {
     #[error(transparent)]
     PeerList(#[from] PeerListError),
     /// Link faults were requested, but the peers are connected over QUIC.
-    #[error("delays, losses and bandwidth limits need TCP; create a network with `synod up --transport tcp`")]
+    #[error(
+        "delays, losses and bandwidth limits need TCP; create a network with `synod up \
+         --transport tcp`"
+    )]
     FaultsNeedTcp,
     /// The wallet has too few spendable coins.
     #[error("{wallet} can spend {got} coins, but {expected} are needed")]
@@ -228,15 +234,17 @@ pub enum LocalnetError {
     },
     /// The system does not list processes, by which peers are recognised.
     #[error(
-        "peers cannot be supervised here, because this system does not list processes with their command lines; \
-         `synod up` runs on macOS, and on Linux with /proc mounted"
+        "peers cannot be supervised here, because this system does not list processes with their \
+         command lines; `synod up` runs on macOS, and on Linux with /proc mounted"
     )]
     NoProcessList,
     /// The operating system provides no random numbers.
     #[error("the operating system provides no random numbers")]
     NoRandomness,
     /// The process may open too few files.
-    #[error("this network needs up to {expected} open files, but only {got} are allowed (`ulimit -Hn`)")]
+    #[error(
+        "this network needs up to {expected} open files, but only {got} are allowed (`ulimit -Hn`)"
+    )]
     OpenFiles {
         /// The number needed.
         expected: usize,
@@ -449,5 +457,9 @@ fn after_colon(reason: &str) -> String {
 
 /// The end of an error message: the last lines of a peer's log, if there are any.
 fn tail(log: &[String]) -> String {
-    if log.is_empty() { String::new() } else { format!("; its log ends with:\n  {}", log.join("\n  ")) }
+    if log.is_empty() {
+        String::new()
+    } else {
+        format!("; its log ends with:\n  {}", log.join("\n  "))
+    }
 }

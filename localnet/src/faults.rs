@@ -1,4 +1,5 @@
-//! Injects faults into a running network, and repairs them: partitions, slow or lossy links, paused and killed peers.
+//! Injects faults into a running network, and repairs them: partitions, slow or lossy links, paused
+//! and killed peers.
 
 mod peer_list;
 
@@ -31,7 +32,8 @@ pub enum Fault {
     Heal,
     /// Kill the process (SIGKILL).
     Kill,
-    /// Lose this share of the packets that a peer sends. TCP retransmits lost packets, so each loss appears as a delay.
+    /// Lose this share of the packets that a peer sends. TCP retransmits lost packets, so each loss
+    /// appears as a delay.
     Loss(f64),
     /// Suspend the process (SIGSTOP).
     Pause,
@@ -56,23 +58,33 @@ impl Network {
         Ok(peer_list::parse_peers(text, &self.names())?)
     }
 
-    /// The side of each peer in a partition, such as `peer1,peer2|peer3|rest`. If the text is a single list, all peers
-    /// that are not in the list form the second side.
+    /// The side of each peer in a partition, such as `peer1,peer2|peer3|rest`. If the text is a
+    /// single list, all peers that are not in the list form the second side.
     pub fn parse_sides(&self, text: &str) -> Result<Vec<usize>, LocalnetError> {
         Ok(peer_list::parse_sides(text, &self.names())?)
     }
 
-    /// Applies a fault to the peers at `indices`. Returns the indices of the peers that the fault was applied to:
-    /// `Heal` and `PauseMining` skip peers that are not running.
-    pub async fn apply(&mut self, fault: Fault, indices: &[usize]) -> Result<Vec<usize>, LocalnetError> {
+    /// Applies a fault to the peers at `indices`. Returns the indices of the peers that the fault
+    /// was applied to: `Heal` and `PauseMining` skip peers that are not running.
+    pub async fn apply(
+        &mut self,
+        fault: Fault,
+        indices: &[usize],
+    ) -> Result<Vec<usize>, LocalnetError> {
         let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
         match fault {
-            Fault::Bandwidth(rate) => self.shape(indices, |link| link.bandwidth_bytes_per_s = rate).await?,
+            Fault::Bandwidth(rate) => {
+                self.shape(indices, |link| link.bandwidth_bytes_per_s = rate).await?
+            }
             Fault::Delay { delay, jitter } => {
-                let set = |link: &mut Shape| (link.delay_ms, link.jitter_ms) = (millis(delay), millis(jitter));
+                let set = |link: &mut Shape| {
+                    (link.delay_ms, link.jitter_ms) = (millis(delay), millis(jitter))
+                };
                 self.shape(indices, set).await?;
             }
-            Fault::Heal => return self.change_ready(indices, |_, faults| *faults = Faults::default()).await,
+            Fault::Heal => {
+                return self.change_ready(indices, |_, faults| *faults = Faults::default()).await;
+            }
             Fault::Kill => {
                 for &index in indices {
                     self.kill(index).await?;
@@ -80,7 +92,9 @@ impl Network {
             }
             Fault::Loss(share) => self.shape(indices, |link| link.loss = share).await?,
             Fault::Pause => self.signal_all(indices, Signal::SIGSTOP)?,
-            Fault::PauseMining => return self.change_ready(indices, |_, faults| faults.resting = true).await,
+            Fault::PauseMining => {
+                return self.change_ready(indices, |_, faults| faults.resting = true).await;
+            }
             Fault::Resume => self.signal_all(indices, Signal::SIGCONT)?,
         }
         Ok(indices.to_vec())
@@ -89,7 +103,8 @@ impl Network {
     /// Cuts all links between peers on different sides. `sides` has the side of each peer; see
     /// [`Network::parse_sides`].
     pub async fn partition(&self, sides: &[usize]) -> Result<(), LocalnetError> {
-        // Both ends of a link cut it. So a peer that is not running now stays cut off when it starts later.
+        // Both ends of a link cut it. So a peer that is not running now stays cut off when it
+        // starts later.
         let cut = |index: usize, faults: &mut Faults| {
             let others = self.peers().iter().zip(sides).filter(|(_, side)| **side != sides[index]);
             faults.cut = others.map(|(entry, _)| entry.peer_id.clone()).collect();
@@ -97,9 +112,14 @@ impl Network {
         self.change_ready(&self.indices(), cut).await.map(|_| ())
     }
 
-    /// Cuts the link between two peers, or gives it this delay and loss in both directions. Without any, the link is
-    /// repaired.
-    pub async fn set_link(&self, ends: [usize; 2], is_cut: bool, shape: Shape) -> Result<(), LocalnetError> {
+    /// Cuts the link between two peers, or gives it this delay and loss in both directions. Without
+    /// any, the link is repaired.
+    pub async fn set_link(
+        &self,
+        ends: [usize; 2],
+        is_cut: bool,
+        shape: Shape,
+    ) -> Result<(), LocalnetError> {
         self.check_shapeable(&ends)?;
         let set = |index: usize, faults: &mut Faults| {
             let other = &self.peers()[if index == ends[0] { ends[1] } else { ends[0] }].peer_id;
@@ -125,7 +145,11 @@ impl Network {
 
     /// The peers in `indices` whose API is ready.
     fn ready(&self, indices: &[usize]) -> Vec<usize> {
-        indices.iter().copied().filter(|index| matches!(self.state(*index), PeerState::Ready(_))).collect()
+        indices
+            .iter()
+            .copied()
+            .filter(|index| matches!(self.state(*index), PeerState::Ready(_)))
+            .collect()
     }
 
     /// Changes the faults of those peers in `indices` whose API is ready. Returns their indices.
@@ -140,12 +164,20 @@ impl Network {
     }
 
     /// Changes the link properties of these peers, which must be running.
-    async fn shape(&self, indices: &[usize], set: impl Fn(&mut Shape)) -> Result<(), LocalnetError> {
+    async fn shape(
+        &self,
+        indices: &[usize],
+        set: impl Fn(&mut Shape),
+    ) -> Result<(), LocalnetError> {
         self.check_shapeable(indices)?;
         self.change_faults(indices, |_, faults| set(&mut faults.default)).await
     }
 
-    async fn change_faults(&self, indices: &[usize], set: impl Fn(usize, &mut Faults)) -> Result<(), LocalnetError> {
+    async fn change_faults(
+        &self,
+        indices: &[usize],
+        set: impl Fn(usize, &mut Faults),
+    ) -> Result<(), LocalnetError> {
         let changes = indices.iter().map(async |&index| {
             let client = self.client(index);
             let api_error = |error| LocalnetError::api(&self.peers()[index].name, error);
@@ -158,8 +190,8 @@ impl Network {
     }
 
     fn check_shapeable(&self, indices: &[usize]) -> Result<(), LocalnetError> {
-        // A peer cannot delay or limit QUIC connections, so it closes them. In a network that uses only QUIC, this
-        // would cut all links.
+        // A peer cannot delay or limit QUIC connections, so it closes them. In a network that uses
+        // only QUIC, this would cut all links.
         if self.manifest().settings.transport == Transport::Quic {
             return Err(LocalnetError::FaultsNeedTcp);
         }
@@ -195,8 +227,8 @@ mod tests {
     fn links_over_quic_cannot_be_shaped() {
         let base = tempfile::tempdir().expect("a directory");
         let settings = Settings { transport: Transport::Quic, ..Settings::default() };
-        let network =
-            Network::create(&base.path().join("net"), &settings, "unused".as_ref()).expect("the directory is new");
+        let network = Network::create(&base.path().join("net"), &settings, "unused".as_ref())
+            .expect("the directory is new");
         let error = network.check_shapeable(&[0]).expect_err("the network uses only QUIC");
         assert!(matches!(error, LocalnetError::FaultsNeedTcp), "{error}");
     }

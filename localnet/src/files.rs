@@ -26,7 +26,8 @@ pub fn read(path: &Path) -> Result<String, LocalnetError> {
 
 /// Decodes the content of the configuration file `path`.
 pub fn decode(path: &Path, bytes: &[u8]) -> Result<String, LocalnetError> {
-    text::decode(bytes).map_err(|error| LocalnetError::Toml { path: path.to_owned(), reason: error.to_string() })
+    text::decode(bytes)
+        .map_err(|error| LocalnetError::Toml { path: path.to_owned(), reason: error.to_string() })
 }
 
 /// Creates a directory and its parents.
@@ -98,7 +99,10 @@ mod tests {
         write(&path, b"a long first text").expect("a writable directory");
         write_secret(&path, b"second").expect("a writable directory");
         assert_eq!(read(&path).expect("a readable file"), "second");
-        assert_eq!(fs::metadata(&path).expect("the file exists").permissions().mode() & 0o777, 0o600);
+        assert_eq!(
+            fs::metadata(&path).expect("the file exists").permissions().mode() & 0o777,
+            0o600
+        );
         assert_eq!(fs::read_dir(dir.path()).expect("a readable directory").count(), 1);
     }
 }

@@ -23,7 +23,11 @@ impl ReachablePeer {
     pub async fn transaction_id(&self, beginning: &IdBeginning) -> Result<TxId, LocalnetError> {
         match beginning.whole() {
             Some(id) => Ok(TxId(id)),
-            None => self.only("transaction", beginning, self.matching_ids(beginning).await?.transactions),
+            None => self.only(
+                "transaction",
+                beginning,
+                self.matching_ids(beginning).await?.transactions,
+            ),
         }
     }
 
@@ -32,38 +36,55 @@ impl ReachablePeer {
     }
 
     /// Returns the only id of a list, or the error that the peer gives for an unknown whole id.
-    fn only<T: Copy + Display>(&self, kind: &str, beginning: &IdBeginning, ids: Vec<T>) -> Result<T, LocalnetError> {
+    fn only<T: Copy + Display>(
+        &self,
+        kind: &str,
+        beginning: &IdBeginning,
+        ids: Vec<T>,
+    ) -> Result<T, LocalnetError> {
         let (status, code, message) = match ids.as_slice() {
             [id] => return Ok(*id),
-            [] => (404, format!("unknown_{kind}"), format!("this peer has no {kind} whose id begins with {beginning}")),
+            [] => (
+                404,
+                format!("unknown_{kind}"),
+                format!("this peer has no {kind} whose id begins with {beginning}"),
+            ),
             several => (409, "ambiguous_id".to_owned(), ambiguous(kind, beginning, several)),
         };
         Err(self.error(ClientError::Api(ApiError { status, code, message, hint: None })))
     }
 }
 
-/// The hash of the only item that one of `peers` shares and whose hash begins so, or `None` if there is no such item.
-pub async fn shared_item(peers: &[ReachablePeer], beginning: &IdBeginning) -> Result<Option<Bytes<32>>, LocalnetError> {
+/// The hash of the only item that one of `peers` shares and whose hash begins so, or `None` if
+/// there is no such item.
+pub async fn shared_item(
+    peers: &[ReachablePeer],
+    beginning: &IdBeginning,
+) -> Result<Option<Bytes<32>>, LocalnetError> {
     if let Some(hash) = beginning.whole() {
         return Ok(Some(hash));
     }
     match known_ids(peers, beginning).await?.items.as_slice() {
         [] => Ok(None),
         [hash] => Ok(Some(*hash)),
-        several => Err(LocalnetError::InvalidRequest { message: ambiguous("item", beginning, several) }),
+        several => {
+            Err(LocalnetError::InvalidRequest { message: ambiguous("item", beginning, several) })
+        }
     }
 }
 
-/// The question for the only item, block or transaction that one of `peers` knows and whose id begins so. Overlays know
-/// blocks and transactions by their ids as names. Without a match, a whole id is the hash of an item, and the beginning of
-/// one is nothing.
+/// The question for the only item, block or transaction that one of `peers` knows and whose id
+/// begins so. Overlays know blocks and transactions by their ids as names. Without a match, a whole
+/// id is the hash of an item, and the beginning of one is nothing.
 pub async fn question_about(
     peers: &[ReachablePeer],
     beginning: &IdBeginning,
 ) -> Result<Option<FindQuestion>, LocalnetError> {
     let MatchingIds { blocks, items, transactions } = known_ids(peers, beginning).await?;
-    let names = blocks.iter().map(ToString::to_string).chain(transactions.iter().map(ToString::to_string));
-    let questions: Vec<_> = items.into_iter().map(FindQuestion::Hash).chain(names.map(FindQuestion::Name)).collect();
+    let names =
+        blocks.iter().map(ToString::to_string).chain(transactions.iter().map(ToString::to_string));
+    let questions: Vec<_> =
+        items.into_iter().map(FindQuestion::Hash).chain(names.map(FindQuestion::Name)).collect();
     match questions.as_slice() {
         [] => Ok(beginning.whole().map(FindQuestion::Hash)),
         [question] => Ok(Some(question.clone())),
@@ -75,7 +96,10 @@ pub async fn question_about(
 }
 
 /// The ids that begin so at any of the peers, each once.
-async fn known_ids(peers: &[ReachablePeer], beginning: &IdBeginning) -> Result<MatchingIds, LocalnetError> {
+async fn known_ids(
+    peers: &[ReachablePeer],
+    beginning: &IdBeginning,
+) -> Result<MatchingIds, LocalnetError> {
     let mut known = MatchingIds::default();
     for peer in peers {
         let MatchingIds { blocks, items, transactions } = peer.matching_ids(beginning).await?;

@@ -5,10 +5,14 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use synod_ledger::ChainId;
-use synod_node::config::{Config, MineWhen, MiningConfig, NetworkConfig, OverlaysConfig, load_genesis};
+use synod_node::config::{
+    Config, MineWhen, MiningConfig, NetworkConfig, OverlaysConfig, load_genesis,
+};
 use synod_node::net::Multiaddr;
 
-use crate::create::{CONFIG, DATA, GENESIS, listen_addresses, load_identity, overlays_config, save_config};
+use crate::create::{
+    CONFIG, DATA, GENESIS, listen_addresses, load_identity, overlays_config, save_config,
+};
 use crate::error::LocalnetError;
 use crate::network::Network;
 use crate::settings::{Gossip, Transport};
@@ -25,7 +29,8 @@ pub struct JoinTarget {
     pub gossip: Gossip,
     /// The overlays of the network.
     pub overlays: OverlaysConfig,
-    /// The ports of the network's peers on this machine, which must stay free even if they do not run.
+    /// The ports of the network's peers on this machine, which must stay free even if they do not
+    /// run.
     pub reserved_ports: BTreeSet<u16>,
 }
 
@@ -60,8 +65,11 @@ impl JoinTarget {
     pub fn open(dir: &Path) -> Result<Self, LocalnetError> {
         let network = Network::open(dir, Path::new("synod"))?;
         let settings = &network.manifest().settings;
-        let bootstrap =
-            network.peers().iter().take(BOOTSTRAP_PEERS).flat_map(|entry| entry.addresses(settings.transport));
+        let bootstrap = network
+            .peers()
+            .iter()
+            .take(BOOTSTRAP_PEERS)
+            .flat_map(|entry| entry.addresses(settings.transport));
         Ok(Self {
             genesis: network.genesis_path(),
             bootstrap: bootstrap.collect(),
@@ -72,8 +80,13 @@ impl JoinTarget {
     }
 }
 
-/// Writes the configuration, the key and the genesis of a new peer to `dir`, which must not contain a peer yet.
-pub fn create_peer(dir: &Path, target: JoinTarget, peer: NewPeer) -> Result<JoinedPeer, LocalnetError> {
+/// Writes the configuration, the key and the genesis of a new peer to `dir`, which must not contain
+/// a peer yet.
+pub fn create_peer(
+    dir: &Path,
+    target: JoinTarget,
+    peer: NewPeer,
+) -> Result<JoinedPeer, LocalnetError> {
     let path = dir.join(CONFIG);
     if path.exists() {
         return Err(LocalnetError::ForeignDirectory { dir: dir.to_owned() });
@@ -117,7 +130,8 @@ pub fn create_peer(dir: &Path, target: JoinTarget, peer: NewPeer) -> Result<Join
     Ok(JoinedPeer { path, config, peer_id, chain_id })
 }
 
-/// The number of bootstrap peers. One of them must answer, so the new peer can join while the other two are offline.
+/// The number of bootstrap peers. One of them must answer, so the new peer can join while the other
+/// two are offline.
 const BOOTSTRAP_PEERS: usize = 3;
 
 #[cfg(test)]
@@ -135,7 +149,8 @@ mod tests {
         Network::create(&dir, &settings, Path::new("unused")).expect("the directory is new");
         let out = base.path().join("carl");
         let create = || {
-            let peer = NewPeer { name: None, light: false, mining: None, transport: Transport::Tcp };
+            let peer =
+                NewPeer { name: None, light: false, mining: None, transport: Transport::Tcp };
             create_peer(&out, JoinTarget::open(&dir)?, peer)
         };
         create().expect("the directory is new");
@@ -145,11 +160,17 @@ mod tests {
         assert_eq!(config.network.gossip, GossipKind::Mesh);
         let copied = load_genesis(&out.join(GENESIS)).expect("a valid genesis").chain_id();
         assert_eq!(copied, load_genesis(&dir.join(GENESIS)).expect("a valid genesis").chain_id());
-        assert!(matches!(create(), Err(LocalnetError::ForeignDirectory { .. })), "an existing peer must be refused");
+        assert!(
+            matches!(create(), Err(LocalnetError::ForeignDirectory { .. })),
+            "an existing peer must be refused"
+        );
         std::fs::remove_file(out.join(CONFIG)).expect("the peer exists");
         create().expect("an interrupted command can be repeated");
         std::fs::remove_file(out.join(CONFIG)).expect("the peer exists");
         std::fs::write(out.join(GENESIS), "another chain").expect("a writable directory");
-        assert!(matches!(create(), Err(LocalnetError::ForeignDirectory { .. })), "another genesis must be kept");
+        assert!(
+            matches!(create(), Err(LocalnetError::ForeignDirectory { .. })),
+            "another genesis must be kept"
+        );
     }
 }

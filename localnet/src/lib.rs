@@ -1,9 +1,10 @@
-//! Local networks of real `synod` peers: create them, supervise their processes, submit payments, attack them,
-//! inject faults and measure them.
+//! Local networks of real `synod` peers: create them, supervise their processes, submit payments,
+//! attack them, inject faults and measure them.
 //!
-//! The files of a network are in one directory ([`create`]). [`Network`](network::Network) opens this directory, starts
-//! and stops the peers, and provides clients for their HTTP APIs. The other modules build on it. This crate neither
-//! prints nor asks questions: it reports progress to callbacks, and returns results and errors as values.
+//! The files of a network are in one directory ([`create`]). [`Network`](network::Network) opens
+//! this directory, starts and stops the peers, and provides clients for their HTTP APIs. The other
+//! modules build on it. This crate neither prints nor asks questions: it reports progress to
+//! callbacks, and returns results and errors as values.
 
 #![deny(clippy::print_stderr, clippy::print_stdout)]
 

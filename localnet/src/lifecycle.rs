@@ -52,8 +52,9 @@ pub struct StoppedPeers {
 impl Network {
     /// Opens and locks the network in `dir`, or creates one if there is none.
     ///
-    /// `choose` receives the settings of the existing network, if there is one, and returns those to use from now
-    /// on. An existing network must not be running, and settings that determine its chain cannot change.
+    /// `choose` receives the settings of the existing network, if there is one, and returns those
+    /// to use from now on. An existing network must not be running, and settings that determine its
+    /// chain cannot change.
     pub async fn prepare(
         dir: &Path,
         program: &Path,
@@ -74,7 +75,12 @@ impl Network {
                     Err(LocalnetError::NetworkExists { .. }) => Self::open(dir, program)?,
                     created => {
                         let (lock, network) = (created?, Self::open(dir, program)?);
-                        return Ok(PreparedNetwork { network, lock, created: true, new_ports: Vec::new() });
+                        return Ok(PreparedNetwork {
+                            network,
+                            lock,
+                            created: true,
+                            new_ports: Vec::new(),
+                        });
                     }
                 }
             }
@@ -83,7 +89,8 @@ impl Network {
         choose_checked(&existing)?; // A wrong setting is reported even if the network is running.
         check_open_files(existing.peers().len(), process::raise_open_files())?;
         let mut lock = existing.lock_soon().await?;
-        let mut network = Self::open(dir, program)?; // Another command may have changed it before it was locked.
+        // Another command may have changed it before it was locked.
+        let mut network = Self::open(dir, program)?;
         if lock.is_abandoned() {
             network.stop_all().await?;
             lock.set_stopped();
@@ -102,19 +109,25 @@ impl Network {
         Ok(PreparedNetwork { network, lock, created: false, new_ports })
     }
 
-    /// Like [`lock`](Self::lock), but waits for a `synod up` that has stopped its peers and is about to end.
+    /// Like [`lock`](Self::lock), but waits for a `synod up` that has stopped its peers and is
+    /// about to end.
     async fn lock_soon(&self) -> Result<NetworkLock, LocalnetError> {
         let deadline = Instant::now() + LOCK_GRACE;
         loop {
             match self.lock() {
-                Err(LocalnetError::Busy { .. }) if Instant::now() < deadline => tokio::time::sleep(POLL).await,
+                Err(LocalnetError::Busy { .. }) if Instant::now() < deadline => {
+                    tokio::time::sleep(POLL).await
+                }
                 locked => return locked,
             }
         }
     }
 
     /// Creates the files of a network in `dir`, and the parents of `dir`.
-    pub(crate) fn create_locked(dir: &Path, settings: &Settings) -> Result<NetworkLock, LocalnetError> {
+    pub(crate) fn create_locked(
+        dir: &Path,
+        settings: &Settings,
+    ) -> Result<NetworkLock, LocalnetError> {
         let absolute = std::path::absolute(dir).map_err(|error| LocalnetError::io(dir, error))?;
         if let Some(parent) = absolute.parent() {
             files::create_dir(parent)?;
@@ -122,8 +135,8 @@ impl Network {
         create::create(&absolute, settings)
     }
 
-    /// Starts all peers and waits until they are connected and agree on a tip. `limit` applies to starting and to
-    /// connecting separately. The peers end with this process if `attached`.
+    /// Starts all peers and waits until they are connected and agree on a tip. `limit` applies to
+    /// starting and to connecting separately. The peers end with this process if `attached`.
     pub async fn start_all(
         &mut self,
         attached: bool,
@@ -136,7 +149,8 @@ impl Network {
             // Starting many processes takes a while, in which the caller wants to hear signals.
             tokio::task::yield_now().await;
         }
-        self.wait_ready(&all, limit, |ready| on_progress(StartProgress::Starting { ready })).await?;
+        self.wait_ready(&all, limit, |ready| on_progress(StartProgress::Starting { ready }))
+            .await?;
         tokio::select! {
             connected = self.wait_connected(&all, limit, |now| on_progress(StartProgress::Connecting(now))) => connected,
             stopped = self.wait_any_stopped() => {
@@ -150,7 +164,9 @@ impl Network {
     async fn wait_any_stopped(&self) -> usize {
         loop {
             tokio::time::sleep(STOPPED_CHECK_INTERVAL).await;
-            if let Some(index) = self.indices().into_iter().find(|index| self.state(*index) == PeerState::Stopped) {
+            if let Some(index) =
+                self.indices().into_iter().find(|index| self.state(*index) == PeerState::Stopped)
+            {
                 return index;
             }
         }
@@ -161,12 +177,14 @@ impl Network {
         let running: Vec<usize> =
             self.indices().into_iter().filter(|index| self.state(*index).pid().is_some()).collect();
         let killed = self.stop(&running, STOP_GRACE).await?;
-        let names = |indices: &[usize]| indices.iter().map(|index| self.peers()[*index].name.clone()).collect();
+        let names = |indices: &[usize]| {
+            indices.iter().map(|index| self.peers()[*index].name.clone()).collect()
+        };
         Ok(StoppedPeers { stopped: names(&running), killed: names(&killed) })
     }
 
-    /// Stops all peers of the network in `dir`, even if its files are damaged or gone: then their processes are found by
-    /// their command lines.
+    /// Stops all peers of the network in `dir`, even if its files are damaged or gone: then their
+    /// processes are found by their command lines.
     pub async fn stop_in(dir: &Path, program: &Path) -> Result<StoppedPeers, LocalnetError> {
         let mut opened = Self::open(dir, program);
         let mut stopped = match &mut opened {
@@ -205,22 +223,29 @@ const LOCK_GRACE: Duration = Duration::from_secs(3);
 /// The interval at which the peers' processes are checked while the peers connect to each other.
 const STOPPED_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Checks that a command may open enough files: two connections to each of `nodes` peers, and a few others.
+/// Checks that a command may open enough files: two connections to each of `nodes` peers, and a few
+/// others.
 fn check_open_files(nodes: usize, allowed: u64) -> Result<(), LocalnetError> {
     let expected = 2 * nodes + 64;
-    if allowed < expected as u64 { Err(LocalnetError::OpenFiles { expected, got: allowed }) } else { Ok(()) }
+    if allowed < expected as u64 {
+        Err(LocalnetError::OpenFiles { expected, got: allowed })
+    } else {
+        Ok(())
+    }
 }
 
 /// The absolute path of `dir` without symbolic links. The directory need not exist any more.
 fn resolve(dir: &Path) -> Result<PathBuf, LocalnetError> {
     let absolute = std::path::absolute(dir).map_err(|error| LocalnetError::io(dir, error))?;
-    let found = absolute.ancestors().find_map(|ancestor| Some((ancestor, ancestor.canonicalize().ok()?)));
+    let found =
+        absolute.ancestors().find_map(|ancestor| Some((ancestor, ancestor.canonicalize().ok()?)));
     let Some((ancestor, canonical)) = found else { return Ok(absolute) };
     let rest = absolute.strip_prefix(ancestor).expect("an ancestor is a prefix");
     Ok(if rest.as_os_str().is_empty() { canonical } else { canonical.join(rest) })
 }
 
-/// Stops processes with SIGTERM, and those that still run after [`STOP_GRACE`] with SIGKILL. Returns the latter.
+/// Stops processes with SIGTERM, and those that still run after [`STOP_GRACE`] with SIGKILL.
+/// Returns the latter.
 async fn stop_processes(processes: Vec<PeerProcess>) -> Result<Vec<PeerProcess>, LocalnetError> {
     // A paused process handles SIGTERM only after it is resumed.
     let killed = signal_until_ended(processes, &[Signal::SIGTERM, Signal::SIGCONT]).await?;
@@ -241,7 +266,8 @@ async fn signal_until_ended(
 ) -> Result<Vec<PeerProcess>, LocalnetError> {
     for PeerProcess { pid, config } in &processes {
         for &signal in signals {
-            process::send(*pid, config, signal).map_err(|error| LocalnetError::io(config, error))?;
+            process::send(*pid, config, signal)
+                .map_err(|error| LocalnetError::io(config, error))?;
         }
     }
     let deadline = Instant::now() + STOP_GRACE;
@@ -265,10 +291,16 @@ mod tests {
     fn too_low_a_limit_on_open_files_is_named() {
         check_open_files(300, 1_024).expect("664 files are enough");
         let error = check_open_files(500, 1_024).expect_err("1,064 files are needed").to_string();
-        assert!(error.contains("needs up to 1064 open files, but only 1024 are allowed"), "{error}");
+        assert!(
+            error.contains("needs up to 1064 open files, but only 1024 are allowed"),
+            "{error}"
+        );
     }
 
-    async fn prepare(dir: &Path, choose: impl Fn(Option<&Settings>) -> Settings) -> PreparedNetwork {
+    async fn prepare(
+        dir: &Path,
+        choose: impl Fn(Option<&Settings>) -> Settings,
+    ) -> PreparedNetwork {
         Network::prepare(dir, Path::new("unused"), choose).await.expect("the settings are valid")
     }
 
@@ -283,17 +315,26 @@ mod tests {
         let (dir, program) = (base.path().join("net"), Path::new("unused"));
         let PreparedNetwork { network, created, .. } = prepare(&dir, two_peers).await;
         assert!(created);
-        let faster =
-            |current: Option<&Settings>| Settings { hash_rate: 7, ..current.expect("the network exists").clone() };
+        let faster = |current: Option<&Settings>| Settings {
+            hash_rate: 7,
+            ..current.expect("the network exists").clone()
+        };
         let again = prepare(&dir, faster).await;
         assert!(!again.created);
         assert_eq!(again.network.manifest().chain_id, network.manifest().chain_id);
         assert_eq!(again.network.manifest().settings.hash_rate, 7);
-        // Another command is refused before it changes anything, and a wrong setting is named first.
-        let error = Network::prepare(&dir, program, faster).await.expect_err("the network is locked");
+        // Another command is refused before it changes anything, and a wrong setting is named
+        // first.
+        let error =
+            Network::prepare(&dir, program, faster).await.expect_err("the network is locked");
         assert!(matches!(error, LocalnetError::Busy { .. }), "{error}");
-        let larger = |current: Option<&Settings>| Settings { nodes: 3, ..current.expect("the network exists").clone() };
-        let error = Network::prepare(&dir, program, larger).await.expect_err("the number of peers is fixed");
+        let larger = |current: Option<&Settings>| Settings {
+            nodes: 3,
+            ..current.expect("the network exists").clone()
+        };
+        let error = Network::prepare(&dir, program, larger)
+            .await
+            .expect_err("the number of peers is fixed");
         assert_eq!(error.code(), "contradiction");
     }
 
@@ -304,20 +345,27 @@ mod tests {
         let settings = Settings { nodes: 2, ..Settings::default() };
         let (dir, renamed) = (base.path().join("net"), base.path().join("renamed"));
         let change: [(&str, &dyn Fn()); 4] = [
-            ("lose the process ids", &|| fs::remove_file(dir.join("peer1/node.pid")).expect("the peer was started")),
+            ("lose the process ids", &|| {
+                fs::remove_file(dir.join("peer1/node.pid")).expect("the peer was started")
+            }),
             ("damage", &|| fs::write(dir.join("net.toml"), "schema = ").expect("a writable file")),
             ("remove", &|| fs::remove_dir_all(&dir).expect("the directory exists")),
             ("rename", &|| fs::rename(&dir, &renamed).expect("the directory exists")),
         ];
         for (name, change) in change {
-            let mut network = Network::create(&dir, &settings, &program).expect("the directory is new");
+            let mut network =
+                Network::create(&dir, &settings, &program).expect("the directory is new");
             network.start(0, false).expect("the peer is stopped");
             let pid = network.state(0).pid().expect("the peer runs");
             drop(network);
             change();
             let dir_now = if renamed.exists() { &renamed } else { &dir };
             let stopped = Network::stop_in(dir_now, &program).await.expect(name);
-            assert_eq!((stopped.stopped, stopped.killed), (vec!["peer1".to_owned()], vec![]), "{name}");
+            assert_eq!(
+                (stopped.stopped, stopped.killed),
+                (vec!["peer1".to_owned()], vec![]),
+                "{name}"
+            );
             assert_eq!(process::activity(pid, &dir.join("peer1/node.toml")), None, "{name}");
             let _ = fs::remove_dir_all(&dir); // One change has removed it already.
         }

@@ -1,8 +1,8 @@
 //! Submits payments to a running network at a steady rate and counts their results.
 //!
-//! The load is an open loop: the schedule is fixed in advance, and latencies are measured from the time at
-//! which a payment was due. If a payment was sent but not answered, its result is unknown. A peer that does not
-//! answer gets no more payments for a short time.
+//! The load is an open loop: the schedule is fixed in advance, and latencies are measured from the
+//! time at which a payment was due. If a payment was sent but not answered, its result is unknown.
+//! A peer that does not answer gets no more payments for a short time.
 
 mod client;
 mod coins;
@@ -42,14 +42,15 @@ pub struct LoadPlan {
     pub rate: f64,
     /// The time during which payments become due.
     pub duration: Duration,
-    /// The number of clients, which submit payments in parallel. They are fewer if the payers have too few coins.
+    /// The number of clients, which submit payments in parallel. They are fewer if the payers have
+    /// too few coins.
     pub clients: usize,
     /// The amount of each payment.
     pub amount: Amount,
     /// The fee of each payment.
     pub fee: Amount,
-    /// The maximum time after `duration` for clients to send late payments, and then the maximum time to wait until
-    /// accepted payments are confirmed.
+    /// The maximum time after `duration` for clients to send late payments, and then the maximum
+    /// time to wait until accepted payments are confirmed.
     pub settle: Duration,
 }
 
@@ -76,7 +77,9 @@ impl Target {
 
     /// All full peers of a network. Light peers have no UTXO set and only relay payments.
     pub fn all(network: &Network) -> Vec<Self> {
-        (0..network.manifest().settings.full_count()).map(|index| Self::of(network, index)).collect()
+        (0..network.manifest().settings.full_count())
+            .map(|index| Self::of(network, index))
+            .collect()
     }
 }
 
@@ -114,8 +117,8 @@ struct LoadContext {
     down_until_ms: Vec<AtomicU64>,
 }
 
-/// Runs a load to its end, or until `stop` becomes true. Every acknowledgement is written to `out` immediately, as a
-/// line of JSON. Other payments do not choose the coins of the load meanwhile.
+/// Runs a load to its end, or until `stop` becomes true. Every acknowledgement is written to `out`
+/// immediately, as a line of JSON. Other payments do not choose the coins of the load meanwhile.
 pub async fn run(
     mut plan: LoadPlan,
     targets: Vec<Target>,
@@ -130,7 +133,8 @@ pub async fn run(
         return Err(LocalnetError::InvalidRequest { message });
     }
     let peer = reach_any(&targets).await?;
-    let (claim, groups) = prepare::reserve_coins(&plan, &peer, &targets, &payers, reservations, stop.clone()).await?;
+    let (claim, groups) =
+        prepare::reserve_coins(&plan, &peer, &targets, &payers, reservations, stop.clone()).await?;
     plan.clients = plan.clients.min(groups.len());
     let pools = distribute(groups, plan.clients);
     let common = LoadContext {
@@ -168,7 +172,14 @@ async fn run_clients(
         let (listener, client_steps) = mpsc::unbounded_channel();
         listeners.push(listener);
         let (common, outcome_sender) = (Arc::clone(&common), outcome_sender.clone());
-        tasks.spawn(client::run(common, client_index, pool, client_steps, outcome_sender, stop.clone()));
+        tasks.spawn(client::run(
+            common,
+            client_index,
+            pool,
+            client_steps,
+            outcome_sender,
+            stop.clone(),
+        ));
     }
     // Only the clients keep senders, so that the channel closes when the last client ends.
     drop(outcome_sender);
@@ -176,7 +187,9 @@ async fn run_clients(
     let mut tally = tally::LoadTally::new();
     let mut tick = tokio::time::interval(TICK);
     let mut settle_until = None;
-    while settle_until.is_none_or(|until| Instant::now() < until && !tally.is_settled() && !*stop.borrow()) {
+    while settle_until
+        .is_none_or(|until| Instant::now() < until && !tally.is_settled() && !*stop.borrow())
+    {
         tokio::select! {
             biased;
             outcome = outcomes.recv(), if settle_until.is_none() => match outcome {
@@ -189,7 +202,11 @@ async fn run_clients(
     }
     follower.abort();
     on_progress(tally.progress());
-    Ok(tally.report(&common.plan, common.schedule.count(), stop.borrow().then(|| common.start.elapsed())))
+    Ok(tally.report(
+        &common.plan,
+        common.schedule.count(),
+        stop.borrow().then(|| common.start.elapsed()),
+    ))
 }
 
 impl LoadContext {
@@ -199,7 +216,8 @@ impl LoadContext {
     }
 
     fn set_down(&self, index: usize) {
-        let until = u64::try_from((self.start.elapsed() + RETRY_DELAY).as_millis()).unwrap_or(u64::MAX);
+        let until =
+            u64::try_from((self.start.elapsed() + RETRY_DELAY).as_millis()).unwrap_or(u64::MAX);
         self.down_until_ms[index].store(until, Ordering::Relaxed);
     }
 }

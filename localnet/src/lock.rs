@@ -1,8 +1,9 @@
 //! The lock of a network's directory. Whoever creates, starts or reconfigures a network holds it.
 //!
-//! `synod up` leaves a note in the file until it releases the lock, so that the next command notices if it was killed. In
-//! the foreground, it holds the lock until the network stops, and the note is its process id. Peers that other commands
-//! restart meanwhile can therefore end with that process, too.
+//! `synod up` leaves a note in the file until it releases the lock, so that the next command
+//! notices if it was killed. In the foreground, it holds the lock until the network stops, and the
+//! note is its process id. Peers that other commands restart meanwhile can therefore end with that
+//! process, too.
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, Read as _, Seek as _, Write as _};
@@ -12,7 +13,8 @@ use std::path::Path;
 /// The file that is locked, in the network's directory.
 pub(crate) const LOCK: &str = "lock";
 
-/// The note in the file after a `synod up` was killed, until another one has stopped the peers that it left.
+/// The note in the file after a `synod up` was killed, until another one has stopped the peers that
+/// it left.
 const ABANDONED: &str = "abandoned";
 
 /// The lock of a network's directory. It is released when this value is dropped.
@@ -23,13 +25,15 @@ pub struct NetworkLock {
 }
 
 impl NetworkLock {
-    /// Locks the directory `dir`; `None` if another command holds the lock, or has just renamed the directory.
+    /// Locks the directory `dir`; `None` if another command holds the lock, or has just renamed the
+    /// directory.
     pub(crate) fn acquire(dir: &Path) -> io::Result<Option<Self>> {
         let path = dir.join(LOCK);
-        let mut file = match File::options().create(true).truncate(false).read(true).write(true).open(&path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            opened => opened?,
-        };
+        let mut file =
+            match File::options().create(true).truncate(false).read(true).write(true).open(&path) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+                opened => opened?,
+            };
         match file.try_lock() {
             Err(TryLockError::WouldBlock) => return Ok(None),
             Err(TryLockError::Error(error)) => return Err(error),
@@ -44,7 +48,8 @@ impl NetworkLock {
         Ok(Some(lock).filter(|lock| lock.is_in(dir)))
     }
 
-    /// Whether this is the lock of the directory `dir`: false if that was removed, renamed or replaced.
+    /// Whether this is the lock of the directory `dir`: false if that was removed, renamed or
+    /// replaced.
     pub fn is_in(&self, dir: &Path) -> bool {
         match (fs::metadata(dir.join(LOCK)), self.file.metadata()) {
             (Ok(found), Ok(ours)) => (found.dev(), found.ino()) == (ours.dev(), ours.ino()),
@@ -52,7 +57,8 @@ impl NetworkLock {
         }
     }
 
-    /// Whether the `synod up` that started or supervised the network was killed. Some of its peers may still run.
+    /// Whether the `synod up` that started or supervised the network was killed. Some of its peers
+    /// may still run.
     pub(crate) const fn is_abandoned(&self) -> bool {
         self.is_abandoned
     }
@@ -62,11 +68,15 @@ impl NetworkLock {
         self.is_abandoned = false;
     }
 
-    /// Notes that this process starts the network. If it also supervises the network, peers that other commands start
-    /// end with it.
+    /// Notes that this process starts the network. If it also supervises the network, peers that
+    /// other commands start end with it.
     pub fn note_start(&mut self, supervises: bool) -> io::Result<()> {
         self.is_abandoned = false;
-        if supervises { self.write_note(&std::process::id().to_string()) } else { self.write_note("starting") }
+        if supervises {
+            self.write_note(&std::process::id().to_string())
+        } else {
+            self.write_note("starting")
+        }
     }
 
     fn write_note(&mut self, note: &str) -> io::Result<()> {
@@ -82,7 +92,8 @@ impl Drop for NetworkLock {
             // If this fails, the next `synod up` stops peers that still run.
             let _ = self.file.set_len(0);
         }
-        // Closing the file is not enough: a process that another thread starts at this moment has a copy of it.
+        // Closing the file is not enough: a process that another thread starts at this moment has a
+        // copy of it.
         let _ = self.file.unlock();
     }
 }
@@ -116,12 +127,19 @@ mod tests {
         let mut lock = acquire().expect("the lock is free");
         assert!(acquire().is_none(), "the lock is taken");
         lock.note_start(false).expect("a writable file");
-        assert_eq!(supervisor(dir.path()), None, "a command that does not supervise holds the lock");
+        assert_eq!(
+            supervisor(dir.path()),
+            None,
+            "a command that does not supervise holds the lock"
+        );
         lock.file.set_len(0).expect("a writable file");
         lock.note_start(true).expect("a writable file");
         assert_eq!(supervisor(dir.path()), Some(std::process::id()));
         drop(lock);
-        assert!(!acquire().expect("the lock is free").is_abandoned(), "the supervisor has ended in order");
+        assert!(
+            !acquire().expect("the lock is free").is_abandoned(),
+            "the supervisor has ended in order"
+        );
         fs::write(dir.path().join(LOCK), "1").expect("a writable directory");
         assert_eq!(supervisor(dir.path()), None, "a killed supervisor holds no lock");
         for _ in 0..2 {
@@ -138,10 +156,15 @@ mod tests {
         let base = tempfile::tempdir().expect("a directory");
         let (draft, dir) = (base.path().join("draft"), base.path().join("net"));
         fs::create_dir(&draft).expect("a new directory");
-        let lock = NetworkLock::acquire(&draft).expect("a writable directory").expect("nobody holds the lock");
+        let lock = NetworkLock::acquire(&draft)
+            .expect("a writable directory")
+            .expect("nobody holds the lock");
         fs::rename(&draft, &dir).expect("the directory can be renamed");
         assert!(NetworkLock::acquire(&draft).expect("a missing directory is no error").is_none());
-        assert!(NetworkLock::acquire(&dir).expect("a writable directory").is_none(), "the lock moves with it");
+        assert!(
+            NetworkLock::acquire(&dir).expect("a writable directory").is_none(),
+            "the lock moves with it"
+        );
         assert!(lock.is_in(&dir) && !lock.is_in(&draft));
         drop(lock);
     }

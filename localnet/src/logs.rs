@@ -4,7 +4,8 @@ use std::fs::File;
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 use std::path::Path;
 
-/// Returns the last lines of a log from byte `start` on, oldest first. Returns no lines if the log cannot be read.
+/// Returns the last lines of a log from byte `start` on, oldest first. Returns no lines if the log
+/// cannot be read.
 pub fn tail(log: &Path, start: u64, lines_max: usize) -> Vec<String> {
     let last = || {
         let mut file = File::open(log)?;
@@ -14,12 +15,19 @@ pub fn tail(log: &Path, start: u64, lines_max: usize) -> Vec<String> {
     last().unwrap_or_default()
 }
 
-/// Reads the last lines in a range of a file. It reads backwards, so that a few lines of a long log are found at once.
-fn last_lines(file: &mut File, range: std::ops::Range<u64>, lines_max: usize) -> io::Result<Vec<String>> {
+/// Reads the last lines in a range of a file. It reads backwards, so that a few lines of a long log
+/// are found at once.
+fn last_lines(
+    file: &mut File,
+    range: std::ops::Range<u64>,
+    lines_max: usize,
+) -> io::Result<Vec<String>> {
     let (mut from, mut text) = (range.end, Vec::new());
-    // A line feed before the first line shows that the line is complete. The last line may end with one, too.
+    // A line feed before the first line shows that the line is complete. The last line may end with
+    // one, too.
     while from > range.start && text.iter().filter(|byte| **byte == b'\n').count() <= lines_max {
-        // Each piece is as long as all later ones, so that the time to join them stays in proportion to the text.
+        // Each piece is as long as all later ones, so that the time to join them stays in
+        // proportion to the text.
         let length = (text.len() as u64).max(PIECE_BYTES_MIN).min(from - range.start);
         from -= length;
         file.seek(SeekFrom::Start(from))?;
@@ -53,7 +61,8 @@ impl LogFollower {
         Ok(Self::after_tail(log, 0)?.0)
     }
 
-    /// Returns the last complete lines of a log, and follows the log from there. No line is missed or returned twice.
+    /// Returns the last complete lines of a log, and follows the log from there. No line is missed
+    /// or returned twice.
     pub fn after_tail(log: &Path, lines_max: usize) -> io::Result<(Self, Vec<String>)> {
         let mut file = File::open(log)?;
         let end = file.metadata()?.len();
@@ -66,15 +75,17 @@ impl LogFollower {
         Ok((Self { file, position: end, partial }, lines))
     }
 
-    /// Returns the lines that were completed since the last call. If the log became shorter, somebody has emptied it,
-    /// and its new content is returned.
+    /// Returns the lines that were completed since the last call. If the log became shorter,
+    /// somebody has emptied it, and its new content is returned.
     pub fn new_lines(&mut self) -> io::Result<Vec<String>> {
         if self.file.metadata()?.len() < self.position {
             self.position = self.file.seek(SeekFrom::Start(0))?;
             self.partial.clear();
         }
         self.position += self.file.read_to_end(&mut self.partial)? as u64;
-        let Some(last_newline) = self.partial.iter().rposition(|byte| *byte == b'\n') else { return Ok(Vec::new()) };
+        let Some(last_newline) = self.partial.iter().rposition(|byte| *byte == b'\n') else {
+            return Ok(Vec::new());
+        };
         let complete: Vec<u8> = self.partial.drain(..=last_newline).collect();
         Ok(String::from_utf8_lossy(&complete).lines().map(str::to_owned).collect())
     }
@@ -112,7 +123,8 @@ mod tests {
     fn the_tail_has_as_many_lines_as_requested_however_long_they_are() {
         let dir = tempfile::tempdir().expect("a directory");
         let log = dir.path().join("node.log");
-        let lines: Vec<String> = (0..20_000).map(|number| format!("{number} {}", "x".repeat(number % 50))).collect();
+        let lines: Vec<String> =
+            (0..20_000).map(|number| format!("{number} {}", "x".repeat(number % 50))).collect();
         fs::write(&log, lines.join("\n")).expect("written");
         for count in [0, 1, 100, 9_999, 20_000, 30_000] {
             assert_eq!(tail(&log, 0, count), lines[20_000 - count.min(20_000)..], "{count}");

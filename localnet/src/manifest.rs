@@ -50,7 +50,9 @@ pub struct PeerEntry {
 impl PeerEntry {
     /// The addresses that other peers connect to, with the peer's id.
     pub fn addresses(&self, transport: Transport) -> Vec<Multiaddr> {
-        let with_id = |address| format!("{address}/p2p/{}", self.peer_id).parse().expect("the manifest has valid ids");
+        let with_id = |address| {
+            format!("{address}/p2p/{}", self.peer_id).parse().expect("the manifest has valid ids")
+        };
         listen_addresses(transport, self.port).into_iter().map(with_id).collect()
     }
 
@@ -78,9 +80,14 @@ impl Manifest {
             schema: u32,
         }
         // Check the version first: the fields of another version may differ.
-        let version: Version = toml::from_str(&text).map_err(|error| LocalnetError::toml(path, &error))?;
+        let version: Version =
+            toml::from_str(&text).map_err(|error| LocalnetError::toml(path, &error))?;
         if version.schema != SCHEMA {
-            return Err(LocalnetError::Schema { path: path.to_owned(), expected: SCHEMA, got: version.schema });
+            return Err(LocalnetError::Schema {
+                path: path.to_owned(),
+                expected: SCHEMA,
+                got: version.schema,
+            });
         }
         toml::from_str(&text).map(Some).map_err(|error| LocalnetError::toml(path, &error))
     }
@@ -93,7 +100,8 @@ impl Manifest {
     /// Writes the manifest to the file `path` atomically.
     pub(crate) fn save(&self, path: &Path) -> Result<(), LocalnetError> {
         let text = toml::to_string(self).expect("a manifest can be written as TOML");
-        let header = "# Written by `synod up`, which takes the ports from here when it starts the peers.\n";
+        let header =
+            "# Written by `synod up`, which takes the ports from here when it starts the peers.\n";
         crate::files::write(path, format!("{header}{text}").as_bytes())
     }
 }
@@ -107,6 +115,9 @@ mod tests {
         let dir = tempfile::tempdir().expect("a directory");
         assert!(matches!(Manifest::load(dir.path()), Ok(None)));
         fs::write(dir.path().join(MANIFEST), "schema = 9\nnew = true\n").expect("written");
-        assert!(matches!(Manifest::load(dir.path()), Err(LocalnetError::Schema { expected: 1, got: 9, .. })));
+        assert!(matches!(
+            Manifest::load(dir.path()),
+            Err(LocalnetError::Schema { expected: 1, got: 9, .. })
+        ));
     }
 }

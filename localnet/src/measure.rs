@@ -1,10 +1,11 @@
 //! Runs a scenario with real processes on this machine and measures it like the simulator.
 //!
-//! Each of the scenario's peers is a `synod node` process. The connections have the scenario's topology, each
-//! peer mines with its share of the hash rate, and payments are submitted through the APIs. Messages are
-//! counted by the same [`Host`](synod_machine::Host) counters as in the simulator. The result is the
-//! difference between the counters at two blocks, which excludes the start of the network. [`simulate`] measures
-//! the same number of blocks in the simulator, after the same warm-up.
+//! Each of the scenario's peers is a `synod node` process. The connections have the scenario's
+//! topology, each peer mines with its share of the hash rate, and payments are submitted through
+//! the APIs. Messages are counted by the same [`Host`](synod_machine::Host) counters as in the
+//! simulator. The result is the difference between the counters at two blocks, which excludes the
+//! start of the network. [`simulate`] measures the same number of blocks in the simulator, after
+//! the same warm-up.
 
 mod costs;
 mod experiment;

@@ -1,7 +1,8 @@
-//! A merchant that delivers goods when a payment has enough confirmations, and then monitors the payment.
+//! A merchant that delivers goods when a payment has enough confirmations, and then monitors the
+//! payment.
 //!
-//! [`DeliveryBook`] has the merchant's state and decisions, without I/O. [`Merchant`] polls one peer and updates the
-//! book.
+//! [`DeliveryBook`] has the merchant's state and decisions, without I/O. [`Merchant`] polls one
+//! peer and updates the book.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -16,12 +17,12 @@ use crate::error::LocalnetError;
 /// The maximum number of coins and of conflicts to request.
 const LIST_MAX: u32 = 10_000;
 
-/// The number of confirmations after which a delivered payment is no longer monitored, or ten times the number needed
-/// for delivery if that is more.
+/// The number of confirmations after which a delivered payment is no longer monitored, or ten times
+/// the number needed for delivery if that is more.
 const FINAL_DEPTH: u64 = 100;
 
-/// How long a peer that was away may lack a payment before it counts as lost. After a restart, a peer hears of the
-/// unconfirmed payments of others from its neighbours.
+/// How long a peer that was away may lack a payment before it counts as lost. After a restart, a
+/// peer hears of the unconfirmed payments of others from its neighbours.
 const RETURN_GRACE: Duration = Duration::from_secs(30);
 
 /// An event at a merchant.
@@ -51,7 +52,8 @@ pub enum MerchantEvent {
         /// The payment.
         id: TxId,
     },
-    /// After delivery, the payment was reverted: another payment spent the same coins, or the peer no longer has it.
+    /// After delivery, the payment was reverted: another payment spent the same coins, or the peer
+    /// no longer has it.
     Undone {
         /// The payment.
         id: TxId,
@@ -76,7 +78,8 @@ pub struct PaymentObservation {
     pub amount: Amount,
     /// Its number of confirmations.
     pub confirmations: u64,
-    /// Whether the payment is reverted: another payment spent the same coins, or the peer no longer has it.
+    /// Whether the payment is reverted: another payment spent the same coins, or the peer no longer
+    /// has it.
     pub is_lost: bool,
 }
 
@@ -116,8 +119,8 @@ pub struct DeliveryBook {
 }
 
 impl DeliveryBook {
-    /// Creates the book of a merchant that delivers after this number of confirmations; 0 means as soon as a payment
-    /// is observed.
+    /// Creates the book of a merchant that delivers after this number of confirmations; 0 means as
+    /// soon as a payment is observed.
     pub const fn new(confirmations_min: u64) -> Self {
         Self { confirmations_min, entries: BTreeMap::new() }
     }
@@ -150,7 +153,8 @@ impl DeliveryBook {
             }
             return events;
         }
-        entry.is_final = confirmations >= FINAL_DEPTH && confirmations >= confirmations_min.saturating_mul(10);
+        entry.is_final =
+            confirmations >= FINAL_DEPTH && confirmations >= confirmations_min.saturating_mul(10);
         // A merchant that delivers without confirmations does not wait for them.
         let is_unconfirmed = !is_lost && confirmations == 0 && confirmations_min > 0;
         if is_unconfirmed && !entry.is_unconfirmed {
@@ -163,8 +167,8 @@ impl DeliveryBook {
         events
     }
 
-    /// Records that the payment `rival` conflicts with the payment `id`. Returns an event if this is new and the book
-    /// has the payment `id`.
+    /// Records that the payment `rival` conflicts with the payment `id`. Returns an event if this
+    /// is new and the book has the payment `id`.
     pub fn add_conflict(&mut self, id: TxId, rival: TxId) -> Option<MerchantEvent> {
         let entry = self.entries.get_mut(&id)?;
         entry.conflicts.insert(rival).then_some(MerchantEvent::Warned { id, rival })
@@ -186,8 +190,9 @@ impl DeliveryBook {
 
     /// The current totals.
     pub fn totals(&self) -> MerchantTotals {
-        let count =
-            |keep: fn(&TrackedPayment) -> bool| self.entries.values().filter(|entry| keep(entry)).count() as u64;
+        let count = |keep: fn(&TrackedPayment) -> bool| {
+            self.entries.values().filter(|entry| keep(entry)).count() as u64
+        };
         let lost = self.entries.values().filter(|entry| entry.is_undone).map(|entry| entry.amount);
         MerchantTotals {
             seen: self.entries.len() as u64,
@@ -215,7 +220,12 @@ pub struct Merchant {
 
 impl Merchant {
     /// Opens a merchant. Earlier payments to the address are ignored.
-    pub async fn open(client: Client, peer: &str, address: Address, confirmations: u64) -> Result<Self, LocalnetError> {
+    pub async fn open(
+        client: Client,
+        peer: &str,
+        address: Address,
+        confirmations: u64,
+    ) -> Result<Self, LocalnetError> {
         let mut merchant = Self {
             client,
             peer: peer.to_owned(),
@@ -240,22 +250,26 @@ impl Merchant {
         Ok(paid)
     }
 
-    /// Polls the peer once and returns the new events. After an error the merchant can go on polling: it misses no
-    /// payment while the peer is away ([`is_peer_away`]).
+    /// Polls the peer once and returns the new events. After an error the merchant can go on
+    /// polling: it misses no payment while the peer is away ([`is_peer_away`]).
     pub async fn poll(&mut self) -> Result<Vec<MerchantEvent>, LocalnetError> {
         let mut events = Vec::new();
         let result = self.observe_payments(&mut events).await;
         if result.as_ref().is_err_and(is_peer_away) {
             self.away_at = Some(Instant::now());
         }
-        // The book already has the events that precede an error. The next poll meets the error again.
+        // The book already has the events that precede an error. The next poll meets the error
+        // again.
         if events.is_empty() {
             result?;
         }
         Ok(events)
     }
 
-    async fn observe_payments(&mut self, events: &mut Vec<MerchantEvent>) -> Result<(), LocalnetError> {
+    async fn observe_payments(
+        &mut self,
+        events: &mut Vec<MerchantEvent>,
+    ) -> Result<(), LocalnetError> {
         let is_back = self.away_at.is_some_and(|at| at.elapsed() < RETURN_GRACE);
         let mut paid = self.paid().await?;
         paid.retain(|id, _| !self.ignored.contains(id) && !self.book.is_final(id));
@@ -265,15 +279,23 @@ impl Merchant {
         for (id, amount) in paid {
             let info = match self.client.transaction(id).await {
                 Ok(info) => Some(info),
-                Err(ClientError::Api(error)) if error.code == "unknown_transaction" && is_back => continue,
+                Err(ClientError::Api(error)) if error.code == "unknown_transaction" && is_back => {
+                    continue;
+                }
                 Err(ClientError::Api(error)) if error.code == "unknown_transaction" => None,
                 // The peer is loading its chain or reorganising; try again with the next poll.
                 Err(ClientError::Api(error)) if error.code == "unsettled" => continue,
                 Err(error) => return Err(LocalnetError::api(&self.peer, error)),
             };
-            let is_lost = info.as_ref().is_none_or(|info| info.status == TransactionStatus::Conflicted);
+            let is_lost =
+                info.as_ref().is_none_or(|info| info.status == TransactionStatus::Conflicted);
             let confirmations = info.map_or(0, |info| info.confirmations);
-            events.extend(self.book.observe(PaymentObservation { id, amount, confirmations, is_lost }));
+            events.extend(self.book.observe(PaymentObservation {
+                id,
+                amount,
+                confirmations,
+                is_lost,
+            }));
         }
         let mempool = self.client.mempool(MempoolQuery { limit: Some(LIST_MAX) }).await;
         let mempool = mempool.map_err(|error| LocalnetError::api(&self.peer, error))?;
@@ -285,12 +307,14 @@ impl Merchant {
 
     /// The height of the peer's chain.
     pub async fn height(&self) -> Result<Height, LocalnetError> {
-        let status = self.client.status().await.map_err(|error| LocalnetError::api(&self.peer, error))?;
+        let status =
+            self.client.status().await.map_err(|error| LocalnetError::api(&self.peer, error))?;
         Ok(status.height)
     }
 }
 
-/// Whether an error means that the peer is away, for example because it restarts. It may answer again later.
+/// Whether an error means that the peer is away, for example because it restarts. It may answer
+/// again later.
 pub fn is_peer_away(error: &LocalnetError) -> bool {
     let LocalnetError::Api { source, .. } = error else { return false };
     match source {
@@ -336,7 +360,11 @@ mod tests {
         let cases: [Case; 7] = [
             (0, &[(0, false), (0, false), (1, false)], &[&["seen", "delivered"], &[], &[]]),
             (0, &[(0, false), (0, true), (0, true)], &[&["seen", "delivered"], &["undone"], &[]]),
-            (2, &[(0, false), (1, false), (2, false), (3, false)], &[&["seen"], &[], &["delivered"], &[]]),
+            (
+                2,
+                &[(0, false), (1, false), (2, false), (3, false)],
+                &[&["seen"], &[], &["delivered"], &[]],
+            ),
             (2, &[(5, false), (0, true)], &[&["seen", "delivered"], &["undone"]]),
             (2, &[(2, false), (0, false), (3, false)], &[&["seen", "delivered"], &["shaken"], &[]]),
             (
@@ -348,7 +376,10 @@ mod tests {
         ];
         for (confirmations_min, observations, expected) in cases {
             let names = event_names(confirmations_min, observations);
-            assert_eq!(names, expected, "delivery after {confirmations_min} confirmations: {observations:?}");
+            assert_eq!(
+                names, expected,
+                "delivery after {confirmations_min} confirmations: {observations:?}"
+            );
         }
     }
 
@@ -379,9 +410,15 @@ mod tests {
         let mut book = DeliveryBook::new(1);
         book.observe(observation(1, false));
         book.observe(PaymentObservation { id: TxId(Bytes([9; 32])), ..observation(0, false) });
-        assert_eq!(book.totals(), MerchantTotals { seen: 2, delivered: 1, undone: 0, lost: Amount::ZERO });
+        assert_eq!(
+            book.totals(),
+            MerchantTotals { seen: 2, delivered: 1, undone: 0, lost: Amount::ZERO }
+        );
         book.observe(observation(0, true));
-        assert_eq!(book.totals(), MerchantTotals { seen: 2, delivered: 1, undone: 1, lost: AMOUNT });
+        assert_eq!(
+            book.totals(),
+            MerchantTotals { seen: 2, delivered: 1, undone: 1, lost: AMOUNT }
+        );
         assert!(book.is_delivered(&ID) && book.is_undone(&ID));
     }
 }

@@ -1,7 +1,8 @@
 //! Manages the processes of a network's peers: starts, finds, stops and kills them.
 //!
-//! Separate `synod` commands share only the network's directory. They find a peer's process by the run file, which
-//! the peer writes when it is ready, or by the file with its process id, which [`Network::start`] writes.
+//! Separate `synod` commands share only the network's directory. They find a peer's process by the
+//! run file, which the peer writes when it is ready, or by the file with its process id, which
+//! [`Network::start`] writes.
 
 mod reconfigure;
 
@@ -130,7 +131,10 @@ impl Network {
     /// The index of the peer called `name`.
     pub fn find(&self, name: &str) -> Result<usize, LocalnetError> {
         let index = self.peers().iter().position(|entry| entry.name == name);
-        index.ok_or_else(|| LocalnetError::UnknownPeer { peer: name.to_owned(), known: self.names().join(", ") })
+        index.ok_or_else(|| LocalnetError::UnknownPeer {
+            peer: name.to_owned(),
+            known: self.names().join(", "),
+        })
     }
 
     /// A client of a peer's API, whether the peer runs or not.
@@ -158,7 +162,8 @@ impl Network {
         self.dir.join(GENESIS)
     }
 
-    /// The last lines of a peer's log. If this process started the peer, earlier lines are left out.
+    /// The last lines of a peer's log. If this process started the peer, earlier lines are left
+    /// out.
     pub fn log_tail(&self, index: usize) -> Vec<String> {
         let start = self.log_starts.get(&index).copied().unwrap_or(0);
         logs::tail(&self.log_path(index), start, LOG_TAIL_LINES)
@@ -175,7 +180,8 @@ impl Network {
                 None => {}
             }
         }
-        let stored_pid = fs::read_to_string(self.pid_path(index)).ok().and_then(|text| text.trim().parse().ok());
+        let stored_pid =
+            fs::read_to_string(self.pid_path(index)).ok().and_then(|text| text.trim().parse().ok());
         // If the directory is gone, this process still knows its children.
         for pid in stored_pid.into_iter().chain(self.children.get(&index).map(Child::id)) {
             match process::activity(pid, &config) {
@@ -198,16 +204,19 @@ impl Network {
         pids.filter_map(ResourceUsage::of).collect()
     }
 
-    /// Locks the directory against other commands that start or change the network, until the lock is dropped.
+    /// Locks the directory against other commands that start or change the network, until the lock
+    /// is dropped.
     pub fn lock(&self) -> Result<NetworkLock, LocalnetError> {
-        let lock = NetworkLock::acquire(&self.dir).map_err(|error| LocalnetError::io(&self.dir, error))?;
+        let lock =
+            NetworkLock::acquire(&self.dir).map_err(|error| LocalnetError::io(&self.dir, error))?;
         lock.ok_or_else(|| match self.running_count() {
             0 => LocalnetError::Busy { dir: self.dir.clone() },
             running => LocalnetError::AlreadyRunning { running, total: self.peers().len() },
         })
     }
 
-    /// Checks the genesis and the peers' configurations, so that errors are reported before any process starts.
+    /// Checks the genesis and the peers' configurations, so that errors are reported before any
+    /// process starts.
     pub fn check_files(&self, indices: &[usize]) -> Result<(), LocalnetError> {
         let chain_id = load_genesis(&self.genesis_path())?.chain_id().to_string();
         if chain_id != self.manifest.chain_id {
@@ -224,8 +233,8 @@ impl Network {
         Ok(())
     }
 
-    /// Starts a peer's process. It ends with this process if `attached`, and otherwise with the `synod up` in the
-    /// foreground that supervises the network, if there is one.
+    /// Starts a peer's process. It ends with this process if `attached`, and otherwise with the
+    /// `synod up` in the foreground that supervises the network, if there is one.
     pub fn start(&mut self, index: usize, attached: bool) -> Result<(), LocalnetError> {
         let folder = self.peer_dir(index);
         // Two commands that start the same peer at once would not see each other's process.
@@ -240,7 +249,8 @@ impl Network {
         RunFile::remove(&data).map_err(|error| LocalnetError::io(&data, error))?;
         let (config, log) = (self.config_path(index), self.log_path(index));
         self.log_starts.insert(index, fs::metadata(&log).map_or(0, |metadata| metadata.len()));
-        let supervisor = if attached { Some(std::process::id()) } else { lock::supervisor(&self.dir) };
+        let supervisor =
+            if attached { Some(std::process::id()) } else { lock::supervisor(&self.dir) };
         let child = process::spawn(&self.program, &config, &log, supervisor);
         let child = child.map_err(|error| LocalnetError::io(&self.program, error))?;
         let pid = child.id();
@@ -254,7 +264,8 @@ impl Network {
         !self.children.contains_key(&index) && self.state(index) == PeerState::Stopped
     }
 
-    /// Waits until the peers are ready. `on_ready` is called at each check with the number of ready peers.
+    /// Waits until the peers are ready. `on_ready` is called at each check with the number of ready
+    /// peers.
     pub async fn wait_ready(
         &mut self,
         indices: &[usize],
@@ -290,8 +301,13 @@ impl Network {
         process::send(pid, &config, signal).map_err(|error| LocalnetError::io(&config, error))
     }
 
-    /// Stops peers with SIGTERM. Those that still run after `grace` are killed with SIGKILL; returns their indices.
-    pub async fn stop(&mut self, indices: &[usize], grace: Duration) -> Result<Vec<usize>, LocalnetError> {
+    /// Stops peers with SIGTERM. Those that still run after `grace` are killed with SIGKILL;
+    /// returns their indices.
+    pub async fn stop(
+        &mut self,
+        indices: &[usize],
+        grace: Duration,
+    ) -> Result<Vec<usize>, LocalnetError> {
         for &index in indices {
             if self.signal(index, Signal::SIGTERM)? {
                 // A paused process handles SIGTERM only after it is resumed.
@@ -326,7 +342,11 @@ impl Network {
     }
 
     /// Restarts peers and waits until they are ready. Peers that are not running are started too.
-    pub async fn restart(&mut self, indices: &[usize], limit: Duration) -> Result<(), LocalnetError> {
+    pub async fn restart(
+        &mut self,
+        indices: &[usize],
+        limit: Duration,
+    ) -> Result<(), LocalnetError> {
         if let Ok(_lock) = self.lock() {
             self.complete_change()?;
         }
@@ -339,8 +359,8 @@ impl Network {
         self.wait_ready(indices, limit, |_| {}).await
     }
 
-    /// Waits until the processes of `indices` have ended, at most for `limit`. Returns the indices of the peers
-    /// that still run.
+    /// Waits until the processes of `indices` have ended, at most for `limit`. Returns the indices
+    /// of the peers that still run.
     async fn wait_ended(&mut self, indices: &[usize], limit: Duration) -> Vec<usize> {
         let deadline = Instant::now() + limit;
         let mut remaining = indices.to_vec();
@@ -362,7 +382,8 @@ impl Network {
     }
 }
 
-/// The time that peers get to close their stores and exit. On an idle machine they need milliseconds.
+/// The time that peers get to close their stores and exit. On an idle machine they need
+/// milliseconds.
 pub const STOP_GRACE: Duration = Duration::from_secs(10);
 /// The maximum time for a killed process to disappear.
 const KILL_TIMEOUT: Duration = Duration::from_secs(10);
@@ -401,7 +422,8 @@ mod tests {
         let (base, mut network) = network("unused");
         network.program = waiting_program(base.path());
         network.start(0, false).expect("the peer is stopped");
-        let other = Network::open(&base.path().join("net"), Path::new("unused")).expect("the network exists");
+        let other = Network::open(&base.path().join("net"), Path::new("unused"))
+            .expect("the network exists");
         let state = other.state(0);
         assert!(matches!(state, PeerState::Starting { .. }), "{state:?}");
         assert_eq!(other.state(1), PeerState::Stopped);
@@ -421,7 +443,10 @@ mod tests {
         let (_base, mut network) = network("/bin/false");
         network.start(1, false).expect("the peer is stopped");
         fs::write(network.log_path(1), "port in use\n").expect("the file can be written");
-        let error = network.wait_ready(&[1], Duration::from_secs(60), |_| {}).await.expect_err("the peer ended");
+        let error = network
+            .wait_ready(&[1], Duration::from_secs(60), |_| {})
+            .await
+            .expect_err("the peer ended");
         assert_eq!(error.to_string(), "peer2 stopped; its log ends with:\n  port in use");
     }
 
@@ -430,16 +455,23 @@ mod tests {
         let (base, mut network) = network("unused");
         network.program = waiting_program(base.path());
         network.start(0, false).expect("the peer is stopped");
-        let error = network.wait_ready(&[0], Duration::ZERO, |_| {}).await.expect_err("the peer is never ready");
+        let error = network
+            .wait_ready(&[0], Duration::ZERO, |_| {})
+            .await
+            .expect_err("the peer is never ready");
         assert!(matches!(error, LocalnetError::TimedOut { .. }), "{error}");
-        assert_eq!(network.stop(&[0, 1], STOP_GRACE).await.expect("the peers can be stopped"), Vec::<usize>::new());
+        assert_eq!(
+            network.stop(&[0, 1], STOP_GRACE).await.expect("the peers can be stopped"),
+            Vec::<usize>::new()
+        );
     }
 
     #[test]
     fn only_one_command_holds_the_lock() {
         let (base, network) = network("unused");
         let lock = network.lock().expect("the lock is free");
-        let other = Network::open(&base.path().join("net"), Path::new("unused")).expect("the network exists");
+        let other = Network::open(&base.path().join("net"), Path::new("unused"))
+            .expect("the network exists");
         assert!(matches!(other.lock(), Err(LocalnetError::Busy { .. })));
         drop(lock);
         other.lock().expect("the lock is free again");

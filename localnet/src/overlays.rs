@@ -1,5 +1,5 @@
-//! The overlays of a running network: when they are ready, which of their messages belong to searches, and
-//! their graph.
+//! The overlays of a running network: when they are ready, which of their messages belong to
+//! searches, and their graph.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -12,16 +12,20 @@ use synod_node::api::types::{FindMode, NodeRef, OverlaysInfo};
 use crate::connectivity::POLL_PER_PEER;
 use crate::error::LocalnetError;
 
-/// The kinds of the messages that only searches send. Those of Chord also take steps, which their peers count as
-/// [`OverlaysInfo::chord_search_steps`].
+/// The kinds of the messages that only searches send. Those of Chord also take steps, which their
+/// peers count as [`OverlaysInfo::chord_search_steps`].
 pub fn search_message_kinds(mode: FindMode) -> &'static [&'static str] {
     match mode {
         FindMode::Chord => &["chord_fetch", "chord_fetched", "content_ask", "content_have"],
-        FindMode::Flood => &["flood_query", "flood_hit", "flood_walk", "flood_check", "flood_checked"],
+        FindMode::Flood => {
+            &["flood_query", "flood_hit", "flood_walk", "flood_check", "flood_checked"]
+        }
         FindMode::Index => &["index_ask", "index_answer"],
         FindMode::Kademlia => &["content_ask", "content_have"],
         FindMode::KademliaLab => &["kad_find_value", "kad_values", "content_ask", "content_have"],
-        FindMode::Other(name) => synod_dht::added::find(name).map_or(&[], |overlay| overlay.about().search_messages),
+        FindMode::Other(name) => {
+            synod_dht::added::find(name).map_or(&[], |overlay| overlay.about().search_messages)
+        }
         FindMode::Superpeer => &["super_query", "super_hit"],
     }
 }
@@ -31,8 +35,9 @@ pub async fn wait_published(clients: &[Client]) -> Result<(), LocalnetError> {
     let successor_count = SUCCESSORS.min(clients.len().saturating_sub(1));
     let is_ready = |overlays: &OverlaysInfo| {
         let chord = overlays.chord.as_ref();
-        let is_on_the_ring =
-            chord.is_none_or(|chord| chord.predecessor.is_some() && chord.successors.len() == successor_count);
+        let is_on_the_ring = chord.is_none_or(|chord| {
+            chord.predecessor.is_some() && chord.successors.len() == successor_count
+        });
         is_on_the_ring
             && overlays.kademlia_lab.as_ref().is_none_or(|kademlia| kademlia.member)
             && overlays.unpublished == 0
@@ -67,7 +72,8 @@ const POLL: Duration = Duration::from_millis(100);
 pub struct OverlayEdge {
     /// The overlay.
     pub overlay: FindMode,
-    /// What the entry is: `predecessor`, `successor`, `finger`, `bucket`, `neighbour`, `superpeer` or `leaf`.
+    /// What the entry is: `predecessor`, `successor`, `finger`, `bucket`, `neighbour`, `superpeer`
+    /// or `leaf`.
     pub role: &'static str,
     /// The name of the peer whose table has the entry.
     pub from: String,
@@ -87,16 +93,20 @@ pub fn table_entries(overlays: &OverlaysInfo) -> Vec<(FindMode, &'static str, &N
         let contacts = kademlia.buckets.iter().flat_map(|bucket| &bucket.nodes);
         entries.extend(contacts.map(|node| (FindMode::KademliaLab, "bucket", node)));
     }
-    entries.extend(overlays.flood.iter().flatten().map(|node| (FindMode::Flood, "neighbour", node)));
+    entries
+        .extend(overlays.flood.iter().flatten().map(|node| (FindMode::Flood, "neighbour", node)));
     if let Some(superpeer) = &overlays.superpeer {
-        entries.extend(superpeer.superpeers.iter().map(|node| (FindMode::Superpeer, "superpeer", node)));
+        entries.extend(
+            superpeer.superpeers.iter().map(|node| (FindMode::Superpeer, "superpeer", node)),
+        );
         entries.extend(superpeer.leaves.iter().map(|node| (FindMode::Superpeer, "leaf", node)));
     }
     entries
 }
 
-/// The edges of the graph that the peers' routing tables form, sorted. With `mode`, only that overlay's edges are
-/// returned. `peers` has each peer's overlays by its name; `names` has the peers' names by peer id.
+/// The edges of the graph that the peers' routing tables form, sorted. With `mode`, only that
+/// overlay's edges are returned. `peers` has each peer's overlays by its name; `names` has the
+/// peers' names by peer id.
 pub fn edges(
     peers: &BTreeMap<String, OverlaysInfo>,
     names: &BTreeMap<String, String>,

@@ -4,7 +4,9 @@ use std::pin::{Pin, pin};
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
-use synod_ledger::{Address, Amount, BlockId, ChainId, Height, INPUTS_MAX, PaymentBuilder, Tx, TxId};
+use synod_ledger::{
+    Address, Amount, BlockId, ChainId, Height, INPUTS_MAX, PaymentBuilder, Tx, TxId,
+};
 use synod_node::api::types::{CoinInfo, TransactionInfo, TransactionStatus};
 
 use crate::error::LocalnetError;
@@ -28,8 +30,9 @@ pub struct PaymentOrder {
 /// What to wait for after a payment was accepted.
 #[derive(Clone, Copy, Debug)]
 pub struct ConfirmationWait {
-    /// The number of confirmations. If the chain's validators vote on blocks, the wait ends as soon as the payment is
-    /// final: after one confirmation, or after matching replies of f + 1 validators.
+    /// The number of confirmations. If the chain's validators vote on blocks, the wait ends as soon
+    /// as the payment is final: after one confirmation, or after matching replies of f + 1
+    /// validators.
     pub confirmations: u64,
     /// How long to wait for the confirmations.
     pub timeout: Duration,
@@ -50,8 +53,8 @@ pub struct PaymentReceipt {
     pub fee: Amount,
     /// The peer that accepted the payment.
     pub peer: String,
-    /// `accepted` without waiting. After waiting, `confirmed`, or `replied` if the peer does not have the block yet,
-    /// but f + 1 validators replied that it contains the payment.
+    /// `accepted` without waiting. After waiting, `confirmed`, or `replied` if the peer does not
+    /// have the block yet, but f + 1 validators replied that it contains the payment.
     pub status: &'static str,
     /// The number of confirmations.
     pub confirmations: u64,
@@ -66,13 +69,13 @@ pub struct PaymentReceipt {
     pub validators: Vec<String>,
 }
 
-/// Submits a payment to `peer` and, with `wait`, waits for its confirmations. Meanwhile, `on_confirmations` is called
-/// repeatedly with their current number. Payments that are made at once from one wallet spend different coins, also if
-/// other processes make them.
+/// Submits a payment to `peer` and, with `wait`, waits for its confirmations. Meanwhile,
+/// `on_confirmations` is called repeatedly with their current number. Payments that are made at
+/// once from one wallet spend different coins, also if other processes make them.
 ///
-/// If `interrupt` completes, the error tells the state of the payment: [`LocalnetError::Interrupted`]
-/// before it was submitted, [`LocalnetError::UnknownResult`] before the peer answered, and
-/// [`LocalnetError::InterruptedAfterSend`] once it was accepted.
+/// If `interrupt` completes, the error tells the state of the payment:
+/// [`LocalnetError::Interrupted`] before it was submitted, [`LocalnetError::UnknownResult`] before
+/// the peer answered, and [`LocalnetError::InterruptedAfterSend`] once it was accepted.
 pub async fn pay(
     peer: &ReachablePeer,
     wallet: &UnlockedWallet,
@@ -102,7 +105,8 @@ pub async fn pay(
         validators: Vec::new(),
     };
     if let Some(info) = info {
-        (receipt.confirmations, receipt.block, receipt.height) = (info.confirmations, info.block, info.height);
+        (receipt.confirmations, receipt.block, receipt.height) =
+            (info.confirmations, info.block, info.height);
         receipt.status = "confirmed";
         if let Some(replies) = info.replies.filter(|_| info.confirmations == 0) {
             receipt.status = "replied";
@@ -145,7 +149,8 @@ fn choose(coins: &[CoinInfo], needed: Amount) -> Result<Vec<&CoinInfo>, Amount> 
     if chosen.len() > INPUTS_MAX { take_until(spendable(), needed) } else { Ok(chosen) }
 }
 
-/// With `wait`, waits for the confirmations of an accepted transaction. `interrupt` works as for [`pay`].
+/// With `wait`, waits for the confirmations of an accepted transaction. `interrupt` works as for
+/// [`pay`].
 pub(crate) async fn wait_unless_interrupted(
     peer: &ReachablePeer,
     id: TxId,
@@ -169,21 +174,30 @@ async fn wait_confirmed(
     let deadline = Instant::now() + wait.timeout;
     loop {
         let reason = match peer.client.transaction(id).await {
-            Ok(info) if info.status == TransactionStatus::Conflicted => return Err(LocalnetError::Conflicted { id }),
-            Ok(info) if info.confirmations >= wait.confirmations || info.is_final => return Ok(info),
-            // f + 1 validators replied, so the payment is final even if this peer does not have its block yet.
+            Ok(info) if info.status == TransactionStatus::Conflicted => {
+                return Err(LocalnetError::Conflicted { id });
+            }
+            Ok(info) if info.confirmations >= wait.confirmations || info.is_final => {
+                return Ok(info);
+            }
+            // f + 1 validators replied, so the payment is final even if this peer does not have its
+            // block yet.
             Ok(info) if info.replies.is_some() => return Ok(info),
             Ok(info) => {
                 on_confirmations(info.confirmations);
                 let timeout = humantime::format_duration(wait.timeout);
-                format!("{} of {} confirmations after {timeout}", info.confirmations, wait.confirmations)
+                format!(
+                    "{} of {} confirmations after {timeout}",
+                    info.confirmations, wait.confirmations
+                )
             }
             // The peer may be restarting. It still has the payment, which is on its disk.
             Err(error) => error.to_string(),
         };
         if Instant::now() >= deadline {
             let waiting = peer.client.status().await.ok().and_then(|status| status.waiting);
-            let obstacle = waiting.map_or_else(String::new, |info| format!("; {}", waiting::describe(&info)));
+            let obstacle =
+                waiting.map_or_else(String::new, |info| format!("; {}", waiting::describe(&info)));
             return Err(LocalnetError::UnknownResult { id, reason: reason + &obstacle });
         }
         tokio::time::sleep(POLL).await;

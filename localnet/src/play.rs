@@ -3,7 +3,9 @@
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use serde::Serialize;
-use synod_ledger::{Address, Amount, BlockId, Coin, Height, OutPoint, Output, PaymentBuilder, Tx, TxId};
+use synod_ledger::{
+    Address, Amount, BlockId, Coin, Height, OutPoint, Output, PaymentBuilder, Tx, TxId,
+};
 use synod_node::api::client::ClientError;
 use synod_node::api::types::{BlockRef, ChainTime, MineRequest, MinedBlock, TransactionInfo};
 use synod_node::config::MineWhen;
@@ -36,13 +38,19 @@ pub async fn same_side(mut peers: Vec<ReachablePeer>) -> Vec<ReachablePeer> {
     peers
 }
 
-/// Makes blocks and waits until all `peers` have them. With validators, every peer lets the payments go that it holds.
-pub async fn mine(peers: &[ReachablePeer], request: &MineRequest) -> Result<Vec<MinedBlock>, LocalnetError> {
+/// Makes blocks and waits until all `peers` have them. With validators, every peer lets the
+/// payments go that it holds.
+pub async fn mine(
+    peers: &[ReachablePeer],
+    request: &MineRequest,
+) -> Result<Vec<MinedBlock>, LocalnetError> {
     let (mut blocks, mut refusal) = (Vec::new(), None);
     for peer in peers {
         match peer.client.mine(request).await {
             Ok(mined) => blocks.extend(mined.blocks),
-            Err(ClientError::Api(error)) if ["already_signed", "no_payments"].contains(&error.code.as_str()) => {
+            Err(ClientError::Api(error))
+                if ["already_signed", "no_payments"].contains(&error.code.as_str()) =>
+            {
                 refusal = Some(peer.error(error.into()));
                 continue;
             }
@@ -97,8 +105,9 @@ pub fn format_time(time: ChainTime) -> String {
     humantime::format_rfc3339_seconds(time).to_string()
 }
 
-/// Replaces the last `depth` blocks by a longer branch without their payments, which wait for a block again. With
-/// `replaced`, the branch has a payment that spends the same coins and returns them to their owner.
+/// Replaces the last `depth` blocks by a longer branch without their payments, which wait for a
+/// block again. With `replaced`, the branch has a payment that spends the same coins and returns
+/// them to their owner.
 pub async fn reorganise(
     peers: &[ReachablePeer],
     wallets: &Wallets,
@@ -107,12 +116,17 @@ pub async fn reorganise(
 ) -> Result<Reorganised, LocalnetError> {
     let first = peers.first().ok_or(LocalnetError::TooFewPeers { wanted: 1, running: 0 })?;
     if first.status.chain.engine == "pbft" {
-        let what = "the blocks of pBFT are final; use `synod snapshot revert` to go back".to_owned();
+        let what =
+            "the blocks of pBFT are final; use `synod snapshot revert` to go back".to_owned();
         return Err(LocalnetError::Check { what });
     }
     let tip = first.client.status().await.map_err(|error| first.error(error))?;
     let block_at = async |height: u64| {
-        let block = first.client.block(BlockRef::Height(Height(height))).await.map_err(|error| first.error(error))?;
+        let block = first
+            .client
+            .block(BlockRef::Height(Height(height)))
+            .await
+            .map_err(|error| first.error(error))?;
         Ok::<_, LocalnetError>(MinedBlock { id: block.summary.id, height: block.summary.height })
     };
     let Some(fork) = tip.height.0.checked_sub(depth).filter(|_| depth > 0) else {
@@ -135,10 +149,15 @@ pub async fn reorganise(
                 return Err(LocalnetError::Check { what });
             }
             for input in info.payment.iter().flat_map(|payment| &payment.inputs) {
-                let source = first.client.transaction(input.coin.tx).await.map_err(|error| first.error(error))?;
+                let source = first
+                    .client
+                    .transaction(input.coin.tx)
+                    .await
+                    .map_err(|error| first.error(error))?;
                 if source.height.is_none_or(|height| height.0 > fork) {
                     let what = format!(
-                        "payment {id} spends a coin that the replaced blocks have created; choose a lower --depth"
+                        "payment {id} spends a coin that the replaced blocks have created; choose \
+                         a lower --depth"
                     );
                     return Err(LocalnetError::Check { what });
                 }
@@ -150,7 +169,9 @@ pub async fn reorganise(
     let mut payments: Vec<Tx> = double_spend.iter().cloned().collect();
     let (mut parent, mut blocks) = (block_at(fork).await?.id, Vec::new());
     for _ in 0..=depth {
-        let block = mine_anywhere(peers, &MineRequest::branch(parent, &std::mem::take(&mut payments))).await?;
+        let block =
+            mine_anywhere(peers, &MineRequest::branch(parent, &std::mem::take(&mut payments)))
+                .await?;
         parent = block.id;
         blocks.push(block);
     }
@@ -169,13 +190,17 @@ pub async fn fund(
     let peer = peers.first().ok_or(LocalnetError::TooFewPeers { wanted: 1, running: 0 })?;
     let mut refusal = None;
     for payer in &network.manifest().settings.wallets {
-        let Some(wallet) = wallets.unlock_test(&payer.name)?.filter(|wallet| wallet.secret.address() != to) else {
+        let Some(wallet) =
+            wallets.unlock_test(&payer.name)?.filter(|wallet| wallet.secret.address() != to)
+        else {
             continue;
         };
         let order = PaymentOrder { to, amount, fee: None };
         match pay(peer, &wallet, &reservations, order, None, std::future::pending(), |_| {}).await {
             Ok(receipt) => return confirm(network, peers, receipt).await,
-            Err(error @ (LocalnetError::Funds { .. } | LocalnetError::CoinsInUse { .. })) => refusal = Some(error),
+            Err(error @ (LocalnetError::Funds { .. } | LocalnetError::CoinsInUse { .. })) => {
+                refusal = Some(error)
+            }
             Err(error) => return Err(error),
         }
     }
@@ -189,26 +214,39 @@ async fn confirm(
     peers: &[ReachablePeer],
     receipt: PaymentReceipt,
 ) -> Result<PaymentReceipt, LocalnetError> {
-    if network.manifest().settings.play.as_ref().is_some_and(|play| play.mine == MineWhen::OnDemand) {
+    if network.manifest().settings.play.as_ref().is_some_and(|play| play.mine == MineWhen::OnDemand)
+    {
         // Many other payments may come first.
         for _ in 0..BLOCKS_MAX {
             mine(peers, &MineRequest::default()).await?;
-            if peers[0].client.transaction(receipt.id).await.is_ok_and(|info| info.confirmations > 0) {
+            if peers[0]
+                .client
+                .transaction(receipt.id)
+                .await
+                .is_ok_and(|info| info.confirmations > 0)
+            {
                 break;
             }
         }
     }
     for peer in peers {
-        let is_confirmed = async || peer.client.transaction(receipt.id).await.is_ok_and(|info| info.confirmations > 0);
+        let is_confirmed = async || {
+            peer.client.transaction(receipt.id).await.is_ok_and(|info| info.confirmations > 0)
+        };
         wait(peer, "the payment in a block", is_confirmed).await?;
     }
-    let info = peers[0].client.transaction(receipt.id).await.map_err(|error| peers[0].error(error))?;
+    let info =
+        peers[0].client.transaction(receipt.id).await.map_err(|error| peers[0].error(error))?;
     let (confirmations, block, height) = (info.confirmations, info.block, info.height);
     Ok(PaymentReceipt { status: "confirmed", confirmations, block, height, ..receipt })
 }
 
-/// Makes a block at the first peer that can: with proof of stake, one whose wallet has signed no other block of this height.
-async fn mine_anywhere(peers: &[ReachablePeer], request: &MineRequest) -> Result<MinedBlock, LocalnetError> {
+/// Makes a block at the first peer that can: with proof of stake, one whose wallet has signed no
+/// other block of this height.
+async fn mine_anywhere(
+    peers: &[ReachablePeer],
+    request: &MineRequest,
+) -> Result<MinedBlock, LocalnetError> {
     let mut refusal = None;
     for peer in peers {
         if let Some(parent) = request.parent {
@@ -222,7 +260,9 @@ async fn mine_anywhere(peers: &[ReachablePeer], request: &MineRequest) -> Result
                     .next()
                     .ok_or(LocalnetError::Check { what: "no block was made".to_owned() });
             }
-            Err(ClientError::Api(error)) if error.code == "already_signed" => refusal = Some(peer.error(error.into())),
+            Err(ClientError::Api(error)) if error.code == "already_signed" => {
+                refusal = Some(peer.error(error.into()))
+            }
             Err(error) => return Err(peer.error(error)),
         }
     }
@@ -230,18 +270,27 @@ async fn mine_anywhere(peers: &[ReachablePeer], request: &MineRequest) -> Result
 }
 
 /// A payment of the same coins to their owner.
-fn spend_again(peer: &ReachablePeer, wallets: &Wallets, info: &TransactionInfo) -> Result<Tx, LocalnetError> {
-    let not_possible =
-        |what: &str| LocalnetError::Check { what: format!("payment {} cannot be replaced: {what}", info.id) };
-    let payment = info.payment.as_ref().ok_or_else(|| not_possible("it is the reward of a block"))?;
+fn spend_again(
+    peer: &ReachablePeer,
+    wallets: &Wallets,
+    info: &TransactionInfo,
+) -> Result<Tx, LocalnetError> {
+    let not_possible = |what: &str| LocalnetError::Check {
+        what: format!("payment {} cannot be replaced: {what}", info.id),
+    };
+    let payment =
+        info.payment.as_ref().ok_or_else(|| not_possible("it is the reward of a block"))?;
     let names = wallets.names()?;
     let mut coins = Vec::new();
     for input in &payment.inputs {
         let address = input.key.address();
-        let amount = input.amount.ok_or_else(|| not_possible("the amounts of its coins are unknown"))?;
-        let name = names.iter().find(|name| wallets.load(name).is_ok_and(|file| file.address == address));
+        let amount =
+            input.amount.ok_or_else(|| not_possible("the amounts of its coins are unknown"))?;
+        let name =
+            names.iter().find(|name| wallets.load(name).is_ok_and(|file| file.address == address));
         let wallet = name.map(|name| wallets.unlock_test(name)).transpose()?.flatten();
-        let wallet = wallet.ok_or_else(|| not_possible("its payer is no test wallet of this network"))?;
+        let wallet =
+            wallet.ok_or_else(|| not_possible("its payer is no test wallet of this network"))?;
         let output = Output::plain(amount, address);
         coins.push((OutPoint { tx: input.coin.tx, index: input.coin.index }, output, wallet));
     }
@@ -262,13 +311,18 @@ async fn wait_known(peer: &ReachablePeer, id: BlockId) -> Result<(), LocalnetErr
 /// Waits until the main chain of all peers has a block.
 async fn wait_followed(peers: &[ReachablePeer], id: BlockId) -> Result<(), LocalnetError> {
     for peer in peers {
-        let has_followed = async || peer.client.block(BlockRef::Id(id)).await.is_ok_and(|block| block.active);
+        let has_followed =
+            async || peer.client.block(BlockRef::Id(id)).await.is_ok_and(|block| block.active);
         wait(peer, "the new blocks", has_followed).await?;
     }
     Ok(())
 }
 
-async fn wait(peer: &ReachablePeer, what: &str, mut is_done: impl AsyncFnMut() -> bool) -> Result<(), LocalnetError> {
+async fn wait(
+    peer: &ReachablePeer,
+    what: &str,
+    mut is_done: impl AsyncFnMut() -> bool,
+) -> Result<(), LocalnetError> {
     let deadline = Instant::now() + FOLLOW_TIME_MAX;
     while !is_done().await {
         if Instant::now() > deadline {

@@ -1,10 +1,11 @@
 //! Free ports for a network's peers.
 //!
-//! They are below the range of ephemeral ports. Otherwise an outgoing connection of any program could take a
-//! stopped peer's port, and the peer could not restart.
+//! They are below the range of ephemeral ports. Otherwise an outgoing connection of any program
+//! could take a stopped peer's port, and the peer could not restart.
 //!
-//! A port stays free from its choice until the peer has started. So that networks that are created at the same time do
-//! not choose the same, all processes of a user take ports in turn from one counter.
+//! A port stays free from its choice until the peer has started. So that networks that are created
+//! at the same time do not choose the same, all processes of a user take ports in turn from one
+//! counter.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -50,11 +51,18 @@ pub fn free(count: usize, reserved: &BTreeSet<u16>) -> Result<Vec<u16>, Localnet
     Ok(found)
 }
 
-/// Opens the file with the counter, and waits for its lock. `None` if there is no usable temporary directory.
+/// Opens the file with the counter, and waits for its lock. `None` if there is no usable temporary
+/// directory.
 fn lock_counter() -> Option<fs::File> {
     let user = nix::unistd::getuid().as_raw();
     let mut options = fs::OpenOptions::new();
-    options.read(true).write(true).create(true).truncate(false).mode(0o600).custom_flags(nix::libc::O_NOFOLLOW);
+    options
+        .read(true)
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .mode(0o600)
+        .custom_flags(nix::libc::O_NOFOLLOW);
     let file = options.open(std::env::temp_dir().join(format!("synod-ports-{user}"))).ok()?;
     // Another user could have made the file, and hold its lock for ever.
     file.metadata().ok().filter(|metadata| metadata.uid() == user)?;
@@ -82,11 +90,12 @@ const PORT_MIN: u16 = 10_000;
 /// The start of the ephemeral range if the system does not report it: Linux's default.
 const EPHEMERAL_MIN: u16 = 32_768;
 
-/// The end of the range of ports to use: the start of the ephemeral range. If that leaves fewer than 2,000 ports,
-/// ephemeral ports are used too.
+/// The end of the range of ports to use: the start of the ephemeral range. If that leaves fewer
+/// than 2,000 ports, ephemeral ports are used too.
 fn port_end() -> u16 {
     let range = fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").unwrap_or_default();
-    let ephemeral_min = range.split_whitespace().next().and_then(|text| text.parse().ok()).unwrap_or(EPHEMERAL_MIN);
+    let ephemeral_min =
+        range.split_whitespace().next().and_then(|text| text.parse().ok()).unwrap_or(EPHEMERAL_MIN);
     if ephemeral_min < PORT_MIN + 2_000 { u16::MAX } else { ephemeral_min }
 }
 
@@ -98,15 +107,23 @@ mod tests {
     fn ports_are_different_and_can_be_bound() {
         let ports = free(40, &BTreeSet::new()).expect("there are enough free ports");
         assert_eq!(ports.iter().collect::<BTreeSet<_>>().len(), 40);
-        let bound = ports.iter().filter(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, **port)).is_ok()).count();
-        assert!(bound >= 38, "only {bound} of 40 ports are free, but other programs may take at most two");
+        let bound = ports
+            .iter()
+            .filter(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, **port)).is_ok())
+            .count();
+        assert!(
+            bound >= 38,
+            "only {bound} of 40 ports are free, but other programs may take at most two"
+        );
         assert!(ports.iter().all(|port| *port >= PORT_MIN));
     }
 
     #[test]
     fn networks_that_are_created_at_the_same_time_get_different_ports() {
         let threads = [(); 4].map(|()| std::thread::spawn(|| free(200, &BTreeSet::new())));
-        let ports = threads.into_iter().flat_map(|thread| thread.join().expect("no panic").expect("free ports"));
+        let ports = threads
+            .into_iter()
+            .flat_map(|thread| thread.join().expect("no panic").expect("free ports"));
         assert_eq!(ports.collect::<BTreeSet<_>>().len(), 800);
     }
 
@@ -115,7 +132,9 @@ mod tests {
         let all = (PORT_MIN..=u16::MAX).collect();
         let error = free(2, &all).expect_err("all ports are reserved").to_string();
         assert_eq!(error, "found only 0 free ports, but 2 are needed");
-        let in_use = LocalnetError::NoPorts { expected: 2, got: 1, reason: "Address in use".to_owned() }.to_string();
+        let in_use =
+            LocalnetError::NoPorts { expected: 2, got: 1, reason: "Address in use".to_owned() }
+                .to_string();
         assert_eq!(in_use, "found only 1 free ports, but 2 are needed: Address in use");
     }
 }

@@ -1,7 +1,7 @@
 //! Starts, finds and signals peers' processes.
 //!
-//! The operating system reuses process ids. Before each signal, the process's command line is therefore checked for
-//! the path of the peer's configuration file.
+//! The operating system reuses process ids. Before each signal, the process's command line is
+//! therefore checked for the path of the peer's configuration file.
 
 use std::ffi::OsStr;
 use std::fs::{self, File};
@@ -30,9 +30,14 @@ pub enum Activity {
     Running,
 }
 
-/// Starts `program node --config CONFIG` in its own process group, with its output appended to `log`. The new process
-/// ends when the process `supervisor` does, if one is given.
-pub fn spawn(program: &Path, config: &Path, log: &Path, supervisor: Option<u32>) -> io::Result<Child> {
+/// Starts `program node --config CONFIG` in its own process group, with its output appended to
+/// `log`. The new process ends when the process `supervisor` does, if one is given.
+pub fn spawn(
+    program: &Path,
+    config: &Path,
+    log: &Path,
+    supervisor: Option<u32>,
+) -> io::Result<Child> {
     let output = File::options().create(true).append(true).open(log)?;
     let mut command = Command::new(program);
     command.arg("node").arg("--config").arg(config);
@@ -41,20 +46,25 @@ pub fn spawn(program: &Path, config: &Path, log: &Path, supervisor: Option<u32>)
     }
     let mut child = command
         .env("NO_COLOR", "1")
-        .env_remove(PASSPHRASE_VARIABLE) // Other programs of this user can read a process's environment.
+        // Other programs of this user can read a process's environment.
+        .env_remove(PASSPHRASE_VARIABLE)
         .stdin(Stdio::null())
         .stdout(output.try_clone()?)
         .stderr(output)
-        .process_group(0) // Ctrl-C in a terminal must reach only this process, which stops the peers in order.
+        // Ctrl-C in a terminal must reach only this process, which stops the peers in order.
+        .process_group(0)
         .spawn()?;
-    // Wait until the new process has its command line, by which it is recognised. That takes microseconds.
+    // Wait until the new process has its command line, by which it is recognised. That takes
+    // microseconds.
     let deadline = Instant::now() + VISIBLE_TIMEOUT;
     while activity(child.id(), config).is_none() && child.try_wait()?.is_none() {
         if Instant::now() >= deadline {
             // Without a supervisor that can find it, the process would run for ever.
             child.kill()?;
             child.wait()?;
-            return Err(io::Error::other("the new process does not appear in the list of processes"));
+            return Err(io::Error::other(
+                "the new process does not appear in the list of processes",
+            ));
         }
         thread::yield_now();
     }
@@ -64,8 +74,8 @@ pub fn spawn(program: &Path, config: &Path, log: &Path, supervisor: Option<u32>)
 /// The maximum time for a new process to appear in the list of processes.
 const VISIBLE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Checks that this system lists processes with their command lines, by which peers are recognised. Linux does if
-/// `/proc` is mounted; macOS always does.
+/// Checks that this system lists processes with their command lines, by which peers are recognised.
+/// Linux does if `/proc` is mounted; macOS always does.
 pub fn check_visible() -> Result<(), LocalnetError> {
     let kind = ProcessRefreshKind::nothing().with_cmd(UpdateKind::Always);
     let is_visible = inspect(std::process::id(), kind, |process| !process.cmd().is_empty());
@@ -87,7 +97,8 @@ pub fn end_with(pid: u32) -> io::Result<()> {
 /// The interval at which a peer checks that its supervisor is alive.
 const SUPERVISOR_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Raises the number of files that this process and its children may open as far as is allowed, and returns it.
+/// Raises the number of files that this process and its children may open as far as is allowed, and
+/// returns it.
 pub fn raise_open_files() -> u64 {
     let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_NOFILE) else { return u64::MAX };
     let raised = hard.min(OPEN_FILES);
@@ -95,7 +106,8 @@ pub fn raise_open_files() -> u64 {
     if is_raised { raised } else { soft }
 }
 
-/// The number of open files that any command needs at most, and the highest that macOS allows (`OPEN_MAX`).
+/// The number of open files that any command needs at most, and the highest that macOS allows
+/// (`OPEN_MAX`).
 const OPEN_FILES: u64 = 10_240;
 
 /// The state of process `pid`, if it is the peer started with `config`.
@@ -112,10 +124,12 @@ pub fn activity(pid: u32, config: &Path) -> Option<Activity> {
     })?
 }
 
-/// Whether a peer's argument is the path `config`, or was its path until the network's directory was renamed.
+/// Whether a peer's argument is the path `config`, or was its path until the network's directory
+/// was renamed.
 fn is_config(argument: &OsStr, config: &Path) -> bool {
     let named = Path::new(argument);
-    let have_same_end = || named.iter().rev().take(2).eq(config.iter().rev().take(2)); // PEER/node.toml
+    // PEER/node.toml
+    let have_same_end = || named.iter().rev().take(2).eq(config.iter().rev().take(2));
     named == config || (named.is_absolute() && have_same_end() && !named.exists())
 }
 
@@ -140,8 +154,8 @@ impl PeerProcess {
     }
 }
 
-/// The processes that [`spawn`] started with a configuration `DIR/PEER/node.toml`. The directory `dir` must be absolute,
-/// and need not exist any more.
+/// The processes that [`spawn`] started with a configuration `DIR/PEER/node.toml`. The directory
+/// `dir` must be absolute, and need not exist any more.
 pub fn find_peers(dir: &Path) -> Vec<PeerProcess> {
     let mut system = System::new();
     let kind = ProcessRefreshKind::nothing().without_tasks().with_cmd(UpdateKind::Always);
@@ -150,7 +164,9 @@ pub fn find_peers(dir: &Path) -> Vec<PeerProcess> {
     for (pid, process) in system.processes() {
         let mut arguments = process.cmd().windows(3);
         let config = arguments.find_map(|window| match window {
-            [node, option, config] if node == "node" && option == "--config" => Some(Path::new(config)),
+            [node, option, config] if node == "node" && option == "--config" => {
+                Some(Path::new(config))
+            }
             _ => None,
         });
         if let Some(config) = config.filter(|config| config.ancestors().nth(2) == Some(dir))
@@ -186,12 +202,21 @@ impl ResourceUsage {
     }
 }
 
-fn inspect<T>(pid: u32, kind: ProcessRefreshKind, read: impl FnOnce(&sysinfo::Process) -> T) -> Option<T> {
+fn inspect<T>(
+    pid: u32,
+    kind: ProcessRefreshKind,
+    read: impl FnOnce(&sysinfo::Process) -> T,
+) -> Option<T> {
     let sysinfo_pid = sysinfo::Pid::from_u32(pid);
-    // On a busy machine, reading a process that exists fails now and then. It must not be taken for dead.
+    // On a busy machine, reading a process that exists fails now and then. It must not be taken for
+    // dead.
     for _ in 0..INSPECTIONS_MAX {
         let mut system = System::new();
-        system.refresh_processes_specifics(ProcessesToUpdate::Some(&[sysinfo_pid]), true, kind.without_tasks());
+        system.refresh_processes_specifics(
+            ProcessesToUpdate::Some(&[sysinfo_pid]),
+            true,
+            kind.without_tasks(),
+        );
         if let Some(process) = system.process(sysinfo_pid) {
             return Some(read(process));
         }
@@ -219,7 +244,8 @@ fn memory_peak_bytes(pid: u32) -> Option<u64> {
     Some(line.split_whitespace().next()?.parse::<u64>().ok()? * 1_024)
 }
 
-/// Sends `signal` to the peer that was started with `config`, if `pid` is still that peer. Returns false if it is not.
+/// Sends `signal` to the peer that was started with `config`, if `pid` is still that peer. Returns
+/// false if it is not.
 pub fn send(pid: u32, config: &Path, signal: Signal) -> io::Result<bool> {
     if activity(pid, config).is_none() {
         return Ok(false);
@@ -251,11 +277,17 @@ mod tests {
         let pid = child.id();
         assert_eq!(activity(pid, Path::new("600")), Some(Activity::Running));
         assert_eq!(activity(pid, Path::new("/nowhere/node.toml")), None);
-        assert!(!send(pid, Path::new("/nowhere/node.toml"), Signal::SIGKILL).expect("no signal is sent"));
+        assert!(
+            !send(pid, Path::new("/nowhere/node.toml"), Signal::SIGKILL)
+                .expect("no signal is sent")
+        );
         assert!(send(pid, Path::new("600"), Signal::SIGKILL).expect("the signal is sent"));
         child.wait().expect("the child can be waited for");
         assert_eq!(activity(pid, Path::new("600")), None);
-        assert!(!send(pid, Path::new("600"), Signal::SIGTERM).expect("a missing process is not an error"));
+        assert!(
+            !send(pid, Path::new("600"), Signal::SIGTERM)
+                .expect("a missing process is not an error")
+        );
     }
 
     #[test]
@@ -273,7 +305,8 @@ mod tests {
     #[test]
     fn a_zombie_process_does_not_count_as_running() {
         let mut child = waiting();
-        signal::kill(Pid::from_raw(child.id() as i32), Signal::SIGKILL).expect("the signal is sent");
+        signal::kill(Pid::from_raw(child.id() as i32), Signal::SIGKILL)
+            .expect("the signal is sent");
         // The command line of a zombie is empty.
         while fs::read(format!("/proc/{}/cmdline", child.id())).is_ok_and(|line| !line.is_empty()) {
             std::thread::yield_now();

@@ -67,24 +67,33 @@ impl Network {
     }
 
     /// Reaches all peers concurrently. It is an error if none of them answers.
-    pub async fn reach_all(&self) -> Result<Vec<Result<ReachablePeer, UnreachablePeer>>, LocalnetError> {
+    pub async fn reach_all(
+        &self,
+    ) -> Result<Vec<Result<ReachablePeer, UnreachablePeer>>, LocalnetError> {
         let answers = self.peers().iter().enumerate().map(async |(index, entry)| {
             let answer = self.reach(index).await;
-            answer.map_err(|error| UnreachablePeer { peer: entry.name.clone(), error: error.to_string() })
+            answer.map_err(|error| UnreachablePeer {
+                peer: entry.name.clone(),
+                error: error.to_string(),
+            })
         });
         let answers = join_all(answers).await;
         if answers.iter().any(Result::is_ok) {
             return Ok(answers);
         }
         let last = answers.into_iter().filter_map(Result::err).next_back();
-        Err(LocalnetError::NoPeerAnswers { last: last.map_or(NO_PEERS.to_owned(), |peer| peer.error) })
+        Err(LocalnetError::NoPeerAnswers {
+            last: last.map_or(NO_PEERS.to_owned(), |peer| peer.error),
+        })
     }
 
-    /// Returns an error if the peer is paused. The operating system still accepts connections for a paused peer, so a
-    /// request would wait until it times out.
+    /// Returns an error if the peer is paused. The operating system still accepts connections for a
+    /// paused peer, so a request would wait until it times out.
     pub fn check_not_paused(&self, index: usize) -> Result<(), LocalnetError> {
         match self.state(index) {
-            PeerState::Paused { .. } => Err(LocalnetError::Paused { peer: self.peers()[index].name.clone() }),
+            PeerState::Paused { .. } => {
+                Err(LocalnetError::Paused { peer: self.peers()[index].name.clone() })
+            }
             PeerState::Ready(_) | PeerState::Starting { .. } | PeerState::Stopped => Ok(()),
         }
     }

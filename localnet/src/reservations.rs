@@ -1,12 +1,13 @@
-//! Reserves the coins that payments are made with, so that processes that pay from one wallet at once choose different
-//! ones.
+//! Reserves the coins that payments are made with, so that processes that pay from one wallet at
+//! once choose different ones.
 //!
-//! A peer does not say which coins a payment spends that is on its way to it. The processes that use a network's folder
-//! tell each other in a file there. A reservation ends by itself, so a process that is killed blocks its coins for a
-//! short time only.
+//! A peer does not say which coins a payment spends that is on its way to it. The processes that
+//! use a network's folder tell each other in a file there. A reservation ends by itself, so a
+//! process that is killed blocks its coins for a short time only.
 //!
-//! A load pays hundreds of times a second, from the change of its own payments. It notes no coin of these. Instead, all
-//! coins that are newer than the load are its own, unless a block created them or another payment noted them.
+//! A load pays hundreds of times a second, from the change of its own payments. It notes no coin of
+//! these. Instead, all coins that are newer than the load are its own, unless a block created them
+//! or another payment noted them.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -57,7 +58,8 @@ impl Reserved {
         let mut loads = self.loads.iter().filter(|((payer, _), _)| payer == owner);
         let is_older = |since: Height| coin.height.is_some_and(|height| height <= since);
         let is_known = coin.coinbase || self.created.contains_key(&point);
-        !self.coins.contains_key(&point) && (is_known || loads.all(|(_, (since, _))| is_older(*since)))
+        !self.coins.contains_key(&point)
+            && (is_known || loads.all(|(_, (since, _))| is_older(*since)))
     }
 
     fn extend(&mut self, coins: &[OutPoint], duration: Duration) {
@@ -68,7 +70,9 @@ impl Reserved {
     fn insert_load(&mut self, claim: &LoadClaim) {
         self.extend(&claim.coins, LOADING);
         let until = unix_ms() + millis(LOADING);
-        self.loads.extend(claim.payers.iter().map(|payer| ((*payer, claim.coins[0]), (claim.since, until))));
+        self.loads.extend(
+            claim.payers.iter().map(|payer| ((*payer, claim.coins[0]), (claim.since, until))),
+        );
     }
 
     fn insert_payment(&mut self, tx: &Tx) {
@@ -95,7 +99,8 @@ impl Reservations {
         &self.path
     }
 
-    /// Passes the reserved coins to `choose`, and reserves the coins that it returns until their payment is sent.
+    /// Passes the reserved coins to `choose`, and reserves the coins that it returns until their
+    /// payment is sent.
     pub(crate) async fn reserve<T>(
         &self,
         choose: impl FnOnce(&Reserved) -> Result<(Vec<OutPoint>, T), LocalnetError>,
@@ -108,8 +113,8 @@ impl Reservations {
         .await?
     }
 
-    /// Passes the reserved coins to `choose`, and reserves what it claims for a load, which then has to be
-    /// [`renew`](Self::renew)ed.
+    /// Passes the reserved coins to `choose`, and reserves what it claims for a load, which then
+    /// has to be [`renew`](Self::renew)ed.
     pub(crate) async fn reserve_for_load<T>(
         &self,
         choose: impl FnOnce(&Reserved) -> Result<(LoadClaim, T), LocalnetError>,
@@ -150,12 +155,20 @@ impl Reservations {
         self.change(|reserved| reserved.coins.retain(|coin, _| !coins.contains(coin))).await
     }
 
-    /// Reads the file, changes the reservations, and writes them if they differ. No other process does so meanwhile.
+    /// Reads the file, changes the reservations, and writes them if they differ. No other process
+    /// does so meanwhile.
     async fn change<T>(&self, change: impl FnOnce(&mut Reserved) -> T) -> Result<T, LocalnetError> {
         let failed = |error| LocalnetError::io(&self.path, error);
-        let file = match File::options().create(true).truncate(false).read(true).write(true).open(&self.path) {
+        let file = match File::options()
+            .create(true)
+            .truncate(false)
+            .read(true)
+            .write(true)
+            .open(&self.path)
+        {
             Ok(file) => file,
-            // The user may pay from wallets in a folder that only others may write to, but cannot reserve coins.
+            // The user may pay from wallets in a folder that only others may write to, but cannot
+            // reserve coins.
             Err(error) if is_read_only(&error) => return Ok(change(&mut Reserved::default())),
             Err(error) => return Err(failed(error)),
         };
@@ -173,14 +186,18 @@ impl Reservations {
     }
 }
 
-/// Locks the file until it is closed. Each process holds the lock for milliseconds, so this fails only if one was paused
-/// meanwhile. Nobody goes on without the lock: two payments could choose the same coin, and would be the same payment.
+/// Locks the file until it is closed. Each process holds the lock for milliseconds, so this fails
+/// only if one was paused meanwhile. Nobody goes on without the lock: two payments could choose the
+/// same coin, and would be the same payment.
 async fn lock(file: File) -> io::Result<File> {
-    // The operating system wakes the waiting processes one after the other. If hundreds polled, some would starve.
+    // The operating system wakes the waiting processes one after the other. If hundreds polled,
+    // some would starve.
     let locking = tokio::task::spawn_blocking(move || file.lock().map(|()| file));
     match tokio::time::timeout(LOCK_TIMEOUT, locking).await {
         Ok(locked) => locked.map_err(io::Error::other)?,
-        Err(_) => Err(io::Error::new(io::ErrorKind::TimedOut, "another process keeps this file locked")),
+        Err(_) => {
+            Err(io::Error::new(io::ErrorKind::TimedOut, "another process keeps this file locked"))
+        }
     }
 }
 
@@ -188,12 +205,13 @@ fn to_text(reserved: &Reserved) -> String {
     let coins = reserved.coins.iter().map(|(coin, until)| format!("spent {coin} {until}\n"));
     let created = reserved.created.iter().map(|(coin, until)| format!("created {coin} {until}\n"));
     let loads = reserved.loads.iter();
-    let loads = loads.map(|((payer, first), (since, until))| format!("load {payer} {first} {since} {until}\n"));
+    let loads = loads
+        .map(|((payer, first), (since, until))| format!("load {payer} {first} {since} {until}\n"));
     coins.chain(created).chain(loads).collect()
 }
 
-/// Parses the file and leaves out what has expired. Entries that end later than any can were made before the clock was
-/// set back. Other lines are the rest of a write that was interrupted.
+/// Parses the file and leaves out what has expired. Entries that end later than any can were made
+/// before the clock was set back. Other lines are the rest of a write that was interrupted.
 fn parse(text: &str, now_ms: u64) -> Reserved {
     let mut reserved = Reserved::default();
     for line in text.lines() {
@@ -214,10 +232,14 @@ fn parse_line(line: &str, now_ms: u64, reserved: &mut Reserved) -> Option<()> {
     let fields: Vec<&str> = line.split(' ').collect();
     match fields[..] {
         ["spent", coin, until] => drop(reserved.coins.insert(point(coin)?, end(until, SENT)?)),
-        ["created", coin, until] => drop(reserved.created.insert(point(coin)?, end(until, CREATED)?)),
+        ["created", coin, until] => {
+            drop(reserved.created.insert(point(coin)?, end(until, CREATED)?))
+        }
         ["load", payer, first, since, until] => {
             let since = Height(since.parse().ok()?);
-            reserved.loads.insert((payer.parse().ok()?, point(first)?), (since, end(until, LOADING)?));
+            reserved
+                .loads
+                .insert((payer.parse().ok()?, point(first)?), (since, end(until, LOADING)?));
         }
         _ => {}
     }
@@ -238,14 +260,16 @@ fn millis(duration: Duration) -> u64 {
 
 /// The name of the file in the folder of wallets.
 const FILE: &str = "reserved-coins";
-/// The duration of a reservation while its payment is built and sent: longer than a request to a peer can take.
+/// The duration of a reservation while its payment is built and sent: longer than a request to a
+/// peer can take.
 const SENDING: Duration = Duration::from_secs(60);
 /// The duration of a load's claim, unless the load renews it.
 const LOADING: Duration = Duration::from_secs(15);
-/// The duration of a reservation once a peer has accepted the payment. Other peers hear of it within seconds, or when
-/// they are connected again.
+/// The duration of a reservation once a peer has accepted the payment. Other peers hear of it
+/// within seconds, or when they are connected again.
 const SENT: Duration = Duration::from_secs(600);
-/// The time for which the coins that a payment creates are noted, and their maximum number. The oldest are dropped first.
+/// The time for which the coins that a payment creates are noted, and their maximum number. The
+/// oldest are dropped first.
 const CREATED: Duration = Duration::from_secs(86_400);
 const CREATED_MAX: usize = 1_000;
 /// How long to wait for the lock.
@@ -285,7 +309,10 @@ mod tests {
     }
 
     async fn seen(reservations: &Reservations) -> Reserved {
-        reservations.reserve(|reserved| Ok((Vec::new(), reserved.clone()))).await.expect("a writable folder")
+        reservations
+            .reserve(|reserved| Ok((Vec::new(), reserved.clone())))
+            .await
+            .expect("a writable folder")
     }
 
     #[tokio::test]
@@ -307,13 +334,21 @@ mod tests {
         let reservations = reservations(dir.path());
         let payer = SecretKey::from_bytes([7; 32]);
         let owner = payer.address();
-        let claim = |first, since| LoadClaim { coins: vec![first], payers: vec![owner], since: Height(since) };
-        let (first, _) = reservations.reserve_for_load(|_| Ok((claim(coin(1), 5), ()))).await.expect("writable");
-        let (second, _) = reservations.reserve_for_load(|_| Ok((claim(coin(2), 8), ()))).await.expect("writable");
+        let claim = |first, since| LoadClaim {
+            coins: vec![first],
+            payers: vec![owner],
+            since: Height(since),
+        };
+        let (first, _) =
+            reservations.reserve_for_load(|_| Ok((claim(coin(1), 5), ()))).await.expect("writable");
+        let (second, _) =
+            reservations.reserve_for_load(|_| Ok((claim(coin(2), 8), ()))).await.expect("writable");
         // Somebody else spends an old coin.
         let spent = listed(coin(3), 5);
-        let builder = PaymentBuilder::new(Default::default()).spend(coin(3), to_coin(&spent, owner), &payer);
-        let tx = builder.pay(owner, Amount(60)).fee(Amount(1)).build(owner).expect("a valid payment");
+        let builder =
+            PaymentBuilder::new(Default::default()).spend(coin(3), to_coin(&spent, owner), &payer);
+        let tx =
+            builder.pay(owner, Amount(60)).fee(Amount(1)).build(owner).expect("a valid payment");
         reservations.keep(&tx).await.expect("writable");
         let change = tx.created_outputs().next().expect("an output").0;
         let (old, new, newest) = (listed(coin(4), 5), listed(coin(5), 6), listed(coin(6), 9));
@@ -325,7 +360,10 @@ mod tests {
         let mined = CoinInfo { coinbase: true, ..newest };
         let coins = [&spent, &old, &new, &newest, &pending, &mined, &listed(change, 9)];
         assert_eq!(is_free(coins).await, [false, true, false, false, false, true, true]);
-        assert!(seen(&reservations).await.is_free(&Address(Bytes([1; 20])), &newest), "other wallets do not pay");
+        assert!(
+            seen(&reservations).await.is_free(&Address(Bytes([1; 20])), &newest),
+            "other wallets do not pay"
+        );
         reservations.end_load(&first).await.expect("writable");
         assert_eq!(is_free(coins).await, [false, true, true, false, false, true, true]);
         reservations.end_load(&second).await.expect("writable");
@@ -344,7 +382,9 @@ mod tests {
         let payers: Vec<_> = (0..100)
             .map(|_| {
                 let reservations = reservations.clone();
-                tokio::spawn(async move { reservations.reserve(choose).await.expect("a writable folder") })
+                tokio::spawn(async move {
+                    reservations.reserve(choose).await.expect("a writable folder")
+                })
             })
             .collect();
         let mut chosen = BTreeSet::new();

@@ -1,4 +1,5 @@
-//! The settings of a local network, which can be read from a TOML file. Every setting has a default.
+//! The settings of a local network, which can be read from a TOML file. Every setting has a
+//! default.
 
 mod consensus;
 
@@ -10,11 +11,13 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use synod_consensus::adversary::Behaviour;
 use synod_ledger::{
-    Amount, EngineFields, LedgerParams, Lottery, RulesVersion, STAKE_BLOCK_TIME_MIN_MS, VALIDATORS_MAX, VALIDATORS_MIN,
+    Amount, EngineFields, LedgerParams, Lottery, RulesVersion, STAKE_BLOCK_TIME_MIN_MS,
+    VALIDATORS_MAX, VALIDATORS_MIN,
 };
 use synod_machine::Bytes;
 use synod_node::config::{
-    ConfigError, DhtKind, GRINDER, GossipKind, MULTI_MINTER, MineWhen, SABOTEUR, SELFISH_MINER, SearchKind,
+    ConfigError, DhtKind, GRINDER, GossipKind, MULTI_MINTER, MineWhen, SABOTEUR, SELFISH_MINER,
+    SearchKind,
 };
 
 pub use self::consensus::Consensus;
@@ -74,7 +77,8 @@ pub struct Settings {
     /// Whether the full peers delete old blocks.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub prune: bool,
-    /// The number of validators, which are the first peers. 0 means all full peers, but at most 128.
+    /// The number of validators, which are the first peers. 0 means all full peers, but at
+    /// most 128.
     pub validators: usize,
     /// The consensus protocol.
     pub consensus: Consensus,
@@ -84,7 +88,8 @@ pub struct Settings {
     /// The target time between blocks, such as `2s`.
     #[serde(with = "duration")]
     pub block_time: Duration,
-    /// Whether a staker that signs two blocks at the same height loses its stake (proof of stake only).
+    /// Whether a staker that signs two blocks at the same height loses its stake (proof of stake
+    /// only).
     pub slasher: bool,
     /// From which seed stakes draw (proof of stake only).
     pub lottery: Lottery,
@@ -115,16 +120,19 @@ pub struct Settings {
     pub wallets: Vec<WalletSettings>,
 }
 
-/// The settings of a network to play with: its blocks are made on demand, and everybody may know its keys.
+/// The settings of a network to play with: its blocks are made on demand, and everybody may know
+/// its keys.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct PlaySettings {
     /// When blocks are made.
     pub mine: MineWhen,
-    /// The seed of all keys. With the same seed, the same payments have the same ids, and so have blocks.
+    /// The seed of all keys. With the same seed, the same payments have the same ids, and so have
+    /// blocks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seed: Option<u64>,
-    /// The API's port of the first peer. The others have the next ones. Without it, the ports are random.
+    /// The API's port of the first peer. The others have the next ones. Without it, the ports are
+    /// random.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub api_port: Option<u16>,
 }
@@ -168,9 +176,12 @@ impl Default for Settings {
     fn default() -> Self {
         let wallet = |name: &str| WalletSettings {
             name: name.to_owned(),
-            amount: Amount::from_coins(1_000), // Enough for many payments; as much as 20 block subsidies.
+            // Enough for many payments; as much as 20 block subsidies.
+            amount: Amount::from_coins(1_000),
             key: None,
-            coins: 100, // The number of small payments that a wallet can make before it must spend unconfirmed change.
+            // The number of small payments that a wallet can make before it must spend unconfirmed
+            // change.
+            coins: 100,
         };
         Self {
             name: "local".to_owned(),
@@ -184,10 +195,11 @@ impl Default for Settings {
             slasher: true,
             lottery: RulesVersion::NEWEST.lottery(),
             stake: Amount::from_coins(1_000), // The same amount as each wallet has.
-            retarget_window: 60,              // Recommended by LWMA's author; two minutes with the default block time.
-            transport: Transport::Tcp,        // Delays, losses and bandwidth limits need TCP.
-            gossip: Gossip::Gossipsub,        // Other libp2p programs support it.
-            dht: Vec::new(),                  // Overlays cost maintenance traffic, so they are optional.
+            // Recommended by LWMA's author; two minutes with the default block time.
+            retarget_window: 60,
+            transport: Transport::Tcp, // Delays, losses and bandwidth limits need TCP.
+            gossip: Gossip::Gossipsub, // Other libp2p programs support it.
+            dht: Vec::new(),           // Overlays cost maintenance traffic, so they are optional.
             search: Vec::new(),
             adversaries: BTreeMap::new(),
             params: EngineFields::new(),
@@ -208,11 +220,15 @@ impl Default for LedgerSettings {
     fn default() -> Self {
         Self {
             subsidy: Amount::from_coins(50), // Bitcoin's first subsidy.
-            // Total subsidies of 20 million coins leave 1 million of Bitcoin's 21 million for the genesis.
+            // Total subsidies of 20 million coins leave 1 million of Bitcoin's 21 million for the
+            // genesis.
             halving_interval: 200_000,
-            maturity: 10, // Bitcoin has 100. In a local network, reorganisations deeper than ten occur only in attacks.
+            // Bitcoin has 100. In a local network, reorganisations deeper than ten occur only in
+            // attacks.
+            maturity: 10,
             block_bytes_max: 1 << 20, // Bitcoin's 1 MB: about 3,000 payments per block.
-            fee_min: Amount(1_000), // 0.00001 coins: about 1 unit per byte of a small payment, Bitcoin's default.
+            // 0.00001 coins: about 1 unit per byte of a small payment, Bitcoin's default.
+            fee_min: Amount(1_000),
         }
     }
 }
@@ -231,10 +247,13 @@ impl LedgerSettings {
 }
 
 impl Settings {
-    /// Reads a settings file. Options may override it, so it is checked only when a network gets the settings.
+    /// Reads a settings file. Options may override it, so it is checked only when a network gets
+    /// the settings.
     pub fn load(path: &Path) -> Result<Self, LocalnetError> {
-        let bytes = fs::read(path).map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
-        toml::from_str(&files::decode(path, &bytes)?).map_err(|error| LocalnetError::toml(path, &error))
+        let bytes =
+            fs::read(path).map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
+        toml::from_str(&files::decode(path, &bytes)?)
+            .map_err(|error| LocalnetError::toml(path, &error))
     }
 
     /// The number of full peers, which are the first ones.
@@ -261,16 +280,31 @@ impl Settings {
             return setting("light", "less than `nodes`: at least one peer must store the blocks");
         }
         if self.light > 0 && self.consensus == Consensus::Pos {
-            return setting("light", "0 with proof of stake: a header cannot be verified without the stakes");
+            return setting(
+                "light",
+                "0 with proof of stake: a header cannot be verified without the stakes",
+            );
         }
-        if self.consensus == Consensus::Pos && self.block_time.as_millis() < u128::from(STAKE_BLOCK_TIME_MIN_MS) {
-            return setting("block_time", "at least 2s with proof of stake, where stakers have one attempt per second");
+        if self.consensus == Consensus::Pos
+            && self.block_time.as_millis() < u128::from(STAKE_BLOCK_TIME_MIN_MS)
+        {
+            return setting(
+                "block_time",
+                "at least 2s with proof of stake, where stakers have one attempt per second",
+            );
         }
         let max = self.full_count().min(VALIDATORS_MAX);
-        if self.consensus == Consensus::Pbft && !(VALIDATORS_MIN..=max).contains(&self.validator_count()) {
-            return setting("validators", "from 4 to 128, and at most the number of full peers (`--nodes`)");
+        if self.consensus == Consensus::Pbft
+            && !(VALIDATORS_MIN..=max).contains(&self.validator_count())
+        {
+            return setting(
+                "validators",
+                "from 4 to 128, and at most the number of full peers (`--nodes`)",
+            );
         }
-        if self.block_time < Duration::from_millis(100) || self.block_time > Duration::from_secs(86_400) {
+        if self.block_time < Duration::from_millis(100)
+            || self.block_time > Duration::from_secs(86_400)
+        {
             return setting("block_time", "from 100ms to 24h");
         }
         self.check_added_engine()?;
@@ -287,13 +321,23 @@ impl Settings {
     fn check_added_engine(&self) -> Result<(), LocalnetError> {
         let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
         let Consensus::Other(engine) = self.consensus else {
-            return if self.params.is_empty() { Ok(()) } else { setting("params", "none with a built-in engine") };
+            return if self.params.is_empty() {
+                Ok(())
+            } else {
+                setting("params", "none with a built-in engine")
+            };
         };
         if self.light > 0 || self.play.is_some() {
-            return setting("consensus", "a built-in engine with light peers, and in a network to play with");
+            return setting(
+                "consensus",
+                "a built-in engine with light peers, and in a network to play with",
+            );
         }
         if self.validator_count() > self.full_count().min(VALIDATORS_MAX) {
-            return setting("validators", "at most 128, and at most the number of peers (`--nodes`)");
+            return setting(
+                "validators",
+                "at most 128, and at most the number of peers (`--nodes`)",
+            );
         }
         let checked = engine.check(&self.params, self.validator_count());
         checked.map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() })
@@ -303,7 +347,10 @@ impl Settings {
         let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
         let Some(play) = &self.play else {
             return match self.wallets.iter().any(|wallet| wallet.key.is_some()) {
-                true => setting("wallets.key", "only in a network to play with, which has a section [play]"),
+                true => setting(
+                    "wallets.key",
+                    "only in a network to play with, which has a section [play]",
+                ),
                 false => Ok(()),
             };
         };
@@ -311,7 +358,10 @@ impl Settings {
             return setting("light", "0 in a network to play with");
         }
         if self.prune {
-            return setting("prune", "false in a network to play with, which can return to any block");
+            return setting(
+                "prune",
+                "false in a network to play with, which can return to any block",
+            );
         }
         if !self.adversaries.is_empty() {
             return setting("adversaries", "none in a network to play with");
@@ -320,7 +370,9 @@ impl Settings {
             return setting("play.seed", "from 0 to 9223372036854775807");
         }
         match play.api_port {
-            Some(port) if usize::from(port) + self.nodes > usize::from(u16::MAX) + 1 || port == 0 => {
+            Some(port)
+                if usize::from(port) + self.nodes > usize::from(u16::MAX) + 1 || port == 0 =>
+            {
                 setting("play.api_port", "from 1 to 65535, with room for one port a peer")
             }
             Some(_) | None => Ok(()),
@@ -329,7 +381,9 @@ impl Settings {
 
     fn check_adversaries(&self) -> Result<(), LocalnetError> {
         let (count, role, behaviours): (usize, &str, &[&str]) = match self.consensus {
-            Consensus::Other(engine) => (self.validator_count(), "validators", engine.adversaries()),
+            Consensus::Other(engine) => {
+                (self.validator_count(), "validators", engine.adversaries())
+            }
             Consensus::Pbft => (self.validator_count(), "validators", &Behaviour::NAMES),
             Consensus::Pos => (self.nodes, "stakers", &[GRINDER, MULTI_MINTER]),
             Consensus::Pow => (self.full_count(), "miners", &[SELFISH_MINER]),
@@ -341,21 +395,31 @@ impl Settings {
                 if has_overlays {
                     continue;
                 }
-                return Err(LocalnetError::Setting { name: "dht", expected: "an overlay for the saboteur" });
+                return Err(LocalnetError::Setting {
+                    name: "dht",
+                    expected: "an overlay for the saboteur",
+                });
             }
             if !names_allowed.contains(peer) {
-                let expected = format!("the {role} {} to {}", names_allowed[0], names_allowed[names_allowed.len() - 1]);
+                let expected = format!(
+                    "the {role} {} to {}",
+                    names_allowed[0],
+                    names_allowed[names_allowed.len() - 1]
+                );
                 return Err(LocalnetError::Adversary { expected, got: peer.clone() });
             }
             if !behaviours.contains(&behaviour.as_str()) {
-                return Err(LocalnetError::Adversary { expected: behaviours.join(", "), got: behaviour.clone() });
+                return Err(LocalnetError::Adversary {
+                    expected: behaviours.join(", "),
+                    got: behaviour.clone(),
+                });
             }
         }
         Ok(())
     }
 
-    /// Checks that an existing network with these settings can change to the settings `new`. Settings that determine
-    /// the genesis or the number of peers are fixed.
+    /// Checks that an existing network with these settings can change to the settings `new`.
+    /// Settings that determine the genesis or the number of peers are fixed.
     pub fn check_change(&self, new: &Self) -> Result<(), LocalnetError> {
         new.check()?;
         let contradiction = |option: &str, expected, got| {
@@ -364,20 +428,29 @@ impl Settings {
         if new.nodes != self.nodes {
             return contradiction("nodes", self.nodes.to_string(), new.nodes.to_string());
         }
-        let is_play = |settings: &Self| if settings.play.is_some() { "yes" } else { "no" }.to_owned();
+        let is_play =
+            |settings: &Self| if settings.play.is_some() { "yes" } else { "no" }.to_owned();
         if is_play(self) != is_play(new) {
             return contradiction("play", is_play(self), is_play(new));
         }
         // The genesis names the validators.
         if new.consensus == self.consensus && new.validator_count() != self.validator_count() {
-            return contradiction("validators", self.validator_count().to_string(), new.validator_count().to_string());
+            return contradiction(
+                "validators",
+                self.validator_count().to_string(),
+                new.validator_count().to_string(),
+            );
         }
         let with_defaults = |settings: &Self| match self.consensus {
-            Consensus::Other(engine) => engine.complete(&settings.params).unwrap_or_else(|_| settings.params.clone()),
+            Consensus::Other(engine) => {
+                engine.complete(&settings.params).unwrap_or_else(|_| settings.params.clone())
+            }
             Consensus::Pbft | Consensus::Pos | Consensus::Pow => settings.params.clone(),
         };
         if new.consensus == self.consensus && with_defaults(new) != with_defaults(self) {
-            let show = |settings| serde_json::to_string(&with_defaults(settings)).expect("they are JSON values");
+            let show = |settings| {
+                serde_json::to_string(&with_defaults(settings)).expect("they are JSON values")
+            };
             return contradiction("params", show(self), show(new));
         }
         if new.block_time != self.block_time {
@@ -402,7 +475,8 @@ impl Settings {
             validators: self.validators,
             ..new.clone()
         };
-        let table = |settings| toml::Value::try_from(settings).expect("settings can be written as TOML");
+        let table =
+            |settings| toml::Value::try_from(settings).expect("settings can be written as TOML");
         match first_difference("", &table(self), &table(&new_fixed)) {
             Some((option, [expected, got])) => contradiction(&option, expected, got),
             None => Ok(()),
@@ -410,17 +484,24 @@ impl Settings {
     }
 }
 
-/// The path of the first value that differs, such as `ledger.subsidy` or `wallets.alice.coins`, and both values.
-fn first_difference(path: &str, left: &toml::Value, right: &toml::Value) -> Option<(String, [String; 2])> {
+/// The path of the first value that differs, such as `ledger.subsidy` or `wallets.alice.coins`, and
+/// both values.
+fn first_difference(
+    path: &str,
+    left: &toml::Value,
+    right: &toml::Value,
+) -> Option<(String, [String; 2])> {
     use toml::Value::{Array, Table};
-    let below = |name: &str| if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") };
+    let below =
+        |name: &str| if path.is_empty() { name.to_owned() } else { format!("{path}.{name}") };
     match (left, right) {
-        (Table(left), Table(right)) if left.keys().eq(right.keys()) => {
-            left.iter().find_map(|(name, value)| first_difference(&below(name), value, &right[name]))
-        }
-        (Array(left), Array(right)) if left.iter().map(label).eq(right.iter().map(label)) => {
-            left.iter().zip(right).find_map(|(left, right)| first_difference(&below(&label(left)), left, right))
-        }
+        (Table(left), Table(right)) if left.keys().eq(right.keys()) => left
+            .iter()
+            .find_map(|(name, value)| first_difference(&below(name), value, &right[name])),
+        (Array(left), Array(right)) if left.iter().map(label).eq(right.iter().map(label)) => left
+            .iter()
+            .zip(right)
+            .find_map(|(left, right)| first_difference(&below(&label(left)), left, right)),
         _ => (left != right).then(|| (path.to_owned(), [left, right].map(label))),
     }
 }
@@ -450,11 +531,16 @@ mod coins {
     use synod_ledger::Amount;
     use synod_sim::model::number_or_text;
 
-    pub(super) fn serialize<S: Serializer>(amount: &Amount, serializer: S) -> Result<S::Ok, S::Error> {
+    pub(super) fn serialize<S: Serializer>(
+        amount: &Amount,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
         serializer.collect_str(amount)
     }
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Amount, D::Error> {
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<Amount, D::Error> {
         number_or_text(deserializer)?.parse().map_err(de::Error::custom)
     }
 }
@@ -465,11 +551,16 @@ mod duration {
     use serde::{Deserialize, Deserializer, Serializer};
     use synod_sim::model::Span;
 
-    pub(super) fn serialize<S: Serializer>(duration: &Duration, serializer: S) -> Result<S::Ok, S::Error> {
+    pub(super) fn serialize<S: Serializer>(
+        duration: &Duration,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
         serializer.collect_str(&format_args!("{}ms", duration.as_millis()))
     }
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<Duration, D::Error> {
         Span::deserialize(deserializer).map(Span::duration)
     }
 }
@@ -505,18 +596,29 @@ mod tests {
         let mut settings = Settings { nodes: 7, hash_rate: 1_234_567, ..Settings::default() };
         settings.ledger.fee_min = Amount(123);
         let text = toml::to_string(&settings).expect("settings can be serialised");
-        assert_eq!(toml::from_str::<Settings>(&text).expect("the settings are valid"), settings, "{text}");
+        assert_eq!(
+            toml::from_str::<Settings>(&text).expect("the settings are valid"),
+            settings,
+            "{text}"
+        );
     }
 
     #[test]
     fn rates_durations_and_amounts_have_units() {
-        let text = "hash_rate = \"1.5M\"\nblock_time = \"500ms\"\n[[wallets]]\nname = \"zoe\"\namount = \"12.5\"\n";
+        let text = "hash_rate = \"1.5M\"\nblock_time = \"500ms\"\n[[wallets]]\nname = \
+                    \"zoe\"\namount = \"12.5\"\n";
         let settings: Settings = toml::from_str(text).expect("the settings are valid");
         assert_eq!(settings.hash_rate, 1_500_000);
         assert_eq!(settings.block_time, Duration::from_millis(500));
-        let zoe = WalletSettings { name: "zoe".into(), amount: Amount(1_250_000_000), coins: 1, key: None };
+        let zoe = WalletSettings {
+            name: "zoe".into(),
+            amount: Amount(1_250_000_000),
+            coins: 1,
+            key: None,
+        };
         assert_eq!(settings.wallets, [zoe]);
-        let numbers = "hash_rate = 1500000\nblock_time = \".5 s\"\n[[wallets]]\nname = \"zoe\"\namount = 12.5\n";
+        let numbers = "hash_rate = 1500000\nblock_time = \".5 s\"\n[[wallets]]\nname = \
+                       \"zoe\"\namount = 12.5\n";
         assert_eq!(toml::from_str::<Settings>(numbers).expect("the settings are valid"), settings);
         assert!(toml::from_str::<Settings>("nodez = 4").is_err());
         assert!(toml::from_str::<Settings>("block_time = \"2\"").is_err());
@@ -524,11 +626,15 @@ mod tests {
 
     #[test]
     fn an_invalid_setting_is_named_in_the_error() {
-        let twice = vec![Settings::default().wallets[0].clone(), Settings::default().wallets[0].clone()];
+        let twice =
+            vec![Settings::default().wallets[0].clone(), Settings::default().wallets[0].clone()];
         for (settings, name) in [
             (Settings { nodes: 0, ..Settings::default() }, "nodes"),
             (Settings { nodes: 501, ..Settings::default() }, "nodes"),
-            (Settings { block_time: Duration::from_millis(99), ..Settings::default() }, "block_time"),
+            (
+                Settings { block_time: Duration::from_millis(99), ..Settings::default() },
+                "block_time",
+            ),
             (Settings { wallets: twice, ..Settings::default() }, "wallets"),
         ] {
             let error = settings.check().expect_err("a setting is invalid").to_string();
@@ -539,16 +645,28 @@ mod tests {
     #[test]
     fn settings_that_determine_the_chain_cannot_change() {
         let current = Settings::default();
-        let faster = Settings { hash_rate: 9, transport: Transport::Both, gossip: Gossip::Mesh, ..current.clone() };
+        let faster = Settings {
+            hash_rate: 9,
+            transport: Transport::Both,
+            gossip: Gossip::Mesh,
+            ..current.clone()
+        };
         assert!(current.check_change(&faster).is_ok());
-        let (mut richer, mut fewer, mut cheaper) = (current.clone(), current.clone(), current.clone());
+        let (mut richer, mut fewer, mut cheaper) =
+            (current.clone(), current.clone(), current.clone());
         richer.wallets[0].coins = 7;
         fewer.wallets.truncate(2);
         cheaper.ledger.fee_min = Amount(0);
         for (new, expected) in [
             (Settings { nodes: 6, ..current.clone() }, "nodes = 5, not 6"),
-            (Settings { block_time: Duration::from_secs(3), ..current.clone() }, "block_time = 2s, not 3s"),
-            (Settings { consensus: Consensus::Pbft, ..current.clone() }, "consensus = pow, not pbft"),
+            (
+                Settings { block_time: Duration::from_secs(3), ..current.clone() },
+                "block_time = 2s, not 3s",
+            ),
+            (
+                Settings { consensus: Consensus::Pbft, ..current.clone() },
+                "consensus = pow, not pbft",
+            ),
             (Settings { slasher: false, ..current.clone() }, "slasher = true, not false"),
             (richer, "wallets.alice.coins = 100, not 7"),
             (fewer, "wallets = alice, bob, carol, dave, erin, not alice, bob"),

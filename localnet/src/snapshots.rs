@@ -1,9 +1,10 @@
-//! Snapshots of a network to play with: the state of all peers, to which the network can go back while it runs, or from
-//! which another network begins.
+//! Snapshots of a network to play with: the state of all peers, to which the network can go back
+//! while it runs, or from which another network begins.
 //!
-//! To save it, all peers are suspended while their stores are copied. What a suspended process has written is what a crash
-//! would leave, and a store opens after any crash. To go back, the stores are replaced and the peers restart. An interrupted
-//! return is completed by the next command that starts the network.
+//! To save it, all peers are suspended while their stores are copied. What a suspended process has
+//! written is what a crash would leave, and a store opens after any crash. To go back, the stores
+//! are replaced and the peers restart. An interrupted return is completed by the next command that
+//! starts the network.
 
 mod stores;
 
@@ -79,7 +80,8 @@ impl Network {
     pub async fn save_snapshot(&self, name: &str) -> Result<Snapshot, LocalnetError> {
         self.check_play()?;
         // Like a wallet's name, it becomes that of a file.
-        wallets::check_name(name).map_err(|_| LocalnetError::SnapshotName { name: name.to_owned() })?;
+        wallets::check_name(name)
+            .map_err(|_| LocalnetError::SnapshotName { name: name.to_owned() })?;
         let _lock = self.lock_play().await?;
         let path = self.dir().join(FOLDER).join(name);
         if path.exists() {
@@ -98,7 +100,8 @@ impl Network {
             Ok(())
         })
         .await?;
-        let about = serde_json::to_string_pretty(&snapshot).expect("a snapshot can be written as JSON");
+        let about =
+            serde_json::to_string_pretty(&snapshot).expect("a snapshot can be written as JSON");
         files::write(&draft.join(ABOUT), about.as_bytes())?;
         fs::rename(&draft, &path).map_err(|error| LocalnetError::io(&path, error))?;
         Ok(snapshot)
@@ -114,13 +117,21 @@ impl Network {
         Ok(snapshot)
     }
 
-    /// Brings all peers back to a saved state, with the chain's time. Accepted payments may be lost, and are listed.
-    pub async fn return_to(&mut self, name: &str, limit: Duration) -> Result<Returned, LocalnetError> {
+    /// Brings all peers back to a saved state, with the chain's time. Accepted payments may be
+    /// lost, and are listed.
+    pub async fn return_to(
+        &mut self,
+        name: &str,
+        limit: Duration,
+    ) -> Result<Returned, LocalnetError> {
         self.check_play()?;
         let snapshot = self.find_snapshot(name)?;
         let _lock = self.lock_play().await?;
-        let running: Vec<usize> =
-            self.indices().into_iter().filter(|index| self.state(*index) != PeerState::Stopped).collect();
+        let running: Vec<usize> = self
+            .indices()
+            .into_iter()
+            .filter(|index| self.state(*index) != PeerState::Stopped)
+            .collect();
         for &index in &running {
             self.kill(index).await?;
         }
@@ -142,7 +153,8 @@ impl Network {
         Ok(Returned { snapshot, dropped: dropped? })
     }
 
-    /// Replaces the stores by those of the snapshot to which the network is returning, if it is. No peer may run.
+    /// Replaces the stores by those of the snapshot to which the network is returning, if it is. No
+    /// peer may run.
     pub(crate) fn complete_return(&self) -> Result<(), LocalnetError> {
         let marker = self.dir().join(FOLDER).join(RETURNING);
         if !marker.exists() {
@@ -151,8 +163,10 @@ impl Network {
         let name = files::read(&marker)?;
         let folder = self.dir().join(FOLDER).join(&name);
         if !folder.join(ABOUT).exists() {
-            let what =
-                format!("the network was returning to the snapshot {name}, which is gone; remove {}", marker.display());
+            let what = format!(
+                "the network was returning to the snapshot {name}, which is gone; remove {}",
+                marker.display()
+            );
             return Err(LocalnetError::Check { what });
         }
         for (index, entry) in self.peers().iter().enumerate() {
@@ -160,16 +174,21 @@ impl Network {
             let draft = data.join("store.draft");
             copy(&saved_store(&folder, entry), &draft)?;
             remove_file(&data.join(HISTORY_FILE))?;
-            fs::rename(&draft, data.join(STORE)).map_err(|error| LocalnetError::io(&data, error))?;
+            fs::rename(&draft, data.join(STORE))
+                .map_err(|error| LocalnetError::io(&data, error))?;
         }
         // Coins that were being spent are free again.
         remove_file(Reservations::of(self.dir()).path())?;
         remove_file(&marker)
     }
 
-    /// Creates a network in `dir` from the state of another one, with the same keys and other ports. `from` is the
-    /// directory of a network, or that of one of its snapshots.
-    pub async fn copy(from: &Path, dir: &Path, program: &Path) -> Result<NetworkLock, LocalnetError> {
+    /// Creates a network in `dir` from the state of another one, with the same keys and other
+    /// ports. `from` is the directory of a network, or that of one of its snapshots.
+    pub async fn copy(
+        from: &Path,
+        dir: &Path,
+        program: &Path,
+    ) -> Result<NetworkLock, LocalnetError> {
         let from = &from.canonicalize().map_err(|error| LocalnetError::io(from, error))?;
         let snapshot = Some(from).filter(|from| from.join(ABOUT).exists());
         let origin = snapshot.and_then(|path| path.parent()?.parent()).unwrap_or(from);
@@ -186,7 +205,8 @@ impl Network {
                 (entry.port, entry.api_port) = (pair[0], pair[1]);
             }
             for (index, entry) in manifest.peers.iter().enumerate() {
-                let (data, new) = (origin.data_path(index), draft.join(&entry.name).join(create::DATA));
+                let (data, new) =
+                    (origin.data_path(index), draft.join(&entry.name).join(create::DATA));
                 files::create_dir(&new)?;
                 for file in fs::read_dir(&data).map_err(|error| LocalnetError::io(&data, error))? {
                     let file = file.map_err(|error| LocalnetError::io(&data, error))?.file_name();
@@ -199,7 +219,10 @@ impl Network {
                     copy(&saved_store(snapshot, entry), &new.join(STORE))?;
                 }
                 origin.forget_contacts(index, new.join(STORE))?;
-                save_config(&draft.join(&entry.name).join(create::CONFIG), &node_config(&manifest, index))?;
+                save_config(
+                    &draft.join(&entry.name).join(create::CONFIG),
+                    &node_config(&manifest, index),
+                )?;
             }
             manifest.save(&draft.join(MANIFEST))
         };
@@ -236,8 +259,12 @@ impl Network {
         let folder = self.dir().join(FOLDER);
         files::create_dir(&folder)?;
         let failed = |error| LocalnetError::io(&folder, error);
-        let file =
-            File::options().create(true).truncate(false).write(true).open(folder.join(".lock")).map_err(failed)?;
+        let file = File::options()
+            .create(true)
+            .truncate(false)
+            .write(true)
+            .open(folder.join(".lock"))
+            .map_err(failed)?;
         loop {
             match file.try_lock() {
                 Ok(()) => return Ok(file),
@@ -248,9 +275,17 @@ impl Network {
     }
 
     /// Runs `work` while no peer writes to its disk.
-    async fn while_suspended(&self, work: impl FnOnce() -> Result<(), LocalnetError>) -> Result<(), LocalnetError> {
-        let is_active = |index: &usize| !matches!(self.state(*index), PeerState::Stopped | PeerState::Paused { .. });
-        let suspended = Suspended { network: self, indices: self.indices().into_iter().filter(is_active).collect() };
+    async fn while_suspended(
+        &self,
+        work: impl FnOnce() -> Result<(), LocalnetError>,
+    ) -> Result<(), LocalnetError> {
+        let is_active = |index: &usize| {
+            !matches!(self.state(*index), PeerState::Stopped | PeerState::Paused { .. })
+        };
+        let suspended = Suspended {
+            network: self,
+            indices: self.indices().into_iter().filter(is_active).collect(),
+        };
         for &index in &suspended.indices {
             self.signal(index, Signal::SIGSTOP)?;
         }
@@ -258,7 +293,11 @@ impl Network {
         while suspended.indices.iter().any(is_active) {
             if Instant::now() > deadline {
                 let what = "suspending the peers".to_owned();
-                return Err(LocalnetError::TimedOut { what, limit: SUSPEND_TIME_MAX, log: Vec::new() });
+                return Err(LocalnetError::TimedOut {
+                    what,
+                    limit: SUSPEND_TIME_MAX,
+                    log: Vec::new(),
+                });
             }
             tokio::time::sleep(POLL / 10).await;
         }
@@ -291,7 +330,8 @@ fn saved_store(folder: &Path, peer: &PeerEntry) -> PathBuf {
 
 fn read_about(folder: &Path) -> Result<Snapshot, LocalnetError> {
     let path = folder.join(ABOUT);
-    serde_json::from_str(&files::read(&path)?).map_err(|error| LocalnetError::io(&path, error.into()))
+    serde_json::from_str(&files::read(&path)?)
+        .map_err(|error| LocalnetError::io(&path, error.into()))
 }
 
 fn is_hidden(path: &Path) -> bool {
@@ -319,14 +359,18 @@ fn copy(from: &Path, to: &Path) -> Result<(), LocalnetError> {
 
 fn remove_file(path: &Path) -> Result<(), LocalnetError> {
     match fs::remove_file(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(LocalnetError::io(path, error)),
+        Err(error) if error.kind() != io::ErrorKind::NotFound => {
+            Err(LocalnetError::io(path, error))
+        }
         _ => Ok(()),
     }
 }
 
 fn remove_folder(path: &Path) -> Result<(), LocalnetError> {
     match fs::remove_dir_all(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(LocalnetError::io(path, error)),
+        Err(error) if error.kind() != io::ErrorKind::NotFound => {
+            Err(LocalnetError::io(path, error))
+        }
         _ => Ok(()),
     }
 }

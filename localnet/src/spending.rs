@@ -1,11 +1,14 @@
-//! Spends coins of a wallet: chooses coins that no other payment spends, and others if somebody was faster.
+//! Spends coins of a wallet: chooses coins that no other payment spends, and others if somebody was
+//! faster.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::pin::Pin;
 use std::time::Duration;
 
-use synod_ledger::{Amount, Coin, OutPoint, Output, OutputKind, PaymentBuilder, PaymentError, Tx, TxId};
+use synod_ledger::{
+    Amount, Coin, OutPoint, Output, OutputKind, PaymentBuilder, PaymentError, Tx, TxId,
+};
 use synod_node::api::client::ClientError;
 use synod_node::api::types::{AddressQuery, CoinInfo};
 use tokio::time::Instant;
@@ -27,7 +30,8 @@ pub(crate) struct Spender<'a> {
 
 /// What follows from a peer's refusal.
 enum Refusal {
-    /// Too many unconfirmed payments depend on each other: the coins cannot be spent before the next block.
+    /// Too many unconfirmed payments depend on each other: the coins cannot be spent before the
+    /// next block.
     ChainTooLong,
     /// The transaction itself is refused.
     Final,
@@ -36,11 +40,12 @@ enum Refusal {
 }
 
 impl Spender<'_> {
-    /// Submits the transaction that `build` makes of the wallet's unspent coins, which are sorted, largest first. If
-    /// other payments are spending the coins, tries again with other coins, and waits for change for a limited time.
+    /// Submits the transaction that `build` makes of the wallet's unspent coins, which are sorted,
+    /// largest first. If other payments are spending the coins, tries again with other coins, and
+    /// waits for change for a limited time.
     ///
-    /// If `interrupt` completes, the error is [`LocalnetError::Interrupted`] if nothing was sent, and
-    /// [`LocalnetError::UnknownResult`] before the peer answered.
+    /// If `interrupt` completes, the error is [`LocalnetError::Interrupted`] if nothing was sent,
+    /// and [`LocalnetError::UnknownResult`] before the peer answered.
     pub(crate) async fn spend(
         self,
         build: impl Fn(&[CoinInfo]) -> Result<Tx, LocalnetError>,
@@ -77,16 +82,17 @@ impl Spender<'_> {
                 };
                 let free: Vec<CoinInfo> = unspent.iter().filter(is_free).copied().collect();
                 let (tx, is_last) = match build(&free) {
-                    Err(LocalnetError::Payment(PaymentError::TooManyInputs { expected, .. })) => {
-                        (self.combine(&free, expected)?, false)
-                    }
+                    Err(LocalnetError::Payment(PaymentError::TooManyInputs {
+                        expected, ..
+                    })) => (self.combine(&free, expected)?, false),
                     result => (result?, true),
                 };
                 Ok((spent_coins(&tx), (tx, is_last)))
             };
             let error = match self.reservations.reserve(choose).await {
                 Ok((tx, is_last)) => {
-                    // A payment that only combines coins pays nobody, so its result does not matter.
+                    // A payment that only combines coins pays nobody, so its result does not
+                    // matter.
                     sent.set(Some(tx.id()).filter(|_| is_last));
                     let answer = match self.submit(&tx).await {
                         Err(LocalnetError::UnknownResult { reason, .. }) if !is_last => {
@@ -100,8 +106,8 @@ impl Spender<'_> {
                             if is_new && is_last {
                                 return Ok(tx);
                             }
-                            // The coins were combined. Or another program has made the same payment with this key, so
-                            // this one needs coins of its own.
+                            // The coins were combined. Or another program has made the same payment
+                            // with this key, so this one needs coins of its own.
                             continue;
                         }
                         Err((Refusal::Final, error)) => return Err(error),
@@ -116,8 +122,12 @@ impl Spender<'_> {
                         }
                     }
                 }
-                // The coins would suffice if no other payment were spending them. Their change will soon be there.
-                Err(error) if is_shortage(&error) && !build(&unspent).is_err_and(|error| is_shortage(&error)) => {
+                // The coins would suffice if no other payment were spending them. Their change will
+                // soon be there.
+                Err(error)
+                    if is_shortage(&error)
+                        && !build(&unspent).is_err_and(|error| is_shortage(&error)) =>
+                {
                     self.coins_in_use()
                 }
                 Err(error) => return Err(error),
@@ -138,8 +148,12 @@ impl Spender<'_> {
         Ok(coins.into_iter().filter(|coin| !coin.spent_by_pending).collect())
     }
 
-    /// Submits a transaction whose coins are reserved. Returns whether it is new to the peer, or the peer's refusal.
-    async fn submit(&self, tx: &Tx) -> Result<Result<bool, (Refusal, LocalnetError)>, LocalnetError> {
+    /// Submits a transaction whose coins are reserved. Returns whether it is new to the peer, or
+    /// the peer's refusal.
+    async fn submit(
+        &self,
+        tx: &Tx,
+    ) -> Result<Result<bool, (Refusal, LocalnetError)>, LocalnetError> {
         match self.peer.client.submit(tx).await {
             Ok(submitted) => {
                 // The payment is made, whether or not this can be noted.
@@ -157,7 +171,8 @@ impl Spender<'_> {
         }
     }
 
-    /// A payment of the wallet to itself that combines its `count` largest coins, because a payment cannot spend more.
+    /// A payment of the wallet to itself that combines its `count` largest coins, because a payment
+    /// cannot spend more.
     fn combine(&self, coins: &[CoinInfo], count: usize) -> Result<Tx, LocalnetError> {
         let owner = self.wallet.secret.address();
         let mut builder = PaymentBuilder::new(self.peer.status.chain.id).fee(self.fee);
@@ -223,7 +238,8 @@ fn refusal(error: &ClientError) -> Refusal {
 
 /// The maximum number of coins that the API lists.
 pub(crate) const COINS_MAX: u32 = 10_000;
-/// How long to wait for coins that other payments are spending: several blocks of a usual test network.
+/// How long to wait for coins that other payments are spending: several blocks of a usual test
+/// network.
 const PATIENCE: Duration = Duration::from_secs(10);
 /// The first pause before the coins are requested again. Each further pause is twice as long.
 const PAUSE_MIN: Duration = Duration::from_millis(25);
@@ -251,7 +267,8 @@ mod tests {
         };
         let coins = [coin(5), coin(3), coin(2)];
         let amounts = |needed: u64| {
-            take_until(coins.iter(), Amount(needed)).map(|taken| taken.iter().map(|coin| coin.amount.0).collect())
+            take_until(coins.iter(), Amount(needed))
+                .map(|taken| taken.iter().map(|coin| coin.amount.0).collect())
         };
         assert_eq!(amounts(5), Ok(vec![5]));
         assert_eq!(amounts(6), Ok(vec![5, 3]));

@@ -4,8 +4,8 @@ use std::pin::pin;
 
 use serde::Serialize;
 use synod_ledger::{
-    Address, Amount, BlockId, ChainId, Coin, Height, OutPoint, OutputKind, PaymentError, Tx, TxId, lock_stake,
-    unlock_stake,
+    Address, Amount, BlockId, ChainId, Coin, Height, OutPoint, OutputKind, PaymentError, Tx, TxId,
+    lock_stake, unlock_stake,
 };
 use synod_node::api::types::{AddressQuery, CoinInfo, StakeInfo};
 
@@ -82,8 +82,8 @@ pub struct StakeStatus {
     pub stake: StakeInfo,
 }
 
-/// Locks or unlocks stake through `peer` and, with `wait`, waits for confirmations. `interrupt` and `on_confirmations`
-/// work as for [`pay`](crate::payments::pay).
+/// Locks or unlocks stake through `peer` and, with `wait`, waits for confirmations. `interrupt` and
+/// `on_confirmations` work as for [`pay`](crate::payments::pay).
 pub async fn change_stake(
     peer: &ReachablePeer,
     wallet: &UnlockedWallet,
@@ -121,7 +121,10 @@ pub async fn change_stake(
 }
 
 /// The stake of an address as `peer` sees it.
-pub async fn stake_status(peer: &ReachablePeer, named: Named) -> Result<StakeStatus, LocalnetError> {
+pub async fn stake_status(
+    peer: &ReachablePeer,
+    named: Named,
+) -> Result<StakeStatus, LocalnetError> {
     let Named { wallet, address } = named;
     let info = peer.client.address(address, AddressQuery { coins: Some(1) }).await;
     let stake = info.map_err(|error| peer.error(error))?.stake.ok_or_else(|| no_stakes(peer))?;
@@ -139,7 +142,8 @@ fn build(
     let StakeOrder { action, amount, .. } = order;
     let UnlockedWallet { name, secret } = wallet;
     let address = secret.address();
-    let coins: Vec<(OutPoint, Coin)> = coins.iter().filter_map(|coin| usable(coin, address)).collect();
+    let coins: Vec<(OutPoint, Coin)> =
+        coins.iter().filter_map(|coin| usable(coin, address)).collect();
     let built = match action {
         StakeAction::Lock => lock_stake(chain, &coins, secret, amount, fee),
         StakeAction::Unlock => {
@@ -167,7 +171,8 @@ fn no_stakes(peer: &ReachablePeer) -> LocalnetError {
     LocalnetError::NoStakes { peer: peer.name.clone(), engine: peer.status.chain.engine.clone() }
 }
 
-/// Converts a coin for [`lock_stake`] and [`unlock_stake`]. Returns `None` if a new transaction cannot spend the coin.
+/// Converts a coin for [`lock_stake`] and [`unlock_stake`]. Returns `None` if a new transaction
+/// cannot spend the coin.
 fn usable(coin: &CoinInfo, owner: Address) -> Option<(OutPoint, Coin)> {
     let is_usable = match coin.kind {
         OutputKind::Plain => coin.mature || coin.pending,
@@ -182,7 +187,8 @@ fn usable(coin: &CoinInfo, owner: Address) -> Option<(OutPoint, Coin)> {
 
 /// The sum of the coins that are locked as stake or, if `is_stake` is false, of all other coins.
 fn sum(coins: &[(OutPoint, Coin)], is_stake: bool) -> Amount {
-    let selected = coins.iter().filter(|(_, coin)| (coin.output.kind == OutputKind::Stake) == is_stake);
+    let selected =
+        coins.iter().filter(|(_, coin)| (coin.output.kind == OutputKind::Stake) == is_stake);
     Amount::checked_sum(selected.map(|(_, coin)| coin.output.amount)).unwrap_or(Amount::MAX)
 }
 
@@ -217,8 +223,12 @@ mod tests {
         let immature = CoinInfo { mature: false, ..plain };
         let matured = CoinInfo { mature: true, ..unbonding };
         let all = [plain, stake, unbonding, pending, spent, immature, matured];
-        let coins: Vec<(OutPoint, Coin)> = all.iter().filter_map(|coin| usable(coin, owner)).collect();
-        assert_eq!(coins.iter().map(|(_, coin)| coin.output.amount.0).collect::<Vec<_>>(), [5, 7, 9]);
+        let coins: Vec<(OutPoint, Coin)> =
+            all.iter().filter_map(|coin| usable(coin, owner)).collect();
+        assert_eq!(
+            coins.iter().map(|(_, coin)| coin.output.amount.0).collect::<Vec<_>>(),
+            [5, 7, 9]
+        );
         assert_eq!((sum(&coins, true), sum(&coins, false)), (Amount(7), Amount(14)));
     }
 
@@ -239,7 +249,10 @@ mod tests {
             height: Some(Height(7)),
         };
         let value = serde_json::to_value(receipt).expect("a receipt can be serialised");
-        assert_eq!((&value["amount"], &value["action"]), (&json!(1_250_000_000_u64), &json!("unlock")));
+        assert_eq!(
+            (&value["amount"], &value["action"]),
+            (&json!(1_250_000_000_u64), &json!("unlock"))
+        );
         let stake = StakeInfo {
             locked: Amount(5),
             counting: Amount(4),
@@ -247,10 +260,17 @@ mod tests {
             total: Amount(20),
             lost_at: Some(Height(9)),
         };
-        let status = StakeStatus { wallet: None, address, peer: "peer1".into(), height: Height(12), stake };
+        let status =
+            StakeStatus { wallet: None, address, peer: "peer1".into(), height: Height(12), stake };
         let value = serde_json::to_value(status).expect("a status can be serialised");
-        let expected =
-            [("locked", 5), ("counting", 4), ("unlocking", 3), ("total", 20), ("lost_at", 9), ("height", 12)];
+        let expected = [
+            ("locked", 5),
+            ("counting", 4),
+            ("unlocking", 3),
+            ("total", 20),
+            ("lost_at", 9),
+            ("height", 12),
+        ];
         for (name, number) in expected {
             assert_eq!(value[name], number, "{name}");
         }

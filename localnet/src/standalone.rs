@@ -6,7 +6,9 @@ use std::process::Child;
 use std::time::{Duration, Instant};
 
 use synod_ledger::VersionedGenesis;
-use synod_node::config::{Config, GossipKind, MineWhen, MiningConfig, NetworkConfig, OverlaysConfig, RunFile};
+use synod_node::config::{
+    Config, GossipKind, MineWhen, MiningConfig, NetworkConfig, OverlaysConfig, RunFile,
+};
 use synod_node::net::Multiaddr;
 
 use crate::create::listen_addresses;
@@ -49,7 +51,9 @@ pub(crate) fn write_config(
     crate::files::write(&folder.join("genesis.toml"), genesis.as_bytes())?;
     let defaults = NetworkConfig::default();
     let config = Config {
-        name: folder.file_name().map_or_else(|| "bench".into(), |name| name.to_string_lossy().into_owned()),
+        name: folder
+            .file_name()
+            .map_or_else(|| "bench".into(), |name| name.to_string_lossy().into_owned()),
         data: "data".into(),
         genesis: "genesis.toml".into(),
         listen: listen_addresses(options.transport, 0),
@@ -92,7 +96,8 @@ impl StandaloneNode {
         Ok(Self { child, data: folder.join("data"), log })
     }
 
-    /// Waits until the node is ready and returns its run file. Fails as soon as the process has ended.
+    /// Waits until the node is ready and returns its run file. Fails as soon as the process has
+    /// ended.
     pub(crate) async fn ready(&mut self) -> Result<RunFile, LocalnetError> {
         let started_at = Instant::now();
         loop {
@@ -103,7 +108,10 @@ impl StandaloneNode {
             }
             if matches!(self.child.try_wait(), Ok(Some(_))) {
                 let log = crate::logs::tail(&self.log, 0, crate::network::LOG_TAIL_LINES);
-                return Err(LocalnetError::PeerStopped { peer: format!("the node in {}", self.data.display()), log });
+                return Err(LocalnetError::PeerStopped {
+                    peer: format!("the node in {}", self.data.display()),
+                    log,
+                });
             }
             if started_at.elapsed() > READY_TIMEOUT {
                 let what = format!("the node in {} was not ready in time", self.data.display());

@@ -50,7 +50,8 @@ pub struct PeerStatus {
     pub error: Option<String>,
 }
 
-/// Proof that two blocks at the same height were decided. More validators are faulty than the protocol tolerates.
+/// Proof that two blocks at the same height were decided. More validators are faulty than the
+/// protocol tolerates.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SafetyViolation {
     /// The names of the peers that saw both certificates and stopped.
@@ -82,7 +83,9 @@ impl Network {
                 Ok(status) => (Some(status), None),
                 Err(error) => (None, Some(error.to_string())),
             },
-            PeerState::Paused { .. } | PeerState::Starting { .. } | PeerState::Stopped => (None, None),
+            PeerState::Paused { .. } | PeerState::Starting { .. } | PeerState::Stopped => {
+                (None, None)
+            }
         };
         PeerStatus {
             name: entry.name.clone(),
@@ -119,7 +122,10 @@ impl SafetyViolation {
         let reports: Vec<(&Status, &ViolationInfo)> =
             statuses.filter_map(|status| Some((status, status.violation.as_ref()?))).collect();
         let (_, proof) = *reports.first()?;
-        Some(Self { peers: reports.iter().map(|(status, _)| status.name.clone()).collect(), proof: proof.clone() })
+        Some(Self {
+            peers: reports.iter().map(|(status, _)| status.name.clone()).collect(),
+            proof: proof.clone(),
+        })
     }
 
     /// The violation as an error.
@@ -127,7 +133,8 @@ impl SafetyViolation {
         let (peers, height) = (self.peers.join(", "), self.proof.height);
         LocalnetError::Check {
             what: format!(
-                "{peers} stopped: two blocks of height {height} were decided, so too many validators are faulty"
+                "{peers} stopped: two blocks of height {height} were decided, so too many \
+                 validators are faulty"
             ),
         }
     }
@@ -166,7 +173,8 @@ mod tests {
             error: None,
         };
         let value = serde_json::to_value(peer).expect("a status can be serialised");
-        let names: Vec<&String> = value.as_object().expect("a struct becomes an object").keys().collect();
+        let names: Vec<&String> =
+            value.as_object().expect("a struct becomes an object").keys().collect();
         assert_eq!(names, ["api", "name", "peer_id", "state"]);
     }
 }

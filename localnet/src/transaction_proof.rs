@@ -2,7 +2,9 @@
 
 use synod_ledger::{ChainId, Coinbase, OutPoint, Output, Payment, Tx, TxId, TxInput, merkle};
 use synod_machine::Bytes;
-use synod_node::api::types::{BlockRef, CoinbaseInfo, OutputInfo, PaymentInfo, TransactionInfo, TransactionStatus};
+use synod_node::api::types::{
+    BlockRef, CoinbaseInfo, OutputInfo, PaymentInfo, TransactionInfo, TransactionStatus,
+};
 
 use crate::error::LocalnetError;
 use crate::reach::ReachablePeer;
@@ -38,28 +40,40 @@ pub enum ProofError {
 }
 
 impl ReachablePeer {
-    /// Requests a transaction and checks its id and content. If it is confirmed, its Merkle proof is checked against
-    /// the block's root, and the returned flag is true.
-    pub async fn verified_transaction(&self, id: TxId) -> Result<(TransactionInfo, bool), LocalnetError> {
+    /// Requests a transaction and checks its id and content. If it is confirmed, its Merkle proof
+    /// is checked against the block's root, and the returned flag is true.
+    pub async fn verified_transaction(
+        &self,
+        id: TxId,
+    ) -> Result<(TransactionInfo, bool), LocalnetError> {
         let info = self.client.transaction(id).await.map_err(|error| self.error(error))?;
         if info.id != id {
             let what = format!("{} returned transaction {} instead of {id}", self.name, info.id);
             return Err(LocalnetError::Check { what });
         }
         let root = match info.block {
-            Some(block) if info.status == TransactionStatus::Confirmed => {
-                Some(self.client.block(BlockRef::Id(block)).await.map_err(|error| self.error(error))?.root)
-            }
+            Some(block) if info.status == TransactionStatus::Confirmed => Some(
+                self.client
+                    .block(BlockRef::Id(block))
+                    .await
+                    .map_err(|error| self.error(error))?
+                    .root,
+            ),
             _ => None,
         };
-        check(&info, self.status.chain.id, root).map_err(|error| LocalnetError::Check { what: error.to_string() })?;
+        check(&info, self.status.chain.id, root)
+            .map_err(|error| LocalnetError::Check { what: error.to_string() })?;
         Ok((info, root.is_some()))
     }
 }
 
-/// Checks that a transaction's content matches its id. With `root`, also checks the proof that the transaction is in
-/// the block with this Merkle root.
-pub fn check(info: &TransactionInfo, chain: ChainId, root: Option<Bytes<32>>) -> Result<(), ProofError> {
+/// Checks that a transaction's content matches its id. With `root`, also checks the proof that the
+/// transaction is in the block with this Merkle root.
+pub fn check(
+    info: &TransactionInfo,
+    chain: ChainId,
+    root: Option<Bytes<32>>,
+) -> Result<(), ProofError> {
     let (id, leaf) = match (&info.payment, &info.coinbase) {
         (Some(payment), _) => {
             let tx = rebuild(payment, chain);
@@ -79,7 +93,11 @@ pub fn check(info: &TransactionInfo, chain: ChainId, root: Option<Bytes<32>>) ->
     if proof.leaf != leaf {
         return Err(ProofError::Leaf { expected: leaf, got: proof.leaf });
     }
-    let path = merkle::Proof { index: proof.index, leaves: proof.leaves, siblings: proof.siblings.clone() };
+    let path = merkle::Proof {
+        index: proof.index,
+        leaves: proof.leaves,
+        siblings: proof.siblings.clone(),
+    };
     if path.verify(&leaf, &root) { Ok(()) } else { Err(ProofError::Root { root }) }
 }
 
@@ -94,11 +112,19 @@ pub fn rebuild(payment: &PaymentInfo, chain: ChainId) -> Tx {
 }
 
 fn rebuild_coinbase(coinbase: &CoinbaseInfo, chain: ChainId) -> Coinbase {
-    Coinbase { chain, height: coinbase.height, extra: coinbase.extra, outputs: outputs(&coinbase.outputs) }
+    Coinbase {
+        chain,
+        height: coinbase.height,
+        extra: coinbase.extra,
+        outputs: outputs(&coinbase.outputs),
+    }
 }
 
 fn outputs(infos: &[OutputInfo]) -> Vec<Output> {
-    infos.iter().map(|output| Output { amount: output.amount, to: output.to, kind: output.kind }).collect()
+    infos
+        .iter()
+        .map(|output| Output { amount: output.amount, to: output.to, kind: output.kind })
+        .collect()
 }
 
 #[cfg(test)]
@@ -127,7 +153,11 @@ mod tests {
             outputs: second
                 .outputs
                 .iter()
-                .map(|output| OutputInfo { amount: output.amount, to: output.to, kind: output.kind })
+                .map(|output| OutputInfo {
+                    amount: output.amount,
+                    to: output.to,
+                    kind: output.kind,
+                })
                 .collect(),
         };
         let proof = ProofInfo { index: 1, leaves: 3, siblings: proof.siblings, leaf: leaves[1] };
@@ -154,7 +184,11 @@ mod tests {
     fn a_valid_proof_is_accepted() {
         let (info, root) = proven();
         assert_eq!(check(&info, ChainId::default(), Some(root)), Ok(()));
-        assert_eq!(check(&info, ChainId::default(), None), Ok(()), "a pending transaction must not need a proof");
+        assert_eq!(
+            check(&info, ChainId::default(), None),
+            Ok(()),
+            "a pending transaction must not need a proof"
+        );
     }
 
     #[test]
@@ -167,7 +201,8 @@ mod tests {
         changed.proof.as_mut().expect("the transaction has a proof").leaf = other;
         assert!(matches!(check(&changed, chain, Some(root)), Err(ProofError::Leaf { .. })));
         let mut changed = info.clone();
-        changed.coinbase.as_mut().expect("the transaction is a coinbase").outputs[0].amount = Amount(6);
+        changed.coinbase.as_mut().expect("the transaction is a coinbase").outputs[0].amount =
+            Amount(6);
         assert!(matches!(check(&changed, chain, Some(root)), Err(ProofError::Id { .. })));
         let mut changed = info.clone();
         changed.proof = None;

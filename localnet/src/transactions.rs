@@ -27,8 +27,8 @@ pub struct ListedTransaction {
 }
 
 impl ReachablePeer {
-    /// Lists up to `limit` payments, pending ones first, then those of the last `blocks` blocks. With an address, only
-    /// payments from or to it are listed.
+    /// Lists up to `limit` payments, pending ones first, then those of the last `blocks` blocks.
+    /// With an address, only payments from or to it are listed.
     pub async fn transactions(
         &self,
         address: Option<Address>,
@@ -44,8 +44,13 @@ impl ReachablePeer {
                 if summary.payments == 0 || found.len() >= limit {
                     continue;
                 }
-                let block = self.client.block(BlockRef::Id(summary.id)).await.map_err(|error| self.error(error))?;
-                let confirmed = block.transactions.into_iter().filter(|tx| involves(&tx.payment, address));
+                let block = self
+                    .client
+                    .block(BlockRef::Id(summary.id))
+                    .await
+                    .map_err(|error| self.error(error))?;
+                let confirmed =
+                    block.transactions.into_iter().filter(|tx| involves(&tx.payment, address));
                 found.extend(confirmed.map(|tx| ListedTransaction {
                     id: tx.id,
                     status: TransactionStatus::Confirmed,
@@ -59,14 +64,17 @@ impl ReachablePeer {
         Ok(found)
     }
 
-    /// The blocks from height `top` down to height `end`, which is excluded. If these are more than the API lists at
-    /// once, the lower blocks are left out.
+    /// The blocks from height `top` down to height `end`, which is excluded. If these are more than
+    /// the API lists at once, the lower blocks are left out.
     async fn summaries(&self, top: u64, end: u64) -> Result<Vec<BlockSummary>, LocalnetError> {
-        let limit = u32::try_from((top - end).min(BLOCKS_MAX)).expect("the API's maximum fits into 32 bits");
+        let limit = u32::try_from((top - end).min(BLOCKS_MAX))
+            .expect("the API's maximum fits into 32 bits");
         let query = ChainQuery { before: Some(top + 1), limit: Some(limit) };
         let found = self.client.chain(query).await.map_err(|error| self.error(error))?;
         if found.is_empty() {
-            return Err(LocalnetError::Check { what: format!("{} has no block at height {top}", self.name) });
+            return Err(LocalnetError::Check {
+                what: format!("{} has no block at height {top}", self.name),
+            });
         }
         Ok(found)
     }
@@ -88,7 +96,9 @@ impl ReachablePeer {
                 Err(ClientError::Api(ApiError { status: 404, .. })) => continue,
                 Err(error) => return Err(self.error(error)),
             };
-            let Some(payment) = info.payment.filter(|payment| involves(payment, address)) else { continue };
+            let Some(payment) = info.payment.filter(|payment| involves(payment, address)) else {
+                continue;
+            };
             found.push(ListedTransaction {
                 id: entry.id,
                 status: info.status,
@@ -106,7 +116,8 @@ const BLOCKS_MAX: u64 = 500;
 /// The maximum number of pending payments that the API lists.
 const PENDING_MAX: u32 = 10_000;
 
-/// Whether a payment pays the address or spends its coins. Without an address, this is true for every payment.
+/// Whether a payment pays the address or spends its coins. Without an address, this is true for
+/// every payment.
 fn involves(payment: &PaymentInfo, address: Option<Address>) -> bool {
     let Some(address) = address else { return true };
     payment.outputs.iter().any(|output| output.to == address)

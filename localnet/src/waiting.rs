@@ -20,16 +20,26 @@ pub fn is_halted(waiting: &WaitingInfo) -> bool {
     matches!(waiting.reason, WaitingFor::Clock | WaitingFor::Leader | WaitingFor::Quorum)
 }
 
-/// Why the network makes no blocks, one sentence each. Empty if it does, or if no peer knows the reason.
+/// Why the network makes no blocks, one sentence each. Empty if it does, or if no peer knows the
+/// reason.
 pub fn reasons(network: &NetworkStatus) -> Vec<String> {
-    let answers: Vec<&Status> =
-        network.peers.iter().filter_map(|peer| peer.status.as_ref()).filter(|status| !status.light).collect();
-    let waiting: Vec<(&str, &WaitingInfo)> =
-        answers.iter().filter_map(|status| Some((status.name.as_str(), status.waiting.as_ref()?))).collect();
+    let answers: Vec<&Status> = network
+        .peers
+        .iter()
+        .filter_map(|peer| peer.status.as_ref())
+        .filter(|status| !status.light)
+        .collect();
+    let waiting: Vec<(&str, &WaitingInfo)> = answers
+        .iter()
+        .filter_map(|status| Some((status.name.as_str(), status.waiting.as_ref()?)))
+        .collect();
     let mut reasons = without_quorum(&waiting);
-    let silent_leader = waiting.iter().map(|(_, info)| *info).filter(|info| info.reason == WaitingFor::Leader);
+    let silent_leader =
+        waiting.iter().map(|(_, info)| *info).filter(|info| info.reason == WaitingFor::Leader);
     // The peer whose timeout ends first determines when the next leader follows.
-    reasons.extend(silent_leader.min_by_key(|info| info.until_unix_ms.unwrap_or(u64::MAX)).map(describe));
+    reasons.extend(
+        silent_leader.min_by_key(|info| info.until_unix_ms.unwrap_or(u64::MAX)).map(describe),
+    );
     if reasons.is_empty() && !answers.is_empty() && waiting.len() == answers.len() {
         reasons.extend(common_reason(network.consensus, &answers, &waiting));
     }
@@ -54,11 +64,19 @@ fn without_quorum(waiting: &[(&str, &WaitingInfo)]) -> Vec<String> {
 }
 
 /// Why there is no block although all peers are well. All of them wait for something.
-fn common_reason(consensus: Consensus, answers: &[&Status], waiting: &[(&str, &WaitingInfo)]) -> Option<String> {
+fn common_reason(
+    consensus: Consensus,
+    answers: &[&Status],
+    waiting: &[(&str, &WaitingInfo)],
+) -> Option<String> {
     let all = |reason| waiting.iter().all(|(_, info)| info.reason == reason);
     if all(WaitingFor::Clock) {
         // The first peer that can go on makes the next block.
-        return waiting.iter().map(|(_, info)| *info).min_by_key(|info| info.until_unix_ms).map(describe);
+        return waiting
+            .iter()
+            .map(|(_, info)| *info)
+            .min_by_key(|info| info.until_unix_ms)
+            .map(describe);
     }
     let is_engines_own = matches!(consensus, Consensus::Other(_)) && all(WaitingFor::Stake);
     if all(WaitingFor::Payments) || all(WaitingFor::Request) || is_engines_own {
@@ -68,7 +86,8 @@ fn common_reason(consensus: Consensus, answers: &[&Status], waiting: &[(&str, &W
         let reason = if consensus == Consensus::Pow {
             "no peer mines; try `synod fault heal`, or `synod up --hash-rate 50k`"
         } else {
-            "no peer makes blocks: either none of them has a stake, or they are suspended; try `synod fault heal`"
+            "no peer makes blocks: either none of them has a stake, or they are suspended; try \
+             `synod fault heal`"
         };
         return Some(reason.to_owned());
     }
@@ -76,13 +95,19 @@ fn common_reason(consensus: Consensus, answers: &[&Status], waiting: &[(&str, &W
     let is_long = |wait: Duration| wait > LONG_WAIT_MIN.max(block_time * LONG_WAIT_BLOCKS);
     let next_win = waiting.iter().filter_map(|(_, info)| info.until_unix_ms).min().map(time_left);
     if let Some(left) = next_win.filter(|left| is_long(*left)) {
-        return Some(format!("no stake wins a block soon: the next block is due in {}", format_seconds(left)));
+        return Some(format!(
+            "no stake wins a block soon: the next block is due in {}",
+            format_seconds(left)
+        ));
     }
     let hashes = waiting.iter().filter_map(|(_, info)| info.hashes).reduce(f64::max)?;
     // A hash rate is measured over some seconds.
-    let is_measured = answers.iter().all(|status| Duration::from_millis(status.uptime_ms) > LONG_WAIT_MIN);
+    let is_measured =
+        answers.iter().all(|status| Duration::from_millis(status.uptime_ms) > LONG_WAIT_MIN);
     let hash_rate: f64 = answers.iter().map(|status| status.hash_rate).sum();
-    let expected = Duration::try_from_secs_f64(hashes / hash_rate).ok().filter(|wait| is_measured && is_long(*wait))?;
+    let expected = Duration::try_from_secs_f64(hashes / hash_rate)
+        .ok()
+        .filter(|wait| is_measured && is_long(*wait))?;
     Some(format!("the hash rate has fallen: a block takes {} on average", format_seconds(expected)))
 }
 
@@ -101,7 +126,8 @@ fn format_seconds(span: Duration) -> String {
     }
 }
 
-/// A wait for more than this many block times is worth a reason: by chance, it happens once in 150 blocks.
+/// A wait for more than this many block times is worth a reason: by chance, it happens once in 150
+/// blocks.
 const LONG_WAIT_BLOCKS: u32 = 5;
 /// The shortest wait that is worth a reason.
 const LONG_WAIT_MIN: Duration = Duration::from_secs(10);
@@ -116,10 +142,13 @@ mod tests {
 
     #[test]
     fn each_side_of_a_partition_without_a_quorum_is_named() {
-        let (four, six) =
-            ("no quorum: 4 of 10 validators connected, 7 needed", "no quorum: 6 of 10 validators connected, 7 needed");
+        let (four, six) = (
+            "no quorum: 4 of 10 validators connected, 7 needed",
+            "no quorum: 6 of 10 validators connected, 7 needed",
+        );
         let (four, six) = (info(WaitingFor::Quorum, four), info(WaitingFor::Quorum, six));
-        let waiting = [("a", &four), ("b", &four), ("c", &four), ("d", &four), ("e", &six), ("f", &six)];
+        let waiting =
+            [("a", &four), ("b", &four), ("c", &four), ("d", &four), ("e", &six), ("f", &six)];
         assert_eq!(
             without_quorum(&waiting),
             [
@@ -127,7 +156,10 @@ mod tests {
                 "e, f: no quorum: 6 of 10 validators connected, 7 needed"
             ]
         );
-        assert_eq!(without_quorum(&waiting[4..]), ["no quorum: 6 of 10 validators connected, 7 needed"]);
+        assert_eq!(
+            without_quorum(&waiting[4..]),
+            ["no quorum: 6 of 10 validators connected, 7 needed"]
+        );
     }
 
     #[test]
@@ -137,9 +169,13 @@ mod tests {
         assert_eq!(format_seconds(Duration::from_secs(119)), "119 s");
         assert_eq!(format_seconds(Duration::from_secs(150)), "2 min");
         assert_eq!(format_seconds(Duration::from_secs(86_399)), "23 h");
-        let leader = info(WaitingFor::Leader, "view 2: no block from its leader peer3 yet; next leader");
+        let leader =
+            info(WaitingFor::Leader, "view 2: no block from its leader peer3 yet; next leader");
         let leader = WaitingInfo { until_unix_ms: Some(1), ..leader };
-        assert_eq!(describe(&leader), "view 2: no block from its leader peer3 yet; next leader in 1 s");
+        assert_eq!(
+            describe(&leader),
+            "view 2: no block from its leader peer3 yet; next leader in 1 s"
+        );
         assert!(is_halted(&leader) && !is_halted(&info(WaitingFor::Payments, "")));
     }
 }

@@ -1,8 +1,9 @@
 //! The wallets of a network's directory: one encrypted key file each.
 //!
-//! The wallets that `synod up` creates are for tests. They share a passphrase, which is stored in the same directory so
-//! that nobody has to type it. Anyone who can read the directory can therefore spend the coins of these wallets. Each
-//! other wallet has a passphrase that only its owner knows.
+//! The wallets that `synod up` creates are for tests. They share a passphrase, which is stored in
+//! the same directory so that nobody has to type it. Anyone who can read the directory can
+//! therefore spend the coins of these wallets. Each other wallet has a passphrase that only its
+//! owner knows.
 //!
 //! Processes that create wallets at the same time take turns.
 
@@ -33,8 +34,9 @@ const LOCK_FILE: &str = ".lock";
 /// The maximum length of a wallet's name, in bytes.
 const NAME_BYTES_MAX: usize = 32;
 
-/// A very low cost of Argon2, for test wallets only. A higher cost would not protect them, because their passphrase is
-/// stored next to them, and it would be slow: a network of 500 peers has more than 500 test wallets.
+/// A very low cost of Argon2, for test wallets only. A higher cost would not protect them, because
+/// their passphrase is stored next to them, and it would be slow: a network of 500 peers has more
+/// than 500 test wallets.
 const TEST_COST: KdfCost = KdfCost { memory_kib: 64, passes: 1, lanes: 1 };
 
 /// A directory of wallets.
@@ -96,7 +98,9 @@ impl Wallets {
         match fs::read(&path) {
             Ok(bytes) => parse_key_file(&path, &bytes),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Err(match self.dir.parent() {
-                Some(network) if !self.dir.exists() => LocalnetError::NoNetwork { dir: network.to_owned() },
+                Some(network) if !self.dir.exists() => {
+                    LocalnetError::NoNetwork { dir: network.to_owned() }
+                }
                 Some(_) | None => LocalnetError::UnknownWallet { name: name.to_owned() },
             }),
             Err(error) => Err(LocalnetError::io(&path, error)),
@@ -110,7 +114,9 @@ impl Wallets {
         }
         match self.load(text) {
             Ok(file) => Ok(Named { wallet: Some(text.to_owned()), address: file.address }),
-            Err(LocalnetError::WalletName { .. }) => Err(LocalnetError::UnknownWallet { name: text.to_owned() }),
+            Err(LocalnetError::WalletName { .. }) => {
+                Err(LocalnetError::UnknownWallet { name: text.to_owned() })
+            }
             Err(error) => Err(error),
         }
     }
@@ -124,13 +130,19 @@ impl Wallets {
     }
 
     /// Stores a key as a new wallet, encrypted with `passphrase`.
-    pub fn add(&self, name: &str, secret: &SecretKey, passphrase: &[u8]) -> Result<KeyFile, LocalnetError> {
+    pub fn add(
+        &self,
+        name: &str,
+        secret: &SecretKey,
+        passphrase: &[u8],
+    ) -> Result<KeyFile, LocalnetError> {
         let file = new_key_file(name, secret, passphrase)?;
         self.adopt(name, &file)?;
         Ok(file)
     }
 
-    /// Stores a key as a new test wallet, encrypted with the passphrase that all test wallets share.
+    /// Stores a key as a new test wallet, encrypted with the passphrase that all test wallets
+    /// share.
     pub fn add_shared(&self, name: &str, secret: &SecretKey) -> Result<KeyFile, LocalnetError> {
         check_name(name)?;
         let path = self.passphrase_path();
@@ -140,7 +152,14 @@ impl Wallets {
         }
         drop(lock);
         let passphrase = Zeroizing::new(files::read(&path)?);
-        let file = encrypt_key(secret, name, passphrase.trim_end().as_bytes(), random()?, random()?, TEST_COST);
+        let file = encrypt_key(
+            secret,
+            name,
+            passphrase.trim_end().as_bytes(),
+            random()?,
+            random()?,
+            TEST_COST,
+        );
         self.adopt(name, &file)?;
         Ok(file)
     }
@@ -154,7 +173,8 @@ impl Wallets {
         files::write_secret(&self.path(name), format!("{text}\n").as_bytes())
     }
 
-    /// Unlocks a test wallet with the stored passphrase. Returns `None` if the wallet has another passphrase.
+    /// Unlocks a test wallet with the stored passphrase. Returns `None` if the wallet has another
+    /// passphrase.
     pub fn unlock_test(&self, name: &str) -> Result<Option<UnlockedWallet>, LocalnetError> {
         let file = self.load(name)?;
         if !is_test(&file) {
@@ -167,7 +187,8 @@ impl Wallets {
         Ok(secret.map(|secret| UnlockedWallet { name: name.to_owned(), secret }))
     }
 
-    /// Unlocks a wallet with its passphrase, in whichever form it was entered when the wallet was created.
+    /// Unlocks a wallet with its passphrase, in whichever form it was entered when the wallet was
+    /// created.
     pub fn unlock(&self, name: &str, passphrase: &[u8]) -> Result<UnlockedWallet, LocalnetError> {
         let file = self.load(name)?;
         let mut result = Err(KeyFileError::Passphrase);
@@ -197,7 +218,8 @@ impl Wallets {
         Ok(())
     }
 
-    /// Creates the folder, and waits until no other process adds a wallet. The lock ends when the file is dropped.
+    /// Creates the folder, and waits until no other process adds a wallet. The lock ends when the
+    /// file is dropped.
     fn lock(&self) -> Result<File, LocalnetError> {
         files::create_dir(&self.dir)?;
         let path = self.dir.join(LOCK_FILE);
@@ -213,8 +235,19 @@ pub fn new_key() -> Result<SecretKey, LocalnetError> {
 }
 
 /// Encrypts a key with `passphrase`.
-pub fn new_key_file(name: &str, secret: &SecretKey, passphrase: &[u8]) -> Result<KeyFile, LocalnetError> {
-    Ok(encrypt_key(secret, name, &passphrase_forms(passphrase)[0], random()?, random()?, KdfCost::default()))
+pub fn new_key_file(
+    name: &str,
+    secret: &SecretKey,
+    passphrase: &[u8],
+) -> Result<KeyFile, LocalnetError> {
+    Ok(encrypt_key(
+        secret,
+        name,
+        &passphrase_forms(passphrase)[0],
+        random()?,
+        random()?,
+        KdfCost::default(),
+    ))
 }
 
 /// Parses the content of the key file `path`.
@@ -231,14 +264,18 @@ pub fn is_test(file: &KeyFile) -> bool {
 
 /// The bytes that can stand for a passphrase. The first form encrypts new wallets.
 ///
-/// A letter such as `ü` is one character on some systems and two on others, so new wallets use the composed form (NFC).
-/// Wallets of earlier releases have the passphrase as it was typed or stored in a file, where a byte-order mark may come
-/// before it and a carriage return after it.
+/// A letter such as `ü` is one character on some systems and two on others, so new wallets use the
+/// composed form (NFC). Wallets of earlier releases have the passphrase as it was typed or stored
+/// in a file, where a byte-order mark may come before it and a carriage return after it.
 fn passphrase_forms(passphrase: &[u8]) -> Vec<Zeroizing<Vec<u8>>> {
-    let Ok(text) = str::from_utf8(passphrase) else { return vec![Zeroizing::new(passphrase.to_vec())] };
+    let Ok(text) = str::from_utf8(passphrase) else {
+        return vec![Zeroizing::new(passphrase.to_vec())];
+    };
     let mut forms: Vec<Zeroizing<Vec<u8>>> = Vec::new();
     for (before, after) in [("", ""), ("\u{feff}", ""), ("", "\r")] {
-        for form in [text.nfc().collect(), text.to_owned(), text.nfd().collect::<String>()].map(Zeroizing::new) {
+        for form in [text.nfc().collect(), text.to_owned(), text.nfd().collect::<String>()]
+            .map(Zeroizing::new)
+        {
             let bytes = Zeroizing::new([before, form.as_str(), after].concat().into_bytes());
             if !forms.contains(&bytes) {
                 forms.push(bytes);
@@ -277,9 +314,16 @@ mod tests {
         let wallets = Wallets::of(dir.path());
         let key = new_key().expect("there are random numbers");
         wallets.add_shared("alice", &key).expect("the name is new");
-        let unlocked = wallets.unlock_test("alice").expect("the wallet exists").expect("this is a test wallet");
+        let unlocked = wallets
+            .unlock_test("alice")
+            .expect("the wallet exists")
+            .expect("this is a test wallet");
         assert_eq!(unlocked.secret.address(), key.address());
-        assert_eq!(wallets.names().expect("the folder exists"), ["alice"], "only key files must be listed");
+        assert_eq!(
+            wallets.names().expect("the folder exists"),
+            ["alice"],
+            "only key files must be listed"
+        );
         let text = key.address().to_string();
         assert_eq!(wallets.resolve("alice").expect("the wallet exists").address, key.address());
         assert_eq!(wallets.resolve(&text).expect("the address is valid").wallet, None);
@@ -304,7 +348,10 @@ mod tests {
         let wallets = Wallets::of(dir.path());
         let key = new_key().expect("there are random numbers");
         wallets.add_shared("alice", &key).expect("the name is new");
-        assert!(matches!(wallets.add_shared("alice", &key), Err(LocalnetError::WalletExists { .. })));
+        assert!(matches!(
+            wallets.add_shared("alice", &key),
+            Err(LocalnetError::WalletExists { .. })
+        ));
         for name in ["", "../x", "a/b", "a.json", &"x".repeat(33), &key.address().to_string()] {
             assert!(check_name(name).is_err(), "{name:?} must not be a wallet's name");
         }
@@ -318,21 +365,33 @@ mod tests {
         let wallets = Wallets::of(dir.path());
         for round in 0..20 {
             let name = format!("frank{round}");
-            let keys: Vec<SecretKey> = (0..8).map(|_| new_key().expect("there are random numbers")).collect();
+            let keys: Vec<SecretKey> =
+                (0..8).map(|_| new_key().expect("there are random numbers")).collect();
             let start = Barrier::new(keys.len());
             let create = |key| {
                 start.wait();
                 wallets.add_shared(&name, key)
             };
             let results: Vec<_> = thread::scope(|scope| {
-                let threads: Vec<_> = keys.iter().map(|key| scope.spawn(move || create(key))).collect();
+                let threads: Vec<_> =
+                    keys.iter().map(|key| scope.spawn(move || create(key))).collect();
                 threads.into_iter().map(|thread| thread.join().expect("no panic")).collect()
             });
-            let created: Vec<_> = results.iter().filter_map(|result| result.as_ref().ok()).collect();
-            let stored = wallets.unlock_test(&name).expect("the wallet exists").expect("this is a test wallet");
+            let created: Vec<_> =
+                results.iter().filter_map(|result| result.as_ref().ok()).collect();
+            let stored = wallets
+                .unlock_test(&name)
+                .expect("the wallet exists")
+                .expect("this is a test wallet");
             assert_eq!(created.len(), 1, "one process must create {name}");
-            assert_eq!(created[0].address, stored.secret.address(), "the key that was reported must be kept");
-            let others = results.iter().filter(|result| matches!(result, Err(LocalnetError::WalletExists { .. })));
+            assert_eq!(
+                created[0].address,
+                stored.secret.address(),
+                "the key that was reported must be kept"
+            );
+            let others = results
+                .iter()
+                .filter(|result| matches!(result, Err(LocalnetError::WalletExists { .. })));
             assert_eq!(others.count(), keys.len() - 1);
         }
     }
@@ -355,7 +414,10 @@ mod tests {
                 }
             });
             for name in names {
-                assert!(wallets.unlock_test(name).expect("the wallet exists").is_some(), "{name} must open");
+                assert!(
+                    wallets.unlock_test(name).expect("the wallet exists").is_some(),
+                    "{name} must open"
+                );
             }
         }
     }
@@ -382,7 +444,10 @@ mod tests {
             let file = encrypt_key(&key, &name, bytes.as_bytes(), [1; 16], [2; 24], TEST_COST);
             wallets.adopt(&name, &file).expect("the name is new");
             for typed in [composed, decomposed, bytes] {
-                assert!(wallets.unlock(&name, typed.as_bytes()).is_ok(), "{typed:?} must open a wallet with {bytes:?}");
+                assert!(
+                    wallets.unlock(&name, typed.as_bytes()).is_ok(),
+                    "{typed:?} must open a wallet with {bytes:?}"
+                );
             }
             assert!(wallets.unlock(&name, b"Grusse 123").is_err());
         }
@@ -393,12 +458,24 @@ mod tests {
         let key = new_key().expect("there are random numbers");
         let file = encrypt_key(&key, "alice", b"secret", [1; 16], [2; 24], TEST_COST);
         let text = serde_json::to_string_pretty(&file).expect("a key file can be written as JSON");
-        let utf16: Vec<u8> = format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
-        for bytes in [format!("\u{feff}{text}").as_bytes(), text.replace('\n', "\r").as_bytes(), &utf16] {
-            assert_eq!(parse_key_file(Path::new("alice.json"), bytes).expect("the file is valid"), file);
+        let utf16: Vec<u8> =
+            format!("\u{feff}{text}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+        for bytes in
+            [format!("\u{feff}{text}").as_bytes(), text.replace('\n', "\r").as_bytes(), &utf16]
+        {
+            assert_eq!(
+                parse_key_file(Path::new("alice.json"), bytes).expect("the file is valid"),
+                file
+            );
         }
-        let latin = text.replace("alice", "Zo\u{eb}").chars().map(|char| char as u8).collect::<Vec<_>>();
-        let error = parse_key_file(Path::new("alice.json"), &latin).expect_err("the file is not UTF-8").to_string();
-        assert!(error.starts_with("alice.json: line 3, column 14: the file is not UTF-8"), "{error}");
+        let latin =
+            text.replace("alice", "Zo\u{eb}").chars().map(|char| char as u8).collect::<Vec<_>>();
+        let error = parse_key_file(Path::new("alice.json"), &latin)
+            .expect_err("the file is not UTF-8")
+            .to_string();
+        assert!(
+            error.starts_with("alice.json: line 3, column 14: the file is not UTF-8"),
+            "{error}"
+        );
     }
 }

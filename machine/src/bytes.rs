@@ -9,8 +9,9 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 
 /// `N` bytes.
 ///
-/// Text formats such as JSON and TOML show them as lower-case hexadecimal. Binary formats store them as a byte string,
-/// which decodes several times faster than an array, because serde reads arrays element by element.
+/// Text formats such as JSON and TOML show them as lower-case hexadecimal. Binary formats store
+/// them as a byte string, which decodes several times faster than an array, because serde reads
+/// arrays element by element.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Bytes<const N: usize>(pub [u8; N]);
 
@@ -25,7 +26,8 @@ impl<const N: usize> Bytes<N> {
 }
 
 impl<const N: usize> Ord for Bytes<N> {
-    /// Compares the first eight bytes as one number, because those of two hashes are almost never equal.
+    /// Compares the first eight bytes as one number, because those of two hashes are almost never
+    /// equal.
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
         match (self.0.first_chunk::<8>(), other.0.first_chunk::<8>()) {
@@ -112,7 +114,11 @@ fn hex_digit(character: u8) -> Option<u8> {
 
 impl<const N: usize> Serialize for Bytes<N> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        if serializer.is_human_readable() { serializer.collect_str(self) } else { serializer.serialize_bytes(&self.0) }
+        if serializer.is_human_readable() {
+            serializer.collect_str(self)
+        } else {
+            serializer.serialize_bytes(&self.0)
+        }
     }
 }
 
@@ -162,7 +168,11 @@ mod tests {
         }
         for first in bytes {
             for second in bytes {
-                assert_eq!(first.cmp(&second), first.as_slice().cmp(second.as_slice()), "{first} and {second}");
+                assert_eq!(
+                    first.cmp(&second),
+                    first.as_slice().cmp(second.as_slice()),
+                    "{first} and {second}"
+                );
             }
         }
     }

@@ -1,6 +1,9 @@
 //! Deprecated names of this crate's items, for programs written against an earlier release.
 
-use crate::{CompactRng, Counters, Host, Input, MessageCount, Out, PrefetchHint, Protocol, Rng, Time, TrafficTable};
+use crate::{
+    CompactRng, Counters, Host, Input, MessageCount, Out, PrefetchHint, Protocol, Rng, Time,
+    TrafficTable,
+};
 
 /// The old name of [`MessageCount`].
 #[deprecated(note = "renamed to `MessageCount`")]
@@ -35,13 +38,24 @@ impl CompactRng {
 impl<P: Protocol> Host<P> {
     /// The old name of [`start_with_counters`](Self::start_with_counters).
     #[deprecated(note = "renamed to `start_with_counters`")]
-    pub fn start_counting(protocol: P, now: Time, out: &mut Out<P>, counters: &mut Counters) -> Self {
+    pub fn start_counting(
+        protocol: P,
+        now: Time,
+        out: &mut Out<P>,
+        counters: &mut Counters,
+    ) -> Self {
         Self::start_with_counters(protocol, now, out, counters)
     }
 
     /// The old name of [`step_with_counters`](Self::step_with_counters).
     #[deprecated(note = "renamed to `step_with_counters`")]
-    pub fn step_counting(&mut self, now: Time, input: Input<P>, out: &mut Out<P>, counters: &mut Counters) {
+    pub fn step_counting(
+        &mut self,
+        now: Time,
+        input: Input<P>,
+        out: &mut Out<P>,
+        counters: &mut Counters,
+    ) {
         self.step_with_counters(now, input, out, counters);
     }
 
@@ -84,7 +98,8 @@ mod tests {
         }
     }
 
-    /// A protocol that implements the deprecated items. It is its own child, so that the test needs only one protocol.
+    /// A protocol that implements the deprecated items. It is its own child, so that the test needs
+    /// only one protocol.
     struct Old;
 
     static PREFETCHED: u8 = 0;

@@ -38,13 +38,15 @@ pub struct Traffic {
 
 /// Sent and received messages, by kind.
 ///
-/// The table is a short list, so that counting a message touches one place in memory. Kinds are compared by the address
-/// of their name. The compiler may store a name twice; such a kind has two entries, which `by_kind` and `of` add up.
+/// The table is a short list, so that counting a message touches one place in memory. Kinds are
+/// compared by the address of their name. The compiler may store a name twice; such a kind has two
+/// entries, which `by_kind` and `of` add up.
 #[derive(Clone, Debug, Default)]
 pub struct TrafficTable(Vec<Traffic>);
 
 /// Counters that are all zero.
-pub(crate) static EMPTY: Counters = Counters { rejects: BTreeMap::new(), steps: 0, traffic: TrafficTable(Vec::new()) };
+pub(crate) static EMPTY: Counters =
+    Counters { rejects: BTreeMap::new(), steps: 0, traffic: TrafficTable(Vec::new()) };
 
 impl MessageCount {
     /// Adds messages and bytes to this count.
@@ -94,7 +96,8 @@ impl TrafficTable {
 
     /// The traffic of one kind.
     pub fn of(&self, kind: &'static str) -> Traffic {
-        let mut sum = Traffic { kind, sent: MessageCount::default(), received: MessageCount::default() };
+        let mut sum =
+            Traffic { kind, sent: MessageCount::default(), received: MessageCount::default() };
         self.0.iter().filter(|traffic| traffic.kind == kind).for_each(|traffic| sum.add(traffic));
         sum
     }
@@ -120,7 +123,11 @@ impl TrafficTable {
     fn entry(&mut self, kind: &'static str) -> &mut Traffic {
         let index = self.0.iter().position(|traffic| core::ptr::eq(traffic.kind, kind));
         let index = index.unwrap_or_else(|| {
-            self.0.push(Traffic { kind, sent: MessageCount::default(), received: MessageCount::default() });
+            self.0.push(Traffic {
+                kind,
+                sent: MessageCount::default(),
+                received: MessageCount::default(),
+            });
             self.0.len() - 1
         });
         &mut self.0[index]

@@ -1,5 +1,5 @@
-//! Decimal numbers as people type them and programs print them. Amounts, durations and rates are read with this parser,
-//! in options and in files.
+//! Decimal numbers as people type them and programs print them. Amounts, durations and rates are
+//! read with this parser, in options and in files.
 
 use alloc::format;
 
@@ -19,8 +19,8 @@ impl Decimal {
         rest.is_empty().then_some(number)
     }
 
-    /// Parses the number at the beginning of a text. Returns it and the rest of the text, which may start with a unit.
-    /// Neither has spaces around it.
+    /// Parses the number at the beginning of a text. Returns it and the rest of the text, which may
+    /// start with a unit. Neither has spaces around it.
     pub fn split(text: &str) -> Option<(Self, &str)> {
         let text = text.trim();
         let mut number = Self { digits: 0, exponent: 0 };
@@ -32,7 +32,13 @@ impl Decimal {
                     number.push(letter as u8 - b'0', has_point);
                 }
                 '.' if !has_point => has_point = true,
-                _ if letter.is_whitespace() && has_digits && !has_point && is_group(&text[at..]) => continue,
+                _ if letter.is_whitespace()
+                    && has_digits
+                    && !has_point
+                    && is_group(&text[at..]) =>
+                {
+                    continue;
+                }
                 _ => break,
             }
             end = at + 1;
@@ -52,8 +58,8 @@ impl Decimal {
         u64::try_from(numerator / denominator).ok().filter(|_| is_whole)
     }
 
-    /// The number times `factor`, rounded to a whole number. Returns `None` if that exceeds 64 bits, or if a number
-    /// above 0 would become 0.
+    /// The number times `factor`, rounded to a whole number. Returns `None` if that exceeds 64
+    /// bits, or if a number above 0 would become 0.
     pub fn rounded(self, factor: u64) -> Option<u64> {
         let (numerator, denominator) = self.fraction(factor)?;
         let rounded = numerator.checked_add(denominator / 2)? / denominator;
@@ -94,7 +100,11 @@ impl Decimal {
     fn fraction(self, factor: u64) -> Option<(u128, u128)> {
         let numerator = self.digits.checked_mul(u128::from(factor))?;
         let power = 10_u128.checked_pow(self.exponent.unsigned_abs())?;
-        if self.exponent < 0 { Some((numerator, power)) } else { Some((numerator.checked_mul(power)?, 1)) }
+        if self.exponent < 0 {
+            Some((numerator, power))
+        } else {
+            Some((numerator.checked_mul(power)?, 1))
+        }
     }
 }
 
@@ -103,7 +113,8 @@ fn is_group(text: &str) -> bool {
     text.trim_start().bytes().take_while(u8::is_ascii_digit).count() == 3
 }
 
-/// Parses an exponent such as `e-05` at the beginning of a text. Returns 0 if there is none, and the rest of the text.
+/// Parses an exponent such as `e-05` at the beginning of a text. Returns 0 if there is none, and
+/// the rest of the text.
 fn exponent(text: &str) -> (i32, &str) {
     let none = (0, text);
     let Some(power) = text.strip_prefix(['e', 'E']) else { return none };
@@ -138,8 +149,10 @@ mod tests {
         for (text, number) in cases {
             assert_eq!(Decimal::parse(text).and_then(Decimal::to_f64), Some(number), "{text:?}");
         }
-        for text in ["", " ", ".", "-1", "+1", "1,5", "1.2.3", "1e", "1e+", "1 2", "1 0000", "inf", "nan", "0x10", "١"]
-        {
+        for text in [
+            "", " ", ".", "-1", "+1", "1,5", "1.2.3", "1e", "1e+", "1 2", "1 0000", "inf", "nan",
+            "0x10", "١",
+        ] {
             assert_eq!(Decimal::parse(text), None, "{text:?}");
         }
         assert_eq!(Decimal::parse("1e999").and_then(Decimal::to_f64), None);
@@ -147,7 +160,13 @@ mod tests {
 
     #[test]
     fn a_unit_may_follow_a_number() {
-        for (text, unit) in [("200 ms", "ms"), ("1e3s", "s"), ("1 m 35 s", "m 35 s"), ("5 eggs", "eggs"), ("5e", "e")] {
+        for (text, unit) in [
+            ("200 ms", "ms"),
+            ("1e3s", "s"),
+            ("1 m 35 s", "m 35 s"),
+            ("5 eggs", "eggs"),
+            ("5e", "e"),
+        ] {
             assert_eq!(Decimal::split(text).map(|(_, rest)| rest), Some(unit), "{text:?}");
         }
     }
@@ -158,11 +177,20 @@ mod tests {
         assert_eq!(number("18446744073709551615").exact(1), Some(u64::MAX));
         assert_eq!(number("18446744073709551616").exact(1), None);
         assert_eq!(number("1.5").exact(1_000), Some(1_500));
-        assert_eq!((number("0.0015").exact(1_000), number("0.0015").rounded(1_000)), (None, Some(2)));
+        assert_eq!(
+            (number("0.0015").exact(1_000), number("0.0015").rounded(1_000)),
+            (None, Some(2))
+        );
         assert_eq!((number("0").rounded(1), number("0.1").rounded(1)), (Some(0), None));
         assert_eq!(number("0.50000000000000000000000000").exact(2), Some(1));
-        for text in ["1e2147483647", "1e-2147483648", "99999999999999999999999999999999999999999999"] {
-            assert_eq!((number(text).exact(u64::MAX), number(text).rounded(u64::MAX)), (None, None), "{text}");
+        for text in
+            ["1e2147483647", "1e-2147483648", "99999999999999999999999999999999999999999999"]
+        {
+            assert_eq!(
+                (number(text).exact(u64::MAX), number(text).rounded(u64::MAX)),
+                (None, None),
+                "{text}"
+            );
         }
     }
 

@@ -1,4 +1,5 @@
-//! [`Host`]: the part that all hosts share. It runs one protocol, with its timers and counters, and does no I/O.
+//! [`Host`]: the part that all hosts share. It runs one protocol, with its timers and counters, and
+//! does no I/O.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -6,12 +7,13 @@ use alloc::vec::Vec;
 use crate::counters;
 use crate::{Counters, Effect, Input, Out, Protocol, Reject, Time, Wire};
 
-/// Runs one protocol: keeps its timers, counts its messages and checks its invariants after every step.
+/// Runs one protocol: keeps its timers, counts its messages and checks its invariants after every
+/// step.
 ///
 /// The caller passes inputs to the host and carries out the effects that come back.
 ///
-/// A host owns no buffer for effects, so that a simulator's 100,000 hosts can share one buffer. The fields that every
-/// step reads come first in memory.
+/// A host owns no buffer for effects, so that a simulator's 100,000 hosts can share one buffer. The
+/// fields that every step reads come first in memory.
 #[repr(C)]
 pub struct Host<P: Protocol> {
     now: Time,
@@ -38,8 +40,14 @@ impl<P: Protocol> Host<P> {
         host
     }
 
-    /// Like [`start_into`](Self::start_into), but counts in `counters`, which several hosts may share.
-    pub fn start_with_counters(protocol: P, now: Time, out: &mut Out<P>, counters: &mut Counters) -> Self {
+    /// Like [`start_into`](Self::start_into), but counts in `counters`, which several hosts may
+    /// share.
+    pub fn start_with_counters(
+        protocol: P,
+        now: Time,
+        out: &mut Out<P>,
+        counters: &mut Counters,
+    ) -> Self {
         let mut host = Self { protocol, now, timers: Timers::new(), counters: None };
         host.protocol.start(now, out);
         host.finish_step(out, counters);
@@ -48,8 +56,9 @@ impl<P: Protocol> Host<P> {
 
     /// Lets the protocol handle one input and passes its effects to `release`, in order.
     ///
-    /// `Set` and `Cancel` are not passed on, because the host keeps the timers. If `now` is earlier than in the last
-    /// step, the last step's time is used, so that a protocol never sees time run backwards.
+    /// `Set` and `Cancel` are not passed on, because the host keeps the timers. If `now` is earlier
+    /// than in the last step, the last step's time is used, so that a protocol never sees time run
+    /// backwards.
     pub fn step(&mut self, now: Time, input: Input<P>, release: impl FnMut(Effect<P>)) {
         let mut out = Out::new();
         self.step_into(now, input, &mut out);
@@ -63,13 +72,20 @@ impl<P: Protocol> Host<P> {
         self.counters = Some(counters);
     }
 
-    /// Like [`step_into`](Self::step_into), but counts in `counters`, which several hosts may share.
-    pub fn step_with_counters(&mut self, now: Time, input: Input<P>, out: &mut Out<P>, counters: &mut Counters) {
+    /// Like [`step_into`](Self::step_into), but counts in `counters`, which several hosts may
+    /// share.
+    pub fn step_with_counters(
+        &mut self,
+        now: Time,
+        input: Input<P>,
+        out: &mut Out<P>,
+        counters: &mut Counters,
+    ) {
         self.step_with_len(now, input, None, out, counters);
     }
 
-    /// Like [`step_with_counters`](Self::step_with_counters), for a caller that may know the encoded length of the
-    /// message, in bytes. With `None`, the host computes it.
+    /// Like [`step_with_counters`](Self::step_with_counters), for a caller that may know the
+    /// encoded length of the message, in bytes. With `None`, the host computes it.
     #[inline(never)]
     pub fn step_with_len(
         &mut self,
@@ -98,7 +114,8 @@ impl<P: Protocol> Host<P> {
         }
     }
 
-    /// Removes and returns the first timer that is due at `now`. The caller must run a step with it.
+    /// Removes and returns the first timer that is due at `now`. The caller must run a step with
+    /// it.
     pub fn pop_due(&mut self, now: Time) -> Option<P::Timer> {
         self.timers.pop_due(now.max(self.now))
     }
@@ -129,12 +146,14 @@ impl<P: Protocol> Host<P> {
         self.counters.as_deref().unwrap_or(&counters::EMPTY)
     }
 
-    /// Counts a mistake of a peer that the protocol does not see, such as bytes that do not decode to a message.
+    /// Counts a mistake of a peer that the protocol does not see, such as bytes that do not decode
+    /// to a message.
     pub fn count_reject(&mut self, reason: Reject) {
         self.counters.get_or_insert_default().count_reject(reason);
     }
 
-    /// Checks the invariants, counts sent messages and rejects, and moves the timer effects from `out` to the timers.
+    /// Checks the invariants, counts sent messages and rejects, and moves the timer effects from
+    /// `out` to the timers.
     fn finish_step(&mut self, out: &mut Out<P>, counters: &mut Counters) {
         self.protocol.check();
         let timers = &mut self.timers;
@@ -151,7 +170,9 @@ impl<P: Protocol> Host<P> {
                 Effect::Broadcast { to, message } => {
                     counters.traffic.count_sent(message.kind(), to.len(), message.encoded_len());
                 }
-                Effect::Send { message, .. } => counters.traffic.count_sent(message.kind(), 1, message.encoded_len()),
+                Effect::Send { message, .. } => {
+                    counters.traffic.count_sent(message.kind(), 1, message.encoded_len())
+                }
                 Effect::Reject { reason, .. } => counters.count_reject(*reason),
                 Effect::Emit(_) | Effect::Forget(_) | Effect::Persist { .. } => {}
             }
@@ -160,7 +181,8 @@ impl<P: Protocol> Host<P> {
     }
 }
 
-/// Pending timers. Most hosts have at most one, so the earliest timer is stored without an allocation.
+/// Pending timers. Most hosts have at most one, so the earliest timer is stored without an
+/// allocation.
 struct Timers<T> {
     next: Option<(Time, T)>,
     /// The other timers, latest first.
@@ -286,7 +308,9 @@ mod tests {
     /// Runs the actions in one step and returns the released effects.
     fn command(host: &mut Host<Scripted>, actions: Vec<Action>) -> Vec<String> {
         let mut released = vec![];
-        host.step(Time::ZERO, Input::Command(actions), |effect| released.push(format!("{effect:?}")));
+        host.step(Time::ZERO, Input::Command(actions), |effect| {
+            released.push(format!("{effect:?}"))
+        });
         host.protocol.log.clear();
         released
     }
@@ -300,7 +324,9 @@ mod tests {
     #[test]
     fn starting_releases_effects_and_sets_timers() {
         let mut released = vec![];
-        let host = Host::start(Scripted::default(), Time::from_secs(10), |effect| released.push(format!("{effect:?}")));
+        let host = Host::start(Scripted::default(), Time::from_secs(10), |effect| {
+            released.push(format!("{effect:?}"))
+        });
         assert_eq!(released, ["emit \"started\""]);
         assert_eq!(host.next_deadline(), Some(Time::from_secs(11)));
         assert_eq!((host.deadline('s'), host.deadline('t')), (Some(Time::from_secs(11)), None));
@@ -322,7 +348,12 @@ mod tests {
     #[test]
     fn setting_a_timer_again_replaces_its_deadline_and_a_cancelled_timer_never_fires() {
         let mut host = host();
-        let actions = vec![Action::Set('s', 15), Action::Set('a', 12), Action::Set('a', 14), Action::Cancel('x')];
+        let actions = vec![
+            Action::Set('s', 15),
+            Action::Set('a', 12),
+            Action::Set('a', 14),
+            Action::Cancel('x'),
+        ];
         command(&mut host, actions);
         assert_eq!(host.next_deadline(), Some(Time::from_secs(14)));
         assert!(fire(&mut host, 13).is_empty());
@@ -339,7 +370,11 @@ mod tests {
         host.step(Time::from_secs(5), Input::PeerDown(PeerId(1)), |_| {});
         assert_eq!(host.protocol().log, ["20 p1 is up", "20 p1 is down"]);
         host.protocol.log.clear();
-        assert_eq!(fire(&mut host, 5), ["20 timer 's'"], "the timer must fire at the latest time seen");
+        assert_eq!(
+            fire(&mut host, 5),
+            ["20 timer 's'"],
+            "the timer must fire at the latest time seen"
+        );
     }
 
     #[test]
@@ -353,19 +388,29 @@ mod tests {
             Action::Reject,
         ];
         let released = command(&mut host, actions);
-        let expected =
-            ["broadcast to [p1, p2, p3]: Number(300)", "broadcast to [p1]: Number(0)", "reject p1: malformed"];
+        let expected = [
+            "broadcast to [p1, p2, p3]: Number(300)",
+            "broadcast to [p1]: Number(0)",
+            "reject p1: malformed",
+        ];
         assert_eq!(released, expected);
         host.step(Time::ZERO, Input::Message { from: PeerId(1), message: Number(7) }, |_| {});
         host.count_reject(Reject::Oversized);
         let counters = host.counters();
         let (none, one) = (MessageCount::default(), MessageCount { messages: 1, bytes: 1 });
-        let number = Traffic { kind: "number", sent: MessageCount { messages: 3, bytes: 9 }, received: one };
+        let number =
+            Traffic { kind: "number", sent: MessageCount { messages: 3, bytes: 9 }, received: one };
         let zero = Traffic { kind: "zero", sent: one, received: none };
         assert_eq!(counters.traffic.by_kind(), [number, zero]);
         assert_eq!(counters.traffic.of("number"), number);
-        assert_eq!(counters.traffic.of("other"), Traffic { kind: "other", sent: none, received: none });
-        assert_eq!(counters.rejects, BTreeMap::from([(Reject::Malformed, 1), (Reject::Oversized, 1)]));
+        assert_eq!(
+            counters.traffic.of("other"),
+            Traffic { kind: "other", sent: none, received: none }
+        );
+        assert_eq!(
+            counters.rejects,
+            BTreeMap::from([(Reject::Malformed, 1), (Reject::Oversized, 1)])
+        );
         assert_eq!(counters.steps, 2);
     }
 

@@ -6,9 +6,10 @@ use crate::Bytes;
 
 /// The key of a record. A peer's disk is an ordered map from keys to records.
 ///
-/// The first byte is the *keyspace*: a prefix that stands for one kind of record. Keyspaces from [`Key::COLD`] on are
-/// *cold*: [`Protocol::restore`](crate::Protocol::restore) does not receive their records, and the protocol asks the
-/// host for one record at a time. Block bodies and undo data are cold.
+/// The first byte is the *keyspace*: a prefix that stands for one kind of record. Keyspaces from
+/// [`Key::COLD`] on are *cold*: [`Protocol::restore`](crate::Protocol::restore) does not receive
+/// their records, and the protocol asks the host for one record at a time. Block bodies and undo
+/// data are cold.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key {
     /// The keyspace, which was once called a shelf. A parent protocol adds an offset

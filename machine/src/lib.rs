@@ -1,23 +1,27 @@
 //! The contract between a protocol and its host.
 //!
-//! A [`Protocol`] is a state machine without I/O: a plain value that owns no socket, file, clock, thread or global. The
-//! *host* is the code that drives it and does its I/O. A node drives a protocol on libp2p sockets and a simulator
-//! drives the same code in virtual time.
+//! A [`Protocol`] is a state machine without I/O: a plain value that owns no socket, file, clock,
+//! thread or global. The *host* is the code that drives it and does its I/O. A node drives a
+//! protocol on libp2p sockets and a simulator drives the same code in virtual time.
 //!
 //! # Calling order
 //!
-//! 1. The host reads the records that the last run left on disk and calls [`Protocol::restore`] with them.
+//! 1. The host reads the records that the last run left on disk and calls [`Protocol::restore`]
+//!    with them.
 //! 2. It calls [`Protocol::start`] once.
-//! 3. It calls [`Protocol::handle`] once for each [`Input`]: a message, an opened or closed connection, a timer that is
-//!    due, or a command from the host itself.
-//! 4. After `start` and after each `handle`, it calls [`Protocol::check`], which asserts the invariants.
+//! 3. It calls [`Protocol::handle`] once for each [`Input`]: a message, an opened or closed
+//!    connection, a timer that is due, or a command from the host itself.
+//! 4. After `start` and after each `handle`, it calls [`Protocol::check`], which asserts the
+//!    invariants.
 //!
-//! [`Host`] takes care of steps 2 to 4. It also keeps the timers and counts messages. Its caller passes inputs to
-//! [`Host::step`], calls [`Host::fire`] whenever [`Host::next_deadline`] has passed, and carries out the effects.
+//! [`Host`] takes care of steps 2 to 4. It also keeps the timers and counts messages. Its caller
+//! passes inputs to [`Host::step`], calls [`Host::fire`] whenever [`Host::next_deadline`] has
+//! passed, and carries out the effects.
 //!
 //! # Effects
 //!
-//! `start` and `handle` return nothing. They write [`Effect`]s to a buffer ([`Out`]), and the host carries them out:
+//! `start` and `handle` return nothing. They write [`Effect`]s to a buffer ([`Out`]), and the host
+//! carries them out:
 //!
 //! | effect | what the host does |
 //! |---|---|
@@ -27,16 +31,16 @@
 //! | `Reject` | may disconnect the peer that sent invalid data |
 //! | `Set`, `Cancel` | nothing: [`Host`] keeps the timers and does not pass these on |
 //!
-//! **The order of effects is the durability rule.** The host must not carry out a `Send`, `Broadcast` or `Emit` before
-//! every earlier `Persist` is safely on disk. A protocol that must never break a promise therefore persists first and
-//! sends afterwards.
+//! **The order of effects is the durability rule.** The host must not carry out a `Send`,
+//! `Broadcast` or `Emit` before every earlier `Persist` is safely on disk. A protocol that must
+//! never break a promise therefore persists first and sends afterwards.
 //!
 //! The host writes the records of one step all or none, so a crash never separates them.
 //!
 //! # Example
 //!
-//! A protocol that sends a numbered ping to its neighbours every second, and a host for it. No number is used twice,
-//! not even after a crash.
+//! A protocol that sends a numbered ping to its neighbours every second, and a host for it. No
+//! number is used twice, not even after a crash.
 //!
 //! ```
 //! use std::collections::BTreeMap;
@@ -106,7 +110,9 @@
 //!         disk.remove(&key);
 //!     }
 //!     Effect::Send { to, message } => sent.push((to, wire::encode(&message))),
-//!     Effect::Broadcast { to, message } => sent.extend(to.into_iter().map(|peer| (peer, wire::encode(&message)))),
+//!     Effect::Broadcast { to, message } => {
+//!         sent.extend(to.into_iter().map(|peer| (peer, wire::encode(&message))));
+//!     }
 //!     Effect::Emit((peer, ping)) => println!("{peer:?} sent {ping:?}"),
 //!     Effect::Reject { peer, reason } => println!("{peer:?} broke a rule: {reason}"),
 //!     Effect::Set { .. } | Effect::Cancel(_) => unreachable!("`Host` keeps the timers"),
@@ -123,9 +129,9 @@
 //!
 //! # Protocols made of protocols
 //!
-//! A protocol may own other protocols, its children, and pass inputs on to them. [`Parent`] says how the parent wraps a
-//! child's messages, timers and records in its own types, and [`Out::adopt`] moves the child's effects to the parent's
-//! buffer.
+//! A protocol may own other protocols, its children, and pass inputs on to them. [`Parent`] says
+//! how the parent wraps a child's messages, timers and records in its own types, and [`Out::adopt`]
+//! moves the child's effects to the parent's buffer.
 
 #![no_std]
 

@@ -5,13 +5,16 @@ use core::mem::{self, ManuallyDrop};
 
 use crate::{Effect, Key, Parent, PeerId, Protocol, Reject, Time};
 
-/// Effects in the order in which the protocol produced them. A host can reuse one buffer for all steps.
+/// Effects in the order in which the protocol produced them. A host can reuse one buffer for all
+/// steps.
 ///
-/// Each effect is written field by field into its final slot. `Vec::push` would build the effect elsewhere and copy it.
-/// The copy would read with wide loads what narrow stores have just written. A processor cannot forward such stores to
-/// the loads, and waits until they have reached the cache.
+/// Each effect is written field by field into its final slot. `Vec::push` would build the effect
+/// elsewhere and copy it. The copy would read with wide loads what narrow stores have just written.
+/// A processor cannot forward such stores to the loads, and waits until they have reached the
+/// cache.
 pub struct Out<P: Protocol> {
-    /// The first `len` slots hold the effects. The others hold [`Self::PLACEHOLDER`] or discarded effects.
+    /// The first `len` slots hold the effects. The others hold [`Self::PLACEHOLDER`] or discarded
+    /// effects.
     slots: Vec<Effect<P>>,
     len: usize,
 }
@@ -71,7 +74,8 @@ impl<P: Protocol> Out<P> {
     /// Adds an effect.
     #[inline(always)]
     pub fn add(&mut self, effect: Effect<P>) {
-        // If `push` panics, the effect leaks. In exchange, the compiler need not keep a copy that a panic would drop.
+        // If `push` panics, the effect leaks. In exchange, the compiler need not keep a copy that a
+        // panic would drop.
         let effect = ManuallyDrop::new(effect);
         if self.len == self.slots.len() {
             self.slots.push(Self::PLACEHOLDER);
@@ -84,10 +88,13 @@ impl<P: Protocol> Out<P> {
 
     /// Moves the effects of a child protocol to this buffer, in order.
     ///
-    /// `on_event` receives each event of the child, together with this buffer. The effects that it adds here take the
-    /// event's place in the order.
-    pub fn adopt<C: Protocol>(&mut self, child: &mut Out<C>, mut on_event: impl FnMut(C::Event, &mut Self))
-    where
+    /// `on_event` receives each event of the child, together with this buffer. The effects that it
+    /// adds here take the event's place in the order.
+    pub fn adopt<C: Protocol>(
+        &mut self,
+        child: &mut Out<C>,
+        mut on_event: impl FnMut(C::Event, &mut Self),
+    ) where
         P: Parent<C>,
     {
         for effect in child.drain() {
@@ -96,7 +103,9 @@ impl<P: Protocol> Out<P> {
                 Effect::Cancel(timer) => self.cancel(P::timer(timer)),
                 Effect::Emit(event) => on_event(event, self),
                 Effect::Forget(key) => self.forget(parent_key::<P, C>(key)),
-                Effect::Persist { key, record } => self.persist(parent_key::<P, C>(key), P::record(record)),
+                Effect::Persist { key, record } => {
+                    self.persist(parent_key::<P, C>(key), P::record(record))
+                }
                 Effect::Reject { peer, reason } => self.reject(peer, reason),
                 Effect::Send { to, message } => self.send(to, P::message(message)),
                 Effect::Set { timer, at } => self.set(P::timer(timer), at),
@@ -104,8 +113,8 @@ impl<P: Protocol> Out<P> {
         }
     }
 
-    /// Removes all effects and returns them in order. Those that the caller does not take from the iterator are
-    /// discarded. The buffer keeps its memory.
+    /// Removes all effects and returns them in order. Those that the caller does not take from the
+    /// iterator are discarded. The buffer keeps its memory.
     pub fn drain(&mut self) -> impl Iterator<Item = Effect<P>> + '_ {
         let len = mem::take(&mut self.len);
         self.slots[..len].iter_mut().map(|slot| mem::replace(slot, Self::PLACEHOLDER))
@@ -116,7 +125,8 @@ impl<P: Protocol> Out<P> {
         self.slots[..self.len].iter()
     }
 
-    /// Reverses the order of the effects, so that [`take_last`](Self::take_last) returns the first one first.
+    /// Reverses the order of the effects, so that [`take_last`](Self::take_last) returns the first
+    /// one first.
     #[inline]
     pub fn reverse(&mut self) {
         self.slots[..self.len].reverse();
@@ -124,7 +134,8 @@ impl<P: Protocol> Out<P> {
 
     /// Removes and returns the last effect.
     ///
-    /// It does not return an `Option`, because an effect inside an `Option` would be moved in several parts.
+    /// It does not return an `Option`, because an effect inside an `Option` would be moved in
+    /// several parts.
     ///
     /// # Panics
     ///
@@ -164,9 +175,15 @@ impl<P: Protocol> Default for Out<P> {
 
 /// The key under which the parent stores a record of its child.
 fn parent_key<P: Parent<C>, C: Protocol>(key: Key) -> Key {
-    let keyspace = key.shelf.checked_add(P::KEYSPACE).expect("parent and child keyspaces add up to at most 255");
+    let keyspace = key
+        .shelf
+        .checked_add(P::KEYSPACE)
+        .expect("parent and child keyspaces add up to at most 255");
     let parent_key = Key::new(keyspace, key.name);
-    assert!(parent_key.is_cold() == key.is_cold(), "the parent's offset must not turn a hot keyspace into a cold one");
+    assert!(
+        parent_key.is_cold() == key.is_cold(),
+        "the parent's offset must not turn a hot keyspace into a cold one"
+    );
     parent_key
 }
 
@@ -227,9 +244,13 @@ mod tests {
     fn retain_keeps_the_order_and_new_effects_are_added_at_the_end() {
         for removed in [vec![], vec![0], vec![1, 2], vec![4], vec![0, 2, 4], vec![0, 1, 2, 3, 4]] {
             let mut out = out_with_events(&[0, 1, 2, 3, 4]);
-            out.retain(|effect| !matches!(effect, Effect::Emit(event) if removed.contains(&**event)));
+            out.retain(
+                |effect| !matches!(effect, Effect::Emit(event) if removed.contains(&**event)),
+            );
             out.emit(Rc::new(5));
-            let expected = (0..6).filter(|event| !removed.contains(event)).map(|event| format!("emit {event}"));
+            let expected = (0..6)
+                .filter(|event| !removed.contains(event))
+                .map(|event| format!("emit {event}"));
             assert_eq!(shown(out.drain()), expected.collect::<Vec<_>>(), "without {removed:?}");
             assert!(out.is_empty());
         }

@@ -1,16 +1,18 @@
-//! Memory prefetching: a protocol names the addresses that its next step will read, and the host has them fetched into
-//! the cache while it is still busy with earlier steps.
+//! Memory prefetching: a protocol names the addresses that its next step will read, and the host
+//! has them fetched into the cache while it is still busy with earlier steps.
 
-/// How much of the memory for a step is already in the cache, and may be read to find further addresses.
+/// How much of the memory for a step is already in the cache, and may be read to find further
+/// addresses.
 ///
-/// A host asks twice for each message: with `First`, and then with `Second` when the memory named at `First` is in the
-/// cache.
+/// A host asks twice for each message: with `First`, and then with `Second` when the memory named
+/// at `First` is in the cache.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PrefetchHint {
-    /// The message and the beginning of the protocol value are in the cache. The protocol names the memory that they
-    /// point to, or the rest of a large value.
+    /// The message and the beginning of the protocol value are in the cache. The protocol names the
+    /// memory that they point to, or the rest of a large value.
     First,
-    /// The memory named at `First` is in the cache, too. The protocol names the memory that it points to.
+    /// The memory named at `First` is in the cache, too. The protocol names the memory that it
+    /// points to.
     Second,
 }
 
@@ -18,7 +20,11 @@ pub enum PrefetchHint {
 pub fn cache_lines<T>(slice: &[T]) -> impl Iterator<Item = *const u8> {
     let start = slice.as_ptr().cast::<u8>();
     let offset = start.addr() % CACHE_LINE_BYTES;
-    let count = if size_of_val(slice) == 0 { 0 } else { (offset + size_of_val(slice)).div_ceil(CACHE_LINE_BYTES) };
+    let count = if size_of_val(slice) == 0 {
+        0
+    } else {
+        (offset + size_of_val(slice)).div_ceil(CACHE_LINE_BYTES)
+    };
     (0..count).map(move |index| start.wrapping_sub(offset).wrapping_add(index * CACHE_LINE_BYTES))
 }
 
@@ -41,7 +47,8 @@ mod tests {
             let mut expected: Vec<usize> =
                 slice.iter().map(|byte| (&raw const *byte).addr() / CACHE_LINE_BYTES).collect();
             expected.dedup();
-            let lines: Vec<usize> = cache_lines(slice).map(|line| line.addr() / CACHE_LINE_BYTES).collect();
+            let lines: Vec<usize> =
+                cache_lines(slice).map(|line| line.addr() / CACHE_LINE_BYTES).collect();
             assert_eq!(lines, expected, "{begin}..{end}");
         }
     }

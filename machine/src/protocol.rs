@@ -1,5 +1,5 @@
-//! The [`Protocol`] trait, its inputs and effects, and the composition of protocols. The crate's documentation
-//! describes the calling order.
+//! The [`Protocol`] trait, its inputs and effects, and the composition of protocols. The crate's
+//! documentation describes the calling order.
 
 use alloc::vec::Vec;
 use core::fmt::{self, Debug};
@@ -8,8 +8,8 @@ use crate::{Key, Out, PrefetchHint, Reject, Time, Wire};
 
 /// The host's handle for a remote peer, connected or not.
 ///
-/// A handle works like an address and is valid on one host only. It is not an identity: public keys and validator ids
-/// are separate data, and one identity may appear under two handles.
+/// A handle works like an address and is valid on one host only. It is not an identity: public keys
+/// and validator ids are separate data, and one identity may appear under two handles.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PeerId(pub u32);
 
@@ -21,8 +21,9 @@ impl Debug for PeerId {
 
 /// A state machine without I/O: it turns inputs into effects.
 ///
-/// The host calls [`restore`](Self::restore), then [`start`](Self::start), then [`handle`](Self::handle) for each
-/// input. Time and randomness are arguments, so that the same calls always have the same effects.
+/// The host calls [`restore`](Self::restore), then [`start`](Self::start), then
+/// [`handle`](Self::handle) for each input. Time and randomness are arguments, so that the same
+/// calls always have the same effects.
 pub trait Protocol: Sized {
     /// The configuration, already validated. It includes the peer's identity and its random stream.
     type Params;
@@ -37,28 +38,39 @@ pub trait Protocol: Sized {
     /// Data that must survive a crash. It is stored under a [`Key`].
     type Record: Wire;
 
-    /// Creates the protocol from the records on disk, which come in key order. An empty disk gives a new peer.
+    /// Creates the protocol from the records on disk, which come in key order. An empty disk gives
+    /// a new peer.
     ///
-    /// Records in cold keyspaces ([`Key::COLD`]) are left out. The protocol asks for them one at a time, by an event.
+    /// Records in cold keyspaces ([`Key::COLD`]) are left out. The protocol asks for them one at a
+    /// time, by an event.
     fn restore(params: Self::Params, disk: impl Iterator<Item = (Key, Self::Record)>) -> Self;
 
     /// Writes the first effects to `out`. Called once, before any input.
     fn start(&mut self, now: Time, out: &mut Out<Self>);
 
-    /// Handles one input and writes the effects to `out`. `now` never decreases from one call to the next.
+    /// Handles one input and writes the effects to `out`. `now` never decreases from one call to
+    /// the next.
     ///
-    /// This method must not panic, whatever the input is. [`Effect::Reject`] reports a remote peer's mistake, and an
-    /// event reports a wrong command. Only a bug in the protocol itself may fail an `assert!`.
+    /// This method must not panic, whatever the input is. [`Effect::Reject`] reports a remote
+    /// peer's mistake, and an event reports a wrong command. Only a bug in the protocol itself may
+    /// fail an `assert!`.
     fn handle(&mut self, now: Time, input: Input<Self>, out: &mut Out<Self>);
 
-    /// Asserts the protocol's invariants. [`Host`](crate::Host) calls it after every step, so it must be cheap.
+    /// Asserts the protocol's invariants. [`Host`](crate::Host) calls it after every step, so it
+    /// must be cheap.
     fn check(&self) {}
 
     /// Passes to `prefetch` the addresses that [`handle`](Self::handle) will read for `message`.
     ///
-    /// A host that knows which message comes next may call this method to have memory fetched into the cache. The call
-    /// is optional, and the message may still be lost or go to another peer. This method must not panic.
-    fn prefetch(&self, message: &Self::Message, hint: PrefetchHint, prefetch: impl FnMut(*const u8)) {
+    /// A host that knows which message comes next may call this method to have memory fetched into
+    /// the cache. The call is optional, and the message may still be lost or go to another peer.
+    /// This method must not panic.
+    fn prefetch(
+        &self,
+        message: &Self::Message,
+        hint: PrefetchHint,
+        prefetch: impl FnMut(*const u8),
+    ) {
         #[expect(deprecated, reason = "implementations of the old method still take effect")]
         self.foresee(message, hint, prefetch);
     }
@@ -89,7 +101,8 @@ pub enum Input<P: Protocol> {
 
 /// An effect of a protocol, for the host to carry out.
 ///
-/// The host must not carry out a `Send`, `Broadcast` or `Emit` before every earlier `Persist` is safely on disk.
+/// The host must not carry out a `Send`, `Broadcast` or `Emit` before every earlier `Persist` is
+/// safely on disk.
 pub enum Effect<P: Protocol> {
     /// Send one message to several peers. [`Counters`](crate::Counters) count it once per receiver.
     Broadcast {
@@ -111,7 +124,8 @@ pub enum Effect<P: Protocol> {
         /// The record.
         record: P::Record,
     },
-    /// A peer broke a rule of the protocol. The host counts the mistake and may close the connection.
+    /// A peer broke a rule of the protocol. The host counts the mistake and may close the
+    /// connection.
     Reject {
         /// The peer at fault.
         peer: PeerId,
@@ -134,12 +148,13 @@ pub enum Effect<P: Protocol> {
     },
 }
 
-/// A protocol that owns another protocol, its child. [`Out::adopt`] uses it to wrap the child's effects.
+/// A protocol that owns another protocol, its child. [`Out::adopt`] uses it to wrap the child's
+/// effects.
 ///
 /// Implementations define [`KEYSPACE`](Self::KEYSPACE) and the three functions.
 pub trait Parent<C: Protocol>: Protocol {
-    /// The offset that is added to the keyspace of each of the child's keys. Children with different ranges of
-    /// keyspaces never write the same key.
+    /// The offset that is added to the keyspace of each of the child's keys. Children with
+    /// different ranges of keyspaces never write the same key.
     #[expect(deprecated, reason = "implementations that define the old constant still work")]
     const KEYSPACE: u8 = Self::SHELF;
 

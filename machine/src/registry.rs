@@ -6,8 +6,9 @@ use core::any::TypeId;
 use once_cell::race::OnceBox;
 use sha2::{Digest, Sha256};
 
-/// A global table of added protocols, by name. It is global because a name turns up deep inside the files and messages that
-/// serde reads. It only grows, and a program fills it before it does anything else.
+/// A global table of added protocols, by name. It is global because a name turns up deep inside the
+/// files and messages that serde reads. It only grows, and a program fills it before it does
+/// anything else.
 pub struct Registry<T>([OnceBox<Entry<T>>; ENTRIES_MAX]);
 
 struct Entry<T> {
@@ -19,7 +20,8 @@ struct Entry<T> {
 
 const ENTRIES_MAX: usize = 32;
 
-/// Stands for the name of an added protocol in its messages. With it, metrics and traces know a message's kind.
+/// Stands for the name of an added protocol in its messages. With it, metrics and traces know a
+/// message's kind.
 pub type Tag = [u8; 2];
 
 /// The tag of a name.
@@ -34,14 +36,22 @@ impl<T> Registry<T> {
         Self([const { OnceBox::new() }; ENTRIES_MAX])
     }
 
-    /// Adds the protocol `P` with the value that `make` returns, unless it has been added. Returns its value.
+    /// Adds the protocol `P` with the value that `make` returns, unless it has been added. Returns
+    /// its value.
     ///
     /// # Panics
     ///
-    /// If the name has other characters than lower-case letters, digits and `-`, if it is among `built_in` or another
-    /// protocol has it, or if the table has 32 protocols.
-    pub fn add<P: 'static>(&self, name: &'static str, built_in: &[&str], make: impl Fn() -> T) -> &T {
-        let is_plain = name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-');
+    /// If the name has other characters than lower-case letters, digits and `-`, if it is among
+    /// `built_in` or another protocol has it, or if the table has 32 protocols.
+    pub fn add<P: 'static>(
+        &self,
+        name: &'static str,
+        built_in: &[&str],
+        make: impl Fn() -> T,
+    ) -> &T {
+        let is_plain = name
+            .bytes()
+            .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-');
         assert!(
             is_plain && !name.is_empty(),
             "the name of a protocol has lower-case letters, digits and -, not `{name}`"
@@ -53,7 +63,11 @@ impl<T> Registry<T> {
             if entry.type_id == type_id {
                 return &entry.value;
             }
-            assert!(entry.tag != tag, "the protocols `{}` and `{name}` need other names", entry.name);
+            assert!(
+                entry.tag != tag,
+                "the protocols `{}` and `{name}` need other names",
+                entry.name
+            );
         }
         panic!("a program can add at most {ENTRIES_MAX} protocols of a kind");
     }
@@ -93,10 +107,16 @@ mod tests {
     #[test]
     fn a_protocol_is_added_once_and_found_by_name_and_tag() {
         let table = Registry::new();
-        assert_eq!([table.add::<u8>("one", &[], || 1), table.add::<u16>("two", &[], || 2)], [&1, &2]);
+        assert_eq!(
+            [table.add::<u8>("one", &[], || 1), table.add::<u16>("two", &[], || 2)],
+            [&1, &2]
+        );
         assert_eq!(table.add::<u8>("one", &[], || 3), &1);
         assert_eq!(table.iter().collect::<Vec<_>>(), [&1, &2]);
-        assert_eq!([table.named("two"), table.tagged(tag_of("one")), table.named("three")], [Some(&2), Some(&1), None]);
+        assert_eq!(
+            [table.named("two"), table.tagged(tag_of("one")), table.named("three")],
+            [Some(&2), Some(&1), None]
+        );
     }
 
     #[test]

@@ -2,11 +2,11 @@
 
 use core::fmt;
 
-/// A mistake of a remote peer. Hosts count mistakes, and metrics show each count under the mistake's
-/// [`name`](Reject::name).
+/// A mistake of a remote peer. Hosts count mistakes, and metrics show each count under the
+/// mistake's [`name`](Reject::name).
 ///
-/// `Block…` variants are about a block or its header, `Tx…` about a transaction, `Vote…` about Byzantine agreement, and
-/// `Node…`, `Query…` and `Value…` about overlays.
+/// `Block…` variants are about a block or its header, `Tx…` about a transaction, `Vote…` about
+/// Byzantine agreement, and `Node…`, `Query…` and `Value…` about overlays.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Reject {
     /// The coinbase is invalid. If it only pays too much, the reason is `BlockSubsidy`.
@@ -35,16 +35,18 @@ pub enum Reject {
     BlockTarget,
     /// The timestamp is too far in the future.
     BlockTimeFuture,
-    /// The timestamp is too early: not later than the median of the preceding blocks with proof of work, or not later
-    /// than the parent's with another engine.
+    /// The timestamp is too early: not later than the median of the preceding blocks with proof of
+    /// work, or not later than the parent's with another engine.
     BlockTimePast,
     /// A transaction is invalid in this block.
     BlockTransaction,
     /// Content that does not match the requested hash.
     ContentHash,
-    /// Bytes that are not the canonical encoding of a message, or a list of headers that does not form a chain.
+    /// Bytes that are not the canonical encoding of a message, or a list of headers that does not
+    /// form a chain.
     Malformed,
-    /// An overlay message names another node where it must name its sender, or gives this peer's id to another node.
+    /// An overlay message names another node where it must name its sender, or gives this peer's id
+    /// to another node.
     NodeForeign,
     /// An overlay message names a node whose id cannot be at that position on the ring.
     NodePlace,
@@ -54,8 +56,8 @@ pub enum Reject {
     QueryHops,
     /// A list in a query or an answer is too long, out of order, or has duplicates.
     QueryList,
-    /// More requests, announcements or list items than one peer may send, or a transaction that depends on too many
-    /// unconfirmed ones.
+    /// More requests, announcements or list items than one peer may send, or a transaction that
+    /// depends on too many unconfirmed ones.
     TooMany,
     /// The sum of the amounts overflows.
     TxAmountOverflow,
@@ -87,7 +89,8 @@ pub enum Reject {
     TxTwice,
     /// An answer without a request, or a message that this peer does not serve.
     Unsolicited,
-    /// A stored value, or an answer that contains values, has the wrong form, for example the wrong length.
+    /// A stored value, or an answer that contains values, has the wrong form, for example the wrong
+    /// length.
     ValueForm,
     /// A certificate does not prove its claim.
     VoteCertificate,
@@ -95,7 +98,8 @@ pub enum Reject {
     VoteChange,
     /// A new view that does not follow from the view changes that it includes.
     VoteNewView,
-    /// A backup sent what only the primary may send, or the primary sent what only backups may send.
+    /// A backup sent what only the primary may send, or the primary sent what only backups may
+    /// send.
     VotePrimary,
     /// A proposal is invalid, or does not match the pre-prepare or certificate that names it.
     VoteProposal,
@@ -108,8 +112,9 @@ pub enum Reject {
 impl Reject {
     /// Whether only a faulty or malicious peer causes this.
     ///
-    /// The other mistakes also happen between honest peers, for example when a payment arrives after a block that
-    /// confirms a conflicting payment, or when a sender's clock is slightly fast.
+    /// The other mistakes also happen between honest peers, for example when a payment arrives
+    /// after a block that confirms a conflicting payment, or when a sender's clock is slightly
+    /// fast.
     pub const fn is_fault(self) -> bool {
         !matches!(
             self,

@@ -7,8 +7,8 @@ use rand_core::{Rng as _, SeedableRng};
 
 /// A ChaCha8 random number generator.
 ///
-/// Its numbers depend only on the three arguments of [`Rng::new`], and are the same in every process and on every
-/// machine.
+/// Its numbers depend only on the three arguments of [`Rng::new`], and are the same in every
+/// process and on every machine.
 #[derive(Clone, Debug)]
 pub struct Rng(ChaCha8Rng);
 
@@ -46,7 +46,8 @@ impl CompactRng {
 impl Rng {
     /// The compact form, which continues at the same position.
     pub fn to_compact(&self) -> CompactRng {
-        let words = u64::try_from(self.0.get_word_pos()).expect("fewer than 2^64 words are ever drawn");
+        let words =
+            u64::try_from(self.0.get_word_pos()).expect("fewer than 2^64 words are ever drawn");
         CompactRng { seed: self.0.get_seed(), words }
     }
 
@@ -78,7 +79,8 @@ impl Rng {
     #[inline]
     pub fn below(&mut self, bound: u64) -> u64 {
         assert!(bound > 0, "`bound` must be above 0");
-        // Lemire 2019, "Fast random integer generation in an interval": multiplication with rejection, without bias.
+        // Lemire 2019, "Fast random integer generation in an interval": multiplication with
+        // rejection, without bias.
         let threshold = bound.wrapping_neg() % bound;
         loop {
             let product = u128::from(self.next_u64()) * u128::from(bound);
@@ -124,10 +126,14 @@ mod tests {
     fn a_compact_generator_continues_where_the_full_one_would() {
         let mut full = Rng::new(1, 2, "compact");
         let mut compact = full.to_compact();
-        // A ChaCha block has 8 numbers, and the generator's buffer has 32. Some of these counts end at such a boundary.
+        // A ChaCha block has 8 numbers, and the generator's buffer has 32. Some of these counts end
+        // at such a boundary.
         for count in [8, 24, 32, 1, 2, 3, 7, 40, 1, 100] {
             let expected: Vec<u64> = (0..count).map(|_| full.next_u64()).collect();
-            assert_eq!(compact.draw(|rng| (0..count).map(|_| rng.next_u64()).collect::<Vec<u64>>()), expected);
+            assert_eq!(
+                compact.draw(|rng| (0..count).map(|_| rng.next_u64()).collect::<Vec<u64>>()),
+                expected
+            );
         }
         assert_eq!(full.to_compact().draw(Rng::next_u64), full.next_u64());
     }

@@ -1,7 +1,7 @@
 //! Decodes the text files that people write.
 //!
-//! Editors, spreadsheets and shells save the same text in different forms. [`decode`] reads the forms that are certain,
-//! and names the encoding of other files.
+//! Editors, spreadsheets and shells save the same text in different forms. [`decode`] reads the
+//! forms that are certain, and names the encoding of other files.
 
 use alloc::string::String;
 
@@ -19,8 +19,8 @@ pub struct TextError {
 
 /// Decodes UTF-8, and UTF-16 that begins with a byte-order mark.
 ///
-/// Byte-order marks at the beginning of the text and of lines, where joined files have them, are removed. A carriage
-/// return without a line feed, the line end of old Macs, becomes a line feed.
+/// Byte-order marks at the beginning of the text and of lines, where joined files have them, are
+/// removed. A carriage return without a line feed, the line end of old Macs, becomes a line feed.
 pub fn decode(bytes: &[u8]) -> Result<String, TextError> {
     match bytes {
         [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => Err(at_start(UTF_32)),
@@ -59,8 +59,8 @@ fn decode_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, TextEr
     Ok(clean(chars().flatten(), 3 * units.len()))
 }
 
-/// Removes byte-order marks and converts line ends. The text can be a secret: with the right capacity it is written to
-/// one place in memory.
+/// Removes byte-order marks and converts line ends. The text can be a secret: with the right
+/// capacity it is written to one place in memory.
 fn clean(chars: impl Iterator<Item = char>, capacity: usize) -> String {
     let mut text = String::with_capacity(capacity);
     let mut chars = chars.peekable();
@@ -74,9 +74,11 @@ fn clean(chars: impl Iterator<Item = char>, capacity: usize) -> String {
     text
 }
 
-/// Whether most of the units are Latin characters of UTF-16: one of their two bytes, always the same, is zero.
+/// Whether most of the units are Latin characters of UTF-16: one of their two bytes, always the
+/// same, is zero.
 fn is_unmarked_utf16(bytes: &[u8]) -> bool {
-    let zeros = |first: usize| bytes.iter().skip(first).step_by(2).filter(|&&byte| byte == 0).count();
+    let zeros =
+        |first: usize| bytes.iter().skip(first).step_by(2).filter(|&&byte| byte == 0).count();
     let (even, odd) = (zeros(0), zeros(1));
     even.min(odd) == 0 && 4 * even.max(odd) > bytes.len()
 }
@@ -120,13 +122,19 @@ mod tests {
             assert_eq!(decode(&form).as_deref(), Ok(text), "{form:x?}");
         }
         assert_eq!(decode(b"").as_deref(), Ok(""));
-        assert_eq!(decode(b"0 1\r\n1 2\r\n").as_deref(), Ok("0 1\r\n1 2\r\n"), "parsers read these line ends");
+        assert_eq!(
+            decode(b"0 1\r\n1 2\r\n").as_deref(),
+            Ok("0 1\r\n1 2\r\n"),
+            "parsers read these line ends"
+        );
     }
 
     #[test]
     fn other_files_are_refused_with_their_encoding_and_position() {
         let text = "name = \"x\"\n";
-        let utf32 = |mark: [u8; 4]| mark.into_iter().chain(text.bytes().flat_map(|byte| [byte, 0, 0, 0])).collect();
+        let utf32 = |mark: [u8; 4]| {
+            mark.into_iter().chain(text.bytes().flat_map(|byte| [byte, 0, 0, 0])).collect()
+        };
         let cases: [(Vec<u8>, usize, usize, &str); 9] = [
             (b"peers = 4\r\nabout = \"\xfcber\"".into(), 2, 10, ONE_BYTE),
             (b"\xef\xbb\xbf# \xc3\xbc \xfc".into(), 1, 5, ONE_BYTE),

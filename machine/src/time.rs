@@ -9,7 +9,9 @@ use serde::{Deserialize, Serialize};
 /// A point in time, in nanoseconds since the start of the chain (its genesis time).
 ///
 /// The scale is the same on every peer and after a restart. In a simulation it is virtual time.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 #[serde(transparent)]
 pub struct Time(pub u64);
 

@@ -1,8 +1,9 @@
 //! The binary encoding of messages and records: serde and bincode 2, with stricter decoding.
 //!
-//! [`decode`] limits the number of bytes, requires that all of them are used, and accepts only the canonical encoding,
-//! so that each value has exactly one valid encoding. Types must not contain lists of zero-sized elements, which would
-//! let a short message keep the decoder busy for ever, nor recursion, which could overflow the stack.
+//! [`decode`] limits the number of bytes, requires that all of them are used, and accepts only the
+//! canonical encoding, so that each value has exactly one valid encoding. Types must not contain
+//! lists of zero-sized elements, which would let a short message keep the decoder busy for ever,
+//! nor recursion, which could overflow the stack.
 
 use alloc::vec::Vec;
 use core::fmt::Debug;
@@ -13,7 +14,8 @@ use bincode::error::EncodeError;
 use serde::Serialize;
 use serde::de::{self, DeserializeOwned, Deserializer, Visitor};
 
-/// The decoder's limit for all types: 32 MiB. The limit of a single type, [`Wire::BYTES_MAX`], is usually far lower.
+/// The decoder's limit for all types: 32 MiB. The limit of a single type, [`Wire::BYTES_MAX`], is
+/// usually far lower.
 pub const BYTES_MAX: usize = 1 << 25;
 
 const CONFIG: Configuration<LittleEndian, Varint, Limit<BYTES_MAX>> =
@@ -89,12 +91,13 @@ pub fn decode<T: Wire>(bytes: &[u8]) -> Result<T, WireError> {
 
 /// Like [`decode`], for a type without a limit of its own. The caller limits the bytes.
 pub fn decode_value<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<T, WireError> {
-    let (value, read) =
-        bincode::serde::borrow_decode_from_slice::<T, _>(bytes, CONFIG).map_err(|_| WireError::Malformed)?;
+    let (value, read) = bincode::serde::borrow_decode_from_slice::<T, _>(bytes, CONFIG)
+        .map_err(|_| WireError::Malformed)?;
     if read != bytes.len() {
         return Err(WireError::Malformed);
     }
-    bincode::serde::encode_into_writer(&value, Compare(bytes), CONFIG).map_err(|_| WireError::Malformed)?;
+    bincode::serde::encode_into_writer(&value, Compare(bytes), CONFIG)
+        .map_err(|_| WireError::Malformed)?;
     Ok(value)
 }
 
@@ -142,8 +145,8 @@ impl Writer for Append<'_> {
     }
 }
 
-/// A writer that fails if the written bytes differ from the expected ones. It lets [`decode`] check for the canonical
-/// encoding without an allocation.
+/// A writer that fails if the written bytes differ from the expected ones. It lets [`decode`] check
+/// for the canonical encoding without an allocation.
 struct Compare<'a>(&'a [u8]);
 
 impl Writer for Compare<'_> {

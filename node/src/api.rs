@@ -1,8 +1,8 @@
 //! The HTTP API: REST and JSON over axum, server-sent events, metrics and an OpenAPI document.
 //!
-//! Handlers parse a request, query the engine thread and convert the result to JSON. Long work, such as
-//! iterating over all coins or reading blocks, runs on other threads, which read clones of the engine's state and
-//! the disk. [`Access`] decides who may use the API.
+//! Handlers parse a request, query the engine thread and convert the result to JSON. Long work,
+//! such as iterating over all coins or reading blocks, runs on other threads, which read clones of
+//! the engine's state and the disk. [`Access`] decides who may use the API.
 
 mod access;
 mod balance;
@@ -57,12 +57,14 @@ struct Api {
     history: Arc<OnceLock<History>>,
     /// Permits for concurrent reads.
     readers: Arc<Semaphore>,
-    /// Permits for scans. There are fewer of them than of `readers`, so that scans never block all short reads.
+    /// Permits for scans. There are fewer of them than of `readers`, so that scans never block all
+    /// short reads.
     scanners: Arc<Semaphore>,
 }
 
 impl Api {
-    /// Runs long `work`, whose time grows with the number of coins or blocks, on a thread where it may block.
+    /// Runs long `work`, whose time grows with the number of coins or blocks, on a thread where it
+    /// may block.
     async fn scan<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
@@ -92,7 +94,9 @@ fn router(handle: NodeHandle, registry: Registry, stop: watch::Receiver<bool>) -
         readers: Arc::new(Semaphore::new(READERS_MAX)),
         scanners: Arc::new(Semaphore::new(READERS_MAX / 2)),
     };
-    let routes = routes().into_iter().fold(Router::new(), |router, (path, methods)| router.route(path, methods));
+    let routes = routes()
+        .into_iter()
+        .fold(Router::new(), |router, (path, methods)| router.route(path, methods));
     routes
         .fallback(error::not_found)
         .method_not_allowed_fallback(error::method_not_allowed)
@@ -114,7 +118,12 @@ fn routes() -> Vec<(&'static str, MethodRouter<Api>)> {
         ("/v1/fetch", post(discovery::fetch)),
         ("/v1/find", post(discovery::find)),
         ("/v1/ids/{beginning}", get(ids::ids)),
-        ("/v1/items", get(discovery::items).post(discovery::add_item).layer(DefaultBodyLimit::max(ITEM_BYTES_MAX))),
+        (
+            "/v1/items",
+            get(discovery::items)
+                .post(discovery::add_item)
+                .layer(DefaultBodyLimit::max(ITEM_BYTES_MAX)),
+        ),
         ("/v1/items/{hash}", get(discovery::item).delete(discovery::remove_item)),
         ("/v1/lookup", post(discovery::lookup)),
         ("/v1/faults", get(faults::faults).put(faults::set_faults)),
@@ -125,7 +134,10 @@ fn routes() -> Vec<(&'static str, MethodRouter<Api>)> {
         ("/v1/status", get(node::status)),
         ("/v1/time", get(play::time).put(play::set_time)),
         ("/v1/transactions", post(transactions::submit)),
-        ("/v1/transactions/batch", post(transactions::submit_batch).layer(DefaultBodyLimit::max(BATCH_BYTES_MAX))),
+        (
+            "/v1/transactions/batch",
+            post(transactions::submit_batch).layer(DefaultBodyLimit::max(BATCH_BYTES_MAX)),
+        ),
         ("/v1/transactions/check", post(transactions::check)),
         ("/v1/transactions/{id}", get(transactions::transaction)),
         ("/v1/transactions/{id}/raw", get(transactions::raw)),
@@ -133,15 +145,18 @@ fn routes() -> Vec<(&'static str, MethodRouter<Api>)> {
     ]
 }
 
-/// The longest body of a request: the largest payment in hexadecimal, with room for the JSON around it.
+/// The longest body of a request: the largest payment in hexadecimal, with room for the JSON around
+/// it.
 const BODY_BYTES_MAX: usize = 2 * synod_ledger::TX_BYTES_MAX + 4_096;
 
-/// The longest body of a batch: room for the 1,000 payments that it may have, of about 4 kB each, in hexadecimal.
+/// The longest body of a batch: room for the 1,000 payments that it may have, of about 4 kB each,
+/// in hexadecimal.
 const BATCH_BYTES_MAX: usize = 8 << 20;
 
-/// The longest body of an item. It leaves room for items that are slightly too long, because the content protocol
-/// refuses them with a clearer message.
+/// The longest body of an item. It leaves room for items that are slightly too long, because the
+/// content protocol refuses them with a clearer message.
 const ITEM_BYTES_MAX: usize = synod_dht::content::CONTENT_BYTES_MAX as usize + 1_024;
 
-/// The maximum number of concurrent reads, half of which may be scans. More would slow the engine down.
+/// The maximum number of concurrent reads, half of which may be scans. More would slow the engine
+/// down.
 const READERS_MAX: usize = 4;

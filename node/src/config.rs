@@ -1,7 +1,8 @@
-//! A node's configuration file, the chain's genesis file, and the file that a running node writes for other programs.
+//! A node's configuration file, the chain's genesis file, and the file that a running node writes
+//! for other programs.
 //!
-//! Configuration and genesis are TOML, and errors name the line. Relative paths in a configuration are
-//! relative to its folder, so that a network's folder can be moved.
+//! Configuration and genesis are TOML, and errors name the line. Relative paths in a configuration
+//! are relative to its folder, so that a network's folder can be moved.
 
 mod hash_rate;
 mod overlays;
@@ -30,7 +31,8 @@ pub const GRINDER: &str = "grinder";
 /// The adversary that mints on every branch of a proof-of-stake chain.
 pub const MULTI_MINTER: &str = "multi-minter";
 
-/// The adversary that stays in the overlays' tables, but loses records and queries, and forges what it passes on.
+/// The adversary that stays in the overlays' tables, but loses records and queries, and forges what
+/// it passes on.
 pub const SABOTEUR: &str = "saboteur";
 
 /// The adversary that withholds its blocks on a proof-of-work chain.
@@ -59,8 +61,8 @@ pub struct Config {
     /// The address of its HTTP API; port 0 takes a free port.
     #[serde(default = "api")]
     pub api: SocketAddr,
-    /// Whether the API may inject faults. Off by default, because every client could cut the node off; `synod
-    /// up` switches it on.
+    /// Whether the API may inject faults. Off by default, because every client could cut the node
+    /// off; `synod up` switches it on.
     #[serde(default)]
     pub faults: bool,
     /// The miner's settings; without them the node does not mine.
@@ -70,10 +72,12 @@ pub struct Config {
     /// [`MULTI_MINTER`], [`SABOTEUR`] or [`SELFISH_MINER`]. Honest by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub adversary: Option<String>,
-    /// Whether it is a light peer, which stores headers only and fetches blocks and payments from others.
+    /// Whether it is a light peer, which stores headers only and fetches blocks and payments from
+    /// others.
     #[serde(default)]
     pub light: bool,
-    /// Whether it deletes old blocks, which no reorganisation can reach. Their headers and the coins stay.
+    /// Whether it deletes old blocks, which no reorganisation can reach. Their headers and the
+    /// coins stay.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub prune: bool,
     /// When the node makes blocks on a chain to play with.
@@ -146,11 +150,12 @@ impl GossipKind {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct NetworkConfig {
-    /// Names and addresses at which programs may reach the HTTP API, beside those of loopback. Other names are refused,
-    /// so that no web page can reach the API by a name of its own.
+    /// Names and addresses at which programs may reach the HTTP API, beside those of loopback.
+    /// Other names are refused, so that no web page can reach the API by a name of its own.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub api_hosts: Vec<String>,
-    /// The web pages that may read from the HTTP API, by their origins. Their commands need the token.
+    /// The web pages that may read from the HTTP API, by their origins. Their commands need the
+    /// token.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub api_origins: Vec<String>,
     /// The node searches for more neighbours while it has fewer than this.
@@ -173,15 +178,19 @@ pub struct NetworkConfig {
 impl Default for NetworkConfig {
     fn default() -> Self {
         Self {
-            api_hosts: Vec::new(),   // The API is for programs on this machine.
-            api_origins: Vec::new(), // As browsers do: a server allows a page, or the page reads nothing.
-            neighbours_min: 4,       // D_low of gossipsub's mesh (libp2p/specs, gossipsub-v1.0, "parameters").
+            api_hosts: Vec::new(), // The API is for programs on this machine.
+            // As browsers do: a server allows a page, or the page reads nothing.
+            api_origins: Vec::new(),
+            // D_low of gossipsub's mesh (libp2p/specs, gossipsub-v1.0, "parameters").
+            neighbours_min: 4,
             neighbours_max: None,
-            connections_max: 64, // About half of Bitcoin Core's 125; 25 nodes on one machine need few file descriptors.
-            discover: true,      // A node that knows one address finds the whole network.
+            // About half of Bitcoin Core's 125; 25 nodes on one machine need few file descriptors.
+            connections_max: 64,
+            discover: true, // A node that knows one address finds the whole network.
             gossip: GossipKind::Gossipsub, // Spoken by libp2p programs in other languages.
-            gossip_signed: true, // libp2p's default, StrictSign; other clients drop unsigned messages.
-            kad_public: true,    // Lets other libp2p clients query the DHT.
+            // libp2p's default, StrictSign; other clients drop unsigned messages.
+            gossip_signed: true,
+            kad_public: true, // Lets other libp2p clients query the DHT.
         }
     }
 }

@@ -1,9 +1,9 @@
 //! The engine: the thread that owns the peer and drives it.
 //!
-//! The engine takes all waiting inputs as one batch and steps the peer with each. The records that the steps
-//! write go to the disk thread in one transaction. Once it is durable, the other effects of the batch are
-//! carried out in order. So nothing is sent, forwarded or acknowledged before earlier records are on disk,
-//! and one sync of the disk serves many steps.
+//! The engine takes all waiting inputs as one batch and steps the peer with each. The records that
+//! the steps write go to the disk thread in one transaction. Once it is durable, the other effects
+//! of the batch are carried out in order. So nothing is sent, forwarded or acknowledged before
+//! earlier records are on disk, and one sync of the disk serves many steps.
 
 mod archive;
 mod clock;
@@ -58,21 +58,23 @@ use crate::miner::{Found, Miner};
 use crate::net::{self, MessageId, NetCommand, NetEvent, Network, PeerId};
 use crate::store::{Store, StoreError};
 
-/// The maximum number of inputs in one batch. Without a bound, effects could wait for ever behind new input.
+/// The maximum number of inputs in one batch. Without a bound, effects could wait for ever behind
+/// new input.
 const BATCH_MAX: usize = 512;
-/// The maximum number of effects that wait for the disk, and of inputs that wait for coins on disk. While so many wait, the
-/// engine takes neither network events nor API requests.
+/// The maximum number of effects that wait for the disk, and of inputs that wait for coins on disk.
+/// While so many wait, the engine takes neither network events nor API requests.
 const EFFECTS_MAX: usize = 8_192;
-/// The number of faults after which a peer is disconnected. A fault is a message that no honest peer sends, see
-/// [`Reject::is_fault`].
+/// The number of faults after which a peer is disconnected. A fault is a message that no honest
+/// peer sends, see [`Reject::is_fault`].
 const FAULTS_MAX: u32 = 10;
-/// The number of faults of one connection that are logged as warnings. More could fill the disk with log lines.
+/// The number of faults of one connection that are logged as warnings. More could fill the disk
+/// with log lines.
 const FAULTS_LOGGED_MAX: u32 = 3;
 /// The maximum number of refused peers that the status lists.
 const REFUSED_MAX: usize = 64;
 
-/// The longest sleep. The engine wakes up to notice that the machine's clock was set forth, or that the machine has
-/// slept. Once a minute costs nothing.
+/// The longest sleep. The engine wakes up to notice that the machine's clock was set forth, or that
+/// the machine has slept. Once a minute costs nothing.
 const SLEEP_MAX: Duration = Duration::from_secs(60);
 
 /// Everything that the engine needs to start.
@@ -130,8 +132,8 @@ pub enum EngineError {
     Store(#[from] StoreError),
 }
 
-/// An input of the engine. `Download` stands for the next waiting block, `Durable` returns a batch from the disk thread,
-/// and `FollowUp` is a command that resulted from a released effect.
+/// An input of the engine. `Download` stands for the next waiting block, `Durable` returns a batch
+/// from the disk thread, and `FollowUp` is a command that resulted from a released effect.
 enum EngineInput {
     Download,
     Durable(Result<Batch, StoreError>),
@@ -171,7 +173,8 @@ struct Engine {
     early_reads: EarlyReads,
     /// Commands that resulted from released effects.
     follow_up: VecDeque<Command>,
-    /// Gossip messages that wait for the replica's verdict, each with the peer that forwarded it to this node.
+    /// Gossip messages that wait for the replica's verdict, each with the peer that forwarded it to
+    /// this node.
     gossip: BTreeMap<GossipId, (MessageId, PeerId)>,
     submissions: Submissions,
     /// Requests that the overlays have not answered yet, by query.
@@ -211,20 +214,30 @@ impl Engine {
     fn start(mut parts: EngineParts) -> Result<Self, EngineError> {
         let mut clock = Clock::start(parts.genesis_unix_ms);
         let mut failure = None;
-        let records =
-            parts.store.hot::<Record>()?.map_while(|record| record.map_err(|error| failure = Some(error)).ok());
+        let records = parts
+            .store
+            .hot::<Record>()?
+            .map_while(|record| record.map_err(|error| failure = Some(error)).ok());
         let mut peer_table = PeerTable::new(parts.network.local(), parts.network.listen());
-        parts.params.discovery = overlays::params(&parts.overlays, &mut peer_table, parts.seed, parts.is_first);
+        parts.params.discovery =
+            overlays::params(&parts.overlays, &mut peer_table, parts.seed, parts.is_first);
         let peer = Peer::restore(parts.params.clone(), records);
         if let Some(error) = failure {
             return Err(error.into());
         }
         parts.info.listen = parts.network.listen().iter().map(ToString::to_string).collect();
         let (mut effects, mut early_reads) = (Vec::new(), EarlyReads::default());
-        let host = Host::start(peer, clock.now(), |effect| effects.extend(early_reads.take(effect)));
-        let validators = parts.params.neighbours.kept.iter().filter_map(|key| net::peer_of(&key.0.0)).collect();
+        let host =
+            Host::start(peer, clock.now(), |effect| effects.extend(early_reads.take(effect)));
+        let validators =
+            parts.params.neighbours.kept.iter().filter_map(|key| net::peer_of(&key.0.0)).collect();
         Ok(Self {
-            dialler: Dialler::new(Instant::now(), parts.overlays.is_on(), parts.connections_max, validators),
+            dialler: Dialler::new(
+                Instant::now(),
+                parts.overlays.is_on(),
+                parts.connections_max,
+                validators,
+            ),
             traffic: OverlayTraffic::default(),
             disk: Disk::start(Arc::clone(&parts.store)),
             downloads: Downloads::start(),
@@ -290,7 +303,10 @@ impl Engine {
     async fn next(&mut self) -> EngineInput {
         let now = self.clock.now();
         let wait = self.host.next_deadline().map_or(SLEEP_MAX, |at| at.since(now).min(SLEEP_MAX));
-        let wait = self.dialler.tick_at.map_or(wait, |at| wait.min(at.saturating_duration_since(Instant::now())));
+        let wait = self
+            .dialler
+            .tick_at
+            .map_or(wait, |at| wait.min(at.saturating_duration_since(Instant::now())));
         let (has_room, is_download_due) = (self.has_room(), self.is_download_due());
         let parts = &mut self.parts;
         tokio::select! {
@@ -334,7 +350,8 @@ impl Engine {
         self.effects.len() + delayed < EFFECTS_MAX
     }
 
-    /// Processes `first` and the inputs that are already waiting as one batch of at most [`BATCH_MAX`].
+    /// Processes `first` and the inputs that are already waiting as one batch of at most
+    /// [`BATCH_MAX`].
     fn process_batch(&mut self, first: EngineInput) {
         let mut batch = vec![self.decode(first)];
         while batch.len() < BATCH_MAX
@@ -379,14 +396,19 @@ impl Engine {
         match input {
             EngineInput::Download => self.deliver_download(),
             EngineInput::Found(Found { job, nonce }) => {
-                self.command(Command::Replica(ReplicaCommand::Mined { job, seen: Solution::Nonce(nonce) }));
+                self.command(Command::Replica(ReplicaCommand::Mined {
+                    job,
+                    seen: Solution::Nonce(nonce),
+                }));
             }
             EngineInput::InvalidBytes { peer, reason } => self.reject_bytes(peer, reason),
             EngineInput::Message { peer, message } => {
                 if let Message::Replica(ReplicaMessage::Missing(missing)) = &message {
                     self.log_missing(&peer, missing);
                 }
-                if let Message::Gossip(gossip::Message::Push(synod_peer::Item::Block(block))) = &message {
+                if let Message::Gossip(gossip::Message::Push(synod_peer::Item::Block(block))) =
+                    &message
+                {
                     self.measure_delay(block);
                 }
                 if let Message::Replica(ReplicaMessage::Block(block)) = &message
@@ -432,8 +454,8 @@ impl Engine {
         }
     }
 
-    /// Passes waiting effects to the disk thread if it is free, or carries them out at once if nothing is to
-    /// be written.
+    /// Passes waiting effects to the disk thread if it is free, or carries them out at once if
+    /// nothing is to be written.
     async fn flush(&mut self) -> Result<(), EngineError> {
         while !self.disk.is_busy() && (!self.effects.is_empty() || self.peer_table.has_commands()) {
             let batch = std::mem::take(&mut self.effects);

@@ -1,8 +1,8 @@
 //! The interface of the engine thread for the rest of the process.
 //!
-//! The engine thread owns the peer. A query is a closure over a [`View`] that runs between two steps and must
-//! be short. Longer work, such as reading blocks or iterating over all coins, uses a cheap clone or the
-//! [`Archive`] on another thread.
+//! The engine thread owns the peer. A query is a closure over a [`View`] that runs between two
+//! steps and must be short. Longer work, such as reading blocks or iterating over all coins, uses a
+//! cheap clone or the [`Archive`] on another thread.
 
 use std::fmt;
 use std::path::PathBuf;
@@ -13,7 +13,8 @@ use synod_consensus::{AcceptedReply, Chain, Light, Replica, SafetyViolation, TxS
 use synod_dht::content_routing::Source;
 use synod_dht::{ContentRouting, Node};
 use synod_ledger::{
-    Address, Block, BlockId, BlockTree, Coin, Height, Mempool, OutPoint, Snapshot, State, Tx, TxId, Undo,
+    Address, Block, BlockId, BlockTree, Coin, Height, Mempool, OutPoint, Snapshot, State, Tx, TxId,
+    Undo,
 };
 use synod_machine::{Counters, PeerId as Handle, Time};
 use tokio::sync::{Semaphore, broadcast, oneshot};
@@ -78,7 +79,8 @@ pub struct View<'a> {
     pub node: &'a NodeInfo,
     /// The overlays, or `None` if the node takes part in none.
     pub overlays: Option<OverlaysView<'a>>,
-    /// Whether the state is that of the best block. It is not while the chain is being loaded or reorganised.
+    /// Whether the state is that of the best block. It is not while the chain is being loaded or
+    /// reorganised.
     pub settled: bool,
     /// All headers.
     pub tree: &'a BlockTree,
@@ -106,7 +108,8 @@ pub struct FullChainView<'a> {
     pub recent: &'a dyn RecentBlocks,
     /// The unspent outputs after the main chain's last block.
     pub state: &'a State,
-    /// Whether the peer has started and has not connected all stored blocks yet. `state` then means nothing to users.
+    /// Whether the peer has started and has not connected all stored blocks yet. `state` then means
+    /// nothing to users.
     pub is_loading: bool,
     /// The time of the next block, at the earliest, if the chain is for play.
     pub play_time: Option<Time>,
@@ -117,7 +120,13 @@ impl<'a> View<'a> {
     pub fn full(replica: &'a Replica, counters: &'a Counters, node: &'a NodeInfo) -> Self {
         let state = replica.state();
         let play_time = replica.chain().genesis().is_play().then(|| replica.play_time());
-        let full = FullChainView { mempool: replica.mempool(), recent: replica, state, is_loading: false, play_time };
+        let full = FullChainView {
+            mempool: replica.mempool(),
+            recent: replica,
+            state,
+            is_loading: false,
+            play_time,
+        };
         Self {
             chain: replica.chain(),
             counters,
@@ -148,8 +157,9 @@ impl<'a> View<'a> {
 }
 
 impl<'a> View<'a> {
-    /// Replaces the state of a full peer that is connecting blocks by the last one for which it was settled, if there was
-    /// any since the start. Otherwise queries would see states on the way to the new tip.
+    /// Replaces the state of a full peer that is connecting blocks by the last one for which it was
+    /// settled, if there was any since the start. Otherwise queries would see states on the way to
+    /// the new tip.
     pub fn at_last_settled(mut self, last: Option<&'a State>) -> Self {
         if let ChainView::Full(full) = &mut self.chain_view
             && !self.settled
@@ -313,7 +323,11 @@ pub trait Archive: Send + Sync + 'static {
     fn content(&self, source: &Source) -> Result<Option<Vec<u8>>, StoreError>;
 
     /// The coins of `owner` on disk, or `None` if the disk has another snapshot than `snapshot`.
-    fn coins_of(&self, snapshot: &Snapshot, owner: &Address) -> Result<Option<Vec<(OutPoint, Coin)>>, StoreError>;
+    fn coins_of(
+        &self,
+        snapshot: &Snapshot,
+        owner: &Address,
+    ) -> Result<Option<Vec<(OutPoint, Coin)>>, StoreError>;
 
     /// A block's body.
     fn block(&self, id: &BlockId) -> Result<Option<Block>, StoreError>;
@@ -339,7 +353,8 @@ pub trait Archive: Send + Sync + 'static {
 pub struct Acknowledged {
     /// The payment.
     pub id: TxId,
-    /// Whether this peer had the payment already: another caller submitted the same one, or it came from another peer.
+    /// Whether this peer had the payment already: another caller submitted the same one, or it came
+    /// from another peer.
     pub is_known: bool,
 }
 
@@ -384,18 +399,22 @@ struct Inner {
 }
 
 impl NodeHandle {
-    /// A handle that passes requests to `send`, which must not block. At most [`REQUESTS_MAX`] requests are
-    /// open at a time; further callers wait.
+    /// A handle that passes requests to `send`, which must not block. At most [`REQUESTS_MAX`]
+    /// requests are open at a time; further callers wait.
     pub fn new(
         send: impl Fn(EngineRequest) -> Result<(), Stopped> + Send + Sync + 'static,
         archive: Arc<dyn Archive>,
     ) -> Self {
         let (events, _) = broadcast::channel(EVENTS_MAX);
         let slots = Semaphore::new(REQUESTS_MAX);
-        Self { inner: Arc::new(Inner { send: Box::new(send), events, archive, slots }), observers: Observers::new() }
+        Self {
+            inner: Arc::new(Inner { send: Box::new(send), events, archive, slots }),
+            observers: Observers::new(),
+        }
     }
 
-    /// Runs `query` on the engine thread between two steps and returns its result. The query must be short.
+    /// Runs `query` on the engine thread between two steps and returns its result. The query must
+    /// be short.
     pub async fn query<T: Send + 'static>(
         &self,
         query: impl FnOnce(&View<'_>) -> T + Send + 'static,
@@ -416,10 +435,11 @@ impl NodeHandle {
         results.pop().expect("one payment has one result")
     }
 
-    /// Submits payments in order, without waiting between them, so that they share one sync of the disk.
-    /// Returns one result for each payment, in order.
+    /// Submits payments in order, without waiting between them, so that they share one sync of the
+    /// disk. Returns one result for each payment, in order.
     pub async fn submit_all(&self, txs: Vec<Tx>) -> Vec<Result<Acknowledged, SubmitError>> {
-        let slots = u32::try_from(txs.len().min(REQUESTS_MAX)).expect("`REQUESTS_MAX` fits into 32 bits");
+        let slots =
+            u32::try_from(txs.len().min(REQUESTS_MAX)).expect("`REQUESTS_MAX` fits into 32 bits");
         let Ok(_slots) = self.inner.slots.acquire_many(slots).await else {
             return txs.iter().map(|_| Err(Stopped.into())).collect();
         };
@@ -455,7 +475,10 @@ impl NodeHandle {
     }
 
     /// Sends a request about a chain to play with and waits for its result.
-    pub async fn play<T>(&self, request: impl FnOnce(oneshot::Sender<T>) -> PlayRequest) -> Result<T, Stopped> {
+    pub async fn play<T>(
+        &self,
+        request: impl FnOnce(oneshot::Sender<T>) -> PlayRequest,
+    ) -> Result<T, Stopped> {
         let _slot = self.inner.slots.acquire().await.map_err(|_| Stopped)?;
         let (reply, answer) = oneshot::channel();
         (self.inner.send)(EngineRequest::Play(request(reply)))?;
@@ -470,7 +493,8 @@ impl NodeHandle {
         answer.await.map_err(|_| Stopped)
     }
 
-    /// Subscribes to events. A reader that falls more than [`EVENTS_MAX`] events behind loses the oldest.
+    /// Subscribes to events. A reader that falls more than [`EVENTS_MAX`] events behind loses the
+    /// oldest.
     pub fn subscribe(&self) -> broadcast::Receiver<ApiEvent> {
         self.inner.events.subscribe()
     }
@@ -487,8 +511,10 @@ impl NodeHandle {
     }
 }
 
-/// The number of events that are buffered for slow readers: enough for some seconds under heavy load.
+/// The number of events that are buffered for slow readers: enough for some seconds under heavy
+/// load.
 pub const EVENTS_MAX: usize = 4_096;
 
-/// The maximum number of requests that wait for the engine thread: more than one batch, but a bounded amount of memory.
+/// The maximum number of requests that wait for the engine thread: more than one batch, but a
+/// bounded amount of memory.
 pub const REQUESTS_MAX: usize = 4_096;

@@ -1,5 +1,5 @@
-//! Blocks and payments as shared items of the overlays. They are found by id or keywords, and a peer that
-//! fetches one checks it against a header.
+//! Blocks and payments as shared items of the overlays. They are found by id or keywords, and a
+//! peer that fetches one checks it against a header.
 
 use serde::{Deserialize, Serialize};
 use synod_dht::content::hash_of;
@@ -27,7 +27,8 @@ pub struct SharedPayment {
 }
 
 impl Wire for SharedPayment {
-    // A block's id, two numbers, the number of hashes, a hash for each level of a tree of 2^32 leaves, and the payment.
+    // A block's id, two numbers, the number of hashes, a hash for each level of a tree of 2^32
+    // leaves, and the payment.
     const BYTES_MAX: usize = 33 + 2 * 9 + 1 + 32 * 33 + TX_BYTES_MAX;
 
     fn kind(&self) -> &'static str {
@@ -63,7 +64,8 @@ fn item(id: &Bytes<32>, word: &str, block: &Block, content: &[u8]) -> Option<Ite
 /// The content of an item, or `None` if the ledger no longer has the same content.
 pub(crate) fn content(archive: &dyn Archive, item: &Item) -> Result<Option<Vec<u8>>, StoreError> {
     let Ok(id) = item.name.as_str().parse::<Bytes<32>>() else { return Ok(None) };
-    let has_keyword = |word: &str| Question::words(word).is_ok_and(|question| question.is_answered_by(item));
+    let has_keyword =
+        |word: &str| Question::words(word).is_ok_and(|question| question.is_answered_by(item));
     let mut contents = Vec::new();
     if has_keyword(BLOCK) {
         contents.extend(archive.block(&BlockId(id))?.map(|block| wire::encode(&block)));
@@ -72,7 +74,9 @@ pub(crate) fn content(archive: &dyn Archive, item: &Item) -> Result<Option<Vec<u
         for (block, position) in archive.tx_blocks(&TxId(id))? {
             // The coinbase is at position 0.
             let index = (position as usize).checked_sub(1);
-            let shared = index.zip(archive.block(&block)?).and_then(|(index, block)| SharedPayment::of(&block, index));
+            let shared = index
+                .zip(archive.block(&block)?)
+                .and_then(|(index, block)| SharedPayment::of(&block, index));
             contents.extend(shared.map(|shared| wire::encode(&shared)));
         }
     }

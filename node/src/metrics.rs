@@ -1,7 +1,7 @@
 //! The node's metrics: chain, mempool, messages, store and submitted payments.
 //!
-//! Most figures are read when `/metrics` is requested: a query to the engine gives a [`Snapshot`], which is
-//! encoded after the registry that libp2p fills.
+//! Most figures are read when `/metrics` is requested: a query to the engine gives a [`Snapshot`],
+//! which is encoded after the registry that libp2p fills.
 
 mod format;
 
@@ -48,7 +48,11 @@ impl ChainMetrics {
         let help = "Reorganisations, by the number of blocks that left the main chain";
         registry.register("synod_reorganisation_depth", help, reorganisation_depth.clone());
         let engine_events = Family::default();
-        registry.register("synod_engine_events", "What an engine that is not built in counts", engine_events.clone());
+        registry.register(
+            "synod_engine_events",
+            "What an engine that is not built in counts",
+            engine_events.clone(),
+        );
         Self { block_delay, reorganisation_depth, engine_events }
     }
 }
@@ -80,12 +84,14 @@ impl Snapshot {
     /// Reads the figures from a view.
     pub fn take(view: &View<'_>) -> Self {
         let ledger = match &view.chain_view {
-            ChainView::Full(FullChainView { mempool, state, is_loading: false, .. }) => Some(LedgerFigures {
-                mempool_bytes: mempool.bytes() as u64,
-                mempool_conflicts: mempool.conflicts().count() as u64,
-                mempool_payments: mempool.len() as u64,
-                supply: state.supply().0,
-            }),
+            ChainView::Full(FullChainView { mempool, state, is_loading: false, .. }) => {
+                Some(LedgerFigures {
+                    mempool_bytes: mempool.bytes() as u64,
+                    mempool_conflicts: mempool.conflicts().count() as u64,
+                    mempool_payments: mempool.len() as u64,
+                    supply: state.supply().0,
+                })
+            }
             ChainView::Full(_) | ChainView::Light(_) => None,
         };
         Self {
@@ -102,7 +108,8 @@ impl Snapshot {
     }
 }
 
-/// Encodes the page as OpenMetrics: libp2p's `registry`, `submits`, the snapshot and the store's size.
+/// Encodes the page as OpenMetrics: libp2p's `registry`, `submits`, the snapshot and the store's
+/// size.
 pub fn encode(
     registry: &Registry,
     submits: &Submits,
@@ -121,7 +128,11 @@ pub fn encode_as(
     sizes: StoreSizes,
 ) -> Result<String, fmt::Error> {
     let mut own_registry = Registry::default();
-    own_registry.register("synod_submits", "Payments submitted to the API, by result", submits.clone());
+    own_registry.register(
+        "synod_submits",
+        "Payments submitted to the API, by result",
+        submits.clone(),
+    );
     own_registry.register_collector(Box::new(SnapshotCollector { snapshot, sizes }));
     let mut page = String::new();
     text::encode_registry(&mut page, registry)?;
@@ -147,29 +158,58 @@ impl Collector for SnapshotCollector {
 impl SnapshotCollector {
     fn encode_chain(&self, writer: &mut MetricWriter<'_>) -> fmt::Result {
         let snapshot = &self.snapshot;
-        writer.gauge("synod_chain_height", "Height of the main chain's last block", None, snapshot.height)?;
-        writer.gauge("synod_chain_header_height", "Height of the best known header", None, snapshot.header_height)?;
+        writer.gauge(
+            "synod_chain_height",
+            "Height of the main chain's last block",
+            None,
+            snapshot.height,
+        )?;
+        writer.gauge(
+            "synod_chain_header_height",
+            "Height of the best known header",
+            None,
+            snapshot.header_height,
+        )?;
         let help = "1 if the ledger's state is that of the best known block";
         writer.gauge("synod_chain_settled", help, None, u64::from(snapshot.settled))?;
         let Some(ledger) = &snapshot.ledger else { return Ok(()) };
-        writer.gauge("synod_chain_supply_units", "The sum of all coins, in units", None, ledger.supply)?;
-        writer.gauge("synod_mempool_payments", "Unconfirmed payments", None, ledger.mempool_payments)?;
+        writer.gauge(
+            "synod_chain_supply_units",
+            "The sum of all coins, in units",
+            None,
+            ledger.supply,
+        )?;
+        writer.gauge(
+            "synod_mempool_payments",
+            "Unconfirmed payments",
+            None,
+            ledger.mempool_payments,
+        )?;
         let help = "Encoded size of the unconfirmed payments";
         writer.gauge("synod_mempool", help, Some(&Unit::Bytes), ledger.mempool_bytes)?;
-        writer.gauge("synod_mempool_conflicts", "Double spends kept as evidence", None, ledger.mempool_conflicts)
+        writer.gauge(
+            "synod_mempool_conflicts",
+            "Double spends kept as evidence",
+            None,
+            ledger.mempool_conflicts,
+        )
     }
 
     fn encode_host(&self, writer: &mut MetricWriter<'_>) -> fmt::Result {
         let counters = &self.snapshot.counters;
         writer.counter("synod_steps", "Steps of the peer's state machine", counters.steps)?;
-        let rejects: BTreeMap<_, _> = counters.rejects.iter().map(|(reason, &count)| (reason.name(), count)).collect();
+        let rejects: BTreeMap<_, _> =
+            counters.rejects.iter().map(|(reason, &count)| (reason.name(), count)).collect();
         writer.counters("synod_rejects", "Rejected messages, by reason", "reason", &rejects)?;
         let traffic = counters.traffic.by_kind();
         let directions: [(&str, Direction); 2] =
             [("sent", |traffic| traffic.sent), ("received", |traffic| traffic.received)];
         for (direction, select) in directions {
             let nonzero = || {
-                traffic.iter().map(|traffic| (traffic.kind, select(traffic))).filter(|(_, count)| count.messages > 0)
+                traffic
+                    .iter()
+                    .map(|traffic| (traffic.kind, select(traffic)))
+                    .filter(|(_, count)| count.messages > 0)
             };
             let messages = nonzero().map(|(kind, count)| (kind, count.messages)).collect();
             let bytes = nonzero().map(|(kind, count)| (kind, count.bytes)).collect();
@@ -185,21 +225,44 @@ impl SnapshotCollector {
         let snapshot = &self.snapshot;
         writer.gauge("synod_peers", "Connected peers", None, snapshot.peers)?;
         let signatures = SignatureCount::of_process();
-        writer.counter("synod_signatures_made", "Signatures made since the start", signatures.made)?;
+        writer.counter(
+            "synod_signatures_made",
+            "Signatures made since the start",
+            signatures.made,
+        )?;
         let help = "Signatures checked since the start, alone or in batches";
         writer.counter("synod_signatures_checked", help, signatures.checked)?;
         writer.counter("synod_hashes", "Hashes tried since the start", snapshot.hashes_total)?;
-        writer.gauge("synod_hash_rate", "Hashes per second over the last five seconds", None, snapshot.hash_rate)?;
+        writer.gauge(
+            "synod_hash_rate",
+            "Hashes per second over the last five seconds",
+            None,
+            snapshot.hash_rate,
+        )?;
         if let Some((cpu_seconds, memory_bytes)) = process_usage() {
             let help = "Processor time of the process since the start";
-            let cpu =
-                writer.0.encode_descriptor("synod_process_cpu", help, Some(&Unit::Seconds), MetricType::Counter)?;
+            let cpu = writer.0.encode_descriptor(
+                "synod_process_cpu",
+                help,
+                Some(&Unit::Seconds),
+                MetricType::Counter,
+            )?;
             ConstCounter::new(cpu_seconds).encode(cpu)?;
-            writer.gauge("synod_process_memory", "Resident memory of the process", Some(&Unit::Bytes), memory_bytes)?;
+            writer.gauge(
+                "synod_process_memory",
+                "Resident memory of the process",
+                Some(&Unit::Bytes),
+                memory_bytes,
+            )?;
         }
         let help = "Time since the start";
         writer.gauge("synod_uptime", help, Some(&Unit::Seconds), snapshot.uptime_seconds)?;
-        writer.gauge("synod_store_file", "Size of the store's file", Some(&Unit::Bytes), self.sizes.file_bytes)?;
+        writer.gauge(
+            "synod_store_file",
+            "Size of the store's file",
+            Some(&Unit::Bytes),
+            self.sizes.file_bytes,
+        )?;
         writer.gauge("synod_store_records", "Records in the store", None, self.sizes.records)?;
         let help = "Entries in the store's index of transactions";
         writer.gauge("synod_store_index_entries", help, None, self.sizes.index_entries)
@@ -211,7 +274,9 @@ fn process_usage() -> Option<(f64, u64)> {
     let (pid, mut system) = (sysinfo::get_current_pid().ok()?, System::new());
     let kind = ProcessRefreshKind::nothing().with_cpu().with_memory().without_tasks();
     system.refresh_processes_specifics(ProcessesToUpdate::Some(&[pid]), true, kind);
-    system.process(pid).map(|process| (process.accumulated_cpu_time() as f64 / 1_000.0, process.memory()))
+    system
+        .process(pid)
+        .map(|process| (process.accumulated_cpu_time() as f64 / 1_000.0, process.memory()))
 }
 
 /// Selects the count of the messages sent, or of those received, from the traffic of one kind.
@@ -243,6 +308,11 @@ impl MetricWriter<'_> {
     where
         ConstGauge<N>: EncodeMetric + TypedMetric,
     {
-        ConstGauge::new(value).encode(self.0.encode_descriptor(name, help, unit, MetricType::Gauge)?)
+        ConstGauge::new(value).encode(self.0.encode_descriptor(
+            name,
+            help,
+            unit,
+            MetricType::Gauge,
+        )?)
     }
 }

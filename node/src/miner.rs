@@ -1,8 +1,9 @@
 //! Searches for proofs of work on separate threads, within a budget of hashes per second.
 //!
-//! A block's id is the SHA-256 of an 80-byte preimage whose last 8 bytes are the nonce. The first 64 bytes do
-//! not depend on the nonce, so their *midstate* is computed once and each try is one compression. Jobs come
-//! from the replica (`Event::Mine`), and found nonces go back to it (`Command::Mined`).
+//! A block's id is the SHA-256 of an 80-byte preimage whose last 8 bytes are the nonce. The first
+//! 64 bytes do not depend on the nonce, so their *midstate* is computed once and each try is one
+//! compression. Jobs come from the replica (`Event::Mine`), and found nonces go back to it
+//! (`Command::Mined`).
 
 mod budget;
 mod grind;
@@ -55,9 +56,9 @@ pub struct Miner {
 impl Miner {
     /// Starts `threads` threads, which together compute at most `hash_rate` hashes per second.
     ///
-    /// If `hash_rate` is below `threads`, only `hash_rate` threads start. The first thread tries the nonces from
-    /// `nonce_first` on. That number should differ between processes. `on_found` is called on a miner thread and must
-    /// not block.
+    /// If `hash_rate` is below `threads`, only `hash_rate` threads start. The first thread tries
+    /// the nonces from `nonce_first` on. That number should differ between processes. `on_found` is
+    /// called on a miner thread and must not block.
     pub fn start(
         threads: usize,
         hash_rate: u64,
@@ -77,12 +78,15 @@ impl Miner {
         let threads = plans.map(|plan| {
             let shared = Arc::clone(&shared);
             let thread = thread::Builder::new().name("miner".into());
-            thread.spawn(move || shared.run_thread(plan)).expect("the system has threads for the miner")
+            thread
+                .spawn(move || shared.run_thread(plan))
+                .expect("the system has threads for the miner")
         });
         Self { threads: threads.collect(), shared }
     }
 
-    /// Replaces the job. A job ends with its first valid nonce; the threads then wait for the next one.
+    /// Replaces the job. A job ends with its first valid nonce; the threads then wait for the next
+    /// one.
     pub fn set_job(&self, job: Option<Job>) {
         self.shared.change(|work| work.job = job);
     }
@@ -155,7 +159,8 @@ struct Work {
 }
 
 impl Shared {
-    /// The loop of a thread: waits for a job and works on it in slices, as the budget allows, until the job changes.
+    /// The loop of a thread: waits for a job and works on it in slices, as the budget allows, until
+    /// the job changes.
     fn run_thread(&self, plan: ThreadPlan) {
         let mut budget = Budget::new(plan.hash_rate, self.started.elapsed());
         let mut nonce = plan.nonce_first;
@@ -169,7 +174,8 @@ impl Shared {
                         continue;
                     }
                 };
-                // Nonces continue from job to job, so that no work is repeated if a job is set twice.
+                // Nonces continue from job to job, so that no work is repeated if a job is set
+                // twice.
                 let (tried, found) = grind.run(nonce, count);
                 nonce = nonce.wrapping_add(tried);
                 budget.refund(count - tried);
@@ -181,7 +187,8 @@ impl Shared {
         }
     }
 
-    /// Waits for a job and returns it with the version of `work`, or returns `None` when the miner stops.
+    /// Waits for a job and returns it with the version of `work`, or returns `None` when the miner
+    /// stops.
     fn next_job(&self) -> Option<(u64, Job)> {
         let mut work = self.lock_work();
         loop {
@@ -202,7 +209,8 @@ impl Shared {
         drop(self.changed.wait_timeout_while(work, duration, is_same).expect(UNPOISONED));
     }
 
-    /// Ends the job and reports the nonce, unless the job has ended or was replaced, or the miner is paused or stopped.
+    /// Ends the job and reports the nonce, unless the job has ended or was replaced, or the miner
+    /// is paused or stopped.
     fn finish(&self, found: Found) {
         {
             let mut work = self.lock_work();
@@ -360,7 +368,10 @@ mod tests {
         let (miner, found) = miner(1, 10_000_000);
         for expected in 1000..1010 {
             miner.set_job(Some(job(1, EASY)));
-            assert_eq!(found.recv_timeout(TIMEOUT).expect("the miner finds a nonce").nonce, expected);
+            assert_eq!(
+                found.recv_timeout(TIMEOUT).expect("the miner finds a nonce").nonce,
+                expected
+            );
         }
         drop(miner);
     }
@@ -380,7 +391,8 @@ mod tests {
 
     #[test]
     fn the_whole_hash_rate_is_divided_between_the_threads() {
-        let shares = |threads, rate| plans(threads, rate, 5).map(|plan| plan.hash_rate).collect::<Vec<_>>();
+        let shares =
+            |threads, rate| plans(threads, rate, 5).map(|plan| plan.hash_rate).collect::<Vec<_>>();
         assert_eq!(shares(3, 11), [4, 4, 3]);
         assert_eq!(shares(4, 2), [1, 1]);
         assert_eq!(shares(1, u64::MAX), [u64::MAX]);

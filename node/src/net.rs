@@ -1,15 +1,18 @@
 //! The node's network: a libp2p swarm in one task, which transports bytes without decoding them.
 //!
-//! The engine sends [`NetCommand`]s and receives [`NetEvent`]s through bounded channels. The network never waits for
-//! the engine. While the engine is busy, frames stay unread on their streams, which slows down their senders, and
-//! gossip messages wait in a queue. Those that do not fit are ignored.
+//! The engine sends [`NetCommand`]s and receives [`NetEvent`]s through bounded channels. The
+//! network never waits for the engine. While the engine is busy, frames stay unread on their
+//! streams, which slows down their senders, and gossip messages wait in a queue. Those that do not
+//! fit are ignored.
 //!
-//! The engine decides which peers to connect to, with two exceptions: the network dials the bootstrap addresses at the
-//! start and whenever no peer is connected, and Kademlia lookups open short connections.
+//! The engine decides which peers to connect to, with two exceptions: the network dials the
+//! bootstrap addresses at the start and whenever no peer is connected, and Kademlia lookups open
+//! short connections.
 //!
-//! A *peer* is another node of the same chain with open frame streams in both directions. A *stranger* is a libp2p
-//! program of another kind: the node identifies it, exchanges gossip with it and answers its Kademlia requests, but
-//! does nothing else with it. Nodes of other chains are refused.
+//! A *peer* is another node of the same chain with open frame streams in both directions. A
+//! *stranger* is a libp2p program of another kind: the node identifies it, exchanges gossip with it
+//! and answers its Kademlia requests, but does nothing else with it. Nodes of other chains are
+//! refused.
 
 mod behaviour;
 mod event_queue;
@@ -72,20 +75,23 @@ pub struct NetConfig {
     pub genesis: String,
     /// The program and version to announce, such as `synod/0.1.0`.
     pub agent: String,
-    /// The maximum number of connections, inbound and outbound together. A quarter is reserved for outbound ones.
+    /// The maximum number of connections, inbound and outbound together. A quarter is reserved for
+    /// outbound ones.
     pub connections_max: usize,
     /// Whether to search for other peers than those in `bootstrap`.
     pub discover: bool,
-    /// The gossip protocol. All but gossipsub run in the engine and use frames. Nodes with different gossip protocols
-    /// refuse each other.
+    /// The gossip protocol. All but gossipsub run in the engine and use frames. Nodes with
+    /// different gossip protocols refuse each other.
     pub gossip: GossipKind,
     /// Whether to subscribe to gossip. A node without a subscription can still publish.
     pub gossip_subscribed: bool,
-    /// Whether gossipsub messages are signed. All nodes must agree, and strangers expect signatures.
+    /// Whether gossipsub messages are signed. All nodes must agree, and strangers expect
+    /// signatures.
     pub gossip_signed: bool,
     /// Whether the chain's Kademlia stores provider records.
     pub kad_providers: bool,
-    /// The interval of pings on each connection. After three without an answer, the connection is closed.
+    /// The interval of pings on each connection. After three without an answer, the connection is
+    /// closed.
     pub ping_interval: Duration,
     /// Whether to answer `/ipfs/kad/1.0.0` besides the chain's own Kademlia protocol.
     pub kad_public: bool,
@@ -114,12 +120,13 @@ pub enum NetCommand {
         /// The peer.
         peer: PeerId,
     },
-    /// Connect to a peer. Answered by one [`NetEvent::Up`] or one [`NetEvent::DialFailed`], unless the peer is already
-    /// up: then there is no answer.
+    /// Connect to a peer. Answered by one [`NetEvent::Up`] or one [`NetEvent::DialFailed`], unless
+    /// the peer is already up: then there is no answer.
     Dial {
         /// The peer.
         peer: PeerId,
-        /// Its addresses. Other known addresses are tried as well, unless the link to the peer has injected faults.
+        /// Its addresses. Other known addresses are tried as well, unless the link to the peer has
+        /// injected faults.
         addresses: Vec<Multiaddr>,
     },
     /// Close all connections to a peer.
@@ -127,14 +134,16 @@ pub enum NetCommand {
         /// The peer.
         peer: PeerId,
     },
-    /// Look up the closest peers to a key in the chain's Kademlia. Answered by [`NetEvent::Closest`].
+    /// Look up the closest peers to a key in the chain's Kademlia. Answered by
+    /// [`NetEvent::Closest`].
     FindClosest {
         /// The engine's id of the request.
         query: u64,
         /// The key.
         key: Bytes<32>,
     },
-    /// Look up the provider records of a key in the chain's Kademlia. Answered by [`NetEvent::Providers`].
+    /// Look up the provider records of a key in the chain's Kademlia. Answered by
+    /// [`NetEvent::Providers`].
     FindProviders {
         /// The engine's id of the request.
         query: u64,
@@ -143,8 +152,8 @@ pub enum NetCommand {
         /// Whether to ask all closest nodes. Otherwise the first node with records ends the lookup.
         is_complete: bool,
     },
-    /// Begin or end to publish this node's provider record of a key in the chain's Kademlia. A key that was provided
-    /// several times is published until it has been withdrawn as often.
+    /// Begin or end to publish this node's provider record of a key in the chain's Kademlia. A key
+    /// that was provided several times is published until it has been withdrawn as often.
     Provide {
         /// The key.
         key: Bytes<32>,
@@ -158,8 +167,8 @@ pub enum NetCommand {
         /// The content.
         bytes: Vec<u8>,
     },
-    /// Send a frame to several peers. If a peer is not connected or its queue is full, the frame to it is dropped and
-    /// counted.
+    /// Send a frame to several peers. If a peer is not connected or its queue is full, the frame to
+    /// it is dropped and counted.
     Send {
         /// The receivers.
         to: Vec<PeerId>,
@@ -173,7 +182,8 @@ pub enum NetCommand {
         /// The peer.
         peer: PeerId,
     },
-    /// The verdict on a [`NetEvent::Gossip`]. The network neither forwards the message nor penalises its sender before.
+    /// The verdict on a [`NetEvent::Gossip`]. The network neither forwards the message nor
+    /// penalises its sender before.
     Verdict {
         /// The message.
         id: MessageId,
@@ -202,7 +212,8 @@ pub enum NetEvent {
         peer: PeerId,
         /// The reason.
         error: String,
-        /// Whether a limit on connections has refused it, here or at the peer. The peer is then probably alive.
+        /// Whether a limit on connections has refused it, here or at the peer. The peer is then
+        /// probably alive.
         is_refused: bool,
     },
     /// The network has learned the addresses of a peer.
@@ -219,8 +230,8 @@ pub enum NetEvent {
         /// The peer.
         peer: PeerId,
     },
-    /// A frame from a peer. Frames arrive between the peer's [`NetEvent::Up`] and [`NetEvent::Down`], in the
-    /// order sent.
+    /// A frame from a peer. Frames arrive between the peer's [`NetEvent::Up`] and
+    /// [`NetEvent::Down`], in the order sent.
     Frame {
         /// The peer.
         peer: PeerId,
@@ -263,7 +274,8 @@ pub enum NetEvent {
         /// The number of requests that the lookup sent.
         requests: u32,
     },
-    /// A node was refused because it is on another chain or uses another gossip protocol. It refuses this node, too.
+    /// A node was refused because it is on another chain or uses another gossip protocol. It
+    /// refuses this node, too.
     Refused {
         /// The peer.
         peer: PeerId,
@@ -306,15 +318,16 @@ pub enum GossipRefusal {
     Oversized,
 }
 
-/// Injected faults of one link. They apply to what this node *sends*, so that a round trip has the delays of
-/// both ends. They work on TCP only, so a link with faults never uses QUIC.
+/// Injected faults of one link. They apply to what this node *sends*, so that a round trip has the
+/// delays of both ends. They work on TCP only, so a link with faults never uses QUIC.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Shape {
     /// The delay of every byte.
     pub delay_ms: u64,
     /// The maximum random deviation from the delay, up or down. Bytes never overtake each other.
     pub jitter_ms: u64,
-    /// The share of lost packets, from 0 to 1. Losses show as stalls, because the stream waits for retransmissions.
+    /// The share of lost packets, from 0 to 1. Losses show as stalls, because the stream waits for
+    /// retransmissions.
     pub loss: f64,
     /// The bandwidth limit in bytes per second; 0 is unlimited.
     pub bandwidth_bytes_per_s: u64,
@@ -392,8 +405,8 @@ pub struct Network {
 }
 
 impl Network {
-    /// The channel for commands. Waiting for room in it cannot deadlock, because the network never waits for
-    /// the engine.
+    /// The channel for commands. Waiting for room in it cannot deadlock, because the network never
+    /// waits for the engine.
     pub const fn commands(&self) -> &mpsc::Sender<NetCommand> {
         &self.commands
     }
@@ -431,14 +444,17 @@ pub async fn start(
     let local = config.keypair.public().to_peer_id();
     let names = ProtocolNames::new(&config)?;
     let mut seed = [0; 8];
-    getrandom::fill(&mut seed).map_err(|error| NetError::Config { reason: format!("no randomness: {error}") })?;
+    getrandom::fill(&mut seed)
+        .map_err(|error| NetError::Config { reason: format!("no randomness: {error}") })?;
     let links = Arc::new(Links::new(u64::from_le_bytes(seed)));
     let transport = transport::build(&config.keypair, links.clone(), registry)?;
     let behaviour = Behaviour::new(&config, &names, links.clone(), registry)?;
-    let swarm_config = swarm::Config::with_tokio_executor().with_idle_connection_timeout(IDLE_TIMEOUT);
+    let swarm_config =
+        swarm::Config::with_tokio_executor().with_idle_connection_timeout(IDLE_TIMEOUT);
     let mut swarm = Swarm::new(transport, behaviour, local, swarm_config);
     let mut control = swarm.behaviour().streams.new_control();
-    let accepted = control.accept(names.frames.clone()).expect("the protocol was not accepted before");
+    let accepted =
+        control.accept(names.frames.clone()).expect("the protocol was not accepted before");
     let listening = transport::listen(&mut swarm, &config.listen).await?;
 
     let metrics = Metrics::new(registry);
@@ -466,7 +482,11 @@ pub async fn start(
         config,
     };
     task.begin(listening.early_events);
-    let listen = listening.addresses.into_iter().map(|address| address.with_p2p(local)).collect::<Result<_, _>>();
+    let listen = listening
+        .addresses
+        .into_iter()
+        .map(|address| address.with_p2p(local))
+        .collect::<Result<_, _>>();
     let listen = listen.expect("a listen address has no peer id");
     let (commands, commands_receiver) = mpsc::channel(COMMANDS_MAX);
     let (stop, stop_receiver) = oneshot::channel();

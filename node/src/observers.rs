@@ -1,5 +1,5 @@
-//! The readers of a node's [`Observation`](synod_peer::observation::Observation)s. While there are none, the engine makes
-//! no observations.
+//! The readers of a node's [`Observation`](synod_peer::observation::Observation)s. While there are
+//! none, the engine makes no observations.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

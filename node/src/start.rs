@@ -1,5 +1,5 @@
-//! Runs a node in the foreground: opens its files and sockets, serves until it is stopped, and closes everything in
-//! reverse order. Each step that can fail has its own error.
+//! Runs a node in the foreground: opens its files and sockets, serves until it is stopped, and
+//! closes everything in reverse order. Each step that can fail has its own error.
 
 mod params;
 mod play;
@@ -31,11 +31,11 @@ use crate::miner::Miner;
 use crate::net::{self, Identity, IdentityError, NetConfig, NetError, Network};
 use crate::store::{Store, StoreError, StoreIdentity, Write};
 
-/// The maximum number of events that wait between the network and the engine. While so many wait, the network reads
-/// nothing from peers.
+/// The maximum number of events that wait between the network and the engine. While so many wait,
+/// the network reads nothing from peers.
 const EVENTS_MAX: usize = 1_024;
-/// The number of threads for the network and the API. The engine and the miner, which do most of the work, have their
-/// own.
+/// The number of threads for the network and the API. The engine and the miner, which do most of
+/// the work, have their own.
 const WORKERS: usize = 2;
 
 /// Why a node could not start, or ended on its own.
@@ -101,7 +101,9 @@ pub enum StartError {
     #[error(transparent)]
     Net(#[from] NetError),
     /// A peer of a chain to play with would listen for other machines.
-    #[error("the genesis says `play`, so the node may only listen on this machine, not at {address}")]
+    #[error(
+        "the genesis says `play`, so the node may only listen on this machine, not at {address}"
+    )]
     PlayPublic {
         /// The address.
         address: String,
@@ -136,10 +138,16 @@ impl StartError {
             | Self::Light { .. }
             | Self::PlayPublic { .. } => 3,
             Self::Store { source, .. } => match source {
-                StoreError::OtherNetwork { .. } | StoreError::OtherPeer { .. } | StoreError::NewerSchema { .. } => 3,
+                StoreError::OtherNetwork { .. }
+                | StoreError::OtherPeer { .. }
+                | StoreError::NewerSchema { .. } => 3,
                 _ => 4,
             },
-            Self::Api { .. } | Self::ApiInUse { .. } | Self::Data { .. } | Self::DataGone { .. } | Self::Net(_) => 4,
+            Self::Api { .. }
+            | Self::ApiInUse { .. }
+            | Self::Data { .. }
+            | Self::DataGone { .. }
+            | Self::Net(_) => 4,
             Self::Engine(_) | Self::Internal | Self::System(_) => 1,
         }
     }
@@ -148,33 +156,42 @@ impl StartError {
     pub const fn hint(&self) -> &'static str {
         match self {
             Self::Adversary { .. } => {
-                "remove `adversary` from the configuration, or create a network whose chain has that role"
+                "remove `adversary` from the configuration, or create a network whose chain has \
+                 that role"
             }
             Self::Api { .. } => "set `api` in the configuration to an address of this machine",
             Self::ApiInUse { .. } | Self::Net(NetError::PortInUse { .. }) => {
-                "stop the other process, or set another port in the configuration; port 0 takes a free one"
+                "stop the other process, or set another port in the configuration; port 0 takes a \
+                 free one"
             }
-            Self::Chain { .. } => "correct the genesis file; all peers of a network need the same one",
+            Self::Chain { .. } => {
+                "correct the genesis file; all peers of a network need the same one"
+            }
             Self::Config(_) => "correct the file; `synod node --help` lists its fields",
             Self::DataGone { .. } => "start the node again where its files are now",
-            Self::Data { .. } => "make the folder writable, or set another `data` folder in the configuration",
+            Self::Data { .. } => {
+                "make the folder writable, or set another `data` folder in the configuration"
+            }
             Self::Engine(EngineError::Network) | Self::Internal => {
                 "start the node again; no acknowledged payment is lost"
             }
             Self::Identity(_) => "restore the key file, or remove it to start as a new peer",
             Self::Light { .. } => {
-                "run it as a full peer: remove `light` from the configuration and do not pass --light"
+                "run it as a full peer: remove `light` from the configuration and do not pass \
+                 --light"
             }
             Self::Net(_) => "check `listen` in the configuration",
-            Self::PlayPublic { .. } => "set `listen` and `api` in the configuration to addresses of 127.0.0.1",
+            Self::PlayPublic { .. } => {
+                "set `listen` and `api` in the configuration to addresses of 127.0.0.1"
+            }
             Self::Engine(EngineError::Store(source)) | Self::Store { source, .. } => source.hint(),
             Self::System(_) => "raise the limits on threads and open files",
         }
     }
 }
 
-/// Runs the node that the configuration describes until SIGTERM or Ctrl-C. Calls `on_ready` as soon as the node has
-/// read its chain from disk.
+/// Runs the node that the configuration describes until SIGTERM or Ctrl-C. Calls `on_ready` as soon
+/// as the node has read its chain from disk.
 pub fn run(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), StartError> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(WORKERS)
@@ -186,7 +203,11 @@ pub fn run(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), StartE
 }
 
 /// Opens the node's key and its store, and creates them at the first start.
-fn open_data(config: &Config, chain: &Chain, key_path: &Path) -> Result<(Identity, Arc<Store>), StartError> {
+fn open_data(
+    config: &Config,
+    chain: &Chain,
+    key_path: &Path,
+) -> Result<(Identity, Arc<Store>), StartError> {
     let data_error = |source| StartError::Data { path: config.data.clone(), source };
     std::fs::create_dir_all(&config.data).map_err(data_error)?;
     let identity = Identity::load_or_create(key_path)?;
@@ -197,7 +218,8 @@ fn open_data(config: &Config, chain: &Chain, key_path: &Path) -> Result<(Identit
 
 async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), StartError> {
     let genesis = load_genesis(&config.genesis)?;
-    let chain = Chain::real(genesis).map_err(|source| StartError::Chain { path: config.genesis.clone(), source })?;
+    let chain = Chain::real(genesis)
+        .map_err(|source| StartError::Chain { path: config.genesis.clone(), source })?;
     check_adversary(&config, &chain)?;
     play::check(&config, &chain)?;
     let data_error = |source| StartError::Data { path: config.data.clone(), source };
@@ -211,7 +233,9 @@ async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), St
 
     let mut registry = Registry::default();
     let (net_sender, net_events) = mpsc::channel(EVENTS_MAX);
-    let network = Arc::new(net::start(net_config(&config, &chain, &identity)?, net_sender, &mut registry).await?);
+    let network = Arc::new(
+        net::start(net_config(&config, &chain, &identity)?, net_sender, &mut registry).await?,
+    );
     let (request_sender, requests) = mpsc::unbounded_channel();
     let handle = NodeHandle::new(
         move |request| request_sender.send(request).map_err(|_| Stopped),
@@ -235,7 +259,10 @@ async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), St
         found_nonces: found,
         info: info(&config, &identity),
         overlays: config.overlays.clone(),
-        provider_key: synod_dht::overlay::ProviderKey::new(identity.secret(), chain.genesis().digest()),
+        provider_key: synod_dht::overlay::ProviderKey::new(
+            identity.secret(),
+            chain.genesis().digest(),
+        ),
         connections_max: config.network.connections_max,
         is_first: config.bootstrap.is_empty(),
         play: play::start(&config, &chain),
@@ -280,8 +307,9 @@ async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), St
             }
         }
     };
-    // The order matters: remove the run file first, so that no new client finds the node. Then stop the API, and then
-    // the rest. If the folder is gone, another node may have its run file at this path.
+    // The order matters: remove the run file first, so that no new client finds the node. Then stop
+    // the API, and then the rest. If the folder is gone, another node may have its run file at this
+    // path.
     if !matches!(result, Err(StartError::DataGone { .. }))
         && let Err(error) = RunFile::remove(&config.data)
     {
@@ -301,7 +329,8 @@ async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), St
     }
 }
 
-/// Waits until the data folder no longer contains this node's key. Whatever the node accepts from then on would be lost.
+/// Waits until the data folder no longer contains this node's key. Whatever the node accepts from
+/// then on would be lost.
 async fn data_gone(key_path: &Path, identity: &Identity) {
     let mut checks = tokio::time::interval(DATA_CHECK_INTERVAL);
     loop {
@@ -309,7 +338,11 @@ async fn data_gone(key_path: &Path, identity: &Identity) {
         match std::fs::read(key_path) {
             Ok(key) if key == identity.secret() => {}
             // Other errors, such as too many open files, say nothing about the folder.
-            Err(error) if !matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {}
+            Err(error)
+                if !matches!(
+                    error.kind(),
+                    io::ErrorKind::NotFound | io::ErrorKind::NotADirectory
+                ) => {}
             Ok(_) | Err(_) => return,
         }
     }
@@ -318,13 +351,22 @@ async fn data_gone(key_path: &Path, identity: &Identity) {
 /// The interval at which a node checks that its data folder exists.
 const DATA_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Opens the store, or creates it. A full peer's coins are on disk. If the store is new but the key has been used, an earlier store was lost. A
-/// validator or staker then begins with a record that prevents it from contradicting what it signed before.
-fn open_store(config: &Config, chain: &Chain, identity: &Identity, is_key_unused: bool) -> Result<Store, StartError> {
+/// Opens the store, or creates it. A full peer's coins are on disk. If the store is new but the key
+/// has been used, an earlier store was lost. A validator or staker then begins with a record that
+/// prevents it from contradicting what it signed before.
+fn open_store(
+    config: &Config,
+    chain: &Chain,
+    identity: &Identity,
+    is_key_unused: bool,
+) -> Result<Store, StartError> {
     let path = config.data.join("store.redb");
     let genesis = chain.genesis();
-    let owner =
-        StoreIdentity { chain: genesis.name.clone(), genesis: genesis.digest(), peer: Bytes(public_key(identity)) };
+    let owner = StoreIdentity {
+        chain: genesis.name.clone(),
+        genesis: genesis.digest(),
+        peer: Bytes(public_key(identity)),
+    };
     if !is_key_unused && !path.exists() {
         tracing::warn!(path = %path.display(), "the store is missing; the node fetches the chain from its peers again");
     }
@@ -349,8 +391,13 @@ async fn bind(address: SocketAddr) -> Result<TcpListener, StartError> {
     })
 }
 
-fn net_config(config: &Config, chain: &Chain, identity: &Identity) -> Result<NetConfig, StartError> {
-    let (mut name, mut genesis) = (chain.rules().chain.to_string(), chain.genesis().digest().to_string());
+fn net_config(
+    config: &Config,
+    chain: &Chain,
+    identity: &Identity,
+) -> Result<NetConfig, StartError> {
+    let (mut name, mut genesis) =
+        (chain.rules().chain.to_string(), chain.genesis().digest().to_string());
     if chain.genesis().is_play() {
         genesis = play::instance(config)?;
         name = format!("{name}-{}", &genesis[..16]);
@@ -365,8 +412,9 @@ fn net_config(config: &Config, chain: &Chain, identity: &Identity) -> Result<Net
         connections_max: config.network.connections_max,
         discover: config.network.discover,
         gossip: config.network.gossip,
-        // A light peer needs headers only. This setting spares it the blocks that gossipsub would deliver. The other
-        // gossip protocols have no subscriptions, so with them it receives blocks, too.
+        // A light peer needs headers only. This setting spares it the blocks that gossipsub would
+        // deliver. The other gossip protocols have no subscriptions, so with them it receives
+        // blocks, too.
         gossip_subscribed: !config.light,
         gossip_signed: config.network.gossip_signed,
         kad_public: config.network.kad_public,

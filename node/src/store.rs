@@ -1,8 +1,10 @@
-//! A peer's disk: a redb file with its records, an index from transactions to blocks, and the owner's identity.
+//! A peer's disk: a redb file with its records, an index from transactions to blocks, and the
+//! owner's identity.
 //!
-//! A commit is one redb transaction with immediate durability: after [`Store::commit`] has returned, its writes survive
-//! a killed process and a power loss. Quick repair is on, so that opening takes the same time after a crash as after a
-//! clean exit. redb locks the file, so that no store is open twice at the same time.
+//! A commit is one redb transaction with immediate durability: after [`Store::commit`] has
+//! returned, its writes survive a killed process and a power loss. Quick repair is on, so that
+//! opening takes the same time after a crash as after a clean exit. redb locks the file, so that no
+//! store is open twice at the same time.
 
 mod coins;
 mod damage;
@@ -21,8 +23,8 @@ use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use redb::{
-    Builder, Database, DatabaseError, Durability, ReadOnlyTable, ReadableDatabase, ReadableTableMetadata,
-    StorageBackend, TableDefinition, TableError, WriteTransaction,
+    Builder, Database, DatabaseError, Durability, ReadOnlyTable, ReadableDatabase,
+    ReadableTableMetadata, StorageBackend, TableDefinition, TableError, WriteTransaction,
 };
 use synod_consensus::Record as ReplicaRecord;
 use synod_machine::{Bytes, Key, Wire, wire};
@@ -39,12 +41,13 @@ use preview::Preview;
 /// The version of the tables' layout. Increment it when older programs cannot read the new layout.
 pub const SCHEMA: u32 = 6;
 
-/// The version without sorted runs. A store has it until it gets coins, blocks or payments, so that older programs can read it.
+/// The version without sorted runs. A store has it until it gets coins, blocks or payments, so that
+/// older programs can read it.
 const SCHEMA_WITHOUT_RUNS: u32 = 2;
 
-/// The size of redb's page cache. With redb's default of 1 GiB, an idle peer could use more than its 40 MB of memory
-/// (see `idle` in `docs/benchmarks.md`). A small cache suffices: blocks are read rarely, and other records only at the
-/// start.
+/// The size of redb's page cache. With redb's default of 1 GiB, an idle peer could use more than
+/// its 40 MB of memory (see `idle` in `docs/benchmarks.md`). A small cache suffices: blocks are
+/// read rarely, and other records only at the start.
 const CACHE_BYTES_MAX: usize = 16 << 20;
 
 /// The first bytes of every redb file.
@@ -61,14 +64,16 @@ const META_GENESIS: &str = "genesis";
 const META_PEER: &str = "peer";
 const META_SCHEMA: &str = "schema";
 
-/// The owner of a store. It is written into a new store and compared when an existing one is opened.
+/// The owner of a store. It is written into a new store and compared when an existing one is
+/// opened.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoreIdentity {
     /// The chain's name.
     pub chain: String,
     /// The digest of the chain's genesis.
     pub genesis: Bytes<32>,
-    /// The peer's public key. With the store of another peer, a peer could contradict its own earlier messages.
+    /// The peer's public key. With the store of another peer, a peer could contradict its own
+    /// earlier messages.
     pub peer: Bytes<32>,
 }
 
@@ -118,20 +123,25 @@ pub struct Store {
 }
 
 impl Store {
-    /// Opens or creates the file at `path`. Its folder must exist. A file that is refused stays as it was.
+    /// Opens or creates the file at `path`. Its folder must exist. A file that is refused stays as
+    /// it was.
     pub fn open(path: &Path, identity: &StoreIdentity) -> Result<Self, StoreError> {
         Self::open_or_create(path, identity, &[])
     }
 
-    /// Like [`open`](Self::open), but a new store starts with `first_writes`. A crash cannot leave a store without
-    /// them.
-    pub fn open_or_create(path: &Path, identity: &StoreIdentity, first_writes: &[Write]) -> Result<Self, StoreError> {
+    /// Like [`open`](Self::open), but a new store starts with `first_writes`. A crash cannot leave
+    /// a store without them.
+    pub fn open_or_create(
+        path: &Path,
+        identity: &StoreIdentity,
+        first_writes: &[Write],
+    ) -> Result<Self, StoreError> {
         if is_absent(path)? {
             create(path, identity, first_writes)?;
         }
         check_file(path, identity)?;
-        // Sync the folder to make the file's name durable. Existing stores need this, too: the process that created
-        // the file may have been killed before it synced the folder.
+        // Sync the folder to make the file's name durable. Existing stores need this, too: the
+        // process that created the file may have been killed before it synced the folder.
         open_folder(path)?.sync_all().map_err(StoreError::from_io)?;
         catch_damage(|| {
             let database = builder().open(path).map_err(storage)?;
@@ -148,9 +158,13 @@ impl Store {
         Self::open_with_backend(Preview::open(path)?, identity)
     }
 
-    /// Opens a store on `backend` instead of a file, for tests that inject faults. If the back-end is empty, the store
-    /// is created in place. Unlike with [`Store::open`], a crash can then leave an incomplete store.
-    pub fn open_with_backend(backend: impl StorageBackend, identity: &StoreIdentity) -> Result<Self, StoreError> {
+    /// Opens a store on `backend` instead of a file, for tests that inject faults. If the back-end
+    /// is empty, the store is created in place. Unlike with [`Store::open`], a crash can then leave
+    /// an incomplete store.
+    pub fn open_with_backend(
+        backend: impl StorageBackend,
+        identity: &StoreIdentity,
+    ) -> Result<Self, StoreError> {
         Self::open_or_initialise(identity, || builder().create_with_backend(backend))
     }
 
@@ -159,8 +173,8 @@ impl Store {
         self.path.as_deref()
     }
 
-    /// Applies `writes` in order, all or none. After `Ok` they survive a killed process and a power loss.
-    /// After an error the store accepts no more writes and must be opened again.
+    /// Applies `writes` in order, all or none. After `Ok` they survive a killed process and a power
+    /// loss. After an error the store accepts no more writes and must be opened again.
     pub fn commit(&self, writes: &[Write]) -> Result<(), StoreError> {
         self.commit_with(writes, |_| Ok(()))
     }
@@ -263,12 +277,18 @@ impl Store {
         catch_damage(|| {
             let transaction = self.database.begin_read().map_err(storage)?;
             let index_entries = tx_index::entry_count(&transaction)?;
-            let records = transaction.open_table(RECORDS).map_err(storage)?.len().map_err(storage)?;
-            Ok(StoreSizes { file_bytes, index_entries, records: records + self.payments.len() as u64 })
+            let records =
+                transaction.open_table(RECORDS).map_err(storage)?.len().map_err(storage)?;
+            Ok(StoreSizes {
+                file_bytes,
+                index_entries,
+                records: records + self.payments.len() as u64,
+            })
         })
     }
 
-    /// Opens a database that is not a file with a store's name, and writes the identity into a new one.
+    /// Opens a database that is not a file with a store's name, and writes the identity into a new
+    /// one.
     fn open_or_initialise(
         identity: &StoreIdentity,
         open: impl FnOnce() -> Result<Database, DatabaseError>,
@@ -310,7 +330,8 @@ impl Store {
             meta.insert(META_CHAIN, identity.chain.as_bytes()).map_err(storage)?;
             meta.insert(META_GENESIS, identity.genesis.as_slice()).map_err(storage)?;
             meta.insert(META_PEER, identity.peer.as_slice()).map_err(storage)?;
-            meta.insert(META_SCHEMA, SCHEMA_WITHOUT_RUNS.to_le_bytes().as_slice()).map_err(storage)?;
+            meta.insert(META_SCHEMA, SCHEMA_WITHOUT_RUNS.to_le_bytes().as_slice())
+                .map_err(storage)?;
         }
         // Readers expect all tables to exist.
         transaction.open_table(RECORDS).map_err(storage)?;
@@ -319,8 +340,8 @@ impl Store {
     }
 }
 
-/// Checks the file at `path` without changing it: whether it is a store, whose it is, and whether all hot records can be
-/// read.
+/// Checks the file at `path` without changing it: whether it is a store, whose it is, and whether
+/// all hot records can be read.
 fn check_file(path: &Path, identity: &StoreIdentity) -> Result<(), StoreError> {
     let mut mark = Vec::new();
     let file = File::open(path).map_err(StoreError::from_io)?;
@@ -339,7 +360,10 @@ fn check_file(path: &Path, identity: &StoreIdentity) -> Result<(), StoreError> {
 }
 
 /// Checks that a database is a store of a known schema with this identity.
-fn check_identity(database: &impl ReadableDatabase, identity: &StoreIdentity) -> Result<(), StoreError> {
+fn check_identity(
+    database: &impl ReadableDatabase,
+    identity: &StoreIdentity,
+) -> Result<(), StoreError> {
     let transaction = database.begin_read().map_err(storage)?;
     let meta = match transaction.open_table(META) {
         Err(TableError::TableDoesNotExist(_)) => return Err(StoreError::Foreign),
@@ -355,7 +379,8 @@ fn check_identity(database: &impl ReadableDatabase, identity: &StoreIdentity) ->
     let genesis: Bytes<32> = meta_bytes(&meta, META_GENESIS)?;
     if genesis != identity.genesis {
         let name = meta.get(META_CHAIN).map_err(storage)?;
-        let name = name.map_or_else(String::new, |name| String::from_utf8_lossy(name.value()).into_owned());
+        let name = name
+            .map_or_else(String::new, |name| String::from_utf8_lossy(name.value()).into_owned());
         return Err(StoreError::OtherNetwork {
             expected: network(&identity.chain, &identity.genesis),
             got: network(&name, &genesis),
@@ -375,8 +400,8 @@ fn write_schema(transaction: &WriteTransaction) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Creates a store in a temporary file and renames the complete file to `path`. If a crash interrupted the creation at
-/// `path` itself, redb could not open the file afterwards.
+/// Creates a store in a temporary file and renames the complete file to `path`. If a crash
+/// interrupted the creation at `path` itself, redb could not open the file afterwards.
 fn create(path: &Path, identity: &StoreIdentity, first_writes: &[Write]) -> Result<(), StoreError> {
     // Without this lock, two processes that create the same store could replace each other's file.
     let locked_folder = open_folder(path)?;
@@ -386,7 +411,8 @@ fn create(path: &Path, identity: &StoreIdentity, first_writes: &[Write]) -> Resu
     }
     let temporary_path = path.with_extension("draft");
     File::create(&temporary_path).map_err(StoreError::from_io)?;
-    Store::open_or_initialise(identity, || builder().create(&temporary_path))?.commit(first_writes)?;
+    Store::open_or_initialise(identity, || builder().create(&temporary_path))?
+        .commit(first_writes)?;
     File::open(&temporary_path).and_then(|file| file.sync_all()).map_err(StoreError::from_io)?;
     fs::rename(&temporary_path, path).map_err(StoreError::from_io)
 }
@@ -400,7 +426,8 @@ fn open_folder(path: &Path) -> Result<File, StoreError> {
     File::open(folder).map_err(StoreError::from_io)
 }
 
-/// Whether there is no file at `path`. An empty file is not absent: a store was there, and something has emptied it.
+/// Whether there is no file at `path`. An empty file is not absent: a store was there, and
+/// something has emptied it.
 fn is_absent(path: &Path) -> Result<bool, StoreError> {
     path.try_exists().map(|exists| !exists).map_err(StoreError::from_io)
 }
@@ -427,9 +454,12 @@ fn meta_bytes<const N: usize>(
     name: &str,
 ) -> Result<Bytes<N>, StoreError> {
     let bytes = meta.get(name).map_err(storage)?;
-    let bytes = bytes.ok_or_else(|| StoreError::Corrupt(format!("the table `meta` has no `{name}`")))?;
+    let bytes =
+        bytes.ok_or_else(|| StoreError::Corrupt(format!("the table `meta` has no `{name}`")))?;
     let bytes = bytes.value().try_into();
-    bytes.map(Bytes).map_err(|_| StoreError::Corrupt(format!("`{name}` in the table `meta` has a wrong length")))
+    bytes.map(Bytes).map_err(|_| {
+        StoreError::Corrupt(format!("`{name}` in the table `meta` has a wrong length"))
+    })
 }
 
 fn network(name: &str, genesis: &Bytes<32>) -> String {

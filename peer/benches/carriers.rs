@@ -1,7 +1,7 @@
 //! Measures the time and memory that peers need to gossip blocks, for two gossip protocols.
 //!
-//! There is no simulator and no virtual latency: messages are delivered in the order in which they were sent. The
-//! arguments are the numbers of peers and blocks.
+//! There is no simulator and no virtual latency: messages are delivered in the order in which they
+//! were sent. The arguments are the numbers of peers and blocks.
 //!
 //! `cargo bench -p synod-peer --bench carriers -- 10000 20`
 
@@ -13,7 +13,9 @@ use std::time::Duration;
 
 use synod_consensus::{Chain, Command as ReplicaCommand, Limits, Solution};
 use synod_dht::{Identity, flood, mesh, neighbours};
-use synod_ledger::{Address, Amount, Balance, CompactTarget, Engine, Genesis, LedgerParams, PowParams, Retarget};
+use synod_ledger::{
+    Address, Amount, Balance, CompactTarget, Engine, Genesis, LedgerParams, PowParams, Retarget,
+};
 use synod_machine::{Bytes, Counters, Effect, Host, Input, Out, PeerId, Protocol, Rng, Time};
 use synod_peer::{ChainNodeParams, Command, GossipParams, Message, Params, Peer};
 
@@ -26,7 +28,11 @@ fn main() {
     let numbers: Vec<u32> = env::args().filter_map(|argument| argument.parse().ok()).collect();
     let peers = numbers.first().copied().unwrap_or(10_000);
     let blocks = numbers.get(1).copied().unwrap_or(20);
-    println!("{peers} peers of {} B, effects of {} B, {blocks} blocks", size_of::<Peer>(), size_of::<Effect<Peer>>());
+    println!(
+        "{peers} peers of {} B, effects of {} B, {blocks} blocks",
+        size_of::<Peer>(),
+        size_of::<Effect<Peer>>()
+    );
     let rng = |id, role| Rng::new(1, u64::from(id), role);
     run("flood", peers, blocks, |id| GossipParams::Flood(flood::Params { rng: rng(id, "flood") }));
     run("mesh", peers, blocks, |id| GossipParams::Mesh(mesh::Params::new(rng(id, "mesh"))));
@@ -35,11 +41,20 @@ fn main() {
 fn run(name: &str, peers: u32, blocks: u32, gossip: impl Fn(u32) -> GossipParams) {
     let chain = chain();
     let before = resident_bytes();
-    let mut world =
-        World { hosts: Vec::new(), in_transit: VecDeque::new(), out: Out::new(), counters: Counters::default() };
+    let mut world = World {
+        hosts: Vec::new(),
+        in_transit: VecDeque::new(),
+        out: Out::new(),
+        counters: Counters::default(),
+    };
     for id in 0..peers {
         let peer = Peer::restore(params(&chain, id, gossip(id)), std::iter::empty());
-        world.hosts.push(Host::start_with_counters(peer, Time::ZERO, &mut world.out, &mut world.counters));
+        world.hosts.push(Host::start_with_counters(
+            peer,
+            Time::ZERO,
+            &mut world.out,
+            &mut world.counters,
+        ));
         world.collect_messages(id);
     }
     let mut rng = Rng::new(2, 0, "graph");
@@ -51,8 +66,12 @@ fn run(name: &str, peers: u32, blocks: u32, gossip: impl Fn(u32) -> GossipParams
         }
     }
     world.deliver_all(Time::ZERO);
-    println!("{name}: {} B of memory per peer before the first block", (resident_bytes() - before) / peers as usize);
-    let (mut message_time, mut timer_time, mut messages, mut timer_steps) = (Duration::ZERO, Duration::ZERO, 0, 0);
+    println!(
+        "{name}: {} B of memory per peer before the first block",
+        (resident_bytes() - before) / peers as usize
+    );
+    let (mut message_time, mut timer_time, mut messages, mut timer_steps) =
+        (Duration::ZERO, Duration::ZERO, 0, 0);
     for block in 1..=u64::from(blocks) {
         let seen = Solution::Declared { draw: block };
         let mined = Command::Replica(ReplicaCommand::Mined { job: block, seen });
@@ -69,14 +88,21 @@ fn run(name: &str, peers: u32, blocks: u32, gossip: impl Fn(u32) -> GossipParams
         timer_time += cpu_time() - start;
     }
     let nanos_each = |time: Duration, count: usize| time.as_nanos() as usize / count.max(1);
-    println!("  {messages} messages after new blocks, {} ns each", nanos_each(message_time, messages));
-    println!("  {timer_steps} timers and messages that they cause, {} ns each", nanos_each(timer_time, timer_steps));
+    println!(
+        "  {messages} messages after new blocks, {} ns each",
+        nanos_each(message_time, messages)
+    );
+    println!(
+        "  {timer_steps} timers and messages that they cause, {} ns each",
+        nanos_each(timer_time, timer_steps)
+    );
     println!("  {} B of memory per peer at the end", (resident_bytes() - before) / peers as usize);
     for traffic in world.counters.traffic.by_kind() {
         let each = traffic.sent.messages as f64 / f64::from(peers * blocks);
         println!("  {:>12} {each:8.2} per peer and block", traffic.kind);
     }
-    let min_height = world.hosts.iter().map(|host| host.protocol().replica().state().height().0).min();
+    let min_height =
+        world.hosts.iter().map(|host| host.protocol().replica().state().height().0).min();
     assert!(min_height == Some(u64::from(blocks)), "every peer must have all blocks");
 }
 
@@ -104,7 +130,8 @@ impl World {
         steps
     }
 
-    /// Fires all timers that are due and delivers the messages that they cause. Returns the number of steps.
+    /// Fires all timers that are due and delivers the messages that they cause. Returns the number
+    /// of steps.
     fn fire_timers(&mut self, now: Time) -> usize {
         let mut steps = 0;
         for id in 0..self.hosts.len() {
@@ -162,7 +189,12 @@ fn params(chain: &Arc<Chain>, id: u32, gossip: GossipParams) -> Params {
 
 fn chain() -> Arc<Chain> {
     let block_time_ms = BLOCK_TIME * 1_000;
-    let pow = PowParams { target: CompactTarget::MAX, block_time_ms, retarget: Retarget::Off, declared: true };
+    let pow = PowParams {
+        target: CompactTarget::MAX,
+        block_time_ms,
+        retarget: Retarget::Off,
+        declared: true,
+    };
     let ledger = LedgerParams {
         subsidy: Amount(50 * Amount::COIN),
         halving_interval: 210_000,
@@ -178,7 +210,13 @@ fn chain() -> Arc<Chain> {
         stake: Amount::ZERO,
     };
     let engine = Engine::Pow(pow);
-    let genesis = Genesis { name: "bench".to_string(), time_unix_ms: 0, engine, ledger, balances: vec![owner] };
+    let genesis = Genesis {
+        name: "bench".to_string(),
+        time_unix_ms: 0,
+        engine,
+        ledger,
+        balances: vec![owner],
+    };
     Chain::simulated(genesis).expect("the genesis is valid")
 }
 

@@ -1,18 +1,22 @@
-//! Attacks of a dishonest peer that go beyond changing its honest messages: once a second it sends false evidence, or
-//! mints blocks on all branches or grinds the lottery.
+//! Attacks of a dishonest peer that go beyond changing its honest messages: once a second it sends
+//! false evidence, or mints blocks on all branches or grinds the lottery.
 
 use alloc::boxed::Box;
 use core::time::Duration;
 
 use synod_consensus::adversary::forge_evidence;
-use synod_consensus::{Command as ReplicaCommand, Event as ReplicaEvent, GossipItem, Message as ReplicaMessage};
+use synod_consensus::{
+    Command as ReplicaCommand, Event as ReplicaEvent, GossipItem, Message as ReplicaMessage,
+};
 use synod_machine::{Input, Out, PeerId, Time};
 
 use crate::{Behaviour, ChainNode, Message, Peer, Timer};
 
-/// The time between two attacks. Proof of stake holds a draw each second, and a minter takes part in every draw.
+/// The time between two attacks. Proof of stake holds a draw each second, and a minter takes part
+/// in every draw.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The peer's own replica receives its dishonest blocks as if from this sender. No neighbour has this id.
+/// The peer's own replica receives its dishonest blocks as if from this sender. No neighbour has
+/// this id.
 const SELF: PeerId = PeerId(u32::MAX);
 
 impl Peer {
@@ -22,7 +26,8 @@ impl Peer {
         self.schedule_attack(now, out);
     }
 
-    /// Sets the attack timer to the next full second if the behaviour has periodic attacks, and cancels it otherwise.
+    /// Sets the attack timer to the next full second if the behaviour has periodic attacks, and
+    /// cancels it otherwise.
     fn schedule_attack(&self, now: Time, out: &mut Out<Self>) {
         match self.behaviour.has_periodic_attacks() {
             true => out.set(Timer::Deceit, Time::from_secs(now.as_secs()) + INTERVAL),
@@ -47,7 +52,8 @@ impl Peer {
         }
     }
 
-    /// Passes each block to the peer's own replica first and then publishes it, as an honest peer does.
+    /// Passes each block to the peer's own replica first and then publishes it, as an honest peer
+    /// does.
     fn mint(&mut self, now: Time, out: &mut Out<Self>) {
         let ChainNode::Full(replica) = &self.chain_node else { return };
         let Some(secret) = replica.signer().cloned() else { return };
@@ -56,8 +62,11 @@ impl Peer {
             _ => self.minter.blocks(now, replica, &secret),
         };
         for block in blocks {
-            let command =
-                ReplicaCommand::Gossip { id: block.fingerprint(), from: SELF, item: GossipItem::Block(block.clone()) };
+            let command = ReplicaCommand::Gossip {
+                id: block.fingerprint(),
+                from: SELF,
+                item: GossipItem::Block(block.clone()),
+            };
             self.step_chain(now, Input::Command(command), out);
             self.gossip_router.route(now, ReplicaEvent::Publish(GossipItem::Block(block)), out);
         }

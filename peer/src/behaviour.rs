@@ -1,8 +1,8 @@
 //! [`Behaviour`]: how a dishonest peer changes the messages that an honest one would send.
 //!
-//! The peer itself works honestly, so that it can return to honest behaviour at any time. Only its messages are
-//! changed, dropped or repeated. These are Byzantine faults (Lamport, Shostak and Pease 1982) of peers that cannot
-//! forge signatures.
+//! The peer itself works honestly, so that it can return to honest behaviour at any time. Only its
+//! messages are changed, dropped or repeated. These are Byzantine faults (Lamport, Shostak and
+//! Pease 1982) of peers that cannot forge signatures.
 
 use alloc::vec::Vec;
 
@@ -22,15 +22,15 @@ pub enum Behaviour {
     /// Once a second, sends its neighbours false evidence of offences
     /// ([`forge_evidence`](synod_consensus::adversary::forge_evidence)).
     Accuse,
-    /// Corrupts the blocks and payments that it forwards: blocks get a wrong Merkle root, and payments lose their
-    /// signatures.
+    /// Corrupts the blocks and payments that it forwards: blocks get a wrong Merkle root, and
+    /// payments lose their signatures.
     Corrupt,
     /// Answers no requests for headers, blocks or payments.
     Deny,
     /// Announces a tip that does not exist, with the maximum possible work.
     Exaggerate,
-    /// Tries many variants of each block that it mints, and publishes the one after which it wins again first
-    /// ([`GrindingMinter`](synod_consensus::adversary::GrindingMinter)).
+    /// Tries many variants of each block that it mints, and publishes the one after which it wins
+    /// again first ([`GrindingMinter`](synod_consensus::adversary::GrindingMinter)).
     Grind,
     /// Forwards neither blocks nor payments: a free rider.
     Hoard,
@@ -44,14 +44,15 @@ pub enum Behaviour {
     Mute,
     /// Sends every message three times.
     Repeat,
-    /// Selfish mining: withholds the blocks that it finds, and publishes them when that costs others the most
-    /// ([`SelfishMining`](synod_consensus::adversary::SelfishMining)). Honest on chains without proof of work.
+    /// Selfish mining: withholds the blocks that it finds, and publishes them when that costs
+    /// others the most ([`SelfishMining`](synod_consensus::adversary::SelfishMining)). Honest on
+    /// chains without proof of work.
     ///
-    /// Which blocks are secret is not stored on disk. After a restart the peer publishes all blocks that it has, and
-    /// withholds only new ones.
+    /// Which blocks are secret is not stored on disk. After a restart the peer publishes all blocks
+    /// that it has, and withholds only new ones.
     Selfish,
-    /// Keeps its place in the overlays' tables, but answers searches with nothing, forwards no queries, and forges the
-    /// provider records that it passes on.
+    /// Keeps its place in the overlays' tables, but answers searches with nothing, forwards no
+    /// queries, and forges the provider records that it passes on.
     Sabotage,
 }
 
@@ -80,27 +81,40 @@ impl Behaviour {
         matches!(self, Self::Grind | Self::MultiMint)
     }
 
-    /// The messages that the peer sends instead of `message`. The messages of a selfish peer are changed elsewhere, by
-    /// its [`SelfishPool`](crate::selfish_pool::SelfishPool).
+    /// The messages that the peer sends instead of `message`. The messages of a selfish peer are
+    /// changed elsewhere, by its [`SelfishPool`](crate::selfish_pool::SelfishPool).
     pub(crate) fn distort(self, message: Message) -> Vec<Message> {
         match self {
             Self::Corrupt => alloc::vec![corrupt(message)],
             Self::Deny if is_answer(&message) => Vec::new(),
             Self::Exaggerate => alloc::vec![exaggerate(message)],
             Self::Hoard if matches!(message, Message::Gossip(GossipMessage::Push(_))) => Vec::new(),
-            Self::MultiMint if matches!(message, Message::Replica(ReplicaMessage::Evidence(_))) => Vec::new(),
+            Self::MultiMint if matches!(message, Message::Replica(ReplicaMessage::Evidence(_))) => {
+                Vec::new()
+            }
             Self::Mute => Vec::new(),
             Self::Repeat => alloc::vec![message; REPEATS],
             Self::Sabotage => sabotage(message).into_iter().collect(),
-            Self::Accuse | Self::Deny | Self::Grind | Self::Hoard | Self::Honest | Self::MultiMint | Self::Selfish => {
+            Self::Accuse
+            | Self::Deny
+            | Self::Grind
+            | Self::Hoard
+            | Self::Honest
+            | Self::MultiMint
+            | Self::Selfish => {
                 alloc::vec![message]
             }
         }
     }
 }
 
-/// Moves the `effects` of an honest step to `out`, and replaces each message with those that `distort` returns.
-pub(crate) fn distort_effects(effects: &mut Out<Peer>, out: &mut Out<Peer>, distort: impl Fn(Message) -> Vec<Message>) {
+/// Moves the `effects` of an honest step to `out`, and replaces each message with those that
+/// `distort` returns.
+pub(crate) fn distort_effects(
+    effects: &mut Out<Peer>,
+    out: &mut Out<Peer>,
+    distort: impl Fn(Message) -> Vec<Message>,
+) {
     for effect in effects.drain() {
         match effect {
             Effect::Broadcast { to, message } => {
@@ -108,7 +122,9 @@ pub(crate) fn distort_effects(effects: &mut Out<Peer>, out: &mut Out<Peer>, dist
                     out.broadcast(to.clone(), message);
                 }
             }
-            Effect::Send { to, message } => distort(message).into_iter().for_each(|message| out.send(to, message)),
+            Effect::Send { to, message } => {
+                distort(message).into_iter().for_each(|message| out.send(to, message))
+            }
             Effect::Cancel(timer) => out.cancel(timer),
             Effect::Emit(event) => out.emit(event),
             Effect::Forget(key) => out.forget(key),
@@ -138,7 +154,9 @@ const fn is_answer(message: &Message) -> bool {
             | ReplicaMessage::Request(_)
             | ReplicaMessage::Tip(_) => false,
         },
-        Message::Relay(message) => matches!(message, relay::Message::Block(..) | relay::Message::Payments(..)),
+        Message::Relay(message) => {
+            matches!(message, relay::Message::Block(..) | relay::Message::Payments(..))
+        }
         Message::Discovery(_) | Message::Gossip(_) => false,
     }
 }
@@ -154,10 +172,12 @@ fn corrupt(message: Message) -> Message {
         Message::Replica(ReplicaMessage::Block(block)) => {
             Message::Replica(ReplicaMessage::Block(with_wrong_root(&block)))
         }
-        Message::Replica(ReplicaMessage::Payments(payments)) => {
-            Message::Replica(ReplicaMessage::Payments(payments.iter().map(without_signatures).collect()))
+        Message::Replica(ReplicaMessage::Payments(payments)) => Message::Replica(
+            ReplicaMessage::Payments(payments.iter().map(without_signatures).collect()),
+        ),
+        Message::Discovery(_) | Message::Gossip(_) | Message::Relay(_) | Message::Replica(_) => {
+            message
         }
-        Message::Discovery(_) | Message::Gossip(_) | Message::Relay(_) | Message::Replica(_) => message,
     }
 }
 
@@ -170,7 +190,9 @@ fn sabotage(mut message: Message) -> Option<Message> {
         }
         OverlayMessage::Content(content::Message::Have { items, .. }) => items.clear(),
         OverlayMessage::Flood(flood::Message::Hit { .. } | flood::Message::Query { .. })
-        | OverlayMessage::Superpeer(superpeer::Message::Hit { hops: 1.., .. } | superpeer::Message::Query { .. }) => {
+        | OverlayMessage::Superpeer(
+            superpeer::Message::Hit { hops: 1.., .. } | superpeer::Message::Query { .. },
+        ) => {
             return None;
         }
         OverlayMessage::Index(index::Message::Answer { hits, .. })
@@ -207,7 +229,9 @@ fn exaggerate(message: Message) -> Message {
             chain_tip.tip = BlockId(Bytes(chain_tip.tip.0.0.map(|byte| !byte)));
             Message::Replica(ReplicaMessage::Tip(chain_tip))
         }
-        Message::Discovery(_) | Message::Gossip(_) | Message::Relay(_) | Message::Replica(_) => message,
+        Message::Discovery(_) | Message::Gossip(_) | Message::Relay(_) | Message::Replica(_) => {
+            message
+        }
     }
 }
 
@@ -251,15 +275,19 @@ mod tests {
         assert_eq!(sent(Behaviour::Hoard, push.clone()), vec![]);
         assert_eq!(sent(Behaviour::Hoard, block.clone()), vec![block.clone()]);
         assert_eq!(sent(Behaviour::Corrupt, tip.clone()), vec![tip.clone()]);
-        let Message::Replica(ReplicaMessage::Block(bad)) = &sent(Behaviour::Corrupt, block)[0] else {
+        let Message::Replica(ReplicaMessage::Block(bad)) = &sent(Behaviour::Corrupt, block)[0]
+        else {
             panic!("a corrupted block must still be a block")
         };
         assert_ne!(bad.header().root, bad.merkle_root());
-        let Message::Gossip(GossipMessage::Push(Item::Payment(bad))) = &sent(Behaviour::Corrupt, push)[0] else {
+        let Message::Gossip(GossipMessage::Push(Item::Payment(bad))) =
+            &sent(Behaviour::Corrupt, push)[0]
+        else {
             panic!("a corrupted payment must still be a payment")
         };
         assert_eq!(bad.inputs[0].signature, Signature::NONE);
-        let Message::Replica(ReplicaMessage::Tip(false_tip)) = &sent(Behaviour::Exaggerate, tip)[0] else {
+        let Message::Replica(ReplicaMessage::Tip(false_tip)) = &sent(Behaviour::Exaggerate, tip)[0]
+        else {
             panic!("an exaggerated tip must still be a tip")
         };
         assert_eq!((false_tip.height, false_tip.work), (Height(3), Bytes([255; 32])));

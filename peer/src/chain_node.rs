@@ -1,5 +1,5 @@
-//! [`ChainNode`]: the part of a peer that stores the chain, either all of it (a full node) or its headers (a light
-//! node).
+//! [`ChainNode`]: the part of a peer that stores the chain, either all of it (a full node) or its
+//! headers (a light node).
 
 use alloc::boxed::Box;
 use alloc::sync::Arc;
@@ -21,7 +21,10 @@ pub enum ChainNodeParams {
 
 /// The part of a peer that stores the chain.
 #[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "most nodes are full, and an indirection would slow down each step")]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "most nodes are full, and an indirection would slow down each step"
+)]
 pub enum ChainNode {
     /// Stores all blocks and the unspent outputs.
     Full(Replica),
@@ -30,7 +33,10 @@ pub enum ChainNode {
 }
 
 impl ChainNode {
-    pub(crate) fn restore(params: ChainNodeParams, disk: impl Iterator<Item = (Key, Record)>) -> Self {
+    pub(crate) fn restore(
+        params: ChainNodeParams,
+        disk: impl Iterator<Item = (Key, Record)>,
+    ) -> Self {
         match params {
             ChainNodeParams::Full(params) => Self::Full(Replica::restore(params, disk)),
             ChainNodeParams::Light(params) => Self::Light(Box::new(Light::restore(params, disk))),
@@ -53,8 +59,8 @@ impl ChainNode {
         }
     }
 
-    /// The best tip that a neighbour is known to have: the neighbour announced the tip, or sent the block. Light
-    /// neighbours announce no tips.
+    /// The best tip that a neighbour is known to have: the neighbour announced the tip, or sent the
+    /// block. Light neighbours announce no tips.
     pub fn tip_of(&self, peer: PeerId) -> Option<ChainTip> {
         match self {
             Self::Full(replica) => replica.claim(peer),
@@ -70,8 +76,8 @@ impl ChainNode {
         }
     }
 
-    /// Whether the state of the node is that of its best block. A full node may still be loading blocks from disk. For
-    /// a light node this is always true.
+    /// Whether the state of the node is that of its best block. A full node may still be loading
+    /// blocks from disk. For a light node this is always true.
     pub fn is_settled(&self) -> bool {
         match self {
             Self::Full(replica) => replica.is_settled(),
@@ -87,17 +93,24 @@ impl ChainNode {
     }
 }
 
-/// Converts an input of a full node to one of a light node. Returns `None` for inputs that only full nodes have: their
-/// timers, and commands about loading and making blocks.
+/// Converts an input of a full node to one of a light node. Returns `None` for inputs that only
+/// full nodes have: their timers, and commands about loading and making blocks.
 pub(crate) fn to_light_input(input: Input<Replica>) -> Option<Input<Light>> {
     Some(match input {
         Input::Command(Command::Authenticated { peer, key }) => {
             Input::Command(light::Command::Authenticated { peer, key })
         }
-        Input::Command(Command::Gossip { id, from, item }) => Input::Command(light::Command::Gossip { id, from, item }),
-        Input::Command(Command::Submit { ticket, tx }) => Input::Command(light::Command::Submit { ticket, tx }),
+        Input::Command(Command::Gossip { id, from, item }) => {
+            Input::Command(light::Command::Gossip { id, from, item })
+        }
+        Input::Command(Command::Submit { ticket, tx }) => {
+            Input::Command(light::Command::Submit { ticket, tx })
+        }
         Input::Command(
-            Command::Loaded { .. } | Command::Mined { .. } | Command::Play(_) | Command::SuspendMinting(_),
+            Command::Loaded { .. }
+            | Command::Mined { .. }
+            | Command::Play(_)
+            | Command::SuspendMinting(_),
         )
         | Input::Timer(_) => return None,
         Input::Message { from, message } => Input::Message { from, message },
@@ -120,11 +133,13 @@ mod tests {
 
     #[test]
     fn a_light_peer_accepts_payments_but_serves_no_blocks() {
-        let light = light::Params::new(chain(), light::Limits::default()).expect("the chain uses proof of work");
+        let light = light::Params::new(chain(), light::Limits::default())
+            .expect("the chain uses proof of work");
         let params = Params { keeper: ChainNodeParams::Light(light), ..params() };
         let now = Time::from_secs(1);
         let mut host = Host::start(Peer::restore(params, core::iter::empty()), now, |_| {});
-        let message = |message| Input::Message { from: PeerId(4), message: Message::Replica(message) };
+        let message =
+            |message| Input::Message { from: PeerId(4), message: Message::Replica(message) };
         let mined = Command::Mined { job: 0, seen: Solution::Declared { draw: 1 } };
         let inputs = [
             Input::PeerUp(PeerId(4)),
@@ -143,14 +158,24 @@ mod tests {
                 Effect::Forget(_) | Effect::Persist { .. } => {}
             });
         }
-        assert_eq!(sent, [(PeerId(4), "missing")], "a light peer must report the missing block and announce no tip");
+        assert_eq!(
+            sent,
+            [(PeerId(4), "missing")],
+            "a light peer must report the missing block and announce no tip"
+        );
         assert_eq!(rejects, [(PeerId(4), Reject::Unsolicited)]);
         assert!(
-            matches!(events[..], [Event::Replica(synod_consensus::Event::Submitted { result: Ok(_), .. })]),
+            matches!(
+                events[..],
+                [Event::Replica(synod_consensus::Event::Submitted { result: Ok(_), .. })]
+            ),
             "{events:?}"
         );
         assert!(host.next_deadline().is_some(), "a timer must be set to send the payment again");
         host.fire(Time::from_secs(1_000), |_| {});
-        assert!(host.protocol().chain_node().is_settled() && host.protocol().chain_node().tip_of(PeerId(4)).is_none());
+        assert!(
+            host.protocol().chain_node().is_settled()
+                && host.protocol().chain_node().tip_of(PeerId(4)).is_none()
+        );
     }
 }

@@ -1,7 +1,7 @@
 //! Encodes and decodes what nodes exchange.
 //!
-//! These functions are not generic, so they are compiled with this crate, which the release profile builds for speed.
-//! Their callers are built for size, where decoding would take twice as long.
+//! These functions are not generic, so they are compiled with this crate, which the release profile
+//! builds for speed. Their callers are built for size, where decoding would take twice as long.
 
 use alloc::vec::Vec;
 

@@ -1,9 +1,10 @@
-//! [`GossipRouter`]: the part of a peer that spreads blocks and payments. It runs one of the gossip protocols of `dht`,
-//! or leaves gossip to the host.
+//! [`GossipRouter`]: the part of a peer that spreads blocks and payments. It runs one of the gossip
+//! protocols of `dht`, or leaves gossip to the host.
 //!
-//! This makes no difference to the replica. An item that it publishes becomes a command to the gossip protocol, an item
-//! that arrives becomes a command to the replica, and the replica's verdict goes back to the gossip protocol. All of
-//! this happens within one step and in order, so that a block is on disk before it is forwarded.
+//! This makes no difference to the replica. An item that it publishes becomes a command to the
+//! gossip protocol, an item that arrives becomes a command to the replica, and the replica's
+//! verdict goes back to the gossip protocol. All of this happens within one step and in order, so
+//! that a block is on disk before it is forwarded.
 
 use serde::{Deserialize, Serialize};
 use synod_consensus::Replica;
@@ -19,8 +20,8 @@ use crate::{Event, Message, Peer, Record, Timer};
 pub enum GossipParams {
     /// Flooding: each item goes to all neighbours.
     Flood(flood::Params),
-    /// The host does the gossip. [`Event::Replica`] gives it the items to publish, and it passes each item that arrives
-    /// to the peer with [`Command::Replica`](crate::Command::Replica).
+    /// The host does the gossip. [`Event::Replica`] gives it the items to publish, and it passes
+    /// each item that arrives to the peer with [`Command::Replica`](crate::Command::Replica).
     Host,
     /// A mesh, as in libp2p's gossipsub.
     Mesh(mesh::Params),
@@ -83,7 +84,8 @@ impl From<Item> for synod_consensus::GossipItem {
     }
 }
 
-/// The kind of a gossip message. Blocks and payments have different kinds, so that their traffic is counted separately.
+/// The kind of a gossip message. Blocks and payments have different kinds, so that their traffic is
+/// counted separately.
 pub(crate) fn kind(message: &gossip::Message<Item>) -> &'static str {
     match message {
         gossip::Message::Push(Item::Block(_)) => "push_block",
@@ -142,7 +144,12 @@ impl GossipRouter {
     }
 
     /// Handles an input. If a new item arrived, returns it, and the replica must validate it.
-    pub(crate) fn step(&mut self, now: Time, input: GossipInput, out: &mut Out<Peer>) -> Option<gossip::Event<Item>> {
+    pub(crate) fn step(
+        &mut self,
+        now: Time,
+        input: GossipInput,
+        out: &mut Out<Peer>,
+    ) -> Option<gossip::Event<Item>> {
         match self {
             Self::Flood(protocol) => step(protocol, now, input, out),
             Self::Host => {
@@ -156,16 +163,18 @@ impl GossipRouter {
         }
     }
 
-    /// Handles an event of the replica: passes items to publish and verdicts to the gossip protocol, and all other
-    /// events to the host. If the host does the gossip, it gets all events.
+    /// Handles an event of the replica: passes items to publish and verdicts to the gossip
+    /// protocol, and all other events to the host. If the host does the gossip, it gets all events.
     pub(crate) fn route(&mut self, now: Time, event: synod_consensus::Event, out: &mut Out<Peer>) {
         let command = match (&*self, event) {
-            (Self::Flood(_) | Self::Mesh(_) | Self::Rumour(_), synod_consensus::Event::Publish(item)) => {
-                gossip::Command::Publish(item.into())
-            }
-            (Self::Flood(_) | Self::Mesh(_) | Self::Rumour(_), synod_consensus::Event::Verdict { id, verdict }) => {
-                gossip::Command::Verdict { id, verdict: to_gossip_verdict(verdict) }
-            }
+            (
+                Self::Flood(_) | Self::Mesh(_) | Self::Rumour(_),
+                synod_consensus::Event::Publish(item),
+            ) => gossip::Command::Publish(item.into()),
+            (
+                Self::Flood(_) | Self::Mesh(_) | Self::Rumour(_),
+                synod_consensus::Event::Verdict { id, verdict },
+            ) => gossip::Command::Verdict { id, verdict: to_gossip_verdict(verdict) },
             (_, event) => return out.emit(Event::Replica(event)),
         };
         let arrived = self.step(now, GossipInput::Command(command), out);
@@ -254,7 +263,8 @@ impl GossipProtocol for Flood<Item> {}
 impl GossipProtocol for Mesh<Item> {}
 impl GossipProtocol for Rumour<Item> {}
 
-/// The keyspace of all three protocols. They can share it, because a peer runs only one of them and none has records.
+/// The keyspace of all three protocols. They can share it, because a peer runs only one of them and
+/// none has records.
 const KEYSPACE: u8 = 0x20;
 
 impl Parent<Flood<Item>> for Peer {

@@ -1,4 +1,5 @@
-//! The messages, timers, commands, events and records of a [`Peer`](crate::Peer): those of its parts, wrapped.
+//! The messages, timers, commands, events and records of a [`Peer`](crate::Peer): those of its
+//! parts, wrapped.
 
 use alloc::boxed::Box;
 
@@ -9,8 +10,8 @@ use synod_machine::Wire;
 
 use crate::{Behaviour, Item, gossip_router, relay};
 
-/// A message between two peers. `N` is the type of overlay nodes: a [`Node`] within a protocol, and a contact with
-/// addresses on a real network.
+/// A message between two peers. `N` is the type of overlay nodes: a [`Node`] within a protocol, and
+/// a contact with addresses on a real network.
 ///
 /// The order of the variants is part of the wire format.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -95,7 +96,10 @@ impl<N: Wire> Wire for Message<N> {
         let replica = synod_consensus::Message::BYTES_MAX;
         let gossip = <synod_dht::gossip::Message<Item> as Wire>::BYTES_MAX;
         let content_routing = content_routing::Message::<N>::BYTES_MAX;
-        assert!(relay::Message::BYTES_MAX <= replica, "a relayed block must be no longer than a proposal");
+        assert!(
+            relay::Message::BYTES_MAX <= replica,
+            "a relayed block must be no longer than a proposal"
+        );
         let larger = if replica > gossip { replica } else { gossip };
         1 + if larger > content_routing { larger } else { content_routing }
     };

@@ -8,8 +8,9 @@
 //! - the [`relay`], which is optional, announces blocks instead of pushing them,
 //! - [`ContentRouting`], which is optional, takes part in overlays that find and serve content.
 //!
-//! The parts do not know each other. `Peer` passes inputs to them and wraps their effects in the enums of this crate.
-//! A new part needs a variant in each enum, an implementation of [`Parent`] and an arm in `Peer::route`.
+//! The parts do not know each other. `Peer` passes inputs to them and wraps their effects in the
+//! enums of this crate. A new part needs a variant in each enum, an implementation of [`Parent`]
+//! and an arm in `Peer::route`.
 
 #![no_std]
 
@@ -34,7 +35,9 @@ use synod_consensus::Replica;
 use synod_consensus::adversary::{FaultyValidator, GrindingMinter, NothingAtStakeMinter};
 use synod_consensus::light::Light;
 use synod_dht::{ContentExchange, ContentRouting, Neighbours, content_routing, neighbours};
-use synod_machine::{Input, Key, Out, Parent, PeerId, PrefetchHint, Protocol, Reject, Time, cache_lines};
+use synod_machine::{
+    Input, Key, Out, Parent, PeerId, PrefetchHint, Protocol, Reject, Time, cache_lines,
+};
 
 pub use self::behaviour::Behaviour;
 use self::chain_node::to_light_input;
@@ -62,17 +65,19 @@ pub struct Params {
     pub neighbours: neighbours::Params,
 }
 
-/// Converts the key of a piece of content, as [`content_routing::Event::Load`] gives it, to its key on the peer's disk.
+/// Converts the key of a piece of content, as [`content_routing::Event::Load`] gives it, to its key
+/// on the peer's disk.
 pub fn content_key(key: Key) -> Key {
-    let offset = <Peer as Parent<ContentRouting>>::KEYSPACE + <ContentRouting as Parent<ContentExchange>>::KEYSPACE;
+    let offset = <Peer as Parent<ContentRouting>>::KEYSPACE
+        + <ContentRouting as Parent<ContentExchange>>::KEYSPACE;
     Key::new(key.shelf + offset, key.name)
 }
 
 /// A blockchain peer.
 ///
-/// The effects of its parts go through buffers that exist only during a step, so that an idle peer needs no memory
-/// for them. The fields that the most frequent messages need come first, because a simulator prefetches the beginning
-/// of a peer.
+/// The effects of its parts go through buffers that exist only during a step, so that an idle peer
+/// needs no memory for them. The fields that the most frequent messages need come first, because a
+/// simulator prefetches the beginning of a peer.
 #[repr(C)]
 pub struct Peer {
     stepped: Stepped,
@@ -90,7 +95,8 @@ pub struct Peer {
     content_routing: Option<Box<ContentRouting>>,
 }
 
-/// The parts that took part in the last step. The others have not changed, so their invariants need no check.
+/// The parts that took part in the last step. The others have not changed, so their invariants need
+/// no check.
 #[derive(Clone, Copy, Default)]
 struct Stepped {
     content_routing: bool,
@@ -131,8 +137,14 @@ impl Peer {
         self.content_routing.as_deref()
     }
 
-    /// A peer without overlays ignores the input: other peers cannot know that it has none, and may send it messages.
-    fn step_content_routing(&mut self, now: Time, input: Input<ContentRouting>, out: &mut Out<Self>) {
+    /// A peer without overlays ignores the input: other peers cannot know that it has none, and may
+    /// send it messages.
+    fn step_content_routing(
+        &mut self,
+        now: Time,
+        input: Input<ContentRouting>,
+        out: &mut Out<Self>,
+    ) {
         let Some(content_routing) = &mut self.content_routing else { return };
         self.stepped.content_routing = true;
         let mut effects = Out::new();
@@ -140,15 +152,23 @@ impl Peer {
         out.adopt(&mut effects, |event, out| out.emit(Event::Discovery(event)));
     }
 
-    /// A step of the gossip router. If a new item arrives, the chain node validates it in the same step.
+    /// A step of the gossip router. If a new item arrives, the chain node validates it in the same
+    /// step.
     fn step_gossip(&mut self, now: Time, input: GossipInput, out: &mut Out<Self>) {
         if let Some(arrived) = self.gossip_router.step(now, input, out) {
             self.step_chain(now, to_replica_input(arrived), out);
         }
     }
 
-    /// A step of the relay. A block that becomes complete goes to the gossip router in the same step.
-    fn step_relay(&mut self, now: Time, from: PeerId, message: relay::Message, out: &mut Out<Self>) {
+    /// A step of the relay. A block that becomes complete goes to the gossip router in the same
+    /// step.
+    fn step_relay(
+        &mut self,
+        now: Time,
+        from: PeerId,
+        message: relay::Message,
+        out: &mut Out<Self>,
+    ) {
         let (Some(relay), ChainNode::Full(replica)) = (&mut self.relay, &self.chain_node) else {
             return out.reject(from, Reject::Unsolicited);
         };
@@ -165,7 +185,8 @@ impl Peer {
         out.adopt(&mut effects, |event, out| out.emit(Event::Neighbours(event)));
     }
 
-    /// A step of the chain node. The items that it publishes go to the gossip router, in order with its other effects.
+    /// A step of the chain node. The items that it publishes go to the gossip router, in order with
+    /// its other effects.
     fn step_chain(&mut self, now: Time, input: Input<Replica>, out: &mut Out<Self>) {
         self.stepped.chain_node = true;
         match &mut self.chain_node {
@@ -184,7 +205,9 @@ impl Peer {
                 }
             }
             ChainNode::Light(_) => {
-                to_light_input(input).into_iter().for_each(|input| self.step_light(now, input, out));
+                to_light_input(input)
+                    .into_iter()
+                    .for_each(|input| self.step_light(now, input, out));
             }
         }
     }
@@ -215,7 +238,9 @@ impl Peer {
             ChainNode::Light(light) => {
                 let mut effects = Out::new();
                 light.start(now, &mut effects);
-                out.adopt(&mut effects, |event, out| self.gossip_router.route(now, event.into(), out));
+                out.adopt(&mut effects, |event, out| {
+                    self.gossip_router.route(now, event.into(), out)
+                });
             }
         }
         if let Some(content_routing) = &mut self.content_routing {
@@ -264,8 +289,12 @@ impl Peer {
             Input::Command(Command::Discovery(command)) => {
                 self.step_content_routing(now, Input::Command(command), out);
             }
-            Input::Command(Command::Neighbours(command)) => self.step_neighbours(now, Input::Command(command), out),
-            Input::Command(Command::Replica(command)) => self.step_chain(now, Input::Command(command), out),
+            Input::Command(Command::Neighbours(command)) => {
+                self.step_neighbours(now, Input::Command(command), out)
+            }
+            Input::Command(Command::Replica(command)) => {
+                self.step_chain(now, Input::Command(command), out)
+            }
             Input::Message { from, message: Message::Replica(message) } => {
                 self.step_chain(now, Input::Message { from, message }, out);
             }
@@ -275,16 +304,25 @@ impl Peer {
             Input::Message { from, message: Message::Discovery(message) } => {
                 self.step_content_routing(now, Input::Message { from, message: *message }, out);
             }
-            Input::Message { from, message: Message::Relay(message) } => self.step_relay(now, from, message, out),
+            Input::Message { from, message: Message::Relay(message) } => {
+                self.step_relay(now, from, message, out)
+            }
             Input::PeerDown(peer) => self.on_peer_down(now, peer, out),
             Input::PeerUp(peer) => self.on_peer_up(now, peer, out),
             Input::Timer(Timer::Deceit) => self.on_attack_timer(now, out),
-            Input::Timer(Timer::Discovery(timer)) => self.step_content_routing(now, Input::Timer(timer), out),
+            Input::Timer(Timer::Discovery(timer)) => {
+                self.step_content_routing(now, Input::Timer(timer), out)
+            }
             // Such a peer mints in `on_attack_timer`.
-            Input::Timer(Timer::Replica(synod_consensus::Timer::Mint)) if self.behaviour.has_own_minter() => {}
-            Input::Timer(Timer::Gossip(timer)) => self.step_gossip(now, GossipInput::Timer(timer), out),
+            Input::Timer(Timer::Replica(synod_consensus::Timer::Mint))
+                if self.behaviour.has_own_minter() => {}
+            Input::Timer(Timer::Gossip(timer)) => {
+                self.step_gossip(now, GossipInput::Timer(timer), out)
+            }
             Input::Timer(Timer::Light(timer)) => self.step_light(now, Input::Timer(timer), out),
-            Input::Timer(Timer::Neighbours(timer)) => self.step_neighbours(now, Input::Timer(timer), out),
+            Input::Timer(Timer::Neighbours(timer)) => {
+                self.step_neighbours(now, Input::Timer(timer), out)
+            }
             Input::Timer(Timer::Replica(timer)) => self.step_chain(now, Input::Timer(timer), out),
         }
     }
@@ -305,15 +343,22 @@ impl Protocol for Peer {
         for (key, record) in disk {
             match record {
                 Record::Neighbours(contact) => {
-                    contacts.push((Key::new(key.shelf - <Self as Parent<Neighbours>>::KEYSPACE, key.name), contact));
+                    contacts.push((
+                        Key::new(key.shelf - <Self as Parent<Neighbours>>::KEYSPACE, key.name),
+                        contact,
+                    ));
                 }
                 Record::Discovery(record) => {
-                    content.push((Key::new(key.shelf - <Self as Parent<ContentRouting>>::KEYSPACE, key.name), record));
+                    content.push((
+                        Key::new(key.shelf - <Self as Parent<ContentRouting>>::KEYSPACE, key.name),
+                        record,
+                    ));
                 }
                 Record::Replica(record) => chain.push((key, record)),
             }
         }
-        let content_routing = |params| Box::new(ContentRouting::restore(params, content.into_iter()));
+        let content_routing =
+            |params| Box::new(ContentRouting::restore(params, content.into_iter()));
         let (faulty_validator, relay) = match &params.keeper {
             ChainNodeParams::Full(params) => {
                 (FaultyValidator::new(params).map(Box::new), Relay::new(params.chain.relay()))
@@ -355,16 +400,20 @@ impl Protocol for Peer {
         self.relay.iter_mut().for_each(|relay| relay.replace_pushes(&mut effects, out));
     }
 
-    /// Only messages that reach the replica need more than the beginning of the peer. Duplicates do not.
+    /// Only messages that reach the replica need more than the beginning of the peer. Duplicates do
+    /// not.
     fn prefetch(&self, message: &Message, hint: PrefetchHint, prefetch: impl FnMut(*const u8)) {
         match message {
-            Message::Gossip(synod_dht::gossip::Message::Push(item)) if !self.gossip_router.is_recent(item) => {}
+            Message::Gossip(synod_dht::gossip::Message::Push(item))
+                if !self.gossip_router.is_recent(item) => {}
             Message::Relay(_) | Message::Replica(_) => {}
             Message::Discovery(_) | Message::Gossip(_) => return,
         }
         match (hint, &self.chain_node) {
             (PrefetchHint::First, _) => cache_lines(core::slice::from_ref(self)).for_each(prefetch),
-            (PrefetchHint::Second, ChainNode::Full(replica)) => replica.hot_memory().for_each(prefetch),
+            (PrefetchHint::Second, ChainNode::Full(replica)) => {
+                replica.hot_memory().for_each(prefetch)
+            }
             (PrefetchHint::Second, ChainNode::Light(_)) => {}
         }
     }

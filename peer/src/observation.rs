@@ -1,7 +1,7 @@
 //! What can be seen of a peer from outside: its connections, messages, blocks, payments and timers.
 //!
-//! Real nodes and the simulator describe their peers by the same [`Observation`]s, so that one page shows both.
-//! `docs/api.md` has their JSON.
+//! Real nodes and the simulator describe their peers by the same [`Observation`]s, so that one page
+//! shows both. `docs/api.md` has their JSON.
 
 use alloc::borrow::Cow;
 use alloc::format;
@@ -9,14 +9,17 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
-use synod_consensus::{Event as ReplicaEvent, Message as ReplicaMessage, Record as ReplicaRecord, pbft};
+use synod_consensus::{
+    Event as ReplicaEvent, Message as ReplicaMessage, Record as ReplicaRecord, pbft,
+};
 use synod_dht::{chord, content_routing, gossip, kademlia};
 use synod_ledger::{Address, Block, Seal};
 use synod_machine::{Bytes, Effect, Wire};
 
 use crate::{Event, Item, Message, Peer, Record, Timer};
 
-/// The first bytes of the id of a block or payment, or of a key. They are enough to tell those of one network apart.
+/// The first bytes of the id of a block or payment, or of a key. They are enough to tell those of
+/// one network apart.
 pub type ShortId = Bytes<8>;
 
 /// Shortens an id.
@@ -47,10 +50,11 @@ pub enum Observation<N> {
     Conflict { kept: ShortId, seen: ShortId },
     /// The connection to another node has opened or closed.
     Connection { peer: N, up: bool },
-    /// The faults of the node have changed: the nodes that it is `cut` from, and the delay and loss of what it sends.
-    /// `links` has the nodes to which these differ.
+    /// The faults of the node have changed: the nodes that it is `cut` from, and the delay and loss
+    /// of what it sends. `links` has the nodes to which these differ.
     Fault { cut: Vec<N>, delay_ms: u64, loss: f64, links: Vec<(N, u64, f64)> },
-    /// The node has accepted a payment: from a user if it was `submitted`, and else from another node.
+    /// The node has accepted a payment: from a user if it was `submitted`, and else from another
+    /// node.
     Payment { id: ShortId, submitted: bool },
     /// A message has arrived.
     Receive {
@@ -120,18 +124,24 @@ pub struct MessageFacts {
 }
 
 /// The kinds of observations that a reader can ask for. Votes are messages, too.
-pub const KINDS: [&str; 8] = ["block", "connection", "fault", "message", "payment", "timer", "tip", "vote"];
+pub const KINDS: [&str; 8] =
+    ["block", "connection", "fault", "message", "payment", "timer", "tip", "vote"];
 
 impl<N> Observation<N> {
     /// Describes an event of the replica, if it is of interest.
     pub fn of_event(effect: &Effect<Peer>) -> Option<Self> {
         let Effect::Emit(Event::Replica(event)) = effect else { return None };
         match event {
-            ReplicaEvent::Conflict(conflict) => {
-                Some(Self::Conflict { kept: short_id(conflict.kept.0), seen: short_id(conflict.seen.id().0) })
+            ReplicaEvent::Conflict(conflict) => Some(Self::Conflict {
+                kept: short_id(conflict.kept.0),
+                seen: short_id(conflict.seen.id().0),
+            }),
+            ReplicaEvent::Pooled(id) => {
+                Some(Self::Payment { id: short_id(id.0), submitted: false })
             }
-            ReplicaEvent::Pooled(id) => Some(Self::Payment { id: short_id(id.0), submitted: false }),
-            ReplicaEvent::Primary { view, validator } => Some(Self::View { view: view.0, primary: validator.0 }),
+            ReplicaEvent::Primary { view, validator } => {
+                Some(Self::View { view: view.0, primary: validator.0 })
+            }
             ReplicaEvent::Submitted { result: Ok(id), .. } => {
                 Some(Self::Payment { id: short_id(id.0), submitted: true })
             }
@@ -163,7 +173,8 @@ impl<N> Observation<N> {
         }
     }
 
-    /// Gives the nodes other names. Those for which `f` has none are left out, and so is an observation that needs them.
+    /// Gives the nodes other names. Those for which `f` has none are left out, and so is an
+    /// observation that needs them.
     pub fn rename<M>(self, f: impl Fn(N) -> Option<M>) -> Option<Observation<M>> {
         let all = |nodes: Vec<N>| nodes.into_iter().filter_map(&f).collect::<Vec<M>>();
         Some(match self {
@@ -171,13 +182,21 @@ impl<N> Observation<N> {
             Self::Conflict { kept, seen } => Observation::Conflict { kept, seen },
             Self::Connection { peer, up } => Observation::Connection { peer: f(peer)?, up },
             Self::Fault { cut, delay_ms, loss, links } => {
-                let links = links.into_iter().filter_map(|(to, delay_ms, loss)| Some((f(to)?, delay_ms, loss)));
+                let links = links
+                    .into_iter()
+                    .filter_map(|(to, delay_ms, loss)| Some((f(to)?, delay_ms, loss)));
                 Observation::Fault { cut: all(cut), delay_ms, loss, links: links.collect() }
             }
             Self::Payment { id, submitted } => Observation::Payment { id, submitted },
-            Self::Receive { from, message, bytes } => Observation::Receive { from: f(from)?, message, bytes },
-            Self::Send { to, message } if to.is_empty() => Observation::Send { to: Vec::new(), message },
-            Self::Send { to, message } => Observation::Send { to: Some(all(to)).filter(|to| !to.is_empty())?, message },
+            Self::Receive { from, message, bytes } => {
+                Observation::Receive { from: f(from)?, message, bytes }
+            }
+            Self::Send { to, message } if to.is_empty() => {
+                Observation::Send { to: Vec::new(), message }
+            }
+            Self::Send { to, message } => {
+                Observation::Send { to: Some(all(to)).filter(|to| !to.is_empty())?, message }
+            }
             Self::Timer { name } => Observation::Timer { name },
             Self::Tip { id, height, depth } => Observation::Tip { id, height, depth },
             Self::View { view, primary } => Observation::View { view, primary },
@@ -198,17 +217,23 @@ impl From<&Block> for BlockFacts {
         let header = block.header();
         let seal = match &header.seal {
             Seal::Agreed { certificate } | Seal::Other { certificate, .. } => {
-                let validators = certificate.votes().iter().map(|(validator, _)| *validator).collect();
+                let validators =
+                    certificate.votes().iter().map(|(validator, _)| *validator).collect();
                 SealFacts::Votes { view: certificate.view(), validators }
             }
             Seal::Declared { target, .. } | Seal::Work { target, .. } => {
                 // A hash is below the target with a probability of the target over 2^256.
                 let bytes: [u8; 32] = target.to_target().unwrap_or_default().to_be_bytes();
-                let chance = bytes.iter().rev().fold(0.0, |chance, byte| (chance + f64::from(*byte)) / 256.0);
+                let chance = bytes
+                    .iter()
+                    .rev()
+                    .fold(0.0, |chance, byte| (chance + f64::from(*byte)) / 256.0);
                 SealFacts::Work { hashes: if chance > 0.0 { 1.0 / chance } else { 0.0 } }
             }
             Seal::Genesis => SealFacts::Genesis,
-            Seal::Stake { key, difficulty, .. } => SealFacts::Stake { owner: key.address(), difficulty: *difficulty },
+            Seal::Stake { key, difficulty, .. } => {
+                SealFacts::Stake { owner: key.address(), difficulty: *difficulty }
+            }
         };
         Self {
             id: short_id(block.id().0),
@@ -229,9 +254,16 @@ impl MessageFacts {
         let about = match message {
             Message::Discovery(message) => return Self::of_overlay(message),
             Message::Gossip(gossip::Message::Push(item)) => return Self::of_item(item),
-            Message::Replica(ReplicaMessage::Agreement(pbft::Message::Commit(vote))) => Some(vote.body().id.0),
-            Message::Replica(ReplicaMessage::Agreement(pbft::Message::Prepare(vote))) => Some(vote.body().0.id.0),
-            Message::Replica(ReplicaMessage::Agreement(pbft::Message::PrePrepare { proposal: block, .. }))
+            Message::Replica(ReplicaMessage::Agreement(pbft::Message::Commit(vote))) => {
+                Some(vote.body().id.0)
+            }
+            Message::Replica(ReplicaMessage::Agreement(pbft::Message::Prepare(vote))) => {
+                Some(vote.body().0.id.0)
+            }
+            Message::Replica(ReplicaMessage::Agreement(pbft::Message::PrePrepare {
+                proposal: block,
+                ..
+            }))
             | Message::Replica(ReplicaMessage::Block(block)) => Some(block.id().0),
             Message::Replica(ReplicaMessage::Request(payment)) => Some(payment.id().0),
             Message::Relay(message) => Some(message.block_id().0),
@@ -253,7 +285,9 @@ impl MessageFacts {
     pub fn of_overlay(message: &content_routing::Message) -> Self {
         let key = match message {
             content_routing::Message::Chord(chord::Message::Step { key, .. })
-            | content_routing::Message::Kademlia(kademlia::Message::FindValue { key, .. }) => Some(*key),
+            | content_routing::Message::Kademlia(kademlia::Message::FindValue { key, .. }) => {
+                Some(*key)
+            }
             _ => None,
         };
         Self { kind: message.kind().into(), about: key.map(short_id) }

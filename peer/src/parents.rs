@@ -1,5 +1,5 @@
-//! How a peer wraps the messages, timers and records of its parts. `gossip_router.rs` does this for the gossip
-//! protocols.
+//! How a peer wraps the messages, timers and records of its parts. `gossip_router.rs` does this for
+//! the gossip protocols.
 
 use alloc::boxed::Box;
 
@@ -27,7 +27,8 @@ impl Parent<ContentRouting> for Peer {
 }
 
 impl Parent<Light> for Peer {
-    /// The same as for a replica, so that a light peer can start from the disk of a full one, and the other way round.
+    /// The same as for a replica, so that a light peer can start from the disk of a full one, and
+    /// the other way round.
     const KEYSPACE: u8 = <Self as Parent<Replica>>::KEYSPACE;
 
     fn message(message: synod_consensus::Message) -> Message {

@@ -1,9 +1,9 @@
-//! The relay passes blocks on as Bitcoin's peers do, by announcement and request, by headers (BIP 130), or as compact
-//! blocks (BIP 152, in its high-bandwidth mode).
+//! The relay passes blocks on as Bitcoin's peers do, by announcement and request, by headers (BIP
+//! 130), or as compact blocks (BIP 152, in its high-bandwidth mode).
 //!
-//! The gossip protocol still decides who gets a block. The relay replaces its pushes of blocks, and hands it each block
-//! that arrives as if that had been pushed. A block is requested once. If the answer is lost, the replica downloads the
-//! block when a neighbour announces its tip.
+//! The gossip protocol still decides who gets a block. The relay replaces its pushes of blocks, and
+//! hands it each block that arrives as if that had been pushed. A block is requested once. If the
+//! answer is lost, the replica downloads the block when a neighbour announces its tip.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
@@ -47,7 +47,8 @@ pub struct CompactBlock {
     payments: Vec<ShortId>,
 }
 
-/// The beginning of a payment's id. If two payments share it, the block's Merkle root shows the mistake.
+/// The beginning of a payment's id. If two payments share it, the block's Merkle root shows the
+/// mistake.
 type ShortId = [u8; 6];
 
 /// This many zero bytes, which stand for payments that are not simulated.
@@ -70,7 +71,8 @@ impl Relay {
     /// The relay of a network with these parameters, if it needs one.
     pub(crate) fn new(params: BlockRelay) -> Option<Box<Self>> {
         let (offered, known, incomplete) = Default::default();
-        (params != BlockRelay::default()).then(|| Box::new(Self { params, offered, known, incomplete }))
+        (params != BlockRelay::default())
+            .then(|| Box::new(Self { params, offered, known, incomplete }))
     }
 
     /// Moves the `effects` of a step to `out`, replaces each push of a block, and pads downloads.
@@ -78,7 +80,10 @@ impl Relay {
         use crate::Message::{Gossip, Relay, Replica};
         for effect in effects.drain() {
             match effect {
-                Effect::Broadcast { to, message: Gossip(gossip::Message::Push(Item::Block(block))) } => {
+                Effect::Broadcast {
+                    to,
+                    message: Gossip(gossip::Message::Push(Item::Block(block))),
+                } => {
                     out.broadcast(to, Relay(self.offer(block)));
                 }
                 // The receiver has asked for it.
@@ -96,10 +101,15 @@ impl Relay {
 
     /// Turns a download into the message that the sender's replica made.
     pub(crate) fn unpad(input: Input<Peer>) -> Input<Peer> {
-        let Input::Message { from, message: crate::Message::Relay(Message::Download(block, _)) } = input else {
+        let Input::Message { from, message: crate::Message::Relay(Message::Download(block, _)) } =
+            input
+        else {
             return input;
         };
-        Input::Message { from, message: crate::Message::Replica(synod_consensus::Message::Block(block)) }
+        Input::Message {
+            from,
+            message: crate::Message::Replica(synod_consensus::Message::Block(block)),
+        }
     }
 
     /// Handles a message. Returns a block if one has become complete.
@@ -127,18 +137,22 @@ impl Relay {
                     out.reject(from, Reject::Oversized);
                     return None;
                 }
-                let payments = positions.iter().filter_map(|&position| all.get(position as usize).cloned());
+                let payments =
+                    positions.iter().filter_map(|&position| all.get(position as usize).cloned());
                 Some(Message::Payments(id, payments.collect()))
             }
             Message::Header(header) => {
-                let is_wanted = header.height >= replica.state().height() && self.is_new(replica, header.id());
+                let is_wanted =
+                    header.height >= replica.state().height() && self.is_new(replica, header.id());
                 is_wanted.then(|| Message::GetBlock(header.id()))
             }
             Message::Payments(id, arrived) => {
-                let index = self.incomplete.iter().position(|(compact, _)| compact.header.id() == id)?;
+                let index =
+                    self.incomplete.iter().position(|(compact, _)| compact.header.id() == id)?;
                 let (compact, payments) = self.incomplete.remove(index)?;
                 let mut arrived = arrived.into_iter();
-                let payments = payments.into_iter().filter_map(|tx| tx.or_else(|| arrived.next())).map(Some);
+                let payments =
+                    payments.into_iter().filter_map(|tx| tx.or_else(|| arrived.next())).map(Some);
                 return self.complete(from, compact, payments.collect(), out);
             }
         };
@@ -155,14 +169,20 @@ impl Relay {
         out: &mut Out<Peer>,
     ) -> Option<Block> {
         let id = compact.header.id();
-        let missing: Vec<u32> = (0..).zip(&payments).filter(|(_, tx)| tx.is_none()).map(|(at, _)| at).collect();
+        let missing: Vec<u32> =
+            (0..).zip(&payments).filter(|(_, tx)| tx.is_none()).map(|(at, _)| at).collect();
         if !missing.is_empty() {
             remember(&mut self.incomplete, (compact, payments));
             out.send(from, crate::Message::Relay(Message::GetPayments(id, missing)));
             return None;
         }
         let CompactBlock { header, coinbase, evidence, .. } = compact;
-        let block = Block::with_evidence(header, coinbase, payments.into_iter().flatten().collect(), evidence);
+        let block = Block::with_evidence(
+            header,
+            coinbase,
+            payments.into_iter().flatten().collect(),
+            evidence,
+        );
         if block.merkle_root() != block.header().root {
             out.send(from, crate::Message::Relay(Message::GetBlock(id)));
             return None;
@@ -175,7 +195,8 @@ impl Relay {
         match self.params.mode {
             RelayMode::Announce => Message::Announce(block.id()),
             RelayMode::Compact => {
-                let padding = Padding(self.padding(&block) / PADDING_PAYMENT_BYTES * size_of::<ShortId>());
+                let padding =
+                    Padding(self.padding(&block) / PADDING_PAYMENT_BYTES * size_of::<ShortId>());
                 Message::Compact(Box::new(CompactBlock::of(&block)), padding)
             }
             RelayMode::Headers => Message::Header(block.shared_header().clone()),
@@ -198,7 +219,8 @@ impl Relay {
 
     /// Whether this peer hears of a block for the first time.
     fn is_new(&mut self, replica: &Replica, id: BlockId) -> bool {
-        let is_new = !self.known.iter().rev().any(|known| *known == id) && replica.tree().get(&id).is_none();
+        let is_new =
+            !self.known.iter().rev().any(|known| *known == id) && replica.tree().get(&id).is_none();
         if is_new {
             remember(&mut self.known, id);
         }
@@ -213,7 +235,8 @@ fn remember<T>(recent: &mut VecDeque<T>, value: T) {
     recent.push_back(value);
 }
 
-/// The number of recent blocks that a relay remembers. A neighbour that is further behind catches up with the replica.
+/// The number of recent blocks that a relay remembers. A neighbour that is further behind catches
+/// up with the replica.
 const BLOCKS_MAX: usize = 16;
 /// The size of the payments that padding stands for: Bitcoin's mean of 2015.
 const PADDING_PAYMENT_BYTES: usize = 500;
@@ -231,7 +254,8 @@ impl CompactBlock {
 
     /// The block's payments, as far as a replica's mempool has them.
     fn payments_in(&self, replica: &Replica) -> Vec<Option<Tx>> {
-        let pooled: BTreeMap<ShortId, &Tx> = replica.mempool().iter().map(|tx| (short_id(tx), tx)).collect();
+        let pooled: BTreeMap<ShortId, &Tx> =
+            replica.mempool().iter().map(|tx| (short_id(tx), tx)).collect();
         self.payments.iter().map(|id| pooled.get(id).copied().cloned()).collect()
     }
 }
@@ -245,7 +269,10 @@ impl Message {
     /// The block that the message is about.
     pub fn block_id(&self) -> BlockId {
         match self {
-            Self::Announce(id) | Self::GetBlock(id) | Self::GetPayments(id, _) | Self::Payments(id, _) => *id,
+            Self::Announce(id)
+            | Self::GetBlock(id)
+            | Self::GetPayments(id, _)
+            | Self::Payments(id, _) => *id,
             Self::Block(block, _) | Self::Download(block, _) => block.id(),
             Self::Compact(compact, _) => compact.header.id(),
             Self::Header(header) => header.id(),
@@ -254,7 +281,8 @@ impl Message {
 }
 
 impl Wire for Message {
-    // A block with its padding is no longer than the longest block. The rest is for the tag, an id and lengths.
+    // A block with its padding is no longer than the longest block. The rest is for the tag, an id
+    // and lengths.
     const BYTES_MAX: usize = Block::BYTES_MAX + 64;
 
     fn kind(&self) -> &'static str {
@@ -272,7 +300,8 @@ impl Wire for Message {
 
     fn encoded_len(&self) -> usize {
         // A block knows its length, and padding need not be written to be counted.
-        let (Self::Block(block, Padding(bytes)) | Self::Download(block, Padding(bytes))) = self else {
+        let (Self::Block(block, Padding(bytes)) | Self::Download(block, Padding(bytes))) = self
+        else {
             return wire::encoded_len(self);
         };
         1 + block.encoded_len() + wire::encoded_len(bytes) + bytes

@@ -1,35 +1,39 @@
-//! [`SelfishPool`]: the secret blocks of a selfish miner, and when it publishes them (Eyal and Sirer 2014, "Majority is
-//! not enough: Bitcoin mining is vulnerable", Algorithm 1).
+//! [`SelfishPool`]: the secret blocks of a selfish miner, and when it publishes them (Eyal and
+//! Sirer 2014, "Majority is not enough: Bitcoin mining is vulnerable", Algorithm 1).
 //!
-//! The miner's replica is honest: it mines on the best tip that it knows, and in a tie on the one that it knew first.
-//! While the secret branch is the longest, that is the secret tip. The pool withholds each block that the replica
-//! finds. When the public chain has grown, by one block or by several at once, the pool publishes as many secret blocks
-//! as Algorithm 1 says. In all messages, the replica's chain seems to end below the secret blocks.
+//! The miner's replica is honest: it mines on the best tip that it knows, and in a tie on the one
+//! that it knew first. While the secret branch is the longest, that is the secret tip. The pool
+//! withholds each block that the replica finds. When the public chain has grown, by one block or by
+//! several at once, the pool publishes as many secret blocks as Algorithm 1 says. In all messages,
+//! the replica's chain seems to end below the secret blocks.
 //!
-//! The paper assumes that there is one public branch, or two in a tie. Here honest miners may also fork. The pool
-//! therefore compares its branch with the best public block. A tie exists if that block is the pool's own and another
-//! block has the same weight. Like the paper, the pool measures branches in blocks. After a retarget, blocks can have
-//! different weights. If a shorter public branch outweighs the secret one, the pool publishes its secret blocks and
-//! starts again.
+//! The paper assumes that there is one public branch, or two in a tie. Here honest miners may also
+//! fork. The pool therefore compares its branch with the best public block. A tie exists if that
+//! block is the pool's own and another block has the same weight. Like the paper, the pool measures
+//! branches in blocks. After a retarget, blocks can have different weights. If a shorter public
+//! branch outweighs the secret one, the pool publishes its secret blocks and starts again.
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use synod_consensus::adversary::{SelfishAction, SelfishMining};
-use synod_consensus::{ChainTip, Event as ReplicaEvent, GossipItem, Message as ReplicaMessage, Replica};
+use synod_consensus::{
+    ChainTip, Event as ReplicaEvent, GossipItem, Message as ReplicaMessage, Replica,
+};
 use synod_ledger::{Block, BlockId, BlockNode, BlockTree, Height};
 use synod_machine::{Bytes, Out, Time};
 
 use crate::behaviour::distort_effects;
 use crate::{Behaviour, ChainNode, GossipRouter, Message, Peer};
 
-/// The maximum number of secret blocks. A full pool publishes its first block whenever it finds another.
+/// The maximum number of secret blocks. A full pool publishes its first block whenever it finds
+/// another.
 ///
-/// With half of the hash power or more, the lead would grow without limit. With 45 % it reaches this maximum with a
-/// probability of three in a million ((0.45 / 0.55)^64). A replica ignores gossiped blocks that are more than 100
-/// blocks below its tip (`STALE_DEPTH` in `synod-consensus`), so with a longer lead the pool would not learn of public
-/// blocks.
+/// With half of the hash power or more, the lead would grow without limit. With 45 % it reaches
+/// this maximum with a probability of three in a million ((0.45 / 0.55)^64). A replica ignores
+/// gossiped blocks that are more than 100 blocks below its tip (`STALE_DEPTH` in
+/// `synod-consensus`), so with a longer lead the pool would not learn of public blocks.
 const SECRET_MAX: usize = 64;
 
 /// The secret blocks of a selfish miner.
@@ -49,12 +53,18 @@ impl SelfishPool {
         Self { secret: VecDeque::new(), last_published: None, public_height: tree.best().height() }
     }
 
-    /// Adds a block that the pool has found, and returns the blocks to publish (Algorithm 1, "on My pool found a
-    /// block").
+    /// Adds a block that the pool has found, and returns the blocks to publish (Algorithm 1, "on My
+    /// pool found a block").
     fn on_own_block(&mut self, tree: &BlockTree, block: Block) -> Vec<Block> {
         let parent = block.header().parent;
-        assert!(self.secret.back().is_none_or(|last| last.id() == parent), "the pool must mine on its own tip");
-        let action = match self.last_published == Some(parent) && self.secret.is_empty() && is_tied(tree, &parent) {
+        assert!(
+            self.secret.back().is_none_or(|last| last.id() == parent),
+            "the pool must mine on its own tip"
+        );
+        let action = match self.last_published == Some(parent)
+            && self.secret.is_empty()
+            && is_tied(tree, &parent)
+        {
             true => SelfishMining::with_branches(1, 1).on_own_block(),
             false => SelfishMining::with_branches(self.secret.len() as u64, 0).on_own_block(),
         };
@@ -68,14 +78,15 @@ impl SelfishPool {
         self.publish(tree, publish_count)
     }
 
-    /// Returns the blocks to publish after a step in which the public chain may have grown (Algorithm 1, "on Others
-    /// found a block", applied once for each new public block).
+    /// Returns the blocks to publish after a step in which the public chain may have grown
+    /// (Algorithm 1, "on Others found a block", applied once for each new public block).
     pub(crate) fn on_public_blocks(&mut self, tree: &BlockTree) -> Vec<Block> {
         if self.secret.back().is_some_and(|last| last.id() != tree.best().id()) {
             return self.publish(tree, self.secret.len());
         }
         let public_height = self.best_public(tree).height();
-        let (secret_count, new_blocks) = (self.secret.len(), public_height.0.saturating_sub(self.public_height.0));
+        let (secret_count, new_blocks) =
+            (self.secret.len(), public_height.0.saturating_sub(self.public_height.0));
         let mut algorithm = SelfishMining::with_branches(secret_count as u64, 0);
         let mut publish_count = 0;
         for _ in 0..new_blocks {
@@ -109,9 +120,12 @@ impl SelfishPool {
     /// The best block that other peers may have.
     fn best_public<'a>(&self, tree: &'a BlockTree) -> &'a BlockNode {
         let Some(first) = self.secret.front() else { return tree.best() };
-        let base = tree.get(&first.header().parent).expect("the replica knows the parent of each of its blocks");
+        let base = tree
+            .get(&first.header().parent)
+            .expect("the replica knows the parent of each of its blocks");
         let tips = tree.tips().take_while(|tip| tip.weight() > base.weight());
-        let public = tips.filter(|tip| !self.is_secret_node(tip)).map(|tip| last_complete(tree, tip));
+        let public =
+            tips.filter(|tip| !self.is_secret_node(tip)).map(|tip| last_complete(tree, tip));
         public.chain([base]).max_by_key(|node| node.weight()).expect("`base` is always a candidate")
     }
 
@@ -121,7 +135,8 @@ impl SelfishPool {
 
     fn is_secret(&self, height: Height, id: &BlockId) -> bool {
         let Some(first) = self.secret.front() else { return false };
-        let index = height.0.checked_sub(first.height().0).and_then(|index| usize::try_from(index).ok());
+        let index =
+            height.0.checked_sub(first.height().0).and_then(|index| usize::try_from(index).ok());
         index.and_then(|index| self.secret.get(index)).is_some_and(|block| block.id() == *id)
     }
 
@@ -173,18 +188,26 @@ impl SelfishPool {
 
     /// 1. There are at most [`SECRET_MAX`] secret blocks.
     pub(crate) fn check(&self) {
-        assert!(self.secret.len() <= SECRET_MAX, "there must be at most {SECRET_MAX} secret blocks");
+        assert!(
+            self.secret.len() <= SECRET_MAX,
+            "there must be at most {SECRET_MAX} secret blocks"
+        );
     }
 }
 
-/// Whether another complete block has the same weight as this one, so that honest miners may mine on either.
+/// Whether another complete block has the same weight as this one, so that honest miners may mine
+/// on either.
 fn is_tied(tree: &BlockTree, id: &BlockId) -> bool {
     let Some(own) = tree.get(id) else { return false };
-    let equals = tree.tips().take_while(|tip| tip.weight() >= own.weight()).filter(|tip| tip.weight() == own.weight());
+    let equals = tree
+        .tips()
+        .take_while(|tip| tip.weight() >= own.weight())
+        .filter(|tip| tip.weight() == own.weight());
     equals.into_iter().any(|tip| tip.id() != *id && tip.completed().is_some())
 }
 
-/// The last block at or below `node` that is complete: its body and those of all its ancestors are known.
+/// The last block at or below `node` that is complete: its body and those of all its ancestors are
+/// known.
 fn last_complete<'a>(tree: &'a BlockTree, mut node: &'a BlockNode) -> &'a BlockNode {
     while node.completed().is_none() {
         node = tree.at(node.parent());
@@ -192,8 +215,8 @@ fn last_complete<'a>(tree: &'a BlockTree, mut node: &'a BlockNode) -> &'a BlockN
     node
 }
 
-/// Handles an event of the replica. A block that a selfish peer has found goes to its pool, and everything else to the
-/// gossip router.
+/// Handles an event of the replica. A block that a selfish peer has found goes to its pool, and
+/// everything else to the gossip router.
 pub(crate) fn route(
     router: &mut GossipRouter,
     pool: Option<&mut SelfishPool>,
@@ -211,21 +234,26 @@ pub(crate) fn route(
 }
 
 /// Publishes blocks, as an honest peer does with those that it finds.
-pub(crate) fn publish(router: &mut GossipRouter, now: Time, blocks: Vec<Block>, out: &mut Out<Peer>) {
+pub(crate) fn publish(
+    router: &mut GossipRouter,
+    now: Time,
+    blocks: Vec<Block>,
+    out: &mut Out<Peer>,
+) {
     for block in blocks {
         router.route(now, ReplicaEvent::Publish(GossipItem::Block(block)), out);
     }
 }
 
 impl Peer {
-    /// This block if it is public, otherwise the last public block below it. A host must not reveal more of the chain
-    /// of a selfish peer.
+    /// This block if it is public, otherwise the last public block below it. A host must not reveal
+    /// more of the chain of a selfish peer.
     pub fn published_ancestor(&self, height: Height, id: BlockId) -> BlockId {
         self.selfish_pool.as_ref().map_or(id, |pool| pool.published_ancestor(height, id))
     }
 
-    /// Creates a pool if the peer has become selfish. If it is no longer selfish, removes the pool and publishes
-    /// all secret blocks.
+    /// Creates a pool if the peer has become selfish. If it is no longer selfish, removes the pool
+    /// and publishes all secret blocks.
     pub(crate) fn update_selfish_pool(&mut self, now: Time, out: &mut Out<Self>) {
         let ChainNode::Full(replica) = &self.chain_node else { return };
         let is_selfish = self.behaviour == Behaviour::Selfish && replica.chain().pow().is_some();
@@ -236,11 +264,14 @@ impl Peer {
         }
     }
 
-    /// Moves the `effects` of an honest step to `out`, with the messages changed according to the peer's behaviour.
+    /// Moves the `effects` of an honest step to `out`, with the messages changed according to the
+    /// peer's behaviour.
     pub(crate) fn apply_behaviour(&self, effects: &mut Out<Self>, out: &mut Out<Self>) {
         match (&self.selfish_pool, &self.chain_node) {
             (Some(pool), ChainNode::Full(replica)) => {
-                distort_effects(effects, out, |message| alloc::vec![pool.censor(replica.tree(), message)]);
+                distort_effects(effects, out, |message| {
+                    alloc::vec![pool.censor(replica.tree(), message)]
+                });
             }
             _ => distort_effects(effects, out, |message| self.behaviour.distort(message)),
         }

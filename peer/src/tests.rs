@@ -8,7 +8,8 @@ use alloc::vec;
 use synod_consensus::{Chain, Limits};
 use synod_dht::{Contact, Identity};
 use synod_ledger::{
-    Amount, Balance, CompactTarget, Engine, Genesis, LedgerParams, PaymentBuilder, PowParams, Retarget, SecretKey, Tx,
+    Amount, Balance, CompactTarget, Engine, Genesis, LedgerParams, PaymentBuilder, PowParams,
+    Retarget, SecretKey, Tx,
 };
 use synod_machine::{Bytes, Effect, Host, PeerId, Reject, Rng, Wire, wire};
 
@@ -16,7 +17,12 @@ use super::*;
 
 pub(crate) fn chain() -> Arc<Chain> {
     let owner = SecretKey::from_bytes([1; 32]).address();
-    let pow = PowParams { target: CompactTarget::MAX, block_time_ms: 1_000, retarget: Retarget::Off, declared: true };
+    let pow = PowParams {
+        target: CompactTarget::MAX,
+        block_time_ms: 1_000,
+        retarget: Retarget::Off,
+        declared: true,
+    };
     let ledger = LedgerParams {
         subsidy: Amount(50),
         halving_interval: 10,
@@ -24,9 +30,20 @@ pub(crate) fn chain() -> Arc<Chain> {
         block_bytes_max: 20_000,
         fee_min: Amount(1),
     };
-    let balances =
-        vec![Balance { name: "one".to_string(), address: owner, amount: Amount(1_000), coins: 1, stake: Amount::ZERO }];
-    let genesis = Genesis { name: "test".to_string(), time_unix_ms: 0, engine: Engine::Pow(pow), ledger, balances };
+    let balances = vec![Balance {
+        name: "one".to_string(),
+        address: owner,
+        amount: Amount(1_000),
+        coins: 1,
+        stake: Amount::ZERO,
+    }];
+    let genesis = Genesis {
+        name: "test".to_string(),
+        time_unix_ms: 0,
+        engine: Engine::Pow(pow),
+        ledger,
+        balances,
+    };
     Chain::simulated(genesis).expect("the genesis is valid")
 }
 
@@ -54,7 +71,10 @@ pub(crate) fn params() -> Params {
 }
 
 fn contact(byte: u8) -> Contact {
-    Contact { identity: Identity(Bytes([byte; 32])), addresses: vec![neighbours::Address(vec![byte; 8])] }
+    Contact {
+        identity: Identity(Bytes([byte; 32])),
+        addresses: vec![neighbours::Address(vec![byte; 8])],
+    }
 }
 
 pub(crate) fn submit() -> Command {
@@ -73,12 +93,16 @@ pub(crate) fn payment() -> Tx {
 /// The records on disk after these commands, encoded.
 fn disk_after(commands: Vec<Command>) -> BTreeMap<Key, Vec<u8>> {
     let mut disk = BTreeMap::new();
-    let mut host = Host::start(Peer::restore(params(), core::iter::empty()), Time::from_secs(1), |_| {});
+    let mut host =
+        Host::start(Peer::restore(params(), core::iter::empty()), Time::from_secs(1), |_| {});
     for command in commands {
         host.step(Time::from_secs(1), Input::Command(command), |effect| match effect {
             Effect::Persist { key, record } => {
                 let bytes = wire::encode(&record);
-                assert!(bytes.len() == record.encoded_len(), "`encoded_len` must match the encoding");
+                assert!(
+                    bytes.len() == record.encoded_len(),
+                    "`encoded_len` must match the encoding"
+                );
                 disk.insert(key, bytes);
             }
             Effect::Forget(key) => {
@@ -96,8 +120,14 @@ fn each_part_has_its_own_keyspaces_and_restores_its_records() {
     let connected = Command::Neighbours(neighbours::Command::Connected(contact(7)));
     let disk = disk_after(vec![connected, submit()]);
     let keyspaces: Vec<u8> = disk.keys().map(|key| key.shelf).collect();
-    assert_eq!(keyspaces, [0x01, 0x10], "expected a payment of the replica and a contact of the neighbour selection");
-    let records = disk.iter().map(|(&key, bytes)| (key, wire::decode(bytes).expect("the record can be decoded")));
+    assert_eq!(
+        keyspaces,
+        [0x01, 0x10],
+        "expected a payment of the replica and a contact of the neighbour selection"
+    );
+    let records = disk
+        .iter()
+        .map(|(&key, bytes)| (key, wire::decode(bytes).expect("the record can be decoded")));
     let peer = Peer::restore(params(), records);
     let mut dialled = Vec::new();
     let host = Host::start(peer, Time::from_secs(2), |effect| {
@@ -111,13 +141,19 @@ fn each_part_has_its_own_keyspaces_and_restores_its_records() {
 
 #[test]
 fn connections_and_messages_reach_the_replica_and_its_answers_are_wrapped() {
-    let mut host = Host::start(Peer::restore(params(), core::iter::empty()), Time::from_secs(1), |_| {});
+    let mut host =
+        Host::start(Peer::restore(params(), core::iter::empty()), Time::from_secs(1), |_| {});
     let mut sent = Vec::new();
     let mut rejects = Vec::new();
     let request = synod_consensus::Message::GetBlocks(vec![chain().id()]);
     let unsolicited = synod_consensus::Message::Headers(vec![]);
     let message = |message| Input::Message { from: PeerId(4), message: Message::Replica(message) };
-    for input in [Input::PeerUp(PeerId(4)), message(request), message(unsolicited), Input::PeerDown(PeerId(4))] {
+    for input in [
+        Input::PeerUp(PeerId(4)),
+        message(request),
+        message(unsolicited),
+        Input::PeerDown(PeerId(4)),
+    ] {
         host.step(Time::from_secs(1), input, |effect| match effect {
             Effect::Send { to, message } => sent.push((to, message.kind())),
             Effect::Reject { peer, reason } => rejects.push((peer, reason)),
@@ -131,9 +167,13 @@ fn connections_and_messages_reach_the_replica_and_its_answers_are_wrapped() {
 
 #[test]
 fn a_timer_reaches_the_part_that_set_it() {
-    let mut host = Host::start(Peer::restore(params(), core::iter::empty()), Time::from_secs(1), |_| {});
+    let mut host =
+        Host::start(Peer::restore(params(), core::iter::empty()), Time::from_secs(1), |_| {});
     // Timers with the same deadline fire in this order.
-    assert!(Timer::Neighbours(neighbours::Timer::Seek) < Timer::Replica(synod_consensus::Timer::Announce));
+    assert!(
+        Timer::Neighbours(neighbours::Timer::Seek)
+            < Timer::Replica(synod_consensus::Timer::Announce)
+    );
     host.step(Time::from_secs(1), Input::Command(submit()), |_| {});
     host.fire(Time::from_secs(100), |_| {});
     assert_eq!(
@@ -153,14 +193,16 @@ fn encodings_of_messages_and_records_do_not_change() {
     assert_eq!(wire::encode(&message), [1, 0]);
     assert_eq!(message.encoded_len(), 2);
     assert_eq!(wire::decode(&[1, 0]), Ok(message));
-    let record = Record::Neighbours(Contact { identity: Identity(Bytes([9; 32])), addresses: vec![] });
+    let record =
+        Record::Neighbours(Contact { identity: Identity(Bytes([9; 32])), addresses: vec![] });
     let mut expected = vec![0, 32];
     expected.extend([9; 32]);
     expected.push(0);
     assert_eq!(wire::encode(&record), expected);
     assert_eq!(wire::decode(&expected), Ok(record));
-    let message: Message =
-        Message::Discovery(Box::new(content_routing::Message::Chord(synod_dht::chord::Message::Leave)));
+    let message: Message = Message::Discovery(Box::new(content_routing::Message::Chord(
+        synod_dht::chord::Message::Leave,
+    )));
     assert_eq!(wire::encode(&message), [2, 0, 5]);
     assert_eq!(message.encoded_len(), 3);
     assert_eq!(wire::decode(&[2, 0, 5]), Ok(message));

@@ -1,7 +1,7 @@
 //! Checks that the fuzz targets have a sample of each variant of all messages and records.
 //!
-//! The fuzz targets are a separate workspace and are rarely built. This test fails as soon as a new variant has no
-//! sample.
+//! The fuzz targets are a separate workspace and are rarely built. This test fails as soon as a new
+//! variant has no sample.
 
 #![expect(unreachable_pub, reason = "the fuzz targets share these modules")]
 
@@ -68,7 +68,8 @@ fn assert_complete<T: Wire + DeserializeOwned + PartialEq + Debug>(samples: &[T]
         assert_eq!(wire::decode::<T>(&bytes).as_ref(), Ok(sample), "{name}");
         sampled.insert(usize::from(bytes[0]));
     }
-    let missing: Vec<&str> = (0..all.len()).filter(|tag| !sampled.contains(tag)).map(|tag| all[tag]).collect();
+    let missing: Vec<&str> =
+        (0..all.len()).filter(|tag| !sampled.contains(tag)).map(|tag| all[tag]).collect();
     assert!(missing.is_empty(), "{name} has variants without a sample in fuzz/src: {missing:?}");
 }
 

@@ -1,11 +1,12 @@
 //! Runs swarm tests of a consensus engine (pbft, pos or pow).
 //!
-//! - `swarm ENGINE FROM TO [JOBS]` runs the seeds from `FROM` to `TO` - 1 on `JOBS` threads. It prints each failure,
-//!   and totals at the end. It stops at the first failure, unless the environment variable `SWARM_ALL` is set.
+//! - `swarm ENGINE FROM TO [JOBS]` runs the seeds from `FROM` to `TO` - 1 on `JOBS` threads. It
+//!   prints each failure, and totals at the end. It stops at the first failure, unless the
+//!   environment variable `SWARM_ALL` is set.
 //! - `swarm ENGINE SEED` runs one seed and prints its report or its failure.
 //!
-//! The exit code is 5 after a failure. `synod swarm` has more options; this example needs no network code and builds
-//! faster.
+//! The exit code is 5 after a failure. `synod swarm` has more options; this example needs no
+//! network code and builds faster.
 
 use std::collections::BTreeMap;
 use std::process::ExitCode;
@@ -15,8 +16,12 @@ use synod_scenario::swarm::{Swarm, failure, run_seeds};
 fn main() -> ExitCode {
     let mut arguments = std::env::args().skip(1);
     let engine = arguments.next().expect("the first argument must be an engine");
-    let engine = Swarm::ALL.into_iter().find(|swarm| swarm.name() == engine).expect("expected pbft, pos or pow");
-    let numbers: Vec<u64> = arguments.map(|text| text.parse().expect("expected a number")).collect();
+    let engine = Swarm::ALL
+        .into_iter()
+        .find(|swarm| swarm.name() == engine)
+        .expect("expected pbft, pos or pow");
+    let numbers: Vec<u64> =
+        arguments.map(|text| text.parse().expect("expected a number")).collect();
     std::panic::set_hook(Box::new(|_| ()));
     let mut all_passed = true;
     match numbers[..] {
@@ -33,7 +38,8 @@ fn main() -> ExitCode {
             let jobs = numbers.get(2).copied().unwrap_or(1) as usize;
             let stop_at_failure = std::env::var_os("SWARM_ALL").is_none();
             let mut slowest = (std::time::Duration::ZERO, 0);
-            let (mut runs, mut events, mut wall, mut blocks, mut payments, mut refused) = (0_u64, 0, 0.0, 0, 0, 0);
+            let (mut runs, mut events, mut wall, mut blocks, mut payments, mut refused) =
+                (0_u64, 0, 0.0, 0, 0, 0);
             // The number of runs in which an event occurred, by the event's name.
             let mut runs_with: BTreeMap<&str, u64> = BTreeMap::new();
             run_seeds(engine, from..to, jobs, |run| {
@@ -55,7 +61,9 @@ fn main() -> ExitCode {
                 true
             });
             eprintln!(
-                "{runs} runs, {:.3} s each, slowest {slowest:?}, {events} events, {blocks} blocks, {payments} payments, {refused} forged items refused, runs with {runs_with:?}",
+                "{runs} runs, {:.3} s each, slowest {slowest:?}, {events} events, {blocks} \
+                 blocks, {payments} payments, {refused} forged items refused, runs with \
+                 {runs_with:?}",
                 wall / runs.max(1) as f64
             );
         }

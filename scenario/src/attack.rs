@@ -1,4 +1,5 @@
-//! Simulated attacks on replicas, each repeated many times, and the success probabilities that theory predicts.
+//! Simulated attacks on replicas, each repeated many times, and the success probabilities that
+//! theory predicts.
 
 mod delay;
 pub mod depth;
@@ -15,7 +16,8 @@ use serde::Serialize;
 
 pub use self::tally::SUCCESSES_MIN;
 
-/// The progress of a grid of simulations. A cell of the grid is one combination of parameters, which is run many times.
+/// The progress of a grid of simulations. A cell of the grid is one combination of parameters,
+/// which is run many times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct GridProgress {
     /// The number of finished cells.
@@ -28,7 +30,8 @@ pub struct GridProgress {
     pub runs: u64,
 }
 
-/// The significance level: the probability that a confidence interval does not contain the true value.
+/// The significance level: the probability that a confidence interval does not contain the true
+/// value.
 pub const SIGNIFICANCE: f64 = 0.01;
 
 /// The old name of [`SIGNIFICANCE`].

@@ -53,7 +53,8 @@ impl Experiment for AveragingExperiment {
 /// Runs `rounds` rounds of averaging among `peers` peers.
 pub fn average(seed: u64, peers: u32, rounds: u32, links: LinkModel) -> AveragingRun {
     let period = Duration::from_secs(1);
-    let setup = Setup { seed, graph: Graph::empty(peers), links, disk_sync: Duration::ZERO, codec: false };
+    let setup =
+        Setup { seed, graph: Graph::empty(peers), links, disk_sync: Duration::ZERO, codec: false };
     let mut world = World::new(setup, AveragingExperiment { seed, peers, period });
     for peer in world.net().peers() {
         world.net_mut().start(Time::ZERO, peer);
@@ -70,7 +71,8 @@ pub fn average(seed: u64, peers: u32, rounds: u32, links: LinkModel) -> Averagin
 
 fn variance(world: &World<AveragingExperiment>) -> f64 {
     let net = world.net();
-    let values: Vec<f64> = net.peers().filter_map(|peer| net.protocol(peer)).map(|peer| peer.value() as f64).collect();
+    let values: Vec<f64> =
+        net.peers().filter_map(|peer| net.protocol(peer)).map(|peer| peer.value() as f64).collect();
     let mean = values.iter().sum::<f64>() / values.len() as f64;
     values.iter().map(|value| (value - mean).powi(2)).sum::<f64>() / values.len() as f64
 }

@@ -1,4 +1,5 @@
-//! The files of the repository's `scenarios` folder, compiled in so that an installed program has them.
+//! The files of the repository's `scenarios` folder, compiled in so that an installed program has
+//! them.
 
 /// The name and the text of every bundled scenario, sorted by name.
 pub const BUNDLED: [(&str, &str); 18] = [

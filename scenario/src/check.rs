@@ -1,4 +1,5 @@
-//! Helpers for the tests of an added engine or overlay. They panic if something is wrong, as assertions do.
+//! Helpers for the tests of an added engine or overlay. They panic if something is wrong, as
+//! assertions do.
 
 use std::collections::BTreeMap;
 
@@ -11,8 +12,8 @@ use crate::overlay::Overlay;
 use crate::swarm::{Swarm, failure, run_seeds};
 use crate::{Outcome, Plan, Scenario, Watch};
 
-/// Runs the swarm's first seeds, or as many as `SYNOD_SEEDS` says. Returns what happened in at least one run, and in how
-/// many.
+/// Runs the swarm's first seeds, or as many as `SYNOD_SEEDS` says. Returns what happened in at
+/// least one run, and in how many.
 ///
 /// # Panics
 ///
@@ -49,33 +50,40 @@ pub fn overlay_swarm(overlay: &'static OverlayType, seeds: u64) {
     }
 }
 
-/// Runs a scenario for 80 s: linked peers, delays of 50 ms, and a payment in each second of the first 70. `fields` has the
-/// rest, at least `peers` and the chain.
+/// Runs a scenario for 80 s: linked peers, delays of 50 ms, and a payment in each second of the
+/// first 70. `fields` has the rest, at least `peers` and the chain.
 ///
 /// # Panics
 ///
 /// If the scenario is invalid, or a peer's assertion fails.
 pub fn run(fields: &str) -> Outcome {
-    crate::run(plan(fields), None, |_| Watch::GoOn).unwrap_or_else(|broken| panic!("{broken}")).outcome
+    crate::run(plan(fields), None, |_| Watch::GoOn)
+        .unwrap_or_else(|broken| panic!("{broken}"))
+        .outcome
 }
 
 /// Like [`run`], but returns the figures of an experiment, from 20 s to 60 s.
 pub fn measured(fields: &str) -> BTreeMap<&'static str, f64> {
     let (from, until) = (Time::from_millis(20_400), Time::from_millis(60_400));
-    let params = MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 };
-    let measured = measure(plan(fields), &params, |_| Watch::GoOn).unwrap_or_else(|broken| panic!("{broken}"));
+    let params =
+        MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 };
+    let measured =
+        measure(plan(fields), &params, |_| Watch::GoOn).unwrap_or_else(|broken| panic!("{broken}"));
     measured.expect("nothing stops the run").0.figures
 }
 
 fn seed_range(count: u64) -> std::ops::Range<u64> {
-    0..std::env::var("SYNOD_SEEDS").map_or(count, |count| count.parse().expect("SYNOD_SEEDS is a number"))
+    0..std::env::var("SYNOD_SEEDS")
+        .map_or(count, |count| count.parse().expect("SYNOD_SEEDS is a number"))
 }
 
 fn plan(fields: &str) -> Plan {
     let text = format!(
-        "name = 'check'\nconfirmations = 1\ntopology.kind = 'complete'\nlinks.delay = '50 ms'\ngossip.kind = 'flood'\n\
-         load = {{ rate = 1.0, arrivals = 'constant', from = '2 s', until = '70 s' }}\nstop.time = '80 s'\n{fields}"
+        "name = 'check'\nconfirmations = 1\ntopology.kind = 'complete'\nlinks.delay = '50 \
+         ms'\ngossip.kind = 'flood'\nload = {{ rate = 1.0, arrivals = 'constant', from = '2 s', \
+         until = '70 s' }}\nstop.time = '80 s'\n{fields}"
     );
-    let plan = Scenario::parse(&text).and_then(|scenario| scenario.plan_in(1, std::path::Path::new(".")));
+    let plan =
+        Scenario::parse(&text).and_then(|scenario| scenario.plan_in(1, std::path::Path::new(".")));
     plan.unwrap_or_else(|error| panic!("{error}"))
 }

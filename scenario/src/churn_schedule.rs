@@ -17,10 +17,11 @@ pub struct ChurnSchedule {
 }
 
 impl ChurnSchedule {
-    /// Takes the events before `until` from `process`, which begins at `from`. A peer that is offline at `until`
-    /// returns then.
+    /// Takes the events before `until` from `process`, which begins at `from`. A peer that is
+    /// offline at `until` returns then.
     pub const fn new(process: ChurnProcess, from: Time, until: Time) -> Self {
-        // At time 0, no event is needed, because `starts_online` already says that the peer is offline.
+        // At time 0, no event is needed, because `starts_online` already says that the peer is
+        // offline.
         let is_first_event_due = !process.starts_online() && from.0 > 0;
         let is_online = process.starts_online() || is_first_event_due;
         Self { process, from, until, is_online, is_first_event_due, is_over: false }
@@ -61,7 +62,9 @@ mod tests {
 
     fn new_schedule(peer: u64, from: Time, until: Time) -> ChurnSchedule {
         let periods = Distribution::Exponential { mean: Span::from_millis(30_000) };
-        let model = Churn { sessions: periods.clone(), gaps: periods }.compile().expect("the churn model is valid");
+        let model = Churn { sessions: periods.clone(), gaps: periods }
+            .compile()
+            .expect("the churn model is valid");
         ChurnSchedule::new(model.process(from, Rng::new(1, peer, "churn")), from, until)
     }
 
@@ -89,14 +92,18 @@ mod tests {
     #[test]
     fn churn_from_time_zero_begins_in_its_stationary_state() {
         let until = Time::from_secs(400);
-        let online = (0..100).filter(|peer| new_schedule(*peer, Time::ZERO, until).starts_online()).count();
+        let online =
+            (0..100).filter(|peer| new_schedule(*peer, Time::ZERO, until).starts_online()).count();
         assert!((35..65).contains(&online), "{online}");
         for peer in 0..20 {
             let schedule = new_schedule(peer, Time::ZERO, until);
             let first = if schedule.starts_online() { ChurnEvent::Down } else { ChurnEvent::Up };
             assert_eq!(schedule.clone().next().map(|(_, event)| event), Some(first));
             let last = schedule.last();
-            assert!(last.is_none_or(|(at, event)| at <= until && event == ChurnEvent::Up), "{last:?}");
+            assert!(
+                last.is_none_or(|(at, event)| at <= until && event == ChurnEvent::Up),
+                "{last:?}"
+            );
         }
     }
 }

@@ -26,7 +26,9 @@ impl crate::Trial {
 pub(crate) mod attack_stake {
     use crate::Watch;
     use crate::attack::GridProgress;
-    use crate::attack::stake::{StakeAttackCell, StakeAttackGrid, StakeAttackGridError, StakeAttackGridReport};
+    use crate::attack::stake::{
+        StakeAttackCell, StakeAttackGrid, StakeAttackGridError, StakeAttackGridReport,
+    };
 
     /// The old name of [`StakeAttackGrid`].
     #[deprecated(note = "renamed to `StakeAttackGrid`")]
@@ -65,7 +67,9 @@ pub(crate) mod averaging {
 
 /// Names in [`config`](crate::config).
 pub(crate) mod config {
-    use crate::config::{PeerBehaviour, PeerRange, PeerSelection, TextPosition, ValidatorBehaviour};
+    use crate::config::{
+        PeerBehaviour, PeerRange, PeerSelection, TextPosition, ValidatorBehaviour,
+    };
 
     /// The old name of [`PeerBehaviour`].
     #[deprecated(note = "renamed to `PeerBehaviour`")]
@@ -93,7 +97,9 @@ pub(crate) mod oracle {
     use synod_machine::Time;
     use synod_sim::{RunStatus, World};
 
-    use crate::oracle::{Oracles, RunReport, Verdict, VerdictKind, run_with_oracles, run_world_with_oracles};
+    use crate::oracle::{
+        Oracles, RunReport, Verdict, VerdictKind, run_with_oracles, run_world_with_oracles,
+    };
     use crate::{Broken, Plan, Trial};
 
     /// The old name of [`Oracles`].

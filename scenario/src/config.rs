@@ -1,8 +1,8 @@
-//! The scenario file. Unknown fields are refused, and the documentation of each field has its unit, its
-//! default and the default's source.
+//! The scenario file. Unknown fields are refused, and the documentation of each field has its unit,
+//! its default and the default's source.
 //!
-//! [`Scenario::parse`] reads and checks a text, [`Scenario::plan`] draws everything that depends on the seed, and
-//! [`Scenario::to_toml`] returns the text of a scenario file.
+//! [`Scenario::parse`] reads and checks a text, [`Scenario::plan`] draws everything that depends on
+//! the seed, and [`Scenario::to_toml`] returns the text of a scenario file.
 
 mod actions;
 mod adversaries;
@@ -41,10 +41,12 @@ pub use peer_selection::{PeerRange, PeerSelection};
 pub use places::PlaceConfig;
 pub use reference::{reference, schema};
 pub use sections::{
-    Arrivals, Check, ChurnConfig, ClientsConfig, DiskConfig, LimitsConfig, LoadConfig, OutputsConfig, StopConfig,
+    Arrivals, Check, ChurnConfig, ClientsConfig, DiskConfig, LimitsConfig, LoadConfig,
+    OutputsConfig, StopConfig,
 };
 
-/// A scenario: the description of a simulated network. The scenario, the seed and the program version determine a run.
+/// A scenario: the description of a simulated network. The scenario, the seed and the program
+/// version determine a run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Scenario {
@@ -58,8 +60,8 @@ pub struct Scenario {
     pub seed: u64,
     /// The number of peers, from 1 to 1,000,000.
     pub peers: u32,
-    /// Whether to encode and decode every message and record instead of only counting its size. Slower, with
-    /// the same result.
+    /// Whether to encode and decode every message and record instead of only counting its size.
+    /// Slower, with the same result.
     #[serde(default)]
     pub codec: bool,
     /// The depth at which a payment counts as confirmed. The default is Bitcoin's custom.
@@ -107,8 +109,8 @@ pub struct Scenario {
     pub actions: Vec<Action>,
     /// The conditions that end the run, whichever is met first.
     pub stop: StopConfig,
-    /// The conditions that must hold at the end, or the run has failed. Peers' invariants are always checked
-    /// at every step.
+    /// The conditions that must hold at the end, or the run has failed. Peers' invariants are
+    /// always checked at every step.
     #[serde(default = "agreement")]
     pub checks: BTreeSet<Check>,
     /// The files that a run writes to the folder given on the command line.
@@ -119,20 +121,26 @@ pub struct Scenario {
 impl Scenario {
     /// Parses and checks a scenario. Errors name the line.
     pub fn parse(text: &str) -> Result<Self, ScenarioError> {
-        let scenario: Self = toml::from_str(text).map_err(|error| ScenarioError::syntax(text, &error))?;
+        let scenario: Self =
+            toml::from_str(text).map_err(|error| ScenarioError::syntax(text, &error))?;
         scenario.check().map_err(|error| error.located(text))?;
         Ok(scenario)
     }
 
-    /// Returns the scenario as TOML. Defaults are included, so that the run stays the same when they change.
+    /// Returns the scenario as TOML. Defaults are included, so that the run stays the same when
+    /// they change.
     pub fn to_toml(&self) -> String {
         toml::to_string(self).expect("a scenario is a table of values and tables")
     }
 
-    /// Checks everything that depends neither on the seed nor on other files. [`Scenario::plan`] does so, too.
+    /// Checks everything that depends neither on the seed nor on other files. [`Scenario::plan`]
+    /// does so, too.
     pub fn check(&self) -> Result<(), ScenarioError> {
         let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
-        if self.name.is_empty() || self.name.len() > NAME_BYTES_MAX || !self.name.chars().all(is_plain) {
+        if self.name.is_empty()
+            || self.name.len() > NAME_BYTES_MAX
+            || !self.name.chars().all(is_plain)
+        {
             let expected = format!("1 to {NAME_BYTES_MAX} letters, digits, - and _");
             return Err(ScenarioError::field("name", expected, format!("`{}`", self.name)));
         }
@@ -142,7 +150,8 @@ impl Scenario {
         self.links.check().map_err(|error| ScenarioError::model("links", error))?;
         self.check_places()?;
         if matches!(self.gossip, GossipConfig::Rumour(_)) && self.chain.relay != Relay::Push {
-            let expected = "push with rumour mongering, which has its own announcements (`gossip.lazy`)";
+            let expected =
+                "push with rumour mongering, which has its own announcements (`gossip.lazy`)";
             return Err(ScenarioError::field(
                 "chain.relay",
                 expected,
@@ -151,19 +160,27 @@ impl Scenario {
         }
         self.stop.check().map_err(|error| error.within("stop"))?;
         self.limits.limits().map_err(|error| error.within("limits"))?;
-        // Groups of peers are drawn with a seed, but whether that succeeds does not depend on the seed.
+        // Groups of peers are drawn with a seed, but whether that succeeds does not depend on the
+        // seed.
         self.draw(self.seed).map(|_| ())
     }
 
-    /// Checks the scenario and draws the run for a seed. `read` returns the text of a file that the scenario
-    /// names, by its path relative to the scenario's folder.
-    pub fn plan(&self, seed: u64, read: impl Fn(&str) -> io::Result<String>) -> Result<Plan, ScenarioError> {
+    /// Checks the scenario and draws the run for a seed. `read` returns the text of a file that the
+    /// scenario names, by its path relative to the scenario's folder.
+    pub fn plan(
+        &self,
+        seed: u64,
+        read: impl Fn(&str) -> io::Result<String>,
+    ) -> Result<Plan, ScenarioError> {
         self.check()?;
         let drawn = self.draw(seed)?;
         let mut rng = Rng::new(seed, 0, "topology");
         let graph = self.topology.build(self.peers, &mut rng, &read);
         let graph = graph.map_err(|error| ScenarioError::model("topology", error))?;
-        let links = self.links.compile(seed, &read).map_err(|error| ScenarioError::model("links", error))?;
+        let links = self
+            .links
+            .compile(seed, &read)
+            .map_err(|error| ScenarioError::model("links", error))?;
         let (graph, links) = self.place_peers(seed, graph, links)?;
         Ok(Plan {
             name: self.name.clone(),
@@ -180,21 +197,28 @@ impl Scenario {
             load: drawn.load,
             deeds: drawn.fault_actions,
             churn: drawn.churn,
-            stop: Stop { blocks: self.stop.blocks.unwrap_or(u64::MAX), time: Time(self.stop.time.nanos()) },
+            stop: Stop {
+                blocks: self.stop.blocks.unwrap_or(u64::MAX),
+                time: Time(self.stop.time.nanos()),
+            },
             absent: drawn.absent,
             confirmations: self.confirmations,
             adversaries: drawn.adversaries,
         })
     }
 
-    /// The chain, for the scenario's own seed. Unlike a plan, it takes no time that grows with the peers.
+    /// The chain, for the scenario's own seed. Unlike a plan, it takes no time that grows with the
+    /// peers.
     pub fn chain(&self) -> Result<std::sync::Arc<synod_consensus::Chain>, ScenarioError> {
         self.chain.chain(self.peers, self.seed).map_err(|error| error.within("chain"))
     }
 
-    /// Like [`Scenario::plan`], with the files in `folder`, in any form that [`text::decode`] reads.
+    /// Like [`Scenario::plan`], with the files in `folder`, in any form that [`text::decode`]
+    /// reads.
     pub fn plan_in(&self, seed: u64, folder: &Path) -> Result<Plan, ScenarioError> {
-        self.plan(seed, |name| text::decode(&fs::read(folder.join(name))?).map_err(io::Error::other))
+        self.plan(seed, |name| {
+            text::decode(&fs::read(folder.join(name))?).map_err(io::Error::other)
+        })
     }
 
     /// Draws everything but the topology and the links.
@@ -204,15 +228,19 @@ impl Scenario {
         let mut fault_actions = Vec::new();
         for (index, action) in self.actions.iter().enumerate() {
             let fault_action = action.fault_action(self.peers, seed);
-            fault_actions.push(fault_action.map_err(|error| error.within(&format!("actions[{index}]")))?);
+            fault_actions
+                .push(fault_action.map_err(|error| error.within(&format!("actions[{index}]")))?);
         }
         // Actions at the same time are executed in the order of the file.
         fault_actions.sort_by_key(|(at, _)| *at);
         let churn = self.churn.as_ref().map(|churn| churn.schedules(self.peers, seed)).transpose();
         let load = self.load.as_ref().map(|load| load.load(&self.stop)).transpose();
         let load = load.map_err(|error| error.within("load"))?.unwrap_or(Load::NONE);
-        if let Some(clients) = load.clients.as_ref().filter(|clients| clients.retry <= self.disk.sync.duration()) {
-            let expected = "longer than disk.sync, because a client would otherwise pay again before it gets an answer";
+        if let Some(clients) =
+            load.clients.as_ref().filter(|clients| clients.retry <= self.disk.sync.duration())
+        {
+            let expected = "longer than disk.sync, because a client would otherwise pay again \
+                            before it gets an answer";
             return Err(ScenarioError::field(
                 "load.clients.retry",
                 expected,
@@ -225,7 +253,12 @@ impl Scenario {
             fault_actions,
             churn: churn.map_err(|error| error.within("churn"))?.unwrap_or_default(),
             absent: self.absent.draw(self.peers, seed, "absent")?,
-            adversaries: adversaries::draw(&self.adversaries, &self.chain.engine, self.peers, seed)?,
+            adversaries: adversaries::draw(
+                &self.adversaries,
+                &self.chain.engine,
+                self.peers,
+                seed,
+            )?,
         })
     }
 }
@@ -255,8 +288,8 @@ const fn first_seed() -> u64 {
     1
 }
 
-/// The number of confirmations after which Bitcoin Core's wallet shows a payment as confirmed. Nakamoto 2008, section
-/// 11, has the probability that such a payment is reverted.
+/// The number of confirmations after which Bitcoin Core's wallet shows a payment as confirmed.
+/// Nakamoto 2008, section 11, has the probability that such a payment is reverted.
 const fn six_blocks() -> u64 {
     6
 }

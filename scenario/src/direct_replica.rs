@@ -1,4 +1,5 @@
-//! A replica without a network, a disk or a hashing miner: its caller passes it blocks and messages directly.
+//! A replica without a network, a disk or a hashing miner: its caller passes it blocks and messages
+//! directly.
 //!
 //! The simulated attacks use these replicas. Messages between them take no virtual time.
 
@@ -6,9 +7,12 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use synod_consensus::{Chain, Command, Event, GossipItem, Limits, Message, Params, Replica, Solution, pow};
+use synod_consensus::{
+    Chain, Command, Event, GossipItem, Limits, Message, Params, Replica, Solution, pow,
+};
 use synod_ledger::{
-    Address, Amount, Block, BlockId, Engine, Genesis, LedgerParams, PowParams, Retarget, SecretKey, Tx,
+    Address, Amount, Block, BlockId, Engine, Genesis, LedgerParams, PowParams, Retarget, SecretKey,
+    Tx,
 };
 use synod_machine::{Effect, Host, Input, PeerId, Protocol, Time};
 
@@ -24,10 +28,20 @@ pub(crate) const BLOCKS_MAX: usize = 1 << 16;
 /// A simulated chain with Bitcoin's block time and a constant target.
 pub(crate) fn chain(name: &str) -> Arc<Chain> {
     let target = pow::target_for(1_000, BLOCK_TIME);
-    let pow =
-        PowParams { target, block_time_ms: BLOCK_TIME.as_millis() as u64, retarget: Retarget::Off, declared: true };
+    let pow = PowParams {
+        target,
+        block_time_ms: BLOCK_TIME.as_millis() as u64,
+        retarget: Retarget::Off,
+        declared: true,
+    };
     let balances = balances(1, Amount(100 * Amount::COIN));
-    let genesis = Genesis { name: name.into(), time_unix_ms: 0, engine: Engine::Pow(pow), ledger: LEDGER, balances };
+    let genesis = Genesis {
+        name: name.into(),
+        time_unix_ms: 0,
+        engine: Engine::Pow(pow),
+        ledger: LEDGER,
+        balances,
+    };
     Chain::simulated(genesis).expect("the genesis is valid")
 }
 
@@ -40,8 +54,8 @@ pub(crate) const LEDGER: LedgerParams = LedgerParams {
     fee_min: Amount(1),
 };
 
-/// The miners' race for the blocks of a chain from [`chain`]. The target is constant, so every tick of the race finds a
-/// block.
+/// The miners' race for the blocks of a chain from [`chain`]. The target is constant, so every tick
+/// of the race finds a block.
 pub(crate) fn race(chain: &Chain, seed: u64, power: &[u64]) -> Race {
     let target = chain.pow().expect("a chain of proof of work").params().target;
     Race::new(seed, power, 1.0 / BLOCK_TIME.as_secs_f64(), target)
@@ -65,14 +79,21 @@ impl DirectReplica {
         Self::start(chain, own, None, Time::ZERO)
     }
 
-    /// Creates a replica that produces blocks by proof of stake, from `now` on. Several replicas may have the same key.
-    pub(crate) fn new_staker(chain: &Arc<Chain>, own: PeerId, signer: SecretKey, now: Time) -> Self {
+    /// Creates a replica that produces blocks by proof of stake, from `now` on. Several replicas
+    /// may have the same key.
+    pub(crate) fn new_staker(
+        chain: &Arc<Chain>,
+        own: PeerId,
+        signer: SecretKey,
+        now: Time,
+    ) -> Self {
         Self::start(chain, own, Some(signer), now)
     }
 
     fn start(chain: &Arc<Chain>, own: PeerId, signer: Option<SecretKey>, now: Time) -> Self {
         // All blocks stay in memory, because there is no disk to read them from.
-        let limits = Limits { bodies_max: BLOCKS_MAX, bodies_bytes_max: usize::MAX, ..Limits::default() };
+        let limits =
+            Limits { bodies_max: BLOCKS_MAX, bodies_bytes_max: usize::MAX, ..Limits::default() };
         let params = Params {
             chain: chain.clone(),
             limits,
@@ -132,10 +153,14 @@ impl DirectReplica {
     /// Receives a block by gossip.
     pub(crate) fn receive_block(&mut self, now: Time, from: PeerId, block: &Block) {
         let id = block.id().0;
-        self.step(now, Input::Command(Command::Gossip { id, from, item: GossipItem::Block(block.clone()) }));
+        self.step(
+            now,
+            Input::Command(Command::Gossip { id, from, item: GossipItem::Block(block.clone()) }),
+        );
     }
 
-    /// Whether a payment is on the replica's chain. At least one output of the payment must be unspent.
+    /// Whether a payment is on the replica's chain. At least one output of the payment must be
+    /// unspent.
     pub(crate) fn has_confirmed(&self, tx: &Tx) -> bool {
         let state = self.replica().state();
         tx.created_outputs().any(|(name, _)| state.coin(&name).is_some())
@@ -146,7 +171,8 @@ impl DirectReplica {
         let replica = self.replica();
         let headers = replica.tree().ancestry(&replica.tip()).take(self.height() as usize);
         let ids: Vec<BlockId> = headers.map(|header| header.id()).collect();
-        let blocks = ids.into_iter().map(|id| replica.block(&id).expect("all blocks are in memory"));
+        let blocks =
+            ids.into_iter().map(|id| replica.block(&id).expect("all blocks are in memory"));
         blocks.filter_map(|block| block.coinbase().outputs.first().map(|output| output.to))
     }
 }
@@ -166,18 +192,28 @@ pub(crate) fn exchange_chains(now: Time, first: &mut DirectReplica, second: &mut
     }
 }
 
-/// The maximum number of messages until two replicas have the same tip: headers, and a request and a response for each
-/// block.
+/// The maximum number of messages until two replicas have the same tip: headers, and a request and
+/// a response for each block.
 const MESSAGES_MAX: usize = 4 * BLOCKS_MAX;
 
-fn handle(effect: Effect<Replica>, outbox: &mut VecDeque<Message>, depth: &mut u64, published: &mut Option<Block>) {
+fn handle(
+    effect: Effect<Replica>,
+    outbox: &mut VecDeque<Message>,
+    depth: &mut u64,
+    published: &mut Option<Block>,
+) {
     match effect {
-        Effect::Broadcast { message, .. } | Effect::Send { message, .. } => outbox.push_back(message),
+        Effect::Broadcast { message, .. } | Effect::Send { message, .. } => {
+            outbox.push_back(message)
+        }
         Effect::Emit(event) => record(event, depth, published),
         // These replicas never restart, so records need not be stored.
         Effect::Forget(_) | Effect::Persist { .. } => {}
         Effect::Reject { peer, reason } => {
-            panic!("replicas must send only valid messages, but one from {peer:?} was rejected: {reason}")
+            panic!(
+                "replicas must send only valid messages, but one from {peer:?} was rejected: \
+                 {reason}"
+            )
         }
         Effect::Cancel(_) | Effect::Set { .. } => unreachable!("the host handles timers itself"),
     }
@@ -187,7 +223,9 @@ fn record(event: Event, depth_max: &mut u64, published: &mut Option<Block>) {
     match event {
         Event::Tip { depth, .. } => *depth_max = (*depth_max).max(depth),
         Event::Publish(GossipItem::Block(block)) => *published = Some(block),
-        Event::Load(key) => panic!("all blocks must be in memory, but the replica requested {key:?} from the disk"),
+        Event::Load(key) => {
+            panic!("all blocks must be in memory, but the replica requested {key:?} from the disk")
+        }
         Event::Conflict(_)
         | Event::Evidence(_)
         | Event::Offence(_)

@@ -1,14 +1,15 @@
-//! A double spend as a race between two proof-of-work replicas: the merchant's, which has the honest hash
-//! power, and the attacker's, which mines a private branch (Nakamoto 2008, section 11; Rosenfeld 2014,
-//! sections 3 to 5).
+//! A double spend as a race between two proof-of-work replicas: the merchant's, which has the
+//! honest hash power, and the attacker's, which mines a private branch (Nakamoto 2008, section 11;
+//! Rosenfeld 2014, sections 3 to 5).
 //!
-//! The attacker's branch forks off below the merchant's payment and contains a conflicting payment of the
-//! same coins. The merchant delivers the goods after a number of confirmations. From that moment the attacker
-//! publishes its branch as soon as it has more work. The merchant's replica then synchronises and reorganises
-//! as it would with any other peer. This module calls such a race a duel.
+//! The attacker's branch forks off below the merchant's payment and contains a conflicting payment
+//! of the same coins. The merchant delivers the goods after a number of confirmations. From that
+//! moment the attacker publishes its branch as soon as it has more work. The merchant's replica
+//! then synchronises and reorganises as it would with any other peer. This module calls such a race
+//! a duel.
 //!
-//! No network is simulated: the replicas are partitioned until the attacker publishes, and messages then take no
-//! time.
+//! No network is simulated: the replicas are partitioned until the attacker publishes, and messages
+//! then take no time.
 
 use std::sync::Arc;
 
@@ -28,7 +29,8 @@ pub struct DuelParams {
     pub honest: u64,
     /// The hash power of the attacker, in the same unit.
     pub attacker: u64,
-    /// The number of confirmations after which the merchant delivers; 1 is the block with the payment. At least 1.
+    /// The number of confirmations after which the merchant delivers; 1 is the block with the
+    /// payment. At least 1.
     pub confirmations: u64,
     /// The length of the attacker's private branch when the merchant is paid, in blocks.
     pub in_hand: u64,
@@ -103,9 +105,14 @@ impl DuelSetup {
         duel.catch_up()
     }
 
-    /// Submits the conflicting payment to the attacker's replica and mines the attacker's initial lead. Returns the
-    /// time at which the merchant is paid.
-    pub(crate) fn mine_lead(&self, params: &DuelParams, race: &mut Race, attacker: &mut DirectReplica) -> Time {
+    /// Submits the conflicting payment to the attacker's replica and mines the attacker's initial
+    /// lead. Returns the time at which the merchant is paid.
+    pub(crate) fn mine_lead(
+        &self,
+        params: &DuelParams,
+        race: &mut Race,
+        attacker: &mut DirectReplica,
+    ) -> Time {
         let mut now = Time::ZERO;
         attacker.submit(now, &self.conflicting_payment);
         for _ in 0..params.in_hand {
@@ -115,12 +122,25 @@ impl DuelSetup {
         now
     }
 
-    /// Publishes the attacker's branch, which has more work. Returns whether the merchant's payment was reverted.
-    pub(crate) fn publish_branch(&self, now: Time, attacker: &mut DirectReplica, merchant: &mut DirectReplica) -> bool {
+    /// Publishes the attacker's branch, which has more work. Returns whether the merchant's payment
+    /// was reverted.
+    pub(crate) fn publish_branch(
+        &self,
+        now: Time,
+        attacker: &mut DirectReplica,
+        merchant: &mut DirectReplica,
+    ) -> bool {
         exchange_chains(now, attacker, merchant);
-        assert_eq!(merchant.tip(), attacker.tip(), "the merchant must follow the branch with more work");
+        assert_eq!(
+            merchant.tip(),
+            attacker.tip(),
+            "the merchant must follow the branch with more work"
+        );
         let is_reversed = merchant.has_confirmed(&self.conflicting_payment);
-        assert!(is_reversed != merchant.has_confirmed(&self.payment), "exactly one of the payments must be confirmed");
+        assert!(
+            is_reversed != merchant.has_confirmed(&self.payment),
+            "exactly one of the payments must be confirmed"
+        );
         is_reversed
     }
 }
@@ -136,7 +156,10 @@ fn pay(chain: &Chain, buyer: &SecretKey, (outpoint, coin): (OutPoint, Coin), to:
     let fee = Amount(1);
     let amount = Amount(coin.output.amount.0 - fee.0);
     let builder = PaymentBuilder::new(chain.rules().chain).spend(outpoint, coin, buyer).fee(fee);
-    builder.pay(to.address(), amount).build(buyer.address()).expect("the coin covers the amount and the fee")
+    builder
+        .pay(to.address(), amount)
+        .build(buyer.address())
+        .expect("the coin covers the amount and the fee")
 }
 
 struct Duel<'a> {
@@ -184,8 +207,9 @@ impl<'a> Duel<'a> {
         }
     }
 
-    /// Mines the honest blocks at their expected times. The attacker finds a block at each tick of the common race
-    /// that it wins, which is a Poisson process with the attacker's own rate. The other ticks are ignored.
+    /// Mines the honest blocks at their expected times. The attacker finds a block at each tick of
+    /// the common race that it wins, which is a Poisson process with the attacker's own rate. The
+    /// other ticks are ignored.
     fn mine_at_expected_times(&mut self) {
         let DuelParams { honest, attacker, confirmations, .. } = *self.params;
         let interval = BLOCK_TIME.mul_f64((honest + attacker) as f64 / honest as f64);
@@ -214,13 +238,29 @@ impl<'a> Duel<'a> {
         );
         loop {
             let (honest, attacker) = (self.merchant.height(), self.attacker.height());
-            assert!(honest.max(attacker) < BLOCKS_MAX as u64, "the race exceeded the maximum length of a branch");
+            assert!(
+                honest.max(attacker) < BLOCKS_MAX as u64,
+                "the race exceeded the maximum length of a branch"
+            );
             if attacker > honest {
-                let is_reversed = self.setup.publish_branch(self.now, &mut self.attacker, &mut self.merchant);
-                return DuelOutcome { is_reversed, depth: self.merchant.depth, honest, attacker, at: self.now };
+                let is_reversed =
+                    self.setup.publish_branch(self.now, &mut self.attacker, &mut self.merchant);
+                return DuelOutcome {
+                    is_reversed,
+                    depth: self.merchant.depth,
+                    honest,
+                    attacker,
+                    at: self.now,
+                };
             }
             if honest - attacker >= self.params.behind_max {
-                return DuelOutcome { is_reversed: false, depth: 0, honest, attacker, at: self.now };
+                return DuelOutcome {
+                    is_reversed: false,
+                    depth: 0,
+                    honest,
+                    attacker,
+                    at: self.now,
+                };
             }
             self.tick();
         }
@@ -251,8 +291,14 @@ pub type Stage = DuelSetup;
 mod tests {
     use super::*;
 
-    const PARAMS: DuelParams =
-        DuelParams { honest: 1, attacker: 1, confirmations: 3, in_hand: 1, wait: Wait::Raced, behind_max: 20 };
+    const PARAMS: DuelParams = DuelParams {
+        honest: 1,
+        attacker: 1,
+        confirmations: 3,
+        in_hand: 1,
+        wait: Wait::Raced,
+        behind_max: 20,
+    };
 
     #[test]
     fn an_attacker_with_more_work_reverts_the_payment_and_all_later_blocks() {
@@ -267,7 +313,8 @@ mod tests {
         for wait in [Wait::Held, Wait::Raced] {
             let outcome = DuelSetup::new().run(1, &DuelParams { attacker: 0, wait, ..PARAMS });
             assert!(!outcome.is_reversed, "{outcome:?}");
-            // The attacker only has its initial lead of one block, and gives up when it is 20 blocks behind.
+            // The attacker only has its initial lead of one block, and gives up when it is 20
+            // blocks behind.
             assert_eq!((outcome.honest, outcome.attacker, outcome.depth), (21, 1, 0));
         }
     }
@@ -286,7 +333,8 @@ mod tests {
     #[test]
     fn duels_are_reproducible_from_the_seed() {
         let setup = DuelSetup::new();
-        let outcomes = |seed: u64| (0..8).map(|number| setup.run(seed + number, &PARAMS)).collect::<Vec<_>>();
+        let outcomes =
+            |seed: u64| (0..8).map(|number| setup.run(seed + number, &PARAMS)).collect::<Vec<_>>();
         assert_eq!(outcomes(1), outcomes(1));
         assert_ne!(outcomes(1), outcomes(100));
     }

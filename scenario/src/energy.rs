@@ -1,8 +1,8 @@
 //! The energy of a network: mining, processor time and traffic.
 //!
-//! What mining consumes follows from the reward and the price of electricity, and not from the number of peers or
-//! payments. The hash rate is therefore an assumption of the model, whatever a simulated or local network hashes. The
-//! power of idle computers is left out.
+//! What mining consumes follows from the reward and the price of electricity, and not from the
+//! number of peers or payments. The hash rate is therefore an assumption of the model, whatever a
+//! simulated or local network hashes. The power of idle computers is left out.
 
 use serde::{Deserialize, Serialize};
 
@@ -34,7 +34,12 @@ pub struct Usage {
 impl Default for EnergyModel {
     /// [`EnergyModel::assumptions`] names the sources.
     fn default() -> Self {
-        Self { hash_rate: 5e20, joules_per_hash: 29.5e-12, watts_per_core: 10.0, joules_per_byte: 2.16e-4 }
+        Self {
+            hash_rate: 5e20,
+            joules_per_hash: 29.5e-12,
+            watts_per_core: 10.0,
+            joules_per_byte: 2.16e-4,
+        }
     }
 }
 
@@ -46,21 +51,25 @@ impl EnergyModel {
             + usage.bytes * self.joules_per_byte
     }
 
-    /// Each assumption: its field, its value, that value in words, and its source if it is the default.
+    /// Each assumption: its field, its value, that value in words, and its source if it is the
+    /// default.
     pub fn assumptions(&self) -> [(&'static str, f64, String, Option<&'static str>); 4] {
         let default = Self::default();
         let assumption = |field, value: f64, default: f64, words, source| {
             (field, value, words, (value == default).then_some(source))
         };
         let digits = |value: f64| format!("{value:.2e}").parse::<f64>().unwrap_or(value);
-        let (exahashes, per_terahash) = (digits(self.hash_rate / 1e18), digits(self.joules_per_hash * 1e12));
+        let (exahashes, per_terahash) =
+            (digits(self.hash_rate / 1e18), digits(self.joules_per_hash * 1e12));
         let per_gigabyte = digits(self.joules_per_byte * 1e9 / 3.6e6);
         [
             assumption(
                 "hash-rate",
                 self.hash_rate,
                 default.hash_rate,
-                format!("miners compute {exahashes} EH/s, whatever the number of peers and payments"),
+                format!(
+                    "miners compute {exahashes} EH/s, whatever the number of peers and payments"
+                ),
                 "Bitcoin at the end of 2023",
             ),
             assumption(

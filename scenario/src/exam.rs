@@ -1,7 +1,8 @@
-//! Runs a plan with the checks that its scenario requests, an optional trace, and an optional limit of steps.
+//! Runs a plan with the checks that its scenario requests, an optional trace, and an optional limit
+//! of steps.
 //!
-//! Unlike [`run`](crate::run()), [`examine`] returns the world even when an invariant is violated, so that
-//! the events that led to the violation can be shown.
+//! Unlike [`run`](crate::run()), [`examine`] returns the world even when an invariant is violated,
+//! so that the events that led to the violation can be shown.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -22,7 +23,8 @@ pub struct RunOptions {
     pub checks: BTreeSet<Check>,
     /// The trace to record, if any.
     pub record: Option<TraceOptions>,
-    /// The run ends after this many steps, counted over all peers. The last event can cause a few more.
+    /// The run ends after this many steps, counted over all peers. The last event can cause a few
+    /// more.
     pub steps_max: Option<u64>,
 }
 
@@ -47,13 +49,18 @@ pub struct CheckedRun {
     pub is_interrupted: bool,
 }
 
-/// Runs a plan to its end, to the first violated invariant, or to the maximum number of steps. `watch` is called
-/// periodically with the progress and can stop the run.
-pub fn examine(plan: Plan, options: &RunOptions, mut watch: impl FnMut(Progress) -> Watch) -> CheckedRun {
+/// Runs a plan to its end, to the first violated invariant, or to the maximum number of steps.
+/// `watch` is called periodically with the progress and can stop the run.
+pub fn examine(
+    plan: Plan,
+    options: &RunOptions,
+    mut watch: impl FnMut(Progress) -> Watch,
+) -> CheckedRun {
     examine_observed(plan, options, &mut |_| {}, &mut watch)
 }
 
-/// Like [`examine`]. `prepare` gets the world before the run, so that it can [observe](synod_sim::Net::observe) it.
+/// Like [`examine`]. `prepare` gets the world before the run, so that it can
+/// [observe](synod_sim::Net::observe) it.
 pub fn examine_observed(
     plan: Plan,
     options: &RunOptions,
@@ -99,7 +106,8 @@ fn run_with_oracles(
     });
     let net = world.net();
     let reason = verdict.to_string();
-    let broken = (!verdict.is_pass()).then(|| Broken { step: net.stats().steps, at: net.now(), reason });
+    let broken =
+        (!verdict.is_pass()).then(|| Broken { step: net.stats().steps, at: net.now(), reason });
     let outcome = Outcome::of(&world, end_status, started_at.elapsed());
     CheckedRun { world, outcome, broken, is_interrupted: end_status == RunStatus::Stopped }
 }
@@ -114,7 +122,8 @@ enum End {
     World(RunStatus),
 }
 
-/// Runs a simulation up to the time `until`. Starts `pending_trace` at its first step, and then sets it to `None`.
+/// Runs a simulation up to the time `until`. Starts `pending_trace` at its first step, and then
+/// sets it to `None`.
 fn drive(
     world: &mut World<Trial>,
     until: Time,
@@ -146,8 +155,9 @@ fn drive(
     }
 }
 
-/// The number of events to process next, so that they cause no more than about `steps` steps. One event can cause
-/// several steps, for example when several timers of a peer are due or a paused peer resumes.
+/// The number of events to process next, so that they cause no more than about `steps` steps. One
+/// event can cause several steps, for example when several timers of a peer are due or a paused
+/// peer resumes.
 fn events_for_steps(steps: u64) -> u64 {
     (steps / STEPS_PER_EVENT).clamp(1, EVENTS_PER_REPORT)
 }
@@ -164,10 +174,14 @@ fn failed_check(world: &World<Trial>, checks: &BTreeSet<Check>) -> Option<Broken
             Check::Agreement => {
                 let (expected, height) = (trial.plan().stop.blocks, trial.observed().height());
                 if expected != u64::MAX && height < expected {
-                    return broken(format!("no progress: the chain has height {height}, expected {expected}"));
+                    return broken(format!(
+                        "no progress: the chain has height {height}, expected {expected}"
+                    ));
                 }
                 if expected != u64::MAX && !trial.observed().is_agreed() {
-                    return broken(format!("no agreement: peers have several tips, the highest at height {height}"));
+                    return broken(format!(
+                        "no agreement: peers have several tips, the highest at height {height}"
+                    ));
                 }
             }
             // The oracles check during the run.
@@ -177,10 +191,11 @@ fn failed_check(world: &World<Trial>, checks: &BTreeSet<Check>) -> Option<Broken
     None
 }
 
-/// A CSV table of all blocks: finder, time, parent, and the times at which given shares of the peers had
-/// received the block.
+/// A CSV table of all blocks: finder, time, parent, and the times at which given shares of the
+/// peers had received the block.
 pub fn blocks_csv(observed: &Observed) -> String {
-    let mut text = String::from("height,id,parent,finder,found_s,bytes,payments,on_main_chain,peers_reached");
+    let mut text =
+        String::from("height,id,parent,finder,found_s,bytes,payments,on_main_chain,peers_reached");
     for share in REACHES {
         // Writing to a string cannot fail.
         let _ = write!(text, ",reached_{share}_percent_s");
@@ -188,7 +203,8 @@ pub fn blocks_csv(observed: &Observed) -> String {
     text.push('\n');
     let main_chain: BTreeSet<_> = observed.main_chain().iter().map(|block| block.id).collect();
     for block in &observed.found()[1..] {
-        let parent = block.parent.map_or_else(String::new, |index| observed.found()[index].id.to_string());
+        let parent =
+            block.parent.map_or_else(String::new, |index| observed.found()[index].id.to_string());
         let is_main = main_chain.contains(&block.id);
         let _ = write!(
             text,
@@ -249,7 +265,11 @@ mod tests {
         let ran = examine(plan(1, 8, 10), &options, |_| Watch::GoOn);
         let steps = ran.world.net().stats().steps;
         assert!((1_000..1_000 + STEPS_PER_EVENT).contains(&steps), "{steps}");
-        assert_eq!(ran.broken.map(|broken| broken.reason), None, "a run that is cut short must not check agreement");
+        assert_eq!(
+            ran.broken.map(|broken| broken.reason),
+            None,
+            "a run that is cut short must not check agreement"
+        );
         let first = ran.world.recorder().and_then(|recorder| recorder.events().first().cloned());
         let first = first.expect("a hundred steps are recorded");
         assert!(
@@ -261,7 +281,8 @@ mod tests {
 
     #[test]
     fn recording_does_not_change_the_run() {
-        let plain = examine(plan(2, 8, 10), &with_agreement_check(), |_| Watch::GoOn).outcome.trace_hash;
+        let plain =
+            examine(plan(2, 8, 10), &with_agreement_check(), |_| Watch::GoOn).outcome.trace_hash;
         let record = Some(TraceOptions { filter: TraceFilter::default(), from_step: 0 });
         let options = RunOptions { record, ..with_agreement_check() };
         let recorded = examine(plan(2, 8, 10), &options, |_| Watch::GoOn).outcome.trace_hash;
@@ -284,7 +305,10 @@ mod tests {
     #[test]
     fn an_interrupted_run_has_an_outcome_and_no_failed_check() {
         let ran = examine(plan(1, 8, 1_000), &with_agreement_check(), |_| Watch::Stop);
-        assert!(ran.is_interrupted && ran.broken.is_none(), "the run must be interrupted without a failed check");
+        assert!(
+            ran.is_interrupted && ran.broken.is_none(),
+            "the run must be interrupted without a failed check"
+        );
         assert_eq!(ran.outcome.ended, "interrupted");
     }
 
@@ -294,14 +318,20 @@ mod tests {
         let table = blocks_csv(ran.world.experiment().observed());
         let mut lines = table.lines();
         let header = lines.next().expect("a header row");
-        assert!(header.starts_with("height,id,parent,finder,found_s,bytes,payments,on_main_chain,"), "{header}");
         assert!(
-            header.ends_with("reached_50_percent_s,reached_90_percent_s,reached_99_percent_s,reached_100_percent_s")
+            header.starts_with("height,id,parent,finder,found_s,bytes,payments,on_main_chain,"),
+            "{header}"
         );
+        assert!(header.ends_with(
+            "reached_50_percent_s,reached_90_percent_s,reached_99_percent_s,reached_100_percent_s"
+        ));
         let rows: Vec<Vec<&str>> = lines.map(|line| line.split(',').collect()).collect();
         assert_eq!(rows.len() as u64, ran.outcome.chain.found);
         assert!(rows.iter().all(|row| row.len() == header.split(',').count()), "{table}");
         assert_eq!(rows[0][0], "1");
-        assert_eq!(rows.iter().filter(|row| row[7] == "true").count() as u64, ran.outcome.chain.height);
+        assert_eq!(
+            rows.iter().filter(|row| row[7] == "true").count() as u64,
+            ran.outcome.chain.height
+        );
     }
 }

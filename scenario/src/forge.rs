@@ -1,9 +1,10 @@
-//! Forgeries: blocks and payments that violate exactly one consensus rule each. This module also makes valid payments
-//! of coins that the next block may spend, such as mining rewards that have just matured.
+//! Forgeries: blocks and payments that violate exactly one consensus rule each. This module also
+//! makes valid payments of coins that the next block may spend, such as mining rewards that have
+//! just matured.
 //!
-//! A simulated chain accepts declared seals instead of proofs of work. A forged block therefore costs
-//! nothing, and a replica must refuse it for the violated rule. On chains of other engines, strangers can only send
-//! blocks that are not sealed, or that are sealed twice.
+//! A simulated chain accepts declared seals instead of proofs of work. A forged block therefore
+//! costs nothing, and a replica must refuse it for the violated rule. On chains of other engines,
+//! strangers can only send blocks that are not sealed, or that are sealed twice.
 
 mod flood;
 mod neighbour;
@@ -14,8 +15,8 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_consensus::Replica;
 use synod_ledger::{
-    Address, Amount, Block, Coin, Coinbase, CompactTarget, Header, Height, OutPoint, Output, Payment, PaymentBuilder,
-    Seal, SecretKey, Signature, Tx, TxId, TxInput,
+    Address, Amount, Block, Coin, Coinbase, CompactTarget, Header, Height, OutPoint, Output,
+    Payment, PaymentBuilder, Seal, SecretKey, Signature, Tx, TxId, TxInput,
 };
 use synod_machine::{Bytes, PeerId, Time};
 
@@ -27,7 +28,9 @@ use crate::oracle::headers::{HeaderSummary, median};
 pub const STRANGER: PeerId = PeerId(u32::MAX - 1);
 
 /// The rule that a forgery violates.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "kebab-case")]
 pub enum Forgery {
     /// The coinbase claims one unit more than the subsidy and the fees.
@@ -40,13 +43,13 @@ pub enum Forgery {
     Easy,
     /// The block's time is one millisecond too far in the future.
     Future,
-    /// A neighbour repeats the greeting of a validator, as validators of the first release sent it. Only on chains of
-    /// validators.
+    /// A neighbour repeats the greeting of a validator, as validators of the first release sent it.
+    /// Only on chains of validators.
     Greeting,
     /// The block's target claims 65,536 times the required work.
     Hard,
-    /// A neighbour claims the heaviest chain, and sends headers of a branch that starts at the genesis and has little
-    /// work. Only on long chains of work.
+    /// A neighbour claims the heaviest chain, and sends headers of a branch that starts at the
+    /// genesis and has little work. Only on long chains of work.
     Headers,
     /// A payment's outputs exceed its inputs by one unit.
     Overspend,
@@ -58,13 +61,13 @@ pub enum Forgery {
     Phantom,
     /// The Merkle root does not match the block's contents.
     Root,
-    /// The proof of work is invalid. On a chain of stake, a flood of blocks by signers without stake; on a chain of
-    /// validators, a flood of blocks without a quorum.
+    /// The proof of work is invalid. On a chain of stake, a flood of blocks by signers without
+    /// stake; on a chain of validators, a flood of blocks without a quorum.
     Seal,
     /// A payment spends another owner's coin, with the key and the signature of the thief.
     Stranger,
-    /// A payment has two inputs that spend the same coin. On a chain of stake, a flood of blocks by the signer of the tip
-    /// for the same win.
+    /// A payment has two inputs that spend the same coin. On a chain of stake, a flood of blocks by
+    /// the signer of the tip for the same win.
     Twice,
     /// A payment has the key of the coin's owner, but the signature of another key.
     Unsigned,
@@ -92,13 +95,20 @@ pub const FORGERIES: [Forgery; 15] = [
 /// A forged block.
 pub(crate) struct Forged {
     pub(crate) block: Block,
-    /// The payment that violates the rule, if the rule is about single payments. The block contains this payment; it is
-    /// also sent without the block.
+    /// The payment that violates the rule, if the rule is about single payments. The block contains
+    /// this payment; it is also sent without the block.
     pub(crate) payment: Option<Tx>,
 }
 
-/// Forges a block on a replica's tip. Returns `None` if the chain has no proof of work or no suitable coin.
-pub(crate) fn forge(replica: &Replica, keys: &[SecretKey], now: Time, forgery: Forgery, draw: u64) -> Option<Forged> {
+/// Forges a block on a replica's tip. Returns `None` if the chain has no proof of work or no
+/// suitable coin.
+pub(crate) fn forge(
+    replica: &Replica,
+    keys: &[SecretKey],
+    now: Time,
+    forgery: Forgery,
+    draw: u64,
+) -> Option<Forged> {
     replica.chain().pow()?; // Seals of other engines cannot be declared.
     let mut draft = BlockDraft::new(replica, keys, now, draw);
     let mut payment = None;
@@ -106,14 +116,18 @@ pub(crate) fn forge(replica: &Replica, keys: &[SecretKey], now: Time, forgery: F
         Forgery::Claim => draft.reward.0 += 1,
         Forgery::DoubleSpend => {
             let (outpoint, coin, owner) = draft.coin(|_| true)?;
-            draft.payments = vec![draft.pay(outpoint, coin, owner, FEE)?, draft.pay(outpoint, coin, owner, FEE + 1)?];
+            draft.payments = vec![
+                draft.pay(outpoint, coin, owner, FEE)?,
+                draft.pay(outpoint, coin, owner, FEE + 1)?,
+            ];
             draft.reward.0 += FEE + FEE + 1;
         }
         Forgery::Early => {
             let next = replica.state().height().next();
             let rules = replica.chain().rules();
-            let (outpoint, coin, owner) =
-                draft.coin(|coin| coin.coinbase && coin.height.0 + rules.params.maturity == next.0 + 1)?;
+            let (outpoint, coin, owner) = draft.coin(|coin| {
+                coin.coinbase && coin.height.0 + rules.params.maturity == next.0 + 1
+            })?;
             payment = draft.pay(outpoint, coin, owner, FEE);
             draft.reward.0 += FEE;
         }
@@ -137,7 +151,8 @@ pub(crate) fn forge(replica: &Replica, keys: &[SecretKey], now: Time, forgery: F
             payment = Some(draft.sign(vec![(outpoint, owner)], output, owner));
         }
         Forgery::Past => {
-            let times = replica.tree().ancestry(&replica.tip()).map(|header| HeaderSummary::of(header));
+            let times =
+                replica.tree().ancestry(&replica.tip()).map(|header| HeaderSummary::of(header));
             draft.time = median(&times.collect::<Vec<_>>());
         }
         Forgery::Phantom => {
@@ -171,16 +186,19 @@ pub(crate) fn forge(replica: &Replica, keys: &[SecretKey], now: Time, forgery: F
     Some(Forged { block: draft.block(), payment })
 }
 
-/// Payments of the mining rewards that the replica's next block may spend, each to its owner. At most `max`.
+/// Payments of the mining rewards that the replica's next block may spend, each to its owner. At
+/// most `max`.
 pub(crate) fn spend_rewards(replica: &Replica, keys: &[SecretKey], max: usize) -> Vec<Tx> {
     let draft = BlockDraft::new(replica, keys, Time::ZERO, 0);
     let next = replica.state().height().next();
-    let is_spendable = |coin: &Coin| coin.coinbase && coin.spendable_from(replica.chain().rules()) <= next;
+    let is_spendable =
+        |coin: &Coin| coin.coinbase && coin.spendable_from(replica.chain().rules()) <= next;
     let coins = draft.coins(is_spendable).take(max);
     coins.filter_map(|(outpoint, coin, owner)| draft.pay(outpoint, coin, owner, FEE)).collect()
 }
 
-/// A payment of a random coin that the replica's next block may spend and that no payment in its mempool spends.
+/// A payment of a random coin that the replica's next block may spend and that no payment in its
+/// mempool spends.
 pub(crate) fn spend_confirmed(replica: &Replica, keys: &[SecretKey], draw: u64) -> Option<Tx> {
     spend_twice(replica, keys, draw).map(|(payment, _)| payment)
 }
@@ -189,7 +207,8 @@ pub(crate) fn spend_confirmed(replica: &Replica, keys: &[SecretKey], draw: u64) 
 pub(crate) fn spend_twice(replica: &Replica, keys: &[SecretKey], draw: u64) -> Option<(Tx, Tx)> {
     let draft = BlockDraft::new(replica, keys, Time::ZERO, draw);
     let (rules, next) = (replica.chain().rules(), replica.state().height().next());
-    let is_spendable = |coin: &Coin| coin.spendable_from(rules) <= next && coin.output.amount > Amount(FEES_MAX);
+    let is_spendable =
+        |coin: &Coin| coin.spendable_from(rules) <= next && coin.output.amount > Amount(FEES_MAX);
     let (outpoint, coin, owner) = draft.coins(is_spendable).next()?;
     draft.pay(outpoint, coin, owner, FEE).zip(draft.pay(outpoint, coin, owner, FEE + 1))
 }
@@ -207,8 +226,8 @@ struct BlockDraft<'a> {
     payments: Vec<Tx>,
     /// A Merkle root to use instead of the correct one.
     root: Option<Bytes<32>>,
-    /// Whether the seal is a proof of work, which is invalid because its nonce is random. Otherwise, the seal is
-    /// declared.
+    /// Whether the seal is a proof of work, which is invalid because its nonce is random.
+    /// Otherwise, the seal is declared.
     has_proof_of_work: bool,
     /// A random number that selects the coins and makes the block unique.
     draw: u64,
@@ -231,13 +250,18 @@ impl<'a> BlockDraft<'a> {
         }
     }
 
-    /// The unspent coins that belong to one of the keys and that no payment in the mempool spends, starting
-    /// at a random one.
-    fn coins(&self, is_suitable: impl Fn(&Coin) -> bool) -> impl Iterator<Item = (OutPoint, Coin, &'a SecretKey)> {
+    /// The unspent coins that belong to one of the keys and that no payment in the mempool spends,
+    /// starting at a random one.
+    fn coins(
+        &self,
+        is_suitable: impl Fn(&Coin) -> bool,
+    ) -> impl Iterator<Item = (OutPoint, Coin, &'a SecretKey)> {
         let pool = self.replica.mempool();
-        let owners: Vec<(Address, &SecretKey)> = self.keys.iter().map(|key| (key.address(), key)).collect();
-        let owner =
-            move |coin: &Coin| owners.iter().find(|(address, _)| *address == coin.output.to).map(|(_, key)| *key);
+        let owners: Vec<(Address, &SecretKey)> =
+            self.keys.iter().map(|key| (key.address(), key)).collect();
+        let owner = move |coin: &Coin| {
+            owners.iter().find(|(address, _)| *address == coin.output.to).map(|(_, key)| *key)
+        };
         let mut coins: Vec<(OutPoint, Coin, &SecretKey)> = self
             .replica
             .state()
@@ -251,28 +275,39 @@ impl<'a> BlockDraft<'a> {
         coins.into_iter()
     }
 
-    /// A suitable coin that the next block may spend. If there is none, a suitable coin that it may not spend yet.
+    /// A suitable coin that the next block may spend. If there is none, a suitable coin that it may
+    /// not spend yet.
     fn coin(&self, is_suitable: impl Fn(&Coin) -> bool) -> Option<(OutPoint, Coin, &'a SecretKey)> {
         let next = self.replica.state().height().next();
         let rules = self.replica.chain().rules();
         let mut all = self.coins(|coin| is_suitable(coin) && coin.output.amount > Amount(FEES_MAX));
         let first = all.next()?;
-        // Spending an immature coin violates a rule of its own, so use one only if all suitable coins are immature.
+        // Spending an immature coin violates a rule of its own, so use one only if all suitable
+        // coins are immature.
         Some(all.find(|(_, coin, _)| coin.spendable_from(rules) <= next).unwrap_or(first))
     }
 
     /// A valid payment of a coin back to its owner.
     fn pay(&self, outpoint: OutPoint, coin: Coin, owner: &SecretKey, fee: u64) -> Option<Tx> {
-        let builder = PaymentBuilder::new(self.replica.chain().rules().chain).spend(outpoint, coin, owner);
+        let builder =
+            PaymentBuilder::new(self.replica.chain().rules().chain).spend(outpoint, coin, owner);
         builder.fee(Amount(fee)).build(owner.address()).ok()
     }
 
-    /// A payment of `coins`, signed by `signer`. Each coin comes with the key whose public part the input contains.
+    /// A payment of `coins`, signed by `signer`. Each coin comes with the key whose public part the
+    /// input contains.
     fn sign(&self, coins: Vec<(OutPoint, &SecretKey)>, output: Output, signer: &SecretKey) -> Tx {
         let chain = self.replica.chain().rules().chain;
-        let unsigned =
-            |(coin, key): (OutPoint, &SecretKey)| TxInput { coin, key: key.public(), signature: Signature::NONE };
-        let mut payment = Payment { chain, inputs: coins.into_iter().map(unsigned).collect(), outputs: vec![output] };
+        let unsigned = |(coin, key): (OutPoint, &SecretKey)| TxInput {
+            coin,
+            key: key.public(),
+            signature: Signature::NONE,
+        };
+        let mut payment = Payment {
+            chain,
+            inputs: coins.into_iter().map(unsigned).collect(),
+            outputs: vec![output],
+        };
         let signature = signer.sign(payment.digest().0.as_slice());
         payment.inputs.iter_mut().for_each(|input| input.signature = signature);
         Tx::from(payment)
@@ -284,14 +319,22 @@ impl<'a> BlockDraft<'a> {
         let (chain, parent) = (rules.chain, self.replica.tip());
         let to = self.keys[0].address();
         let each = Amount(self.reward.0 / self.outputs as u64);
-        let outputs = if each == Amount::ZERO { Vec::new() } else { vec![Output::plain(each, to); self.outputs] };
+        let outputs = if each == Amount::ZERO {
+            Vec::new()
+        } else {
+            vec![Output::plain(each, to); self.outputs]
+        };
         let coinbase = Coinbase { chain, height, extra: self.draw, outputs };
         let root = self.root.unwrap_or_else(|| Block::root_of(&coinbase, &self.payments));
         let seal = match self.has_proof_of_work {
             true => Seal::Work { target: self.target, nonce: self.draw },
             false => Seal::Declared { target: self.target, draw: self.draw },
         };
-        Block::new(Header { chain, parent, height, time: self.time, root, seal }, coinbase, self.payments)
+        Block::new(
+            Header { chain, parent, height, time: self.time, root, seal },
+            coinbase,
+            self.payments,
+        )
     }
 }
 
@@ -299,9 +342,10 @@ impl<'a> BlockDraft<'a> {
 const FEE: u64 = 1_000;
 /// Only coins of more than this amount are spent, so that they cover the fees.
 const FEES_MAX: u64 = 4 * FEE;
-/// A header's time may be ahead of the clock by this many block times, or by [`FUTURE_MIN`] if that is longer. See
-/// `PowRule::future_max`.
+/// A header's time may be ahead of the clock by this many block times, or by [`FUTURE_MIN`] if that
+/// is longer. See `PowRule::future_max`.
 const FUTURE_BLOCKS: u32 = 10;
 const FUTURE_MIN: Duration = Duration::from_secs(10);
-/// The minimum encoded size of an output in bytes: the amount, the length of the address, and its 20 bytes.
+/// The minimum encoded size of an output in bytes: the amount, the length of the address, and its
+/// 20 bytes.
 const OUTPUT_BYTES_MIN: usize = 22;

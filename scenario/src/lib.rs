@@ -1,7 +1,8 @@
-//! Scenarios: simulated networks of complete peers, with their load, faults, measurements and correctness checks.
+//! Scenarios: simulated networks of complete peers, with their load, faults, measurements and
+//! correctness checks.
 //!
-//! This crate connects the simulator (`sim`), which is independent of any protocol, with the peers (`peer`), which are
-//! independent of the simulator.
+//! This crate connects the simulator (`sim`), which is independent of any protocol, with the peers
+//! (`peer`), which are independent of the simulator.
 
 pub mod attack;
 pub mod averaging;

@@ -1,10 +1,11 @@
-//! Measures a run within a time window: throughput, latency, traffic, and the time until payments are safe
-//! from an attacker.
+//! Measures a run within a time window: throughput, latency, traffic, and the time until payments
+//! are safe from an attacker.
 //!
-//! The network warms up before the window. The run continues after the window, so that the window's payments can be
-//! committed; the traffic of that time is not counted. In an open loop, payments are made when they are due, whether or
-//! not earlier payments are committed. So a slow network does not reduce its own load, which would hide its latency
-//! ("coordinated omission": Tene, "How not to measure latency"). In a closed loop, a slow network does reduce its load.
+//! The network warms up before the window. The run continues after the window, so that the window's
+//! payments can be committed; the traffic of that time is not counted. In an open loop, payments
+//! are made when they are due, whether or not earlier payments are committed. So a slow network
+//! does not reduce its own load, which would hide its latency ("coordinated omission": Tene, "How
+//! not to measure latency"). In a closed loop, a slow network does reduce its load.
 
 mod client;
 mod theory;
@@ -46,13 +47,14 @@ pub struct MeasureParams {
 pub struct MeasuredPayment {
     /// The time at which a peer acknowledged the payment, in seconds since the start of the run.
     pub at: f64,
-    /// The time from the acknowledgement until the payment was committed, in seconds; `None` if it was not committed by
-    /// the end of the run. A payment is committed when half of the peers have the block that gives it the plan's number
-    /// of confirmations.
+    /// The time from the acknowledgement until the payment was committed, in seconds; `None` if it
+    /// was not committed by the end of the run. A payment is committed when half of the peers have
+    /// the block that gives it the plan's number of confirmations.
     pub took: Option<f64>,
 }
 
-/// The measurements of a run. Runs with the same plan and [`MeasureParams`] have the same measurements.
+/// The measurements of a run. Runs with the same plan and [`MeasureParams`] have the same
+/// measurements.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Measured {
     /// Figures by their names in [`METRICS`]. Figures that are undefined for this run are missing.
@@ -63,8 +65,8 @@ pub struct Measured {
     pub payments: Vec<MeasuredPayment>,
 }
 
-/// The description of a figure: its name, its unit, whether a higher figure is better (`None` if neither direction is),
-/// and its meaning.
+/// The description of a figure: its name, its unit, whether a higher figure is better (`None` if
+/// neither direction is), and its meaning.
 pub type MetricInfo = (&'static str, &'static str, Option<bool>, &'static str);
 
 /// All figures except [`CLIENT_METRICS`], [`COUNTS`] and [`RECOVERY`].
@@ -76,7 +78,12 @@ pub const METRICS: [MetricInfo; 26] = [
         "payments carried: those that were committed within the window, per second",
     ),
     ("offered_per_second", "1/s", None, "payments acknowledged within the window, per second"),
-    ("unconfirmed_share", "", Some(false), "the share of the window's payments that were not committed by the end"),
+    (
+        "unconfirmed_share",
+        "",
+        Some(false),
+        "the share of the window's payments that were not committed by the end",
+    ),
     ("refused_share", "", Some(false), "the share of the whole run's payments that a peer refused"),
     (
         "latency_mean",
@@ -88,45 +95,79 @@ pub const METRICS: [MetricInfo; 26] = [
         "latency_p50",
         "s",
         Some(false),
-        "median time from the acknowledgement of a payment until half of the peers have committed it",
+        "median time from the acknowledgement of a payment until half of the peers have committed \
+         it",
     ),
     (
         "latency_p95",
         "s",
         Some(false),
-        "time from the acknowledgement within which half of the peers have committed 95 % of the payments",
+        "time from the acknowledgement within which half of the peers have committed 95 % of the \
+         payments",
     ),
     (
         "latency_p99",
         "s",
         Some(false),
-        "time from the acknowledgement within which half of the peers have committed 99 % of the payments",
+        "time from the acknowledgement within which half of the peers have committed 99 % of the \
+         payments",
     ),
     (
         "latency_max",
         "s",
         Some(false),
-        "the longest time from the acknowledgement of a payment until half of the peers have committed it",
+        "the longest time from the acknowledgement of a payment until half of the peers have \
+         committed it",
     ),
     ("messages_per_payment", "", Some(false), "messages sent by all peers per committed payment"),
     ("bytes_per_payment", "B", Some(false), "bytes sent by all peers per committed payment"),
     ("messages_per_block", "", Some(false), "messages sent by all peers per block of the chain"),
-    ("votes_per_block", "", Some(false), "proposals and votes sent by all validators per block of the chain"),
+    (
+        "votes_per_block",
+        "",
+        Some(false),
+        "proposals and votes sent by all validators per block of the chain",
+    ),
     ("bytes_per_block", "B", Some(false), "bytes sent by all peers per block of the chain"),
     ("bytes_per_peer_second", "B/s", Some(false), "bytes sent by a peer per second"),
-    ("blocks_per_second", "1/s", None, "blocks of the chain that were found within the window, per second"),
+    (
+        "blocks_per_second",
+        "1/s",
+        None,
+        "blocks of the chain that were found within the window, per second",
+    ),
     ("payments_per_block", "", None, "payments per block of the chain"),
-    ("block_delay_p50", "s", Some(false), "time until half of the peers have a block, averaged over the blocks"),
-    ("block_delay_p99", "s", Some(false), "time until 99% of the peers have a block, averaged over the blocks"),
+    (
+        "block_delay_p50",
+        "s",
+        Some(false),
+        "time until half of the peers have a block, averaged over the blocks",
+    ),
+    (
+        "block_delay_p99",
+        "s",
+        Some(false),
+        "time until 99% of the peers have a block, averaged over the blocks",
+    ),
     ("stale_rate", "", Some(false), "the share of the blocks found that are not on the chain"),
-    ("fork_rate", "", Some(false), "the share of the heights at which more than one block was found"),
+    (
+        "fork_rate",
+        "",
+        Some(false),
+        "the share of the heights at which more than one block was found",
+    ),
     (
         "reorganisation_depth",
         "blocks",
         Some(false),
         "the depth of the deepest reorganisation of any peer, in the whole run",
     ),
-    ("hashes_per_payment", "", Some(false), "hashes per committed payment, at the hash rate of the energy model"),
+    (
+        "hashes_per_payment",
+        "",
+        Some(false),
+        "hashes per committed payment, at the hash rate of the energy model",
+    ),
     (
         "joules_per_payment",
         "J",
@@ -137,20 +178,27 @@ pub const METRICS: [MetricInfo; 26] = [
         "safety_time",
         "s",
         Some(false),
-        "time until the assumed attacker's chance of reverting a payment is as low as accepted (Rosenfeld 2014)",
+        "time until the assumed attacker's chance of reverting a payment is as low as accepted \
+         (Rosenfeld 2014)",
     ),
     (
         "reward_distance",
         "",
         Some(false),
-        "half the sum of the differences between the peers' shares of blocks and of power, in the whole run",
+        "half the sum of the differences between the peers' shares of blocks and of power, in the \
+         whole run",
     ),
 ];
 
 /// The figures from which others are calculated.
 pub const COUNTS: [MetricInfo; 2] = [
     ("blocks_found", "", None, "blocks found within the window, on the chain or not"),
-    ("cpu_seconds_per_payment", "s", Some(false), "processor time of all peers per committed payment, without mining"),
+    (
+        "cpu_seconds_per_payment",
+        "s",
+        Some(false),
+        "processor time of all peers per committed payment, without mining",
+    ),
 ];
 
 /// The message kinds of PBFT's three phases.
@@ -161,11 +209,12 @@ pub const RECOVERY: MetricInfo = (
     "recovery_time",
     "s",
     Some(false),
-    "time from the end of the last partition (without one: from the first fault) to the commit of a later payment",
+    "time from the end of the last partition (without one: from the first fault) to the commit of \
+     a later payment",
 );
 
-/// Runs a plan and measures it. `watch` is called repeatedly with the completed share of the run, from 0 to 1. Returns
-/// `None` if `watch` stopped the run.
+/// Runs a plan and measures it. `watch` is called repeatedly with the completed share of the run,
+/// from 0 to 1. Returns `None` if `watch` stopped the run.
 ///
 /// # Errors
 /// [`Broken`] if an invariant is violated.
@@ -209,7 +258,11 @@ pub fn measure_with_energy(
             }
         }
         let sent = world.net().counters().traffic.by_kind();
-        samples.push(sent.into_iter().map(|traffic| (traffic.kind, traffic.sent)).collect::<BTreeMap<_, _>>());
+        samples.push(
+            sent.into_iter()
+                .map(|traffic| (traffic.kind, traffic.sent))
+                .collect::<BTreeMap<_, _>>(),
+        );
         cpu_times.push(world.net().processor_time());
     }
     let sent = sent_between(&samples[0], &samples[1]);
@@ -223,7 +276,13 @@ type SentByKind = BTreeMap<&'static str, MessageCount>;
 fn sent_between(first: &SentByKind, second: &SentByKind) -> SentByKind {
     let difference = |(kind, count): (&&'static str, &MessageCount)| {
         let before = first.get(kind).copied().unwrap_or_default();
-        (*kind, MessageCount { messages: count.messages - before.messages, bytes: count.bytes - before.bytes })
+        (
+            *kind,
+            MessageCount {
+                messages: count.messages - before.messages,
+                bytes: count.bytes - before.bytes,
+            },
+        )
     };
     second.iter().map(difference).filter(|(_, count)| count.messages > 0).collect()
 }
@@ -241,27 +300,38 @@ fn measured(
     let main = trial.observed().main_chain();
     let heights = payment_heights(world);
     let committed = commits(plan, &main, &heights);
-    let ids: Vec<TxId> =
-        trial.acknowledged().iter().filter(|(_, payment)| params.contains(payment.at)).map(|(id, _)| *id).collect();
+    let ids: Vec<TxId> = trial
+        .acknowledged()
+        .iter()
+        .filter(|(_, payment)| params.contains(payment.at))
+        .map(|(id, _)| *id)
+        .collect();
     // The times at which each of the window's payments was acknowledged and committed.
     let mut in_window: Vec<(Time, Option<Time>)> =
         ids.iter().map(|id| (trial.acknowledged()[id].at, committed.get(id).copied())).collect();
     in_window.sort_unstable();
-    let latency = |(at, committed_at): &(Time, Option<Time>)| committed_at.map(|end| end.since(*at));
+    let latency =
+        |(at, committed_at): &(Time, Option<Time>)| committed_at.map(|end| end.since(*at));
     let payments: Vec<MeasuredPayment> = in_window
         .iter()
-        .map(|times| MeasuredPayment { at: secs(times.0.since(Time::ZERO)), took: latency(times).map(secs) })
+        .map(|times| MeasuredPayment {
+            at: secs(times.0.since(Time::ZERO)),
+            took: latency(times).map(secs),
+        })
         .collect();
     let mut figures = Figures::default();
     let carried = committed.values().filter(|at| params.contains(**at)).count() as f64;
     figures.set("payments_per_second", Some(carried / span));
     figures.set("offered_per_second", Some(in_window.len() as f64 / span));
-    // Costs arise when a payment is made, so they are divided by the window's payments. Those that are committed within
-    // the window would vary with the luck of the last block.
+    // Costs arise when a payment is made, so they are divided by the window's payments. Those that
+    // are committed within the window would vary with the luck of the last block.
     let paid = in_window.iter().filter_map(latency).count() as f64;
     figures.set("unconfirmed_share", ratio(in_window.len() as f64 - paid, in_window.len() as f64));
     let refused: u64 = trial.refused.values().sum();
-    figures.set("refused_share", ratio(refused as f64, refused as f64 + trial.acknowledged().len() as f64));
+    figures.set(
+        "refused_share",
+        ratio(refused as f64, refused as f64 + trial.acknowledged().len() as f64),
+    );
     figures.set_latencies(in_window.iter().filter_map(latency));
     client::set_figures(&mut figures, trial, &ids, (&main, &heights));
     let (messages, bytes) = totals(&sent);
@@ -283,7 +353,12 @@ fn measured(
 }
 
 /// Sets the figures of the window's blocks.
-fn set_block_figures(figures: &mut Figures, trial: &Trial, params: &MeasureParams, sent: &SentByKind) {
+fn set_block_figures(
+    figures: &mut Figures,
+    trial: &Trial,
+    params: &MeasureParams,
+    sent: &SentByKind,
+) {
     let observed = trial.observed();
     let main = observed.main_chain();
     let blocks: Vec<&&Found> = main[1..].iter().filter(|block| params.contains(block.at)).collect();
@@ -294,14 +369,23 @@ fn set_block_figures(figures: &mut Figures, trial: &Trial, params: &MeasureParam
     let (found, count) = (heights.values().sum::<u64>() as f64, blocks.len() as f64);
     let (messages, bytes) = totals(sent);
     figures.set("messages_per_block", ratio(messages, count));
-    let votes: u64 =
-        trial.chain().about().votes.iter().filter_map(|kind| sent.get(kind)).map(|count| count.messages).sum();
+    let votes: u64 = trial
+        .chain()
+        .about()
+        .votes
+        .iter()
+        .filter_map(|kind| sent.get(kind))
+        .map(|count| count.messages)
+        .sum();
     figures.set("votes_per_block", ratio(votes as f64, count).filter(|_| votes > 0));
     theory::set_figures(figures, trial.plan(), sent, (votes as f64, count));
     figures.set("bytes_per_block", ratio(bytes, count));
     figures.set("blocks_found", Some(found));
     figures.set("blocks_per_second", Some(count / params.span()));
-    figures.set("payments_per_block", ratio(blocks.iter().map(|block| block.payments as f64).sum(), count));
+    figures.set(
+        "payments_per_block",
+        ratio(blocks.iter().map(|block| block.payments as f64).sum(), count),
+    );
     figures.set("block_delay_p50", mean_block_delay(&blocks, 0));
     figures.set("block_delay_p99", mean_block_delay(&blocks, 2));
     figures.set("stale_rate", ratio(found - count, found));
@@ -310,7 +394,10 @@ fn set_block_figures(figures: &mut Figures, trial: &Trial, params: &MeasureParam
     let deepest = observed.reorganisations.keys().next_back().copied().unwrap_or_default();
     figures.set("reorganisation_depth", Some(deepest as f64));
     let latency = figures.0.get("latency_p50").copied();
-    figures.set("safety_time", safety_time(trial.plan(), params, ratio(params.span(), count), latency));
+    figures.set(
+        "safety_time",
+        safety_time(trial.plan(), params, ratio(params.span(), count), latency),
+    );
 }
 
 impl MeasureParams {
@@ -326,7 +413,8 @@ impl MeasureParams {
 
 /// The messages and bytes of all kinds.
 fn totals(sent: &SentByKind) -> (f64, f64) {
-    sent.values().fold((0.0, 0.0), |sum, count| (sum.0 + count.messages as f64, sum.1 + count.bytes as f64))
+    sent.values()
+        .fold((0.0, 0.0), |sum, count| (sum.0 + count.messages as f64, sum.1 + count.bytes as f64))
 }
 
 #[derive(Default)]
@@ -352,8 +440,11 @@ impl Figures {
 
 /// Times in microseconds, or `None` if there are none.
 fn histogram(times: impl Iterator<Item = Duration>) -> Option<Histogram<u64>> {
-    let mut histogram: Histogram<u64> = Histogram::new(4).expect("four significant digits are valid");
-    times.for_each(|time| histogram.record(time.as_micros() as u64).expect("the histogram resizes automatically"));
+    let mut histogram: Histogram<u64> =
+        Histogram::new(4).expect("four significant digits are valid");
+    times.for_each(|time| {
+        histogram.record(time.as_micros() as u64).expect("the histogram resizes automatically")
+    });
     (!histogram.is_empty()).then_some(histogram)
 }
 
@@ -366,54 +457,75 @@ fn payment_heights(world: &World<Trial>) -> BTreeMap<TxId, usize> {
     heights
 }
 
-/// The time at which each payment on the chain was committed, as [`MeasuredPayment::took`] defines it.
+/// The time at which each payment on the chain was committed, as [`MeasuredPayment::took`] defines
+/// it.
 fn commits(plan: &Plan, main: &[&Found], heights: &BTreeMap<TxId, usize>) -> BTreeMap<TxId, Time> {
     let blocks_above = plan.confirmations.max(1) as usize - 1;
-    heights.iter().filter_map(|(id, height)| Some((*id, main.get(height + blocks_above)?.reached_at[0]?))).collect()
+    heights
+        .iter()
+        .filter_map(|(id, height)| Some((*id, main.get(height + blocks_above)?.reached_at[0]?)))
+        .collect()
 }
 
-/// The mean time from finding a block until a share of the peers had it, over the blocks that reached this share.
-/// `index` is the share's index in [`REACHES`](crate::REACHES).
+/// The mean time from finding a block until a share of the peers had it, over the blocks that
+/// reached this share. `index` is the share's index in [`REACHES`](crate::REACHES).
 fn mean_block_delay(blocks: &[&&Found], index: usize) -> Option<f64> {
-    let spans: Vec<f64> =
-        blocks.iter().filter_map(|block| Some(secs(block.reached_at[index]?.since(block.at)))).collect();
+    let spans: Vec<f64> = blocks
+        .iter()
+        .filter_map(|block| Some(secs(block.reached_at[index]?.since(block.at))))
+        .collect();
     ratio(spans.iter().sum(), spans.len() as f64)
 }
 
-/// The time until a payment is safe, in seconds. If blocks are final, this is the time until it is committed, provided
-/// that the engine tolerates lies and fewer than a third of the validators are faulty. Otherwise, it is the time that the chain takes for the
-/// number of confirmations that Rosenfeld's formula requires. For proof of stake, the formula assumes that the attacker
-/// produces blocks like all other stakers.
-fn safety_time(plan: &Plan, params: &MeasureParams, block_interval: Option<f64>, latency: Option<f64>) -> Option<f64> {
+/// The time until a payment is safe, in seconds. If blocks are final, this is the time until it is
+/// committed, provided that the engine tolerates lies and fewer than a third of the validators are
+/// faulty. Otherwise, it is the time that the chain takes for the number of confirmations that
+/// Rosenfeld's formula requires. For proof of stake, the formula assumes that the attacker produces
+/// blocks like all other stakers.
+fn safety_time(
+    plan: &Plan,
+    params: &MeasureParams,
+    block_interval: Option<f64>,
+    latency: Option<f64>,
+) -> Option<f64> {
     let about = plan.chain.about();
     if about.is_final() {
-        return latency.filter(|_| about.faults != Faults::Crashes && params.attacker_share < 1.0 / 3.0);
+        return latency
+            .filter(|_| about.faults != Faults::Crashes && params.attacker_share < 1.0 / 3.0);
     }
-    let confirmations = crate::attack::theory::confirmations(Wait::Raced, params.attacker_share, params.risk)?;
+    let confirmations =
+        crate::attack::theory::confirmations(Wait::Raced, params.attacker_share, params.risk)?;
     block_interval.map(|interval| confirmations as f64 * interval)
 }
 
-/// Half the sum, over all peers, of the absolute difference between a peer's share of the blocks and its share of the
-/// hash power or stake. It is undefined for chains with validators.
+/// Half the sum, over all peers, of the absolute difference between a peer's share of the blocks
+/// and its share of the hash power or stake. It is undefined for chains with validators.
 fn reward_distance(world: &World<Trial>, main: &[&Found]) -> Option<f64> {
     let plan = world.experiment().plan();
     let count = main.len() as f64 - 1.0;
     if count < 1.0 {
         return None;
     }
-    let block_share = |peer: u32| main[1..].iter().filter(|block| block.by.0 == peer).count() as f64 / count;
+    let block_share =
+        |peer: u32| main[1..].iter().filter(|block| block.by.0 == peer).count() as f64 / count;
     let shares: Vec<(f64, f64)> = if plan.chain.pos().is_some() {
         stakes(world).iter().map(|stake| (stake.block_share, stake.stake_share)).collect()
     } else {
-        let all: f64 = plan.chain.pow().map(|_| plan.power.iter().map(|power| *power as f64).sum())?;
-        plan.power.iter().zip(0..).map(|(power, peer)| (block_share(peer), *power as f64 / all.max(1.0))).collect()
+        let all: f64 =
+            plan.chain.pow().map(|_| plan.power.iter().map(|power| *power as f64).sum())?;
+        plan.power
+            .iter()
+            .zip(0..)
+            .map(|(power, peer)| (block_share(peer), *power as f64 / all.max(1.0)))
+            .collect()
     };
     Some(shares.iter().map(|(blocks, power)| (blocks - power).abs()).sum::<f64>() / 2.0)
 }
 
 /// See [`RECOVERY`].
 fn recovery(plan: &Plan, trial: &Trial, committed: &BTreeMap<TxId, Time>) -> Option<f64> {
-    let ends_faults = |action: &FaultAction| matches!(action, FaultAction::Heal | FaultAction::Reconnect);
+    let ends_faults =
+        |action: &FaultAction| matches!(action, FaultAction::Heal | FaultAction::Reconnect);
     let is_fault = |action: &FaultAction| {
         matches!(
             action,
@@ -424,8 +536,10 @@ fn recovery(plan: &Plan, trial: &Trial, committed: &BTreeMap<TxId, Time>) -> Opt
                 | FaultAction::Wipe { .. }
         )
     };
-    let last_end = plan.deeds.iter().filter(|(_, action)| ends_faults(action)).map(|(at, _)| *at).next_back();
-    let start = last_end.or_else(|| plan.deeds.iter().find(|(_, action)| is_fault(action)).map(|(at, _)| *at))?;
+    let last_end =
+        plan.deeds.iter().filter(|(_, action)| ends_faults(action)).map(|(at, _)| *at).next_back();
+    let start = last_end
+        .or_else(|| plan.deeds.iter().find(|(_, action)| is_fault(action)).map(|(at, _)| *at))?;
     let later_payments = trial.acknowledged().iter().filter(|(_, payment)| payment.at >= start);
     let committed_at = later_payments.filter_map(|(id, _)| committed.get(id)).min()?;
     Some(secs(committed_at.since(start)))
@@ -474,37 +588,62 @@ mod tests {
     }
 
     fn run(plan: Plan, params: &MeasureParams) -> Measured {
-        measure(plan, params, |_| Watch::GoOn).expect("no invariant is violated").expect("the run is not stopped").0
+        measure(plan, params, |_| Watch::GoOn)
+            .expect("no invariant is violated")
+            .expect("the run is not stopped")
+            .0
     }
 
     #[test]
     fn the_figures_match_the_load_and_the_chain() {
         let measured = run(test_plan(1), &params(300, 1_300));
         let figure = |name: &str| measured.figures[name];
-        // The test plan has one payment per second, a block time of ten seconds, and link delays of 50 ms. Payments are
-        // committed after six confirmations.
+        // The test plan has one payment per second, a block time of ten seconds, and link delays of
+        // 50 ms. Payments are committed after six confirmations.
         assert!((figure("offered_per_second") - 1.0).abs() < 0.15, "{measured:?}");
-        assert_eq!(measured.payments.len() as f64, (1_000.0 * figure("offered_per_second")).round());
+        assert_eq!(
+            measured.payments.len() as f64,
+            (1_000.0 * figure("offered_per_second")).round()
+        );
         assert_eq!(figure("unconfirmed_share"), 0.0);
-        // Payments made shortly before the window starts or ends are committed after it, so the two rates differ a
-        // little.
-        assert!((figure("payments_per_second") - figure("offered_per_second")).abs() < 0.1, "{measured:?}");
+        // Payments made shortly before the window starts or ends are committed after it, so the two
+        // rates differ a little.
+        assert!(
+            (figure("payments_per_second") - figure("offered_per_second")).abs() < 0.1,
+            "{measured:?}"
+        );
         assert!((40.0..90.0).contains(&figure("latency_p50")), "{}", figure("latency_p50"));
-        assert!(figure("latency_p50") <= figure("latency_p95") && figure("latency_p95") <= figure("latency_max"));
+        assert!(
+            figure("latency_p50") <= figure("latency_p95")
+                && figure("latency_p95") <= figure("latency_max")
+        );
         assert!(figure("block_delay_p50") < figure("block_delay_p99"));
         // Rosenfeld: six confirmations against a tenth of the hash power, for a risk of 0.001.
         assert!((figure("safety_time") * figure("blocks_per_second") - 6.0).abs() < 1e-9);
         let hashes = figure("hashes_per_payment") * figure("offered_per_second");
         assert!((hashes / 5e20 - 1.0).abs() < 1e-9, "{hashes} hashes a second");
-        assert!((figure("joules_per_payment") / figure("hashes_per_payment") / 1e-6 - 1.0).abs() < 1e-9);
+        assert!(
+            (figure("joules_per_payment") / figure("hashes_per_payment") / 1e-6 - 1.0).abs() < 1e-9
+        );
         let sent: u64 = measured.sent.values().map(|count| count.messages).sum();
-        assert!((figure("messages_per_payment") * measured.payments.len() as f64 - sent as f64).abs() < 1e-3);
-        // The client waits for a block, which takes one block time on average, and then for five more.
+        assert!(
+            (figure("messages_per_payment") * measured.payments.len() as f64 - sent as f64).abs()
+                < 1e-3
+        );
+        // The client waits for a block, which takes one block time on average, and then for five
+        // more.
         assert!((figure("client_latency_mean") - figure("latency_mean")).abs() < 0.2);
-        assert!((0.1..0.25).contains(&figure("wait_share")) && figure("agree_share") < 0.01, "{:?}", measured.figures);
+        assert!(
+            (0.1..0.25).contains(&figure("wait_share")) && figure("agree_share") < 0.01,
+            "{:?}",
+            measured.figures
+        );
         let shares = ["accept_share", "wait_share", "agree_share", "confirm_share"].map(figure);
         assert!((shares.iter().sum::<f64>() - 1.0).abs() < 1e-9);
-        assert!(!measured.figures.contains_key(RECOVERY.0), "a run without faults must not have this figure");
+        assert!(
+            !measured.figures.contains_key(RECOVERY.0),
+            "a run without faults must not have this figure"
+        );
     }
 
     #[test]
@@ -523,11 +662,18 @@ mod tests {
             direction: synod_sim::Direction::Both,
             notice: None,
         };
-        plan.deeds = vec![(Time::from_secs(500), cut), (Time::from_secs(700), FaultAction::Reconnect)];
+        plan.deeds =
+            vec![(Time::from_secs(500), cut), (Time::from_secs(700), FaultAction::Reconnect)];
         let measured = run(plan, &params(300, 1_300));
         let recovery = measured.figures[RECOVERY.0];
-        assert!((20.0..300.0).contains(&recovery), "expected about the time of six blocks, got {recovery} s");
-        assert!(measured.figures["reorganisation_depth"] >= 1.0, "the blocks of one side must be reverted");
+        assert!(
+            (20.0..300.0).contains(&recovery),
+            "expected about the time of six blocks, got {recovery} s"
+        );
+        assert!(
+            measured.figures["reorganisation_depth"] >= 1.0,
+            "the blocks of one side must be reverted"
+        );
     }
 
     #[test]
@@ -538,13 +684,18 @@ mod tests {
             assert!(all().any(|about| about.0 == *name), "{name}");
             assert!(figure.is_finite(), "{name}");
         }
-        assert_eq!(measured.figures.len(), all().count() - 1, "all figures but `votes_per_block` must be defined");
+        assert_eq!(
+            measured.figures.len(),
+            all().count() - 1,
+            "all figures but `votes_per_block` must be defined"
+        );
     }
 
     #[test]
     fn a_watcher_can_stop_a_measurement() {
-        let stopped =
-            measure(test_plan(1), &params(100, 400), |share| if share > 0.1 { Watch::Stop } else { Watch::GoOn });
+        let stopped = measure(test_plan(1), &params(100, 400), |share| {
+            if share > 0.1 { Watch::Stop } else { Watch::GoOn }
+        });
         assert!(stopped.expect("no invariant is violated").is_none());
     }
 }

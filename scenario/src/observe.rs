@@ -1,4 +1,5 @@
-//! Observations of a whole network: who found each block, when it reached the peers, forks and reorganisations.
+//! Observations of a whole network: who found each block, when it reached the peers, forks and
+//! reorganisations.
 
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
@@ -32,8 +33,9 @@ pub struct Found {
     pub payments: usize,
     /// The number of peers that have, or once had, the block on their chain.
     pub reached: u32,
-    /// The sum of the delays from finding the block until a peer had it, over all peers that have had it. Once all
-    /// peers have had it, this sum divided by their number is the integral over time of the share of peers without it.
+    /// The sum of the delays from finding the block until a peer had it, over all peers that have
+    /// had it. Once all peers have had it, this sum divided by their number is the integral over
+    /// time of the share of peers without it.
     pub waited: Duration,
     /// When 50, 90, 99 and 100 per cent of the peers had the block; `None` if that many never did.
     pub reached_at: [Option<Time>; 4],
@@ -61,8 +63,9 @@ pub const REACHES: [u64; 4] = [50, 90, 99, 100];
 pub struct Observed {
     peers: u32,
     pub(crate) keeps_arrivals: bool,
-    /// The peer that signs blocks with each key; empty without proof of stake. The first peer that has a block on its
-    /// chain may not be the signer, because a staker does not always adopt its own block.
+    /// The peer that signs blocks with each key; empty without proof of stake. The first peer that
+    /// has a block on its chain may not be the signer, because a staker does not always adopt its
+    /// own block.
     signers: HashMap<PublicKey, PeerId>,
     /// All blocks, parents before children, beginning with the genesis.
     found: Vec<Found>,
@@ -70,7 +73,8 @@ pub struct Observed {
     index: HashMap<BlockId, usize>,
     /// Each peer's tip as an index into `found`; `None` while the peer is offline.
     tips: Vec<Option<u32>>,
-    /// The indices of the blocks that reached half of the peers since the last call of [`Self::take_committed`].
+    /// The indices of the blocks that reached half of the peers since the last call of
+    /// [`Self::take_committed`].
     reached_half: Vec<usize>,
     /// For each block in `found`, the number of peers that have it as their tip.
     on_tip: Vec<u32>,
@@ -90,7 +94,8 @@ pub struct Observed {
     pub caught: BTreeMap<ValidatorId, u64>,
     /// The highest view that a validator started.
     pub view: View,
-    /// Blocks on which the validators decided, but which a peer could not apply: the peer, the height and the reason.
+    /// Blocks on which the validators decided, but which a peer could not apply: the peer, the
+    /// height and the reason.
     pub stuck: Vec<(PeerId, Height, Reject)>,
     /// Validators that entered a view as they must not: the peer and the reason.
     pub wrong_views: Vec<(PeerId, String)>,
@@ -120,7 +125,9 @@ impl Observed {
         Self {
             peers,
             keeps_arrivals: false,
-            signers: (0..signer_count).map(|peer| (signer(PeerId(peer)).public(), PeerId(peer))).collect(),
+            signers: (0..signer_count)
+                .map(|peer| (signer(PeerId(peer)).public(), PeerId(peer)))
+                .collect(),
             index: HashMap::from([(genesis.id, 0)]),
             found: vec![genesis],
             tips: vec![None; peers as usize],
@@ -157,20 +164,24 @@ impl Observed {
 
     /// The most common tip.
     pub fn common_tip(&self) -> &Found {
-        let best = (0..self.found.len()).max_by_key(|index| (self.on_tip[*index], *index)).unwrap_or_default();
+        let best = (0..self.found.len())
+            .max_by_key(|index| (self.on_tip[*index], *index))
+            .unwrap_or_default();
         &self.found[best]
     }
 
     /// The chain of the most common tip, beginning with the genesis.
     pub fn main_chain(&self) -> Vec<&Found> {
-        let mut chain: Vec<&Found> =
-            std::iter::successors(Some(self.common_tip()), |block| block.parent.map(|index| &self.found[index]))
-                .collect();
+        let mut chain: Vec<&Found> = std::iter::successors(Some(self.common_tip()), |block| {
+            block.parent.map(|index| &self.found[index])
+        })
+        .collect();
         chain.reverse();
         chain
     }
 
-    /// Records that a peer came online. Its tip is assumed to be the genesis until the peer reports another one.
+    /// Records that a peer came online. Its tip is assumed to be the genesis until the peer reports
+    /// another one.
     pub(crate) fn started(&mut self, peer: PeerId) {
         let tip = &mut self.tips[peer.0 as usize];
         if tip.is_none() {
@@ -188,7 +199,15 @@ impl Observed {
     }
 
     /// Records that a peer has a new tip, after disconnecting `depth` blocks.
-    pub(crate) fn tip(&mut self, now: Time, peer: PeerId, replica: &Replica, tip: BlockId, height: Height, depth: u64) {
+    pub(crate) fn tip(
+        &mut self,
+        now: Time,
+        peer: PeerId,
+        replica: &Replica,
+        tip: BlockId,
+        height: Height,
+        depth: u64,
+    ) {
         if depth > 0 {
             *self.reorganisations.entry(depth).or_default() += 1;
         }
@@ -207,12 +226,13 @@ impl Observed {
         self.mark(now, peer, position);
     }
 
-    /// Adds a block and its unknown ancestors. With proof of stake, the finder is the staker that signed the block.
-    /// Otherwise, it is the first peer that has the block.
+    /// Adds a block and its unknown ancestors. With proof of stake, the finder is the staker that
+    /// signed the block. Otherwise, it is the first peer that has the block.
     fn add(&mut self, now: Time, peer: PeerId, replica: &Replica, tip: BlockId) -> usize {
         let header = replica.tree().get(&tip).expect("a tip is in the tree").header();
         let (parent, height, stamp) = (header.parent, header.height, header.time);
-        let by = header.seal.staker().and_then(|key| self.signers.get(&key).copied()).unwrap_or(peer);
+        let by =
+            header.seal.staker().and_then(|key| self.signers.get(&key).copied()).unwrap_or(peer);
         let parent = match self.index.get(&parent) {
             Some(position) => *position,
             None => self.add(now, peer, replica, parent),
@@ -253,7 +273,9 @@ impl Observed {
             }
             let delay = now.since(block.at);
             block.waited += delay;
-            self.delays.record(delay.as_micros() as u64).expect("the histogram resizes automatically");
+            self.delays
+                .record(delay.as_micros() as u64)
+                .expect("the histogram resizes automatically");
             let is_new = block.reached_at[0].is_none();
             for (at, share) in block.reached_at.iter_mut().zip(REACHES) {
                 if at.is_none() && u64::from(block.reached) * 100 >= u64::from(self.peers) * share {
@@ -268,12 +290,13 @@ impl Observed {
         }
     }
 
-    /// For each block that reached half of the peers since the last call, returns the ancestor that is this number of
-    /// generations older, unless that is the genesis.
+    /// For each block that reached half of the peers since the last call, returns the ancestor that
+    /// is this number of generations older, unless that is the genesis.
     pub(crate) fn take_committed(&mut self, generations: u64) -> Vec<BlockId> {
         let reached_half = std::mem::take(&mut self.reached_half);
         let ancestor_id = |index: &usize| {
-            let ancestor = (0..generations).try_fold(*index, |index, _| self.found[index].parent)?;
+            let ancestor =
+                (0..generations).try_fold(*index, |index, _| self.found[index].parent)?;
             self.found[ancestor].parent.map(|_| self.found[ancestor].id)
         };
         reached_half.iter().filter_map(ancestor_id).collect()

@@ -1,8 +1,10 @@
-//! Oracles: they check the properties that a network of peers must have. They observe the peers' chains, coins,
-//! mempools, disks and events from outside, and never ask the code under test whether it is correct.
+//! Oracles: they check the properties that a network of peers must have. They observe the peers'
+//! chains, coins, mempools, disks and events from outside, and never ask the code under test
+//! whether it is correct.
 //!
-//! [`Oracles`] checks a simulation at intervals and once at its end. It has a slow reference ledger of its own, with
-//! which it validates every block that a peer accepts, and compares the results. Coins are unspent outputs.
+//! [`Oracles`] checks a simulation at intervals and once at its end. It has a slow reference ledger
+//! of its own, with which it validates every block that a peer accepts, and compares the results.
+//! Coins are unspent outputs.
 
 mod chains;
 pub(crate) mod headers;
@@ -36,14 +38,14 @@ use crate::{FaultAction, Plan, Trial};
 /// The oracles, by the property that each of them checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Oracle {
-    /// Validators agree on one block per height, and every peer can append it to its chain. They recognise each other,
-    /// keep the proposals that they voted for, and start no view by what one of them said before it lost its disk.
-    /// An added engine's own oracle has this name, too.
+    /// Validators agree on one block per height, and every peer can append it to its chain. They
+    /// recognise each other, keep the proposals that they voted for, and start no view by what one
+    /// of them said before it lost its disk. An added engine's own oracle has this name, too.
     Agreement,
     /// No honest peer is accused of a fault that only dishonest peers commit.
     Blame,
-    /// A peer accepts exactly the blocks with valid content: coins are spent once, by their owners, and only when they
-    /// are mature.
+    /// A peer accepts exactly the blocks with valid content: coins are spent once, by their owners,
+    /// and only when they are mature.
     Block,
     /// A peer's coins are the result of the blocks of its chain.
     Coins,
@@ -51,17 +53,21 @@ pub enum Oracle {
     Durability,
     /// A block issues exactly the scheduled subsidy, and pays its producer exactly the fees.
     Emission,
-    /// A payment with enough confirmations is not lost, even if a heavier branch replaces its block.
+    /// A payment with enough confirmations is not lost, even if a heavier branch replaces its
+    /// block.
     Finality,
-    /// A peer's tip is the end of the heaviest chain whose blocks it has, and the first of equally heavy ones.
+    /// A peer's tip is the end of the heaviest chain whose blocks it has, and the first of equally
+    /// heavy ones.
     ForkChoice,
     /// A block's header has the height, target, time and seal that its ancestors require.
     Header,
     /// Without faults, blocks have the configured interval.
     Pace,
-    /// A peer keeps a payment that it acknowledged until the payment is confirmed or conflicts with a confirmed one.
+    /// A peer keeps a payment that it acknowledged until the payment is confirmed or conflicts with
+    /// a confirmed one.
     Promise,
-    /// A stake is not slashed if its owner was always honest, even if it lost the record of what it signed.
+    /// A stake is not slashed if its owner was always honest, even if it lost the record of what it
+    /// signed.
     Stake,
 }
 
@@ -171,10 +177,11 @@ pub struct Oracles {
     peers: Vec<PeerHistory>,
     /// The total work of chains, by their last block.
     total_work: BTreeMap<BlockId, Wide>,
-    /// Blocks that were deep enough in some peer's chain for their payments to count as confirmed, as indices in
-    /// `model`.
+    /// Blocks that were deep enough in some peer's chain for their payments to count as confirmed,
+    /// as indices in `model`.
     confirmed: BTreeSet<usize>,
-    /// A state after each block whose coins have been compared with those of `model`, by the block's index.
+    /// A state after each block whose coins have been compared with those of `model`, by the
+    /// block's index.
     checked_states: BTreeMap<usize, State>,
     /// The time of the last check.
     last_check: Time,
@@ -195,7 +202,8 @@ struct PeerHistory {
     wiped: Option<Time>,
 }
 
-/// The result of a check. `Err(Verdict::Pass)` means that the run was interrupted, and ends it without a failure.
+/// The result of a check. `Err(Verdict::Pass)` means that the run was interrupted, and ends it
+/// without a failure.
 type CheckResult = Result<(), Verdict>;
 
 impl Oracles {
@@ -204,7 +212,8 @@ impl Oracles {
         let model = Model::new(&plan.chain);
         let total_work = BTreeMap::from([(plan.chain.id(), Wide::ZERO)]);
         let peers = (0..plan.graph.peer_count()).map(|_| PeerHistory::default()).collect();
-        let signers = (0..plan.graph.peer_count()).map(|peer| signer(PeerId(peer)).public()).collect();
+        let signers =
+            (0..plan.graph.peer_count()).map(|peer| signer(PeerId(peer)).public()).collect();
         Self {
             plan: plan.clone(),
             model,
@@ -243,7 +252,8 @@ impl Oracles {
         Ok(())
     }
 
-    /// Checks the properties that must hold at the end, after all faults have ended and peers had time to recover.
+    /// Checks the properties that must hold at the end, after all faults have ended and peers had
+    /// time to recover.
     pub fn check_final(&mut self, world: &World<Trial>) -> CheckResult {
         let net = world.net();
         let mut tips: BTreeMap<BlockId, Vec<u32>> = BTreeMap::new();
@@ -252,13 +262,21 @@ impl Oracles {
                 return Err(Verdict::NoProgress(format!("peer {} is down", peer.0)));
             };
             if !host.replica().is_settled() {
-                return Err(Verdict::NoProgress(format!("peer {} has unfinished work at the end", peer.0)));
+                return Err(Verdict::NoProgress(format!(
+                    "peer {} has unfinished work at the end",
+                    peer.0
+                )));
             }
             tips.entry(host.replica().tip()).or_default().push(peer.0);
         }
         if tips.len() > 1 {
-            let groups: Vec<String> = tips.iter().map(|(tip, peers)| format!("{:?} at {peers:?}", tip.0)).collect();
-            return Err(Verdict::Diverged(format!("{} tips at the end: {}", tips.len(), groups.join(", "))));
+            let groups: Vec<String> =
+                tips.iter().map(|(tip, peers)| format!("{:?} at {peers:?}", tip.0)).collect();
+            return Err(Verdict::Diverged(format!(
+                "{} tips at the end: {}",
+                tips.len(),
+                groups.join(", ")
+            )));
         }
         self.check(world)?;
         for peer in net.peers() {
@@ -266,14 +284,15 @@ impl Oracles {
         }
         self.check_finality(world)?;
         if !never_rests(&self.plan.chain) && !is_idle(world) {
-            let reason = format!("{} events are scheduled although the network is idle", net.scheduled());
+            let reason =
+                format!("{} events are scheduled although the network is idle", net.scheduled());
             return Err(Verdict::OverBounds(reason));
         }
         Ok(())
     }
 
-    /// Whether a peer is a validator that is faulty during the whole run. Such a peer may lose payments, and need not
-    /// agree with the others.
+    /// Whether a peer is a validator that is faulty during the whole run. Such a peer may lose
+    /// payments, and need not agree with the others.
     fn is_faulty(&self, peer: PeerId) -> bool {
         self.plan.adversaries.contains_key(&peer)
     }
@@ -286,7 +305,8 @@ impl Oracles {
                 && *at <= now
             {
                 for peer in peers {
-                    self.peers[peer.0 as usize] = PeerHistory { wiped: Some(*at), ..PeerHistory::default() };
+                    self.peers[peer.0 as usize] =
+                        PeerHistory { wiped: Some(*at), ..PeerHistory::default() };
                 }
             }
         }
@@ -297,24 +317,37 @@ impl Oracles {
         self.peers[peer.0 as usize].wiped.is_some_and(|wiped| wiped >= start)
     }
 
-    /// Checks that peers can append the blocks that validators agreed on, and that there is no evidence against honest
-    /// validators. A validator whose disk was wiped does not count as honest: it may contradict votes that it forgot.
+    /// Checks that peers can append the blocks that validators agreed on, and that there is no
+    /// evidence against honest validators. A validator whose disk was wiped does not count as
+    /// honest: it may contradict votes that it forgot.
     fn check_validators(&self, world: &World<Trial>) -> CheckResult {
         if let Some(reason) = &world.experiment().engine_log.violation {
             return Err(Verdict::Unsafe(Oracle::Agreement, reason.clone()));
         }
         let observed = world.experiment().observed();
-        if let Some((peer, height, reason)) = observed.stuck.iter().find(|(peer, ..)| !self.is_faulty(*peer)) {
-            let reason =
-                format!("peer {} cannot connect the block that was agreed on at height {height}: {reason}", peer.0);
+        if let Some((peer, height, reason)) =
+            observed.stuck.iter().find(|(peer, ..)| !self.is_faulty(*peer))
+        {
+            let reason = format!(
+                "peer {} cannot connect the block that was agreed on at height {height}: {reason}",
+                peer.0
+            );
             return Err(Verdict::Unsafe(Oracle::Agreement, reason));
         }
-        if let Some((peer, reason)) = observed.wrong_views.iter().find(|(peer, _)| !self.is_faulty(*peer)) {
+        if let Some((peer, reason)) =
+            observed.wrong_views.iter().find(|(peer, _)| !self.is_faulty(*peer))
+        {
             return Err(Verdict::Unsafe(Oracle::Agreement, format!("peer {}: {reason}", peer.0)));
         }
-        let is_honest = |peer: PeerId| self.peers[peer.0 as usize].wiped.is_none() && !self.is_faulty(peer);
+        let is_honest =
+            |peer: PeerId| self.peers[peer.0 as usize].wiped.is_none() && !self.is_faulty(peer);
         // A validator has the same number as its peer.
-        match observed.caught.keys().map(|validator| PeerId(u32::from(validator.0))).find(|peer| is_honest(*peer)) {
+        match observed
+            .caught
+            .keys()
+            .map(|validator| PeerId(u32::from(validator.0)))
+            .find(|peer| is_honest(*peer))
+        {
             Some(peer) => {
                 let reason = format!("evidence against peer {}, which is honest", peer.0);
                 Err(Verdict::Unsafe(Oracle::Blame, reason))
@@ -323,10 +356,11 @@ impl Oracles {
         }
     }
 
-    /// Checks that only dishonest owners lose their stakes. An owner whose disk was wiped counts as honest, unless a clock
-    /// was wrong by more than half of the time for which the owner is silent then. A correction of the clock shortens the
-    /// silence, and the owner may have signed seconds and heights that the others reach only later. The same holds if
-    /// half of all disks were wiped: while so many are silent, the chain hardly grows.
+    /// Checks that only dishonest owners lose their stakes. An owner whose disk was wiped counts as
+    /// honest, unless a clock was wrong by more than half of the time for which the owner is silent
+    /// then. A correction of the clock shortens the silence, and the owner may have signed seconds
+    /// and heights that the others reach only later. The same holds if half of all disks were
+    /// wiped: while so many are silent, the chain hardly grows.
     fn check_slashing(&self, world: &World<Trial>) -> CheckResult {
         let dishonest: BTreeSet<PeerId> = world.experiment().dishonest().collect();
         let silence = self.plan.chain.block_time() * SILENT_BLOCK_TIMES;
@@ -335,13 +369,15 @@ impl Oracles {
         });
         let wiped_count = self.peers.iter().filter(|peer| peer.wiped.is_some()).count();
         let is_chain_slow = 2 * wiped_count >= self.peers.len();
-        let may_forget =
-            |peer: &PeerId| (has_long_error || is_chain_slow) && self.peers[peer.0 as usize].wiped.is_some();
+        let may_forget = |peer: &PeerId| {
+            (has_long_error || is_chain_slow) && self.peers[peer.0 as usize].wiped.is_some()
+        };
         let is_honest = |peer: &PeerId| !dishonest.contains(peer) && !may_forget(peer);
         for (owner, height) in self.model.slashings() {
             let is_owner = |peer: &PeerId| signer(*peer).address().0 == owner;
             if let Some(peer) = world.net().peers().filter(is_honest).find(is_owner) {
-                let reason = format!("peer {}, which is honest, loses its stake at height {height}", peer.0);
+                let reason =
+                    format!("peer {}, which is honest, loses its stake at height {height}", peer.0);
                 return Err(Verdict::Unsafe(Oracle::Stake, reason));
             }
         }
@@ -352,31 +388,48 @@ impl Oracles {
         let (pool, limits) = (host.replica().mempool(), &self.plan.limits.mempool);
         let unpinned: Vec<TxId> = pool.ids().filter(|id| !pool.is_pinned(id)).collect();
         if unpinned.len() > limits.payments_max {
-            return Err(Verdict::OverBounds(format!("peer {} has {} payments in its mempool", peer.0, unpinned.len())));
+            return Err(Verdict::OverBounds(format!(
+                "peer {} has {} payments in its mempool",
+                peer.0,
+                unpinned.len()
+            )));
         }
-        let bytes: usize = unpinned.iter().filter_map(|id| pool.get(id)).map(synod_ledger::Tx::len).sum();
+        let bytes: usize =
+            unpinned.iter().filter_map(|id| pool.get(id)).map(synod_ledger::Tx::len).sum();
         if bytes > limits.bytes_max {
-            return Err(Verdict::OverBounds(format!("peer {} has {bytes} bytes of payments in its mempool", peer.0)));
+            return Err(Verdict::OverBounds(format!(
+                "peer {} has {bytes} bytes of payments in its mempool",
+                peer.0
+            )));
         }
         if let Some(agreement) = host.replica().agreement()
-            && agreement.log_size().0 as u64 > agreement.high_watermark().0 - agreement.low_watermark().0
+            && agreement.log_size().0 as u64
+                > agreement.high_watermark().0 - agreement.low_watermark().0
         {
-            let reason = format!("peer {} has {} heights in its log", peer.0, agreement.log_size().0);
+            let reason =
+                format!("peer {} has {} heights in its log", peer.0, agreement.log_size().0);
             return Err(Verdict::OverBounds(reason));
         }
-        // Each payment that was submitted to the peer has one record, also if the peer crashed before it answered. The
-        // limit is not exact: it counts the payments of all peers.
+        // Each payment that was submitted to the peer has one record, also if the peer crashed
+        // before it answered. The limit is not exact: it counts the payments of all peers.
         let trial = world.experiment();
-        let payments = trial.acknowledged().len() + trial.unanswered_count() + self.model.payment_count();
+        let payments =
+            trial.acknowledged().len() + trial.unanswered_count() + self.model.payment_count();
         let agreement_records = host.replica().agreement().map_or(0, |agreement| {
-            RECORDS_PER_HEIGHT * (agreement.high_watermark().0 - agreement.low_watermark().0) as usize + RECORDS_OF_VIEW
+            RECORDS_PER_HEIGHT
+                * (agreement.high_watermark().0 - agreement.low_watermark().0) as usize
+                + RECORDS_OF_VIEW
         });
         let block_records = RECORDS_PER_BLOCK * host.replica().tree().len();
         let added_records = self.plan.chain.other().map_or(0, |_| RECORDS_OF_ADDED_ENGINE);
-        let records_max = block_records + payments + agreement_records + RECORDS_OF_STAKE + added_records;
+        let records_max =
+            block_records + payments + agreement_records + RECORDS_OF_STAKE + added_records;
         let records = world.net().disk(peer).len();
         if records > records_max {
-            let reason = format!("peer {} stores {records} records, at most {records_max} are allowed", peer.0);
+            let reason = format!(
+                "peer {} stores {records} records, at most {records_max} are allowed",
+                peer.0
+            );
             return Err(Verdict::OverBounds(reason));
         }
         Ok(())
@@ -387,31 +440,38 @@ impl Oracles {
 const SILENT_BLOCK_TIMES: u32 = 32;
 /// The records of a block: its header, its body and its undo data.
 const RECORDS_PER_BLOCK: usize = 3;
-/// The records of a height on which validators vote: the vote, the prepared certificate, the decision, and the proposal
-/// of each of them.
+/// The records of a height on which validators vote: the vote, the prepared certificate, the
+/// decision, and the proposal of each of them.
 const RECORDS_PER_HEIGHT: usize = 6;
-/// Further records of a validator: the view, the last checkpoint, the last executed height, and whether the disk was
-/// lost.
+/// Further records of a validator: the view, the last checkpoint, the last executed height, and
+/// whether the disk was lost.
 const RECORDS_OF_VIEW: usize = 4;
 /// An added engine with more records than this probably never deletes them.
 const RECORDS_OF_ADDED_ENGINE: usize = 256;
 /// The record of a staker: the last header that it signed.
 const RECORDS_OF_STAKE: usize = 1;
-/// The maximum number of scheduled events per peer: one or two timers for each of its parts, and one event for each of
-/// its links.
+/// The maximum number of scheduled events per peer: one or two timers for each of its parts, and
+/// one event for each of its links.
 const SCHEDULED_PER_PEER: usize = 64;
 /// The maximum number of events that the simulation itself has scheduled.
 const SCHEDULED_MORE: usize = 256;
 
-/// Checks that honest peers are not accused of faults. Messages may be rejected for other reasons, such as bad timing.
+/// Checks that honest peers are not accused of faults. Messages may be rejected for other reasons,
+/// such as bad timing.
 fn check_rejects(world: &World<Trial>) -> CheckResult {
     let (trial, peer_count) = (world.experiment(), world.net().len() as u32);
     let dishonest: BTreeSet<PeerId> = trial.dishonest().collect();
     let is_honest = |peer: PeerId| peer.0 < peer_count && !dishonest.contains(&peer);
-    let faults = trial.rejects().iter().filter(|((sender, reason), _)| is_honest(*sender) && reason.is_fault());
+    let faults = trial
+        .rejects()
+        .iter()
+        .filter(|((sender, reason), _)| is_honest(*sender) && reason.is_fault());
     match faults
         .map(|((sender, reason), count)| {
-            format!("honest peers rejected {count} messages of peer {}, which is honest: {reason}", sender.0)
+            format!(
+                "honest peers rejected {count} messages of peer {}, which is honest: {reason}",
+                sender.0
+            )
         })
         .next()
     {

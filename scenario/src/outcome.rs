@@ -12,8 +12,8 @@ use synod_sim::{RunStatus, World};
 use crate::payer::signer;
 use crate::{Found, REACHES, Trial};
 
-/// The results of a run. A figure that the run does not have, such as the delay of blocks in a run without blocks, is
-/// [`f64::NAN`], which is `null` in JSON.
+/// The results of a run. A figure that the run does not have, such as the delay of blocks in a run
+/// without blocks, is [`f64::NAN`], which is `null` in JSON.
 #[derive(Clone, Debug, Serialize)]
 pub struct Outcome {
     /// The scenario's name.
@@ -24,7 +24,8 @@ pub struct Outcome {
     pub peers: u32,
     /// Why the run ended.
     pub ended: String,
-    /// A hash over all events in order, as 16 hexadecimal digits. Two runs with the same events have the same hash.
+    /// A hash over all events in order, as 16 hexadecimal digits. Two runs with the same events
+    /// have the same hash.
     pub trace_hash: String,
     /// The virtual duration, in seconds.
     pub virtual_seconds: f64,
@@ -49,7 +50,8 @@ pub struct Outcome {
     pub engine_events: BTreeMap<&'static str, u64>,
 }
 
-/// The resources that a simulation used. Only these figures differ between two runs with the same seed.
+/// The resources that a simulation used. Only these figures differ between two runs with the same
+/// seed.
 #[derive(Clone, Debug, Serialize)]
 pub struct Cost {
     /// Wall time, in seconds.
@@ -119,8 +121,8 @@ pub struct Spread {
     pub delay_mean: f64,
     /// Percentiles of this delay. The keys are the percentages, such as "50" and "99.9".
     pub delay_percentiles: BTreeMap<String, f64>,
-    /// The mean time from finding a block of the chain until a given share of the peers had it. The keys are the
-    /// shares, in per cent.
+    /// The mean time from finding a block of the chain until a given share of the peers had it. The
+    /// keys are the shares, in per cent.
     pub reach_mean: BTreeMap<String, f64>,
 }
 
@@ -232,7 +234,8 @@ pub(crate) fn stakes(world: &World<Trial>) -> Vec<StakeFigures> {
     let (net, trial) = (world.net(), world.experiment());
     let (observed, stakes) = (trial.observed(), trial.chain().state().stakes());
     let tip = observed.common_tip().id;
-    let host_at_tip = net.peers().find_map(|peer| net.protocol(peer).filter(|host| host.replica().tip() == tip));
+    let host_at_tip =
+        net.peers().find_map(|peer| net.protocol(peer).filter(|host| host.replica().tip() == tip));
     let total = trial.chain().state().stake_total();
     let main = observed.main_chain();
     let of_peer = |peer: PeerId| {
@@ -260,17 +263,24 @@ fn spread(trial: &Trial) -> Spread {
     let percentiles = [50.0, 90.0, 99.0, 99.9, 100.0];
     let main = observed.main_chain();
     let mean_time = |index: usize| {
-        let spans =
-            main[1..].iter().filter_map(|block: &&Found| Some(seconds(block.reached_at[index]?.since(block.at))));
+        let spans = main[1..]
+            .iter()
+            .filter_map(|block: &&Found| Some(seconds(block.reached_at[index]?.since(block.at))));
         let (count, sum) = spans.fold((0_u32, 0.0), |(count, sum), span| (count + 1, sum + span));
         ratio(sum, f64::from(count))
     };
     Spread {
         delay_mean: delay(delays.mean()),
         delay_percentiles: percentiles
-            .map(|percentile| (format!("{percentile}"), delay(delays.value_at_percentile(percentile) as f64)))
+            .map(|percentile| {
+                (format!("{percentile}"), delay(delays.value_at_percentile(percentile) as f64))
+            })
             .into(),
-        reach_mean: REACHES.iter().enumerate().map(|(index, share)| (share.to_string(), mean_time(index))).collect(),
+        reach_mean: REACHES
+            .iter()
+            .enumerate()
+            .map(|(index, share)| (share.to_string(), mean_time(index)))
+            .collect(),
     }
 }
 
@@ -290,14 +300,18 @@ fn payments(world: &World<Trial>) -> Payments {
 
 /// The payments on the chain of the most common tip, read from a peer that has it.
 pub(crate) fn confirmed(world: &World<Trial>) -> BTreeSet<TxId> {
-    main_chain_blocks(world).flat_map(|(_, block)| block.payments().iter().map(Tx::id).collect::<Vec<_>>()).collect()
+    main_chain_blocks(world)
+        .flat_map(|(_, block)| block.payments().iter().map(Tx::id).collect::<Vec<_>>())
+        .collect()
 }
 
 /// The blocks of the chain of the most common tip with their heights, read from a peer that has it.
 pub(crate) fn main_chain_blocks(world: &World<Trial>) -> impl Iterator<Item = (usize, Block)> + '_ {
     let (net, trial) = (world.net(), world.experiment());
     let tip = trial.observed().common_tip().id;
-    let peer_at_tip = net.peers().find(|peer| net.protocol(*peer).is_some_and(|host| host.replica().tip() == tip));
+    let peer_at_tip = net
+        .peers()
+        .find(|peer| net.protocol(*peer).is_some_and(|host| host.replica().tip() == tip));
     let records = peer_at_tip.into_iter().flat_map(|peer| net.disk(peer).records());
     let stored: HashMap<BlockId, &Block> = records
         .filter_map(|(_, record)| match record {
@@ -305,7 +319,13 @@ pub(crate) fn main_chain_blocks(world: &World<Trial>) -> impl Iterator<Item = (u
             Record::Discovery(_) | Record::Neighbours(_) | Record::Replica(_) => None,
         })
         .collect();
-    let body = move |id| stored.get(&id).copied().cloned().or_else(|| net.protocol(peer_at_tip?)?.replica().block(&id));
+    let body = move |id| {
+        stored
+            .get(&id)
+            .copied()
+            .cloned()
+            .or_else(|| net.protocol(peer_at_tip?)?.replica().block(&id))
+    };
     let main = trial.observed().main_chain().into_iter().enumerate().skip(1);
     main.filter_map(move |(height, block)| Some((height, body(block.id)?)))
 }

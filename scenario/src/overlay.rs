@@ -1,5 +1,6 @@
-//! Simulated overlay networks: Chord, Kademlia, and searches in unstructured networks. They run the same protocol code
-//! as real nodes. Nodes join through the protocol, and oracles that see all peers check the result.
+//! Simulated overlay networks: Chord, Kademlia, and searches in unstructured networks. They run the
+//! same protocol code as real nodes. Nodes join through the protocol, and oracles that see all
+//! peers check the result.
 
 pub mod chord;
 mod churn;

@@ -1,13 +1,15 @@
 //! Generates payments between simulated users, with real keys, coins and signatures.
 //!
-//! Each user spends the oldest coins first, so most payments spend confirmed coins. The others form chains of
-//! unconfirmed payments. A configurable share of the payments are double spends: a conflicting payment, which spends
-//! the same coins, is submitted to another peer.
+//! Each user spends the oldest coins first, so most payments spend confirmed coins. The others form
+//! chains of unconfirmed payments. A configurable share of the payments are double spends: a
+//! conflicting payment, which spends the same coins, is submitted to another peer.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use synod_consensus::Chain;
-use synod_ledger::{Address, Amount, Balance, Coin, Height, OutPoint, PaymentBuilder, SecretKey, Tx, TxId};
+use synod_ledger::{
+    Address, Amount, Balance, Coin, Height, OutPoint, PaymentBuilder, SecretKey, Tx, TxId,
+};
 use synod_machine::{Bytes, PeerId, Rng};
 
 /// The number of simulated users.
@@ -83,12 +85,13 @@ impl Payer {
         self.addresses[peer.0 as usize % self.addresses.len()]
     }
 
-    /// Creates a payment by a random user that has coins. Returns `None` if no user has any, or if the drawn user's
-    /// coins do not cover the fee.
+    /// Creates a payment by a random user that has coins. Returns `None` if no user has any, or if
+    /// the drawn user's coins do not cover the fee.
     pub(crate) fn next_payment(&mut self, chain: &Chain) -> Option<PaymentOrder> {
         let first = self.draw_payer();
         let has_coins = |user: &usize| !self.coins_of[*user].is_empty();
-        let user = (0..self.keys.len()).map(|step| (first + step) % self.keys.len()).find(has_coins)?;
+        let user =
+            (0..self.keys.len()).map(|step| (first + step) % self.keys.len()).find(has_coins)?;
         let count = self.inputs.min(self.coins_of[user].len());
         let coins: Vec<(OutPoint, Coin)> = self.coins_of[user].drain(..count).collect();
         let is_double_spend = (self.rng.next_u64() as f64) < self.conflicts * 2_f64.powi(64);
@@ -98,7 +101,8 @@ impl Payer {
             self.coins_of[user].extend(coins);
             return None;
         };
-        // It is unknown which of two conflicting payments will be confirmed, so their outputs are never spent.
+        // It is unknown which of two conflicting payments will be confirmed, so their outputs are
+        // never spent.
         if conflicting.is_none() {
             self.unanswered.insert(tx.id(), (user, coins));
         }
@@ -141,8 +145,8 @@ impl Payer {
         }
     }
 
-    /// Creates a payment that spends all of these coins and pays equal parts to random users. The last part returns to
-    /// the payer as change.
+    /// Creates a payment that spends all of these coins and pays equal parts to random users. The
+    /// last part returns to the payer as change.
     fn payment(&mut self, chain: &Chain, user: usize, coins: &[(OutPoint, Coin)]) -> Option<Tx> {
         let sum = Amount::checked_sum(coins.iter().map(|(_, coin)| coin.output.amount))?;
         // A random fee, so that a full mempool can rank the payments.
@@ -189,10 +193,14 @@ mod tests {
             let mut payer = Payer::new(1, &chain, &Load { hot, ..Load::NONE });
             (0..8_000).filter(|_| payer.draw_payer() == 0).count()
         };
-        // The first user's share is 1 over the sum of n^-hot for n from 1 to 8, which is 8, 761/280 or 1.527.
+        // The first user's share is 1 over the sum of n^-hot for n from 1 to 8, which is 8, 761/280
+        // or 1.527.
         for (hot, share) in [(0.0, 0.125), (1.0, 280.0 / 761.0), (2.0, 1.0 / 1.527)] {
             let difference = payments_of_first_user(hot) as f64 / 8_000.0 - share;
-            assert!(difference.abs() < 0.02, "with exponent {hot}, the share differs by {difference}");
+            assert!(
+                difference.abs() < 0.02,
+                "with exponent {hot}, the share differs by {difference}"
+            );
         }
     }
 }

@@ -1,4 +1,5 @@
-//! A [`Plan`] is a validated scenario for one seed, with all random choices of the setup already made.
+//! A [`Plan`] is a validated scenario for one seed, with all random choices of the setup already
+//! made.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,13 +24,15 @@ pub struct Plan {
     pub seed: u64,
     /// The simulated chain.
     pub chain: Arc<Chain>,
-    /// The gossip protocol for blocks and payments. Each peer replaces the random stream and the peer id by its own.
+    /// The gossip protocol for blocks and payments. Each peer replaces the random stream and the
+    /// peer id by its own.
     pub gossip: GossipParams,
     /// The limits of each replica's memory.
     pub limits: Limits,
     /// Each peer's hash power, in any unit; 0 for peers that do not mine.
     pub power: Vec<u64>,
-    /// The total hash power, as a multiple of the power that finds one block per block time at the genesis's target.
+    /// The total hash power, as a multiple of the power that finds one block per block time at the
+    /// genesis's target.
     pub hash_rate: f64,
     /// The topology of links.
     pub graph: Graph,
@@ -58,8 +61,8 @@ pub struct Plan {
 /// The payments of a run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Load {
-    /// The mean number of payments per second of virtual time. It is 0 without payments and with a closed
-    /// loop of clients.
+    /// The mean number of payments per second of virtual time. It is 0 without payments and with a
+    /// closed loop of clients.
     pub rate: f64,
     /// The clients of a closed loop, if there is one.
     pub clients: Option<Clients>,
@@ -149,8 +152,8 @@ pub enum FaultAction {
         /// The rule that the block violates.
         what: Forgery,
     },
-    /// Ends all faults: partitions, omissions, pauses, clock errors, dishonest behaviour and churn. Starts
-    /// all offline peers.
+    /// Ends all faults: partitions, omissions, pauses, clock errors, dishonest behaviour and churn.
+    /// Starts all offline peers.
     Heal,
     /// Makes peers drop a share of their messages.
     Omit {
@@ -166,7 +169,8 @@ pub enum FaultAction {
         /// The peers.
         peers: Vec<PeerId>,
     },
-    /// Submits payments to each of these peers. They spend the mature mining rewards on the peer's own chain.
+    /// Submits payments to each of these peers. They spend the mature mining rewards on the peer's
+    /// own chain.
     Reap {
         /// The peers.
         peers: Vec<PeerId>,

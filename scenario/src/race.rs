@@ -1,11 +1,12 @@
 //! Simulated mining: draws who finds the next block, and when.
 //!
-//! The time until a miner finds a block is exponential. Its rate is the miner's hash power divided by the
-//! work that its job requires. Because exponential times are memoryless, one timer for all miners is enough.
-//! It ticks at the rate that they would have if all had the easiest job. Each tick is assigned to a miner in
-//! proportion to hash power, and accepted with the ratio of the easiest job's work to the work of the miner's
-//! job (thinning: Lewis and Shedler 1979). The blocks have the same distribution as with one timer per miner,
-//! at the cost of a few random numbers per block.
+//! The time until a miner finds a block is exponential. Its rate is the miner's hash power divided
+//! by the work that its job requires. Because exponential times are memoryless, one timer for all
+//! miners is enough. It ticks at the rate that they would have if all had the easiest job. Each
+//! tick is assigned to a miner in proportion to hash power, and accepted with the ratio of the
+//! easiest job's work to the work of the miner's job (thinning: Lewis and Shedler 1979). The blocks
+//! have the same distribution as with one timer per miner, at the cost of a few random numbers per
+//! block.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -23,7 +24,8 @@ pub(crate) struct Race {
     rate: f64,
     /// The work of the genesis's target.
     first_work: f64,
-    /// The upper bound of all jobs' ease, which sets the timer's rate. Ease is relative to the genesis's target.
+    /// The upper bound of all jobs' ease, which sets the timer's rate. Ease is relative to the
+    /// genesis's target.
     easiest: f64,
     /// The ease of each target relative to the genesis's target.
     ease: BTreeMap<CompactTarget, f64>,
@@ -36,7 +38,8 @@ pub(crate) struct Race {
 const REJECTED_MAX: u32 = 16;
 
 impl Race {
-    /// Creates the race. `rate` is the total rate in blocks per second at the genesis's target `first`.
+    /// Creates the race. `rate` is the total rate in blocks per second at the genesis's target
+    /// `first`.
     pub(crate) fn new(seed: u64, power: &[u64], rate: f64, first: CompactTarget) -> Self {
         let cumulative = power.iter().scan(0_u64, |sum, power| {
             *sum += power;
@@ -49,8 +52,8 @@ impl Race {
             easiest: 1.0,
             ease: BTreeMap::new(),
             rejected: 0,
-            // Networks of one size are compared pairwise, and share their luck. Those of different sizes must not: a
-            // fit over sizes would show the luck of one lottery as a trend.
+            // Networks of one size are compared pairwise, and share their luck. Those of different
+            // sizes must not: a fit over sizes would show the luck of one lottery as a trend.
             rng: Rng::new(seed, power.len() as u64, "race"),
         }
     }

@@ -56,12 +56,16 @@ pub struct Ended {
     pub outcome: Outcome,
 }
 
-/// Runs a plan to its end. `watch` is called periodically with the progress and can stop the run. If `record` is given,
-/// a trace is recorded with this filter.
+/// Runs a plan to its end. `watch` is called periodically with the progress and can stop the run.
+/// If `record` is given, a trace is recorded with this filter.
 ///
 /// # Errors
 /// [`Broken`] if an invariant is violated.
-pub fn run(plan: Plan, record: Option<TraceFilter>, mut watch: impl FnMut(Progress) -> Watch) -> Result<Ended, Broken> {
+pub fn run(
+    plan: Plan,
+    record: Option<TraceFilter>,
+    mut watch: impl FnMut(Progress) -> Watch,
+) -> Result<Ended, Broken> {
     run_watched(plan, record, &mut watch)
 }
 
@@ -105,7 +109,11 @@ pub fn drive(
 }
 
 /// Like [`World::run`], but returns a violated invariant as an error instead of panicking.
-pub fn advance(world: &mut World<Trial>, until: Time, events_max: u64) -> Result<RunStatus, Broken> {
+pub fn advance(
+    world: &mut World<Trial>,
+    until: Time,
+    events_max: u64,
+) -> Result<RunStatus, Broken> {
     // After a panic the world is only read: its time, its statistics and its trace.
     let result = catch_unwind(AssertUnwindSafe(|| world.run(until, events_max)));
     result.map_err(|panic| {
@@ -128,5 +136,11 @@ pub(crate) fn progress(world: &World<Trial>, started_at: Instant) -> Progress {
     let by_blocks = height as f64 / stop.blocks.max(1) as f64;
     let by_time = net.now().0 as f64 / stop.time.0.max(1) as f64;
     let done = by_blocks.max(by_time).min(1.0);
-    Progress { now: net.now(), height, events: net.stats().events, wall: started_at.elapsed(), done }
+    Progress {
+        now: net.now(),
+        height,
+        events: net.stats().events,
+        wall: started_at.elapsed(),
+        done,
+    }
 }

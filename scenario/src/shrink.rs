@@ -1,6 +1,6 @@
-//! Reduces a failing scenario to a smaller one that fails in the same way. Actions are reduced by delta
-//! debugging (Zeller and Hildebrandt 2002, "Simplifying and isolating failure-inducing input"); other
-//! settings are replaced by simpler values.
+//! Reduces a failing scenario to a smaller one that fails in the same way. Actions are reduced by
+//! delta debugging (Zeller and Hildebrandt 2002, "Simplifying and isolating failure-inducing
+//! input"); other settings are replaced by simpler values.
 //!
 //! The result is deterministic.
 
@@ -9,8 +9,8 @@ use synod_sim::model::{Distribution, Links, Span, Topology};
 
 use crate::Scenario;
 use crate::config::{
-    Action, ClientsConfig, DiskConfig, FloodConfig, GossipConfig, LimitsConfig, LoadConfig, PeerRange, PeerSelection,
-    Power, Retarget,
+    Action, ClientsConfig, DiskConfig, FloodConfig, GossipConfig, LimitsConfig, LoadConfig,
+    PeerRange, PeerSelection, Power, Retarget,
 };
 
 /// The result of [`shrink`].
@@ -22,9 +22,14 @@ pub struct Shrunk {
     pub tries: usize,
 }
 
-/// Shrinks a failing scenario with at most `tries_max` runs. `fails` runs a candidate and returns whether it
-/// fails in the same way as the original; for a scenario that cannot be run it returns `false`.
-pub fn shrink(scenario: &Scenario, tries_max: usize, fails: impl FnMut(&Scenario) -> bool) -> Shrunk {
+/// Shrinks a failing scenario with at most `tries_max` runs. `fails` runs a candidate and returns
+/// whether it fails in the same way as the original; for a scenario that cannot be run it returns
+/// `false`.
+pub fn shrink(
+    scenario: &Scenario,
+    tries_max: usize,
+    fails: impl FnMut(&Scenario) -> bool,
+) -> Shrunk {
     let mut search = Search { best: scenario.clone(), tries: 0, tries_max, fails };
     loop {
         let before = search.best.clone();
@@ -52,8 +57,8 @@ impl<F: FnMut(&Scenario) -> bool> Search<F> {
         self.tries >= self.tries_max
     }
 
-    /// Runs a candidate if it is valid. If it fails in the same way, it becomes the best scenario. Returns whether it
-    /// did.
+    /// Runs a candidate if it is valid. If it fails in the same way, it becomes the best scenario.
+    /// Returns whether it did.
     fn offer(&mut self, candidate: Scenario) -> bool {
         if candidate == self.best || self.is_over() || candidate.check().is_err() {
             return false;
@@ -66,7 +71,8 @@ impl<F: FnMut(&Scenario) -> bool> Search<F> {
         is_accepted
     }
 
-    /// Removes actions: halves of the list, then quarters, down to single actions. Healing actions stay.
+    /// Removes actions: halves of the list, then quarters, down to single actions. Healing actions
+    /// stay.
     fn drop_actions(&mut self) {
         let mut length = self.best.actions.len().div_ceil(2);
         while length > 0 && !self.is_over() {
@@ -98,8 +104,8 @@ impl<F: FnMut(&Scenario) -> bool> Search<F> {
         }
     }
 
-    /// Removes peers with the highest numbers: half of all peers if the scenario still fails without them, otherwise
-    /// a single peer.
+    /// Removes peers with the highest numbers: half of all peers if the scenario still fails
+    /// without them, otherwise a single peer.
     fn drop_peers(&mut self) {
         while self.best.peers > 1 {
             let half = fewer_peers(&self.best, self.best.peers.div_ceil(2));
@@ -115,16 +121,20 @@ impl<F: FnMut(&Scenario) -> bool> Search<F> {
     /// Halves the group of peers that each action affects, as long as the scenario still fails.
     fn thin_actions(&mut self) {
         for index in 0..self.best.actions.len() {
-            while let Some(PeerSelection::Listed(ranges)) = selection_of(&self.best.actions[index]) {
+            while let Some(PeerSelection::Listed(ranges)) = selection_of(&self.best.actions[index])
+            {
                 let peers: Vec<PeerId> = peers_in(ranges).map(PeerId).collect();
                 let (first, second) = peers.split_at(peers.len() / 2);
                 let with = |peers: &[PeerId]| {
                     let mut candidate = self.best.clone();
-                    *selection_mut_of(&mut candidate.actions[index])? = PeerSelection::of(peers.iter().copied());
+                    *selection_mut_of(&mut candidate.actions[index])? =
+                        PeerSelection::of(peers.iter().copied());
                     Some(candidate)
                 };
                 let (first, second) = (with(first), with(second));
-                let offer = |this: &mut Self, half: Option<Scenario>| half.is_some_and(|half| this.offer(half));
+                let offer = |this: &mut Self, half: Option<Scenario>| {
+                    half.is_some_and(|half| this.offer(half))
+                };
                 if peers.len() < 2 || !(offer(self, first) || offer(self, second)) {
                     break;
                 }
@@ -149,12 +159,13 @@ impl<F: FnMut(&Scenario) -> bool> Search<F> {
     }
 }
 
-/// The load with half the rate of payments or half the clients. Returns `None` if the rate is at most [`RATE_MIN`], or
-/// if no client would remain.
+/// The load with half the rate of payments or half the clients. Returns `None` if the rate is at
+/// most [`RATE_MIN`], or if no client would remain.
 fn half_load(load: &LoadConfig) -> Option<LoadConfig> {
     let rate = load.rate.map(|rate| rate / 2.0);
     let clients = load.clients.map(|clients| ClientsConfig { count: clients.count / 2, ..clients });
-    let has_payments = rate.is_none_or(|rate| rate > RATE_MIN / 2.0) && clients.is_none_or(|clients| clients.count > 0);
+    let has_payments = rate.is_none_or(|rate| rate > RATE_MIN / 2.0)
+        && clients.is_none_or(|clients| clients.count > 0);
     has_payments.then(|| LoadConfig { rate, clients, ..load.clone() })
 }
 
@@ -191,12 +202,16 @@ const fn constant_delay() -> Distribution {
     Distribution::constant(Span::from_millis(50))
 }
 
-/// Scales the time of healing by `part / whole`, and removes all later actions. The run still ends equally long after
-/// the healing. Without a healing action, scales the end of the run.
+/// Scales the time of healing by `part / whole`, and removes all later actions. The run still ends
+/// equally long after the healing. Without a healing action, scales the end of the run.
 fn shortened(scenario: &Scenario, part: u64, whole: u64) -> Option<Scenario> {
     let scaled = |span: Span| Span::from_nanos(span.nanos() / whole * part);
     let mut candidate = scenario.clone();
-    let old_heal_time = scenario.actions.iter().find(|action| matches!(action, Action::Heal { .. })).map(Action::at);
+    let old_heal_time = scenario
+        .actions
+        .iter()
+        .find(|action| matches!(action, Action::Heal { .. }))
+        .map(Action::at);
     let Some(old_heal_time) = old_heal_time else {
         candidate.stop.time = scaled(scenario.stop.time);
         candidate.actions.retain(|action| action.at() < candidate.stop.time);
@@ -218,7 +233,8 @@ fn fewer_peers(scenario: &Scenario, peers: u32) -> Scenario {
     let mut candidate = Scenario { peers, ..scenario.clone() };
     let remove_others = |selection: &mut PeerSelection| {
         if let PeerSelection::Listed(ranges) = selection {
-            *selection = PeerSelection::of(peers_in(ranges).filter(|peer| *peer < peers).map(PeerId));
+            *selection =
+                PeerSelection::of(peers_in(ranges).filter(|peer| *peer < peers).map(PeerId));
         }
     };
     remove_others(&mut candidate.absent);
@@ -229,8 +245,10 @@ fn fewer_peers(scenario: &Scenario, peers: u32) -> Scenario {
     candidate.adversaries.iter_mut().map(|adversary| &mut adversary.peers).for_each(remove_others);
     candidate.places.iter_mut().map(|place| &mut place.peers).for_each(remove_others);
     candidate.actions.iter_mut().filter_map(selection_mut_of).for_each(remove_others);
-    let has_no_peers =
-        |action: &Action| selection_of(action).is_some_and(|selection| *selection == PeerSelection::Listed(Vec::new()));
+    let has_no_peers = |action: &Action| {
+        selection_of(action)
+            .is_some_and(|selection| *selection == PeerSelection::Listed(Vec::new()))
+    };
     candidate.actions.retain(|action| !has_no_peers(action));
     candidate
 }
@@ -283,7 +301,8 @@ mod tests {
     fn a_shrunk_scenario_has_only_what_the_failure_needs() {
         // Fails if any peer crashes and there are at least three peers.
         let fails = |scenario: &Scenario| {
-            let crashes = scenario.actions.iter().any(|action| matches!(action, Action::Crash { .. }));
+            let crashes =
+                scenario.actions.iter().any(|action| matches!(action, Action::Crash { .. }));
             crashes && scenario.peers > 2
         };
         let generated = (0..)
@@ -298,7 +317,11 @@ mod tests {
         assert!(matches!(actions[1], Action::Heal { .. }), "{actions:?}");
         assert_eq!((shrunk.scenario.load, shrunk.scenario.churn), (None, None));
         assert_eq!(shrunk.scenario.topology, Topology::Complete {});
-        assert_eq!(shrink(&generated, 10_000, fails).tries, shrunk.tries, "shrinking must be deterministic");
+        assert_eq!(
+            shrink(&generated, 10_000, fails).tries,
+            shrunk.tries,
+            "shrinking must be deterministic"
+        );
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Confidence intervals and hypothesis tests that are exact, or nearly so, for small samples.
 //!
-//! `significance` is the significance level: 0.01 gives intervals at a confidence of 99 per cent. To make several
-//! statements that hold together, divide it by their number (Bonferroni).
+//! `significance` is the significance level: 0.01 gives intervals at a confidence of 99 per cent.
+//! To make several statements that hold together, divide it by their number (Bonferroni).
 
 use serde::Serialize;
 use statrs::distribution::{Beta, ChiSquared, ContinuousCDF, StudentsT};
@@ -21,21 +21,28 @@ impl Interval {
         (self.low..=self.high).contains(&figure)
     }
 
-    /// Whether two intervals overlap. A printed figure is an interval, too: the values that round to it.
+    /// Whether two intervals overlap. A printed figure is an interval, too: the values that round
+    /// to it.
     pub fn meets(&self, other: &Self) -> bool {
         self.low <= other.high && other.low <= self.high
     }
 }
 
-/// The probability of an outcome that occurred `times` in `trials`: the interval of Clopper and Pearson
-/// (1934), which has at least the requested confidence even for rare outcomes.
+/// The probability of an outcome that occurred `times` in `trials`: the interval of Clopper and
+/// Pearson (1934), which has at least the requested confidence even for rare outcomes.
 pub fn probability(times: u64, trials: u64, significance: f64) -> Interval {
     assert!(times <= trials, "`times` must not exceed `trials`");
     let (successes, failures) = (times as f64, (trials - times) as f64);
-    let quantile =
-        |a: f64, b: f64, share: f64| Beta::new(a, b).expect("both shape parameters are positive").inverse_cdf(share);
-    let low = if times == 0 { 0.0 } else { quantile(successes, failures + 1.0, significance / 2.0) };
-    let high = if times == trials { 1.0 } else { quantile(successes + 1.0, failures, 1.0 - significance / 2.0) };
+    let quantile = |a: f64, b: f64, share: f64| {
+        Beta::new(a, b).expect("both shape parameters are positive").inverse_cdf(share)
+    };
+    let low =
+        if times == 0 { 0.0 } else { quantile(successes, failures + 1.0, significance / 2.0) };
+    let high = if times == trials {
+        1.0
+    } else {
+        quantile(successes + 1.0, failures, 1.0 - significance / 2.0)
+    };
     Interval { low, high }
 }
 
@@ -43,17 +50,19 @@ pub fn probability(times: u64, trials: u64, significance: f64) -> Interval {
 pub fn mean(figures: &[f64], significance: f64) -> Interval {
     let (mean, variance) = moments(figures);
     let count = figures.len() as f64;
-    let distribution = StudentsT::new(0.0, 1.0, count - 1.0).expect("there are at least two figures");
+    let distribution =
+        StudentsT::new(0.0, 1.0, count - 1.0).expect("there are at least two figures");
     let half = distribution.inverse_cdf(1.0 - significance / 2.0) * (variance / count).sqrt();
     Interval { low: mean - half, high: mean + half }
 }
 
-/// The mean of the first figure divided by the mean of the second, from pairs measured in independent runs
-/// (Cochran 1977, "Sampling techniques", section 6.3). The width of the interval is that of Student's interval for the
-/// mean residual, divided by the mean of the second figure. The approximation is good if the second figure varies
-/// little or there are many runs.
+/// The mean of the first figure divided by the mean of the second, from pairs measured in
+/// independent runs (Cochran 1977, "Sampling techniques", section 6.3). The width of the interval
+/// is that of Student's interval for the mean residual, divided by the mean of the second figure.
+/// The approximation is good if the second figure varies little or there are many runs.
 pub fn ratio(pairs: &[(f64, f64)], significance: f64) -> Interval {
-    let (numerator, denominator) = pairs.iter().fold((0.0, 0.0), |sum, pair| (sum.0 + pair.0, sum.1 + pair.1));
+    let (numerator, denominator) =
+        pairs.iter().fold((0.0, 0.0), |sum, pair| (sum.0 + pair.0, sum.1 + pair.1));
     let ratio = numerator / denominator;
     let residuals: Vec<f64> = pairs.iter().map(|pair| pair.0 - ratio * pair.1).collect();
     let residual = mean(&residuals, significance);
@@ -61,10 +70,11 @@ pub fn ratio(pairs: &[(f64, f64)], significance: f64) -> Interval {
     Interval { low: ratio + residual.low / scale, high: ratio + residual.high / scale }
 }
 
-/// The mean of an exponential distribution, from a sample. Twice the sample's sum divided by the mean has a
-/// chi-squared distribution with two degrees of freedom per value.
+/// The mean of an exponential distribution, from a sample. Twice the sample's sum divided by the
+/// mean has a chi-squared distribution with two degrees of freedom per value.
 pub fn exponential_mean(spans: &[f64], significance: f64) -> Interval {
-    let distribution = ChiSquared::new(2.0 * spans.len() as f64).expect("there is at least one figure");
+    let distribution =
+        ChiSquared::new(2.0 * spans.len() as f64).expect("there is at least one figure");
     let twice = 2.0 * spans.iter().sum::<f64>();
     Interval {
         low: twice / distribution.inverse_cdf(1.0 - significance / 2.0),
@@ -81,50 +91,59 @@ pub fn moments(figures: &[f64]) -> (f64, f64) {
     (mean, squares / (count - 1.0))
 }
 
-/// The slope of the least-squares line through points, and its Student's t interval. Returns `None` for fewer
-/// than three points or if all have the same x coordinate.
+/// The slope of the least-squares line through points, and its Student's t interval. Returns `None`
+/// for fewer than three points or if all have the same x coordinate.
 pub fn slope(points: &[(f64, f64)], significance: f64) -> Option<(f64, Interval)> {
     let count = points.len() as f64;
-    let (mean_x, mean_y) =
-        points.iter().fold((0.0, 0.0), |sum, point| (sum.0 + point.0 / count, sum.1 + point.1 / count));
+    let (mean_x, mean_y) = points
+        .iter()
+        .fold((0.0, 0.0), |sum, point| (sum.0 + point.0 / count, sum.1 + point.1 / count));
     let spread: f64 = points.iter().map(|point| (point.0 - mean_x).powi(2)).sum();
     if points.len() < 3 || spread <= 0.0 {
         return None;
     }
-    let slope = points.iter().map(|point| (point.0 - mean_x) * (point.1 - mean_y)).sum::<f64>() / spread;
-    let residual: f64 = points.iter().map(|point| (point.1 - mean_y - slope * (point.0 - mean_x)).powi(2)).sum();
-    let distribution = StudentsT::new(0.0, 1.0, count - 2.0).expect("there are at least three points");
-    let half = distribution.inverse_cdf(1.0 - significance / 2.0) * (residual / (count - 2.0) / spread).sqrt();
+    let slope =
+        points.iter().map(|point| (point.0 - mean_x) * (point.1 - mean_y)).sum::<f64>() / spread;
+    let residual: f64 =
+        points.iter().map(|point| (point.1 - mean_y - slope * (point.0 - mean_x)).powi(2)).sum();
+    let distribution =
+        StudentsT::new(0.0, 1.0, count - 2.0).expect("there are at least three points");
+    let half = distribution.inverse_cdf(1.0 - significance / 2.0)
+        * (residual / (count - 2.0) / spread).sqrt();
     Some((slope, Interval { low: slope - half, high: slope + half }))
 }
 
-/// The p-value of Welch's test (1947) of the hypothesis that two samples have the same mean. The variances
-/// may differ. Returns `None` if a sample has fewer than two figures, or if neither sample varies and their
-/// means differ.
+/// The p-value of Welch's test (1947) of the hypothesis that two samples have the same mean. The
+/// variances may differ. Returns `None` if a sample has fewer than two figures, or if neither
+/// sample varies and their means differ.
 pub fn welch(one: &[f64], other: &[f64]) -> Option<f64> {
     if one.len() < 2 || other.len() < 2 {
         return None;
     }
     let ((mean_one, variance_one), (mean_other, variance_other)) = (moments(one), moments(other));
-    let (share_one, share_other) = (variance_one / one.len() as f64, variance_other / other.len() as f64);
+    let (share_one, share_other) =
+        (variance_one / one.len() as f64, variance_other / other.len() as f64);
     let squared_error = share_one + share_other;
     let distance = (mean_one - mean_other).abs();
     if squared_error <= 0.0 {
         return (distance == 0.0).then_some(1.0);
     }
     let freedom = squared_error.powi(2)
-        / (share_one.powi(2) / (one.len() as f64 - 1.0) + share_other.powi(2) / (other.len() as f64 - 1.0));
-    let distribution = StudentsT::new(0.0, 1.0, freedom).expect("the degrees of freedom are positive");
+        / (share_one.powi(2) / (one.len() as f64 - 1.0)
+            + share_other.powi(2) / (other.len() as f64 - 1.0));
+    let distribution =
+        StudentsT::new(0.0, 1.0, freedom).expect("the degrees of freedom are positive");
     Some(2.0 * distribution.sf(distance / squared_error.sqrt()))
 }
 
-/// The p-value of Student's test of the hypothesis that two or more paired differences have a mean of 0.
+/// The p-value of Student's test of the hypothesis that two or more paired differences have a mean
+/// of 0.
 pub fn paired(differences: &[f64]) -> f64 {
     welch(differences, &[0.0, 0.0]).unwrap_or(0.0)
 }
 
-/// Which of several tests are significant, from their p-values. The probability of any false positive is at
-/// most `significance` (Holm 1979).
+/// Which of several tests are significant, from their p-values. The probability of any false
+/// positive is at most `significance` (Holm 1979).
 pub fn holm(p_values: &[f64], significance: f64) -> Vec<bool> {
     let mut order: Vec<usize> = (0..p_values.len()).collect();
     order.sort_by(|one, other| p_values[*one].total_cmp(&p_values[*other]));
@@ -138,9 +157,9 @@ pub fn holm(p_values: &[f64], significance: f64) -> Vec<bool> {
     rejected
 }
 
-/// The Kolmogorov–Smirnov test of a sample against the cumulative distribution function `cdf`. Returns the largest
-/// distance between `cdf` and the sample's distribution function, and its p-value (Stephens 1970, accurate to two
-/// digits for at least eight figures).
+/// The Kolmogorov–Smirnov test of a sample against the cumulative distribution function `cdf`.
+/// Returns the largest distance between `cdf` and the sample's distribution function, and its
+/// p-value (Stephens 1970, accurate to two digits for at least eight figures).
 pub fn kolmogorov(figures: &[f64], cdf: impl Fn(f64) -> f64) -> (f64, f64) {
     let mut sorted = figures.to_vec();
     sorted.sort_by(f64::total_cmp);
@@ -173,8 +192,9 @@ mod tests {
         assert!((interval.high - high).abs() < 0.000_06, "{interval:?} must end at {high}");
     }
 
-    /// From R: `binom.test(times, trials, conf.level = 1 - significance)`. If all trials succeed or all fail, one end
-    /// is 1 or 0, and the other has a closed form.
+    /// From R: `binom.test(times, trials, conf.level = 1 -
+    /// significance)`. If all trials succeed or all fail, one end is 1 or 0, and the other has a
+    /// closed form.
     #[test]
     fn probability_matches_clopper_and_pearson() {
         close(probability(10, 100, 0.05), 0.0490, 0.1762);
@@ -185,8 +205,13 @@ mod tests {
 
     #[test]
     fn mean_matches_students_t() {
-        // The quantile 0.975 with two degrees of freedom is 4.3027, and the standard deviation of 1, 2, 3 is 1.
-        close(mean(&[1.0, 2.0, 3.0], 0.05), 2.0 - 4.30265 / 3_f64.sqrt(), 2.0 + 4.30265 / 3_f64.sqrt());
+        // The quantile 0.975 with two degrees of freedom is 4.3027, and the standard deviation of
+        // 1, 2, 3 is 1.
+        close(
+            mean(&[1.0, 2.0, 3.0], 0.05),
+            2.0 - 4.30265 / 3_f64.sqrt(),
+            2.0 + 4.30265 / 3_f64.sqrt(),
+        );
     }
 
     #[test]
@@ -198,7 +223,8 @@ mod tests {
             0.2 - 0.430265 / 3_f64.sqrt(),
             0.2 + 0.430265 / 3_f64.sqrt(),
         );
-        // By hand: 3 over 9, residuals −1/3 and 1/3, and the quantile 0.975 with one degree of freedom is 12.7062.
+        // By hand: 3 over 9, residuals −1/3 and 1/3, and the quantile 0.975 with one degree of
+        // freedom is 12.7062.
         let half = 12.7062 * (2.0 / 9.0 / 2.0_f64).sqrt() / 4.5;
         close(ratio(&[(1.0, 4.0), (2.0, 5.0)], 0.05), 1.0 / 3.0 - half, 1.0 / 3.0 + half);
     }
@@ -211,10 +237,13 @@ mod tests {
 
     #[test]
     fn slope_matches_least_squares() {
-        let (exact, interval) = slope(&[(1.0, 5.0), (2.0, 7.0), (4.0, 11.0)], 0.05).expect("three points");
+        let (exact, interval) =
+            slope(&[(1.0, 5.0), (2.0, 7.0), (4.0, 11.0)], 0.05).expect("three points");
         assert!((exact - 2.0).abs() < 1e-12 && interval.high - interval.low < 1e-9, "{interval:?}");
-        // By hand: slope 1.5, residuals 1/6, -1/3, 1/6, and the quantile 0.975 with one degree of freedom is 12.7062.
-        let (fitted, interval) = slope(&[(0.0, 0.0), (1.0, 1.0), (2.0, 3.0)], 0.05).expect("three points");
+        // By hand: slope 1.5, residuals 1/6, -1/3, 1/6, and the quantile 0.975 with one degree of
+        // freedom is 12.7062.
+        let (fitted, interval) =
+            slope(&[(0.0, 0.0), (1.0, 1.0), (2.0, 3.0)], 0.05).expect("three points");
         let half = 12.7062 * (1.0 / 6.0 / 2.0_f64).sqrt();
         assert!((fitted - 1.5).abs() < 1e-12);
         close(interval, 1.5 - half, 1.5 + half);
@@ -222,10 +251,12 @@ mod tests {
         assert_eq!(slope(&[(1.0, 1.0), (1.0, 2.0), (1.0, 3.0)], 0.05), None);
     }
 
-    /// From R: `t.test(c(1, 2, 3, 4), c(2, 4, 6, 8))$p.value`, t = -1.7321 with 4.4118 degrees of freedom.
+    /// From R: `t.test(c(1, 2, 3, 4), c(2, 4, 6, 8))$p.value`, t = -1.7321 with 4.4118 degrees of
+    /// freedom.
     #[test]
     fn welch_matches_a_reference_value() {
-        let p_value = welch(&[1.0, 2.0, 3.0, 4.0], &[2.0, 4.0, 6.0, 8.0]).expect("four figures each");
+        let p_value =
+            welch(&[1.0, 2.0, 3.0, 4.0], &[2.0, 4.0, 6.0, 8.0]).expect("four figures each");
         assert!((p_value - 0.1515).abs() < 0.002, "{p_value}");
         assert_eq!(welch(&[1.0, 1.0], &[1.0, 1.0]), Some(1.0));
         assert_eq!(welch(&[1.0, 1.0], &[1.1, 1.1]), None);
@@ -241,7 +272,8 @@ mod tests {
 
     #[test]
     fn kolmogorov_rejects_only_the_wrong_distribution() {
-        let figures: Vec<f64> = (0..1_000).map(|index| (f64::from(index) + 0.5) / 1_000.0).collect();
+        let figures: Vec<f64> =
+            (0..1_000).map(|index| (f64::from(index) + 0.5) / 1_000.0).collect();
         let (distance, p_value) = kolmogorov(&figures, |figure| figure);
         assert!((distance - 0.0005).abs() < 1e-9, "{distance}");
         assert!(p_value > 0.99, "{p_value}");

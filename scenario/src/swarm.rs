@@ -1,8 +1,8 @@
 //! Swarm tests: each seed generates a small network with faults, and the oracles check its run.
 //!
-//! A seed determines a [`Scenario`], the scenario determines a plan, and [`run_with_oracles`] runs the plan. Runs are
-//! independent, so they can use all processor cores. Results are reported in the order of seeds, whichever run finishes
-//! first.
+//! A seed determines a [`Scenario`], the scenario determines a plan, and [`run_with_oracles`] runs
+//! the plan. Runs are independent, so they can use all processor cores. Results are reported in the
+//! order of seeds, whichever run finishes first.
 
 mod faults;
 mod other;
@@ -102,9 +102,14 @@ pub fn run_scenario(scenario: &Scenario, seed: u64) -> RunReport {
     run_with_oracles(plan)
 }
 
-/// Runs seeds on `jobs` threads, and passes the runs to `on_run` in the order of seeds. If `on_run` returns `false`, no
-/// further runs are started or reported.
-pub fn run_seeds(engine: Swarm, seeds: Range<u64>, jobs: usize, mut on_run: impl FnMut(SwarmRun) -> bool) {
+/// Runs seeds on `jobs` threads, and passes the runs to `on_run` in the order of seeds. If `on_run`
+/// returns `false`, no further runs are started or reported.
+pub fn run_seeds(
+    engine: Swarm,
+    seeds: Range<u64>,
+    jobs: usize,
+    mut on_run: impl FnMut(SwarmRun) -> bool,
+) {
     let next = AtomicU64::new(seeds.start);
     let is_over = AtomicBool::new(false);
     let (sender, receiver) = mpsc::channel();
@@ -145,7 +150,13 @@ fn try_seed(engine: Swarm, seed: u64) -> SwarmRun {
 impl SwarmRun {
     /// The failed run of a seed whose scenario could not start.
     pub const fn not_started(swarm: Swarm, seed: u64, reason: String) -> Self {
-        Self { swarm, seed, peers: 0, report: RunReport::not_started(Verdict::Broken(reason)), wall: Duration::ZERO }
+        Self {
+            swarm,
+            seed,
+            peers: 0,
+            report: RunReport::not_started(Verdict::Broken(reason)),
+            wall: Duration::ZERO,
+        }
     }
 }
 
@@ -154,7 +165,8 @@ pub fn failure(run: &SwarmRun, commit: &str) -> String {
     let RunReport { verdict, step, at, .. } = &run.report;
     let SwarmRun { swarm, seed, .. } = run;
     format!(
-        "FAILED scenario=swarm/{swarm} seed={seed} commit={commit} step={step} time={at}: {verdict}\nreplay: synod sim replay --swarm {swarm} --seed {seed}"
+        "FAILED scenario=swarm/{swarm} seed={seed} commit={commit} step={step} time={at}: \
+         {verdict}\nreplay: synod sim replay --swarm {swarm} --seed {seed}"
     )
 }
 

@@ -26,16 +26,25 @@ pub(crate) fn chain() -> Arc<Chain> {
         fee_min: Amount(1),
     };
     let balances = balances(100, Amount(100 * Amount::COIN));
-    let genesis = Genesis { name: "test".into(), time_unix_ms: 0, engine: Engine::Pow(pow), ledger, balances };
+    let genesis = Genesis {
+        name: "test".into(),
+        time_unix_ms: 0,
+        engine: Engine::Pow(pow),
+        ledger,
+        balances,
+    };
     Chain::simulated(genesis).expect("the genesis is valid")
 }
 
-/// Peers with equal hash power and a gossip mesh, in a random regular graph with link delays of 50 ms. The run ends
-/// when the chain has the height `blocks`, or after an hour.
+/// Peers with equal hash power and a gossip mesh, in a random regular graph with link delays of 50
+/// ms. The run ends when the chain has the height `blocks`, or after an hour.
 pub(crate) fn plan(seed: u64, peers: u32, blocks: u64) -> Plan {
     let topology = Topology::RandomRegular { degree: 8.min(peers - 1) };
-    let graph = topology.build(peers, &mut Rng::new(seed, 0, "topology"), |_| unreachable!("no file is referenced"));
-    let links = Links { delay: Some(Distribution::constant(Span::from_millis(50))), ..Links::default() };
+    let graph = topology.build(peers, &mut Rng::new(seed, 0, "topology"), |_| {
+        unreachable!("no file is referenced")
+    });
+    let links =
+        Links { delay: Some(Distribution::constant(Span::from_millis(50))), ..Links::default() };
     Plan {
         name: "test".into(),
         seed,
@@ -45,10 +54,17 @@ pub(crate) fn plan(seed: u64, peers: u32, blocks: u64) -> Plan {
         power: vec![1; peers as usize],
         hash_rate: 1.0,
         graph: graph.expect("a regular graph of this degree exists"),
-        links: links.compile(seed, |_| unreachable!("no file is referenced")).expect("the links are valid"),
+        links: links
+            .compile(seed, |_| unreachable!("no file is referenced"))
+            .expect("the links are valid"),
         disk_sync: Duration::ZERO,
         codec: false,
-        load: Load { rate: 1.0, from: Time::from_secs(2), until: Time::from_secs(3_600), ..Load::NONE },
+        load: Load {
+            rate: 1.0,
+            from: Time::from_secs(2),
+            until: Time::from_secs(3_600),
+            ..Load::NONE
+        },
         deeds: Vec::new(),
         churn: Vec::new(),
         stop: Stop { blocks, time: Time::from_secs(3_600) },

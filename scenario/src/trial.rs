@@ -1,4 +1,5 @@
-//! The simulator's experiment: complete peers on one chain, with the mining, payments, faults and churn of a plan.
+//! The simulator's experiment: complete peers on one chain, with the mining, payments, faults and
+//! churn of a plan.
 
 mod clients;
 mod engine_log;
@@ -10,7 +11,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use synod_consensus::{Chain, Command as ReplicaCommand, Event as ReplicaEvent, SafetyViolation, Solution};
+use synod_consensus::{
+    Chain, Command as ReplicaCommand, Event as ReplicaEvent, SafetyViolation, Solution,
+};
 use synod_ledger::{Block, BlockId, CompactTarget, Tx, TxId, Validator};
 use synod_machine::{Effect, Input, PeerId, Reject, Rng, Time};
 use synod_peer::{Behaviour, ChainNodeParams, Command, Event, GossipParams, Params, Peer, Record};
@@ -40,8 +43,8 @@ pub enum Alarm {
     Deed(usize),
     /// The next payment of the open loop is due.
     Pay,
-    /// The mining timer with this number ticks. Each restart of the timer gives it a new number, so that old ticks can
-    /// be ignored.
+    /// The mining timer with this number ticks. Each restart of the timer gives it a new number, so
+    /// that old ticks can be ignored.
     Seal(u64),
     /// This payment, the second of a double spend, is due.
     Rival(Tx),
@@ -160,7 +163,8 @@ impl Trial {
         &self.observed
     }
 
-    /// From now on, keeps the time at which each peer has each new block ([`Found::arrival`](crate::Found::arrival)).
+    /// From now on, keeps the time at which each peer has each new block
+    /// ([`Found::arrival`](crate::Found::arrival)).
     pub const fn keep_arrivals(&mut self) {
         self.observed.keeps_arrivals = true;
     }
@@ -203,7 +207,11 @@ impl Trial {
 
     fn begin(&mut self, net: &mut NetOf<Self>) {
         let absent: BTreeSet<PeerId> = self.plan.absent.iter().copied().collect();
-        let offline = self.churn.iter().filter(|(_, schedule)| !schedule.starts_online()).map(|(peer, _)| *peer);
+        let offline = self
+            .churn
+            .iter()
+            .filter(|(_, schedule)| !schedule.starts_online())
+            .map(|(peer, _)| *peer);
         let late: BTreeSet<PeerId> = offline.chain(absent).collect();
         for peer in net.peers().filter(|peer| !late.contains(peer)) {
             let start_ns = self.rng.below(START_SPREAD.as_nanos() as u64);
@@ -231,7 +239,10 @@ impl Trial {
 
     fn on_seal(&mut self, net: &mut NetOf<Self>) {
         let winner = self.race.winner();
-        let job = net.protocol(winner).and_then(|peer| peer.replica().job()).map(|job| (job.id, job.target));
+        let job = net
+            .protocol(winner)
+            .and_then(|peer| peer.replica().job())
+            .map(|job| (job.id, job.target));
         if self.race.is_accepted(job.map(|(_, target)| target))
             && let Some((job, _)) = job
         {
@@ -239,7 +250,8 @@ impl Trial {
             net.command(net.now(), winner, Command::Replica(ReplicaCommand::Mined { job, seen }));
         }
         if self.race.is_bound_loose() {
-            let jobs = net.peers().filter_map(|peer| Some(net.protocol(peer)?.replica().job()?.target));
+            let jobs =
+                net.peers().filter_map(|peer| Some(net.protocol(peer)?.replica().job()?.target));
             self.race.tighten_bound(jobs.collect::<Vec<_>>().into_iter());
         }
         self.restart_seal_timer(net);
@@ -280,7 +292,9 @@ impl Trial {
                     self.restart_seal_timer(net);
                 }
             }
-            ReplicaEvent::Submitted { ticket, result } => self.on_submitted(net, peer, ticket, result),
+            ReplicaEvent::Submitted { ticket, result } => {
+                self.on_submitted(net, peer, ticket, result)
+            }
             ReplicaEvent::Tip { tip, height, depth } => {
                 let Some(replica) = net.protocol(peer).map(Peer::replica) else { return };
                 self.observed.tip(net.now(), peer, replica, tip, height, depth);
@@ -289,14 +303,20 @@ impl Trial {
             }
             ReplicaEvent::Conflict(_) => self.observed.conflicts += 1,
             ReplicaEvent::Offence(_) => self.observed.offences += 1,
-            ReplicaEvent::Evidence(evidence) => *self.observed.caught.entry(evidence.by()).or_default() += 1,
-            ReplicaEvent::Other(event) => self.engine_log.on_event(event, !self.plan.adversaries.contains_key(&peer)),
+            ReplicaEvent::Evidence(evidence) => {
+                *self.observed.caught.entry(evidence.by()).or_default() += 1
+            }
+            ReplicaEvent::Other(event) => {
+                self.engine_log.on_event(event, !self.plan.adversaries.contains_key(&peer))
+            }
             ReplicaEvent::Primary { view, .. } => {
                 self.observed.view = self.observed.view.max(view);
                 let reason = check_view_start(net, peer, self.plan.disk_sync).err();
                 self.observed.wrong_views.extend(reason.map(|reason| (peer, reason)));
             }
-            ReplicaEvent::Stuck { height, reason } => self.observed.stuck.push((peer, height, reason)),
+            ReplicaEvent::Stuck { height, reason } => {
+                self.observed.stuck.push((peer, height, reason))
+            }
             ReplicaEvent::Mine(None) | ReplicaEvent::Pooled(_) => {}
             ReplicaEvent::Replied { .. } => self.replied += 1,
             ReplicaEvent::Violation(violation) => self.violations.push((peer, *violation)),
@@ -305,7 +325,8 @@ impl Trial {
         }
     }
 
-    /// Stops mining at the planned height, and ends the run when all online peers have the same tip.
+    /// Stops mining at the planned height, and ends the run when all online peers have the same
+    /// tip.
     fn stop_if_done(&mut self, net: &mut NetOf<Self>) {
         if self.observed.height() < self.plan.stop.blocks {
             return;
@@ -369,10 +390,17 @@ impl Experiment for Trial {
         }
     }
 
-    /// Tells the peer that the other one is a validator, as the transport of a real peer would prove.
+    /// Tells the peer that the other one is a validator, as the transport of a real peer would
+    /// prove.
     fn on_connected(&mut self, net: &mut NetOf<Self>, peer: PeerId, other: PeerId) {
-        if let Some(&Validator { key, .. }) = self.plan.chain.genesis().engine.validators().get(other.0 as usize) {
-            net.command(net.now(), peer, Command::Replica(ReplicaCommand::Authenticated { peer: other, key }));
+        if let Some(&Validator { key, .. }) =
+            self.plan.chain.genesis().engine.validators().get(other.0 as usize)
+        {
+            net.command(
+                net.now(),
+                peer,
+                Command::Replica(ReplicaCommand::Authenticated { peer: other, key }),
+            );
         }
     }
 
@@ -392,8 +420,8 @@ impl Experiment for Trial {
         self.observed.started(peer);
     }
 
-    /// Equal blocks that are no clones of each other have different caches, which decide whether a replica reads undo
-    /// data.
+    /// Equal blocks that are no clones of each other have different caches, which decide whether a
+    /// replica reads undo data.
     fn is_same_record(one: &Record, other: &Record) -> bool {
         use synod_consensus::Record::{Body, Header, Undo};
         match (one, other) {

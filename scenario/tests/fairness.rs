@@ -1,5 +1,5 @@
-//! No result may depend on how peers are numbered or on what a scenario is called. Random streams are keyed by the
-//! numbers of peers, so single runs differ, and means over seeds are compared.
+//! No result may depend on how peers are numbered or on what a scenario is called. Random streams
+//! are keyed by the numbers of peers, so single runs differ, and means over seeds are compared.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -12,14 +12,20 @@ use synod_sim::model::Topology;
 const PEERS: u32 = 24;
 const MINERS: u32 = 5;
 
-/// A random network whose miners are the peers with the first numbers, before `number` renumbers them.
+/// A random network whose miners are the peers with the first numbers, before `number` renumbers
+/// them.
 fn network(case: u64, number: impl Fn(u32) -> u32) -> (Scenario, String) {
     let mut rng = Rng::new(case, 0, "network");
     let degree = *rng.pick(&[8, 12, 16]).expect("there are degrees");
-    let graph = Topology::RandomRegular { degree }.build(PEERS, &mut rng, |_| unreachable!()).expect("a graph");
+    let graph = Topology::RandomRegular { degree }
+        .build(PEERS, &mut rng, |_| unreachable!())
+        .expect("a graph");
     let mut links = String::new();
     for peer in 0..PEERS {
-        graph.neighbours(peer).iter().for_each(|other| _ = writeln!(links, "{} {}", number(peer), number(*other)));
+        graph
+            .neighbours(peer)
+            .iter()
+            .for_each(|other| _ = writeln!(links, "{} {}", number(peer), number(*other)));
     }
     let miners: Vec<u32> = (0..MINERS).map(number).collect();
     let gossip = ["flood", "mesh"][case as usize % 2];
@@ -30,15 +36,16 @@ fn network(case: u64, number: impl Fn(u32) -> u32) -> (Scenario, String) {
         _ => (relay, ""),
     };
     let text = format!(
-        "name = 'renumbered'\npeers = {PEERS}\nmining.miners = {miners:?}\ngossip.kind = '{gossip}'\n\
-         chain = {{ block-time = '10 s', block-bytes-min = 30000, relay = '{relay}' }}\n\
-         topology = {{ kind = 'file', path = 'links' }}\nstop.time = '400 s'\n[links]\ndelay = '50 ms'\n{limit}"
+        "name = 'renumbered'\npeers = {PEERS}\nmining.miners = {miners:?}\ngossip.kind = \
+         '{gossip}'\nchain = {{ block-time = '10 s', block-bytes-min = 30000, relay = '{relay}' \
+         }}\ntopology = {{ kind = 'file', path = 'links' }}\nstop.time = '400 s'\n[links]\ndelay \
+         = '50 ms'\n{limit}"
     );
     (Scenario::parse(&text).expect("the scenario is valid"), links)
 }
 
-/// By figure, its value with each seed. Besides a run's own figures: the mean time until a block reaches a miner, and the
-/// messages that the miners send.
+/// By figure, its value with each seed. Besides a run's own figures: the mean time until a block
+/// reaches a miner, and the messages that the miners send.
 fn figures((scenario, links): &(Scenario, String), seeds: u64) -> BTreeMap<&'static str, Vec<f64>> {
     let mut all: BTreeMap<_, Vec<f64>> = BTreeMap::new();
     for seed in 1..=seeds {
@@ -49,12 +56,17 @@ fn figures((scenario, links): &(Scenario, String), seeds: u64) -> BTreeMap<&'sta
         let trial = world.experiment();
         let miners = || world.net().peers().filter(|peer| trial.plan().power[peer.0 as usize] > 0);
         let main = trial.observed().main_chain();
-        let delays =
-            main[1..].iter().flat_map(|block| miners().filter_map(|peer| Some(block.arrival(peer)?.since(block.at))));
+        let delays = main[1..].iter().flat_map(|block| {
+            miners().filter_map(|peer| Some(block.arrival(peer)?.since(block.at)))
+        });
         let delays: Vec<f64> = delays.map(|delay| delay.as_secs_f64()).collect();
-        let (found, sent) =
-            (trial.observed().found().len(), miners().map(|peer| world.net().traffic(peer).sent.messages));
-        all.entry("delay to a miner").or_default().push(delays.iter().sum::<f64>() / delays.len() as f64);
+        let (found, sent) = (
+            trial.observed().found().len(),
+            miners().map(|peer| world.net().traffic(peer).sent.messages),
+        );
+        all.entry("delay to a miner")
+            .or_default()
+            .push(delays.iter().sum::<f64>() / delays.len() as f64);
         all.entry("messages of miners").or_default().push(sent.sum::<u64>() as f64 / found as f64);
         all.entry("stale rate").or_default().push(1.0 - main.len() as f64 / found as f64);
     }
@@ -63,7 +75,8 @@ fn figures((scenario, links): &(Scenario, String), seeds: u64) -> BTreeMap<&'sta
 
 #[test]
 fn renumbering_the_peers_changes_no_mean() {
-    let cases = std::env::var("SYNOD_RENUMBERINGS").map_or(12, |count| count.parse().expect("a number"));
+    let cases =
+        std::env::var("SYNOD_RENUMBERINGS").map_or(12, |count| count.parse().expect("a number"));
     for case in 0..cases {
         let mut order: Vec<u32> = (0..PEERS).rev().collect();
         if case >= 6 {
@@ -72,18 +85,22 @@ fn renumbering_the_peers_changes_no_mean() {
         let first = figures(&network(case, |peer| peer), 30);
         let other = figures(&network(case, |peer| order[peer as usize]), 30);
         for (name, values) in &first {
-            let chance = stats::welch(values, &other[name]).expect("the figure varies, or is equal");
+            let chance =
+                stats::welch(values, &other[name]).expect("the figure varies, or is equal");
             let (mean, other) = (stats::moments(values).0, stats::moments(&other[name]).0);
             // All comparisons together fail by chance with a probability of 1 %.
-            assert!(chance > 0.01 / (3 * cases) as f64, "case {case}, {name}: {mean} against {other}");
+            assert!(
+                chance > 0.01 / (3 * cases) as f64,
+                "case {case}, {name}: {mean} against {other}"
+            );
         }
     }
 }
 
 fn small(name: &str, peers: u32, engine: &str) -> Scenario {
     let text = format!(
-        "name = '{name}'\npeers = {peers}\nchain = {{ block-time = '5 s', engine = {engine} }}\n\
-         topology.kind = 'complete'\nlinks.delay = '50 ms'\nstop.time = '200 s'"
+        "name = '{name}'\npeers = {peers}\nchain = {{ block-time = '5 s', engine = {engine} \
+         }}\ntopology.kind = 'complete'\nlinks.delay = '50 ms'\nstop.time = '200 s'"
     );
     Scenario::parse(&text).expect("the scenario is valid")
 }
@@ -104,7 +121,8 @@ fn the_name_of_a_scenario_changes_no_draw() {
 fn networks_of_one_size_share_the_luck_of_mining_and_others_do_not() {
     let work = "{ kind = 'pow' }";
     let mut slow = small("a", 4, work);
-    slow.links.delay = Some(synod_sim::model::Distribution::constant("80 ms".parse().expect("a duration")));
+    slow.links.delay =
+        Some(synod_sim::model::Distribution::constant("80 ms".parse().expect("a duration")));
     let times = block_times(&small("a", 4, work));
     assert_eq!(times, block_times(&slow));
     assert!(block_times(&small("a", 8, work)).iter().all(|time| !times.contains(time)));
@@ -113,36 +131,47 @@ fn networks_of_one_size_share_the_luck_of_mining_and_others_do_not() {
 #[test]
 fn the_first_peers_of_a_scale_free_network_are_no_hubs() {
     let degrees = (0..50).map(|seed| {
-        let graph = Topology::ScaleFree { links: 2 }.build(200, &mut Rng::new(seed, 0, "topology"), |_| unreachable!());
+        let graph = Topology::ScaleFree { links: 2 }.build(
+            200,
+            &mut Rng::new(seed, 0, "topology"),
+            |_| unreachable!(),
+        );
         graph.expect("a graph").degree(0)
     });
     assert!(degrees.sum::<usize>() < 50 * 7, "the mean degree of all peers is 4");
 }
 
-/// A payment takes four delays of 300 ms. Nothing is lost, so nothing needs to be sent again. Each validator must see
-/// once how long a payment of its own takes.
+/// A payment takes four delays of 300 ms. Nothing is lost, so nothing needs to be sent again. Each
+/// validator must see once how long a payment of its own takes.
 #[test]
 fn validators_on_long_links_do_not_send_again() {
     let mut scenario = small("far", 7, "{ kind = 'pbft', validators = 7 }");
-    scenario.links.delay = Some(synod_sim::model::Distribution::constant("300 ms".parse().expect("a duration")));
+    scenario.links.delay =
+        Some(synod_sim::model::Distribution::constant("300 ms".parse().expect("a duration")));
     scenario.load = Some(toml::from_str("rate = 0.25\narrivals = 'constant'").expect("a load"));
     let (from, until) = (Time::from_secs(60), Time::from_secs(180));
-    let params = MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 };
+    let params =
+        MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 };
     let plan = scenario.plan(1, |_| unreachable!()).expect("the plan is valid");
-    let (measured, _) = measure(plan, &params, |_| Watch::GoOn).expect("nothing breaks").expect("it is not stopped");
+    let (measured, _) = measure(plan, &params, |_| Watch::GoOn)
+        .expect("nothing breaks")
+        .expect("it is not stopped");
     assert_eq!(measured.payments.len(), 30);
     let sent = |kind: &str| measured.sent.get(kind).map_or(0, |count| count.messages);
     assert!(sent("status") < 30 && sent("request") < 60, "{:?}", measured.sent);
 }
 
-/// The mean time until a block of peer 0 has reached each of 20 peers, with these lines added to the scenario.
+/// The mean time until a block of peer 0 has reached each of 20 peers, with these lines added to
+/// the scenario.
 fn spreading_time(more: &str) -> f64 {
     let text = format!(
-        "name = 'placed'\npeers = 20\nmining.miners = [0]\ntopology.kind = 'complete'\ngossip.kind = 'flood'\n\
-         chain = {{ block-time = '60 s', block-bytes-min = 100000, relay = 'announce' }}\nstop = {{ blocks = 10, time = '1 h' }}\n{more}"
+        "name = 'placed'\npeers = 20\nmining.miners = [0]\ntopology.kind = \
+         'complete'\ngossip.kind = 'flood'\nchain = {{ block-time = '60 s', block-bytes-min = \
+         100000, relay = 'announce' }}\nstop = {{ blocks = 10, time = '1 h' }}\n{more}"
     );
     let plan = Scenario::parse(&text).expect("the scenario is valid").plan(1, |_| unreachable!());
-    let ended = run(plan.expect("the plan is valid"), None, |_| Watch::GoOn).expect("nothing breaks");
+    let ended =
+        run(plan.expect("the plan is valid"), None, |_| Watch::GoOn).expect("nothing breaks");
     ended.outcome.spread.delay_mean
 }
 
@@ -153,26 +182,39 @@ fn a_place_has_its_own_region_line_and_processor() {
     };
     // 100 kB take 0.8 s on the slow line, and the miner serves everybody.
     let slow = "delay = '10 ms', upload = '1 Mbit/s'";
-    assert!(place(slow, "peers = [0]") > 2.0 && place(slow, "peers = [0]\nupload = '1 Gbit/s'") < 0.1);
+    assert!(
+        place(slow, "peers = [0]") > 2.0 && place(slow, "peers = [0]\nupload = '1 Gbit/s'") < 0.1
+    );
     let checking = place("delay = '10 ms'", "peers = ['1-19']\nprocessor.kilobyte = '10 ms'");
     // Each peer but the miner needs a second for the block.
     assert!((0.95..1.05).contains(&checking), "{checking}");
-    let (regions, fast) = ("regions = 'bitcoin-2015'", "peers = ['0-19']\nupload = '1 Gbit/s'\ndownload = '1 Gbit/s'");
-    let (together, apart) = (place(regions, &format!("{fast}\nregion = 'europe'")), place(regions, fast));
+    let (regions, fast) = (
+        "regions = 'bitcoin-2015'",
+        "peers = ['0-19']\nupload = '1 Gbit/s'\ndownload = '1 Gbit/s'",
+    );
+    let (together, apart) =
+        (place(regions, &format!("{fast}\nregion = 'europe'")), place(regions, fast));
     assert!(together < apart / 2.0, "{together} against {apart}");
 }
 
-/// Blocks come faster than they travel, so that they overtake each other and peers download their parents.
+/// Blocks come faster than they travel, so that they overtake each other and peers download their
+/// parents.
 #[test]
 fn a_block_that_is_downloaded_has_its_full_size_too() {
-    let text = "name = 'fast'\npeers = 20\ngossip.kind = 'flood'\ntopology = { kind = 'random-regular', degree = 4 }\n\
-        chain = { block-time = '1 s', block-bytes-min = 100000, relay = 'announce' }\n\
-        links = { delay = '50 ms', upload = '2 Mbit/s' }\nstop.time = '60 s'";
+    let text = "name = 'fast'\npeers = 20\ngossip.kind = 'flood'\ntopology = { kind = \
+                'random-regular', degree = 4 }\nchain = { block-time = '1 s', block-bytes-min = \
+                100000, relay = 'announce' }\nlinks = { delay = '50 ms', upload = '2 Mbit/s' \
+                }\nstop.time = '60 s'";
     let plan = Scenario::parse(text).expect("the scenario is valid").plan(1, |_| unreachable!());
     let (from, until) = (Time::from_secs(1), Time::from_secs(50));
-    let params = MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 };
-    let measured = measure(plan.expect("the plan is valid"), &params, |_| Watch::GoOn).expect("nothing breaks");
+    let params =
+        MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 };
+    let measured = measure(plan.expect("the plan is valid"), &params, |_| Watch::GoOn)
+        .expect("nothing breaks");
     let sent = measured.expect("it is not stopped").0.sent;
     let downloads = &sent["padded_block"];
-    assert!(downloads.bytes >= 100_000 * downloads.messages && !sent.contains_key("block"), "{sent:?}");
+    assert!(
+        downloads.bytes >= 100_000 * downloads.messages && !sent.contains_key("block"),
+        "{sent:?}"
+    );
 }

@@ -1,8 +1,8 @@
-//! Proof of stake: the share of blocks of each wallet, the gain of a wallet that mints on every branch (a
-//! multi-minter), and the loss of its stake with Slasher.
+//! Proof of stake: the share of blocks of each wallet, the gain of a wallet that mints on every
+//! branch (a multi-minter), and the loss of its stake with Slasher.
 //!
-//! Seeds are 0, 1, 2, … and were not selected by result. `SYNOD_RUNS=10` makes all tests except the last use ten times
-//! as many seeds. The tables are printed with `-- --nocapture --test-threads 1`.
+//! Seeds are 0, 1, 2, … and were not selected by result. `SYNOD_RUNS=10` makes all tests except the
+//! last use ten times as many seeds. The tables are printed with `-- --nocapture --test-threads 1`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,12 +12,13 @@ use synod_machine::PeerId;
 use synod_scenario::payer::signer;
 use synod_scenario::{Ended, Scenario, Watch};
 
-/// The number of blocks before a reward can be spent. 100 is the default and Bitcoin's value. A multi-minter with 30 %
-/// of the stakes signs two headers at about one height in four. A much lower value is therefore enough in most runs,
-/// but not in all: with 20, the wallet is slashed one block too late in the run with seed 11.
+/// The number of blocks before a reward can be spent. 100 is the default and Bitcoin's value. A
+/// multi-minter with 30 % of the stakes signs two headers at about one height in four. A much lower
+/// value is therefore enough in most runs, but not in all: with 20, the wallet is slashed one block
+/// too late in the run with seed 11.
 const MATURITY: u64 = 100;
-/// The number of runs with Slasher and a multi-minter; the other scenarios need at most half as many. `SYNOD_RUNS`
-/// multiplies it.
+/// The number of runs with Slasher and a multi-minter; the other scenarios need at most half as
+/// many. `SYNOD_RUNS` multiplies it.
 const RUNS: u64 = 100;
 /// The stake of peer 0 in per cent. Ten others share the rest.
 const SHARE: u64 = 30;
@@ -29,33 +30,37 @@ fn runs() -> u64 {
 
 fn run(text: &str, seed: u64) -> Ended {
     let scenario = Scenario::parse(text).unwrap_or_else(|error| panic!("{error}\n{text}"));
-    let plan = scenario.plan(seed, |_| panic!("the scenario refers to no files")).expect("the scenario is valid");
-    synod_scenario::run(plan, None, |_| Watch::GoOn).unwrap_or_else(|broken| panic!("seed {seed}: {broken}"))
+    let plan = scenario
+        .plan(seed, |_| panic!("the scenario refers to no files"))
+        .expect("the scenario is valid");
+    synod_scenario::run(plan, None, |_| Watch::GoOn)
+        .unwrap_or_else(|broken| panic!("seed {seed}: {broken}"))
 }
 
-/// A scenario with eleven wallets. That of peer 0 has 30 % of all stakes, and `behaviour` is the behaviour of this
-/// peer; with `None`, it is honest. Half of the other peers crash twice. Draws depend on the parent: with epochs, a wallet
-/// wins the same seconds on all branches, and gains nothing by minting on several.
+/// A scenario with eleven wallets. That of peer 0 has 30 % of all stakes, and `behaviour` is the
+/// behaviour of this peer; with `None`, it is honest. Half of the other peers crash twice. Draws
+/// depend on the parent: with epochs, a wallet wins the same seconds on all branches, and gains
+/// nothing by minting on several.
 fn scenario_text(slasher: bool, behaviour: Option<&str>) -> String {
     let turn = behaviour.map_or(String::new(), |behaviour| {
-        format!("[[actions]]\ndo = \"turn\"\nat = \"0 s\"\npeers = [0]\nbehaviour = \"{behaviour}\"\n")
+        format!(
+            "[[actions]]\ndo = \"turn\"\nat = \"0 s\"\npeers = [0]\nbehaviour = \"{behaviour}\"\n"
+        )
     });
     let power_failure = |at: u32| {
         format!(
-            "[[actions]]\ndo = \"crash\"\nat = \"{at} s\"\npeers = [\"1-5\"]\ntail = \"lost\"\n\
-             [[actions]]\ndo = \"start\"\nat = \"{} s\"\npeers = [\"1-5\"]\n",
+            "[[actions]]\ndo = \"crash\"\nat = \"{at} s\"\npeers = [\"1-5\"]\ntail = \
+             \"lost\"\n[[actions]]\ndo = \"start\"\nat = \"{} s\"\npeers = [\"1-5\"]\n",
             at + 17
         )
     };
     format!(
-        "name = \"game\"\npeers = 11\n\
-         [chain]\nblock-time = \"10 s\"\nmaturity = {MATURITY}\nlottery = \"parent\"\n\
-         engine = {{ kind = \"pos\", minters = 11, shares = [{SHARE}, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7], \
-         stake = \"10\", stake-depth = 5, unbonding = 60, slasher = {slasher} }}\n\
-         [topology]\nkind = \"random-regular\"\ndegree = 4\n\
-         [links]\ndelay = {{ kind = \"log-normal\", median = \"400 ms\", sigma = 0.5 }}\n\
-         [disk]\nsync = \"5 ms\"\n\
-         [stop]\nblocks = 60\ntime = \"1 h\"\n{turn}{}{}",
+        "name = \"game\"\npeers = 11\n[chain]\nblock-time = \"10 s\"\nmaturity = \
+         {MATURITY}\nlottery = \"parent\"\nengine = {{ kind = \"pos\", minters = 11, shares = \
+         [{SHARE}, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7], stake = \"10\", stake-depth = 5, unbonding = \
+         60, slasher = {slasher} }}\n[topology]\nkind = \"random-regular\"\ndegree = \
+         4\n[links]\ndelay = {{ kind = \"log-normal\", median = \"400 ms\", sigma = 0.5 \
+         }}\n[disk]\nsync = \"5 ms\"\n[stop]\nblocks = 60\ntime = \"1 h\"\n{turn}{}{}",
         power_failure(100),
         power_failure(250)
     )
@@ -72,14 +77,19 @@ struct RunObservations {
     lost: BTreeMap<PublicKey, u64>,
     /// The number of heights with more than one header, and of all heights.
     forked: (u64, u64),
-    /// Wallets that produced a block of the main chain after one of their earlier blocks had become stale.
+    /// Wallets that produced a block of the main chain after one of their earlier blocks had become
+    /// stale.
     minted_again: BTreeSet<PublicKey>,
 }
 
 fn key_of(header: &Header) -> Option<PublicKey> {
     match header.seal {
         Seal::Stake { key, .. } => Some(key),
-        Seal::Agreed { .. } | Seal::Declared { .. } | Seal::Genesis | Seal::Other { .. } | Seal::Work { .. } => None,
+        Seal::Agreed { .. }
+        | Seal::Declared { .. }
+        | Seal::Genesis
+        | Seal::Other { .. }
+        | Seal::Work { .. } => None,
     }
 }
 
@@ -88,8 +98,10 @@ fn observe(ended: &Ended) -> RunObservations {
     let net = ended.world.net();
     let tip = ended.world.experiment().observed().common_tip().id;
     let mut hosts = (1..net.len() as u32).filter_map(|peer| net.protocol(PeerId(peer)));
-    let replica =
-        hosts.find(|host| host.replica().tip() == tip).expect("an honest peer is on the common tip").replica();
+    let replica = hosts
+        .find(|host| host.replica().tip() == tip)
+        .expect("an honest peer is on the common tip")
+        .replica();
     let tree: &BlockTree = replica.tree();
     let mut observations = RunObservations::default();
     let mut heights: BTreeMap<u64, u64> = BTreeMap::new();
@@ -106,7 +118,8 @@ fn observe(ended: &Ended) -> RunObservations {
         }
         previous.push(header.clone());
     }
-    observations.forked = (heights.values().filter(|count| **count > 1).count() as u64, heights.len() as u64);
+    observations.forked =
+        (heights.values().filter(|count| **count > 1).count() as u64, heights.len() as u64);
     observations.chain.values_mut().for_each(|heights| heights.sort_unstable());
     for peer in 0..net.len() as u32 {
         let owner = signer(PeerId(peer));
@@ -140,11 +153,14 @@ impl Totals {
         self.runs += 1;
         self.blocks += observations.chain.values().map(|heights| heights.len() as u64).sum::<u64>();
         self.own_blocks += observations.chain.get(&first).map_or(0, |heights| heights.len() as u64);
-        self.headers += observations.headers.values().map(|headers| headers.len() as u64).sum::<u64>();
-        self.own_headers += observations.headers.get(&first).map_or(0, |headers| headers.len() as u64);
+        self.headers +=
+            observations.headers.values().map(|headers| headers.len() as u64).sum::<u64>();
+        self.own_headers +=
+            observations.headers.get(&first).map_or(0, |headers| headers.len() as u64);
         self.forked_heights += observations.forked.0;
         self.heights += observations.forked.1;
-        self.minted_again += observations.minted_again.iter().filter(|key| **key != first).count() as u64;
+        self.minted_again +=
+            observations.minted_again.iter().filter(|key| **key != first).count() as u64;
     }
 
     /// Peer 0's share of the rewards.
@@ -158,8 +174,9 @@ impl Totals {
 
     fn print(&self, name: &str) {
         println!(
-            "{name}: {} runs, peer 0's share of rewards {:.4} with {:.2} of the stakes, headers per block {:.2} \
-             (peer 0's {:.2}), forked heights {:.4}, honest wallets that minted again after a reorganisation {}",
+            "{name}: {} runs, peer 0's share of rewards {:.4} with {:.2} of the stakes, headers \
+             per block {:.2} (peer 0's {:.2}), forked heights {:.4}, honest wallets that minted \
+             again after a reorganisation {}",
             self.runs,
             self.share(),
             SHARE as f64 / 100.0,
@@ -186,7 +203,8 @@ fn a_multi_minter_loses_its_stake_before_its_second_reward_matures_and_honest_wa
             delays.push(lost_at.saturating_sub(*second));
             assert!(
                 lost_at < second + MATURITY,
-                "seed {seed}: stake lost at height {lost_at}, after the second of the rewards at {rewards:?} matured"
+                "seed {seed}: stake lost at height {lost_at}, after the second of the rewards at \
+                 {rewards:?} matured"
             );
         }
         // A slashed stake produces no more blocks.
@@ -199,16 +217,22 @@ fn a_multi_minter_loses_its_stake_before_its_second_reward_matures_and_honest_wa
     }
     loss_heights.sort_unstable();
     delays.sort_unstable();
-    let (median, latest) = (loss_heights[loss_heights.len() / 2], loss_heights[loss_heights.len() - 1]);
+    let (median, latest) =
+        (loss_heights[loss_heights.len() / 2], loss_heights[loss_heights.len() - 1]);
     println!("stake lost at height {median} (median), {latest} (latest)");
     let longest = delays.last().copied().unwrap_or_default();
     println!(
-        "in {} of {} runs, the wallet had a second reward, at most {longest} blocks before the loss",
+        "in {} of {} runs, the wallet had a second reward, at most {longest} blocks before the \
+         loss",
         delays.len(),
         loss_heights.len()
     );
     totals.print("slasher, multi-minter");
-    assert!(totals.minted_again >= totals.runs, "too few honest wallets minted again: {}", totals.minted_again);
+    assert!(
+        totals.minted_again >= totals.runs,
+        "too few honest wallets minted again: {}",
+        totals.minted_again
+    );
 }
 
 #[test]
@@ -225,8 +249,16 @@ fn honest_wallets_are_not_slashed_despite_false_evidence_and_crashes() {
             totals.add(&observations);
         }
         totals.print(behaviour.unwrap_or("slasher, all honest"));
-        assert!(totals.minted_again >= totals.runs / 4, "too few honest wallets minted again: {}", totals.minted_again);
-        assert_eq!(rejected > 0, behaviour.is_some(), "{rejected} accusations were rejected with {behaviour:?}");
+        assert!(
+            totals.minted_again >= totals.runs / 4,
+            "too few honest wallets minted again: {}",
+            totals.minted_again
+        );
+        assert_eq!(
+            rejected > 0,
+            behaviour.is_some(),
+            "{rejected} accusations were rejected with {behaviour:?}"
+        );
     }
 }
 
@@ -261,7 +293,13 @@ fn a_grinding_wallet_takes_over_a_chain_that_draws_from_the_parent_but_not_one_w
     let text = synod_scenario::bundled::text("grinding").expect("a bundled scenario");
     let share = |text: &str| {
         let ended = run(text, 1);
-        ended.outcome.stakes.iter().find(|stake| stake.peer == 0).expect("peer 0 has a stake").block_share
+        ended
+            .outcome
+            .stakes
+            .iter()
+            .find(|stake| stake.peer == 0)
+            .expect("peer 0 has a stake")
+            .block_share
     };
     let parent = share(text);
     assert!(parent > 0.8, "with a tenth of the stake, peer 0 made only {parent} of the blocks");
@@ -278,15 +316,17 @@ const SIGNIFICANCE: f64 = 0.001;
 #[test]
 fn wallets_produce_blocks_in_proportion_to_their_stakes() {
     let text = format!(
-        "name = \"shares\"\npeers = 8\n\
-         [chain]\nblock-time = \"30 s\"\nmaturity = {MATURITY}\nretarget = {{ rule = \"lwma\", window = 60 }}\n\
-         engine = {{ kind = \"pos\", minters = 8, shares = {STAKES:?}, stake = \"10\", slasher = true }}\n\
-         [topology]\nkind = \"random-regular\"\ndegree = 4\n\
-         [links]\ndelay = {{ kind = \"log-normal\", median = \"150 ms\", sigma = 0.4 }}\n\
-         [stop]\nblocks = {BLOCKS}\ntime = \"200 days\"\n"
+        "name = \"shares\"\npeers = 8\n[chain]\nblock-time = \"30 s\"\nmaturity = \
+         {MATURITY}\nretarget = {{ rule = \"lwma\", window = 60 }}\nengine = {{ kind = \"pos\", \
+         minters = 8, shares = {STAKES:?}, stake = \"10\", slasher = true }}\n[topology]\nkind = \
+         \"random-regular\"\ndegree = 4\n[links]\ndelay = {{ kind = \"log-normal\", median = \
+         \"150 ms\", sigma = 0.4 }}\n[stop]\nblocks = {BLOCKS}\ntime = \"200 days\"\n"
     );
     let outcome = run(&text, 0).outcome;
-    println!("| peer | share of stakes | blocks | share of blocks | blocks on all branches |\n|---|---|---|---|---|");
+    println!(
+        "| peer | share of stakes | blocks | share of blocks | blocks on all branches \
+         |\n|---|---|---|---|---|"
+    );
     let mut chi_square = 0.0;
     for wallet in &outcome.stakes {
         let expected = wallet.stake_share * outcome.chain.height as f64;
@@ -296,11 +336,18 @@ fn wallets_produce_blocks_in_proportion_to_their_stakes() {
             wallet.peer, wallet.stake_share, wallet.blocks, wallet.block_share, wallet.found
         );
     }
-    let distribution = ChiSquared::new((STAKES.len() - 1) as f64).expect("seven degrees of freedom");
+    let distribution =
+        ChiSquared::new((STAKES.len() - 1) as f64).expect("seven degrees of freedom");
     let p_value = 1.0 - distribution.cdf(chi_square);
-    println!("chi-square {chi_square:.3}, p {p_value:.4}, forked heights {:.4}", outcome.chain.fork_rate);
+    println!(
+        "chi-square {chi_square:.3}, p {p_value:.4}, forked heights {:.4}",
+        outcome.chain.fork_rate
+    );
     assert_eq!(outcome.stakes.len(), STAKES.len());
-    assert_eq!(outcome.stakes.iter().map(|wallet| wallet.blocks).sum::<u64>(), outcome.chain.height);
+    assert_eq!(
+        outcome.stakes.iter().map(|wallet| wallet.blocks).sum::<u64>(),
+        outcome.chain.height
+    );
     assert!(outcome.chain.height >= BLOCKS, "{outcome:#?}");
     assert!(p_value > SIGNIFICANCE, "chi-square {chi_square}: {outcome:#?}");
     assert!((0.002..0.05).contains(&outcome.chain.fork_rate), "{outcome:#?}");

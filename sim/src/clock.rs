@@ -1,4 +1,5 @@
-//! Clocks of peers. They can be wrong and run slow or fast. The simulator itself uses the true time.
+//! Clocks of peers. They can be wrong and run slow or fast. The simulator itself uses the true
+//! time.
 
 use synod_machine::Time;
 
@@ -9,8 +10,8 @@ pub(crate) struct Clock {
     since: Time,
     /// The time that the clock showed then.
     shown: Time,
-    /// How much faster than the true time the clock has run since then, in parts per million. It is negative if the
-    /// clock runs slow, but always above -1,000,000.
+    /// How much faster than the true time the clock has run since then, in parts per million. It is
+    /// negative if the clock runs slow, but always above -1,000,000.
     drift_ppm: i64,
 }
 
@@ -20,8 +21,9 @@ impl Clock {
     /// A clock that shows the true time.
     pub(crate) const TRUE: Self = Self { since: Time::ZERO, shown: Time::ZERO, drift_ppm: 0 };
 
-    /// This clock after an adjustment at the true time `now`. The adjustment sets the clock forward by `ahead_ns` (back
-    /// if `ahead_ns` is negative); from then on, the clock runs fast by `drift_ppm` (slow if `drift_ppm` is negative).
+    /// This clock after an adjustment at the true time `now`. The adjustment sets the clock forward
+    /// by `ahead_ns` (back if `ahead_ns` is negative); from then on, the clock runs fast by
+    /// `drift_ppm` (slow if `drift_ppm` is negative).
     #[must_use]
     pub(crate) fn adjusted(&self, now: Time, ahead_ns: i64, drift_ppm: i64) -> Self {
         assert!(

@@ -5,12 +5,13 @@ use std::io;
 use synod_machine::{PeerId, Protocol, Rng, Time};
 
 use crate::model::{
-    ChurnEvent, ChurnModel, ChurnProcess, CounterRng, Distribution, Graph, LatencyKind, LinkEnd, LinkModel,
-    QuantileTable,
+    ChurnEvent, ChurnModel, ChurnProcess, CounterRng, Distribution, Graph, LatencyKind, LinkEnd,
+    LinkModel, QuantileTable,
 };
 use crate::trace::{LossCause, TRACED_PEERS_MAX, chrome_trace, shiviz_log};
 use crate::{
-    Net, NetStats, PeerTraffic, RunStatus, TraceEvent, TraceEventKind, TraceFilter, TraceRecorder, UnsyncedWrites,
+    Net, NetStats, PeerTraffic, RunStatus, TraceEvent, TraceEventKind, TraceFilter, TraceRecorder,
+    UnsyncedWrites,
 };
 
 /// The old name of [`CounterRng`].
@@ -79,7 +80,11 @@ pub type What = TraceEventKind;
 
 /// The old name of [`chrome_trace`].
 #[deprecated(note = "renamed to `chrome_trace`")]
-pub fn chrome(recorder: &TraceRecorder, names: impl Fn(PeerId) -> String, to: impl io::Write) -> io::Result<()> {
+pub fn chrome(
+    recorder: &TraceRecorder,
+    names: impl Fn(PeerId) -> String,
+    to: impl io::Write,
+) -> io::Result<()> {
     chrome_trace(recorder, names, to)
 }
 

@@ -16,11 +16,13 @@ pub enum UnsyncedWrites {
 
 /// The disk of a simulated peer: an ordered map from keys to records.
 ///
-/// Records are stored as values, not as bytes, so that the disks of many peers share the contents of an `Arc`.
+/// Records are stored as values, not as bytes, so that the disks of many peers share the contents
+/// of an `Arc`.
 ///
-/// The disk of a blockchain peer is written often and rarely read before a restart. Writes are therefore appended to a
-/// log. The log is merged into a sorted list when it has grown as long as that
-/// list, so that each record is moved only a few times, as in a log-structured merge tree (O'Neil et al. 1996).
+/// The disk of a blockchain peer is written often and rarely read before a restart. Writes are
+/// therefore appended to a log. The log is merged into a sorted list when it has grown as long as
+/// that list, so that each record is moved only a few times, as in a log-structured merge tree
+/// (O'Neil et al. 1996).
 pub struct Disk<R> {
     /// Sorted by key, without deletions.
     sorted: Vec<Arc<Write<R>>>,
@@ -68,12 +70,16 @@ impl<R> Disk<R> {
         self.append(Arc::new(Write { key: *key, record: None }), true);
     }
 
-    /// The records that a restarting protocol receives: all but those in cold keyspaces, in key order.
+    /// The records that a restarting protocol receives: all but those in cold keyspaces, in key
+    /// order.
     pub(crate) fn hot(&self) -> Vec<(Key, R)>
     where
         R: Clone,
     {
-        self.records().filter(|(key, _)| !key.is_cold()).map(|(key, record)| (key, record.clone())).collect()
+        self.records()
+            .filter(|(key, _)| !key.is_cold())
+            .map(|(key, record)| (key, record.clone()))
+            .collect()
     }
 
     fn append(&mut self, write: Arc<Write<R>>, is_own: bool) {
@@ -88,8 +94,8 @@ impl<R> Disk<R> {
     fn merge(&mut self) {
         self.own_writes = 0;
         self.sorted.append(&mut self.log);
-        // The sort is stable, so the last record of each key is the latest one. `dedup_by` removes the later of two
-        // neighbours with the same key, so they are swapped first.
+        // The sort is stable, so the last record of each key is the latest one. `dedup_by` removes
+        // the later of two neighbours with the same key, so they are swapped first.
         self.sorted.sort_by_key(|write| write.key);
         self.sorted.dedup_by(|later, earlier| {
             let is_same = later.key == earlier.key;
@@ -102,23 +108,26 @@ impl<R> Disk<R> {
         self.sorted.shrink_to_fit();
     }
 
-    /// All records in key order. To read many, this is faster than [`get`](Self::get), which searches the log.
+    /// All records in key order. To read many, this is faster than [`get`](Self::get), which
+    /// searches the log.
     pub fn records(&self) -> impl Iterator<Item = (Key, &R)> {
         let writes = self.sorted.iter().chain(&self.log);
-        let all: BTreeMap<Key, Option<&R>> = writes.map(|write| (write.key, write.record.as_ref())).collect();
+        let all: BTreeMap<Key, Option<&R>> =
+            writes.map(|write| (write.key, write.record.as_ref())).collect();
         all.into_iter().filter_map(|(key, record)| Some((key, record?)))
     }
 }
 
-/// A log is merged only if it has this many writes of its own, which may keep old records alive, or [`LOG_LEN_MIN`] in all.
+/// A log is merged only if it has this many writes of its own, which may keep old records alive, or
+/// [`LOG_LEN_MIN`] in all.
 const OWN_WRITES_MIN: usize = 16;
 /// So many shared writes take 8 KiB.
 const LOG_LEN_MIN: usize = 1_024;
 
 /// The latest distinct writes of all peers.
 ///
-/// While a block spreads, all peers write the same few records. Their disks share one copy of each, so that a write takes
-/// 8 bytes. That saves three quarters of the memory of a large network.
+/// While a block spreads, all peers write the same few records. Their disks share one copy of each,
+/// so that a write takes 8 bytes. That saves three quarters of the memory of a large network.
 pub(crate) struct RecentWrites<R>(VecDeque<Arc<Write<R>>>);
 
 /// The length of [`RecentWrites`]: the writes of a few blocks.
@@ -130,7 +139,13 @@ impl<R> RecentWrites<R> {
     }
 
     /// Writes a record to a disk.
-    pub(crate) fn put(&mut self, disk: &mut Disk<R>, key: Key, record: R, is_same: impl Fn(&R, &R) -> bool) {
+    pub(crate) fn put(
+        &mut self,
+        disk: &mut Disk<R>,
+        key: Key,
+        record: R,
+        is_same: impl Fn(&R, &R) -> bool,
+    ) {
         let is_equal = |write: &&Arc<Write<R>>| {
             write.key == key && write.record.as_ref().is_some_and(|known| is_same(known, &record))
         };
@@ -165,7 +180,8 @@ impl<P: Protocol> Outbox<P> {
         self.steps.push_back((step, effects));
     }
 
-    /// Begins a sync that covers all waiting steps. Returns false if a sync is already running or no step waits.
+    /// Begins a sync that covers all waiting steps. Returns false if a sync is already running or
+    /// no step waits.
     pub(crate) fn begin_sync(&mut self) -> bool {
         if self.covered_steps > 0 || self.steps.is_empty() {
             return false;
@@ -186,8 +202,8 @@ impl<P: Protocol> Outbox<P> {
         std::mem::take(&mut self.steps)
     }
 
-    /// Ends the current sync. Removes and returns the steps that it covers. The later steps are also removed and
-    /// returned if none of them writes, because they do not need another sync.
+    /// Ends the current sync. Removes and returns the steps that it covers. The later steps are
+    /// also removed and returned if none of them writes, because they do not need another sync.
     pub(crate) fn finish_sync(&mut self) -> Vec<(u64, Vec<Effect<P>>)> {
         let mut count = std::mem::take(&mut self.covered_steps);
         if !self.steps.range(count..).flat_map(|(_, effects)| effects).any(is_write) {
@@ -226,8 +242,15 @@ mod tests {
             assert_eq!(disk.get(&key), model.get(&key), "round {round}");
             if round % 100 == 0 {
                 assert_eq!(disk.len(), model.len(), "round {round}");
-                assert!(model.iter().all(|(key, record)| disk.get(key) == Some(record)), "round {round}");
-                let hot: Vec<_> = model.iter().filter(|(key, _)| !key.is_cold()).map(|(key, n)| (*key, *n)).collect();
+                assert!(
+                    model.iter().all(|(key, record)| disk.get(key) == Some(record)),
+                    "round {round}"
+                );
+                let hot: Vec<_> = model
+                    .iter()
+                    .filter(|(key, _)| !key.is_cold())
+                    .map(|(key, n)| (*key, *n))
+                    .collect();
                 assert_eq!(disk.hot(), hot, "round {round}");
             }
         }
@@ -238,10 +261,15 @@ mod tests {
     fn disks_share_equal_writes_and_keep_different_ones() {
         let (key, other_key) = (Key::new(1, Bytes::ZERO), Key::new(2, Bytes::ZERO));
         let (mut recent, mut disks) = (RecentWrites::new(), [(); 4].map(|()| Disk::new()));
-        for (disk, (key, record)) in disks.iter_mut().zip([(key, 7), (key, 8), (other_key, 7), (key, 7)]) {
+        for (disk, (key, record)) in
+            disks.iter_mut().zip([(key, 7), (key, 8), (other_key, 7), (key, 7)])
+        {
             recent.put(disk, key, record, u32::eq);
         }
-        assert_eq!(disks.each_ref().map(|disk| disk.get(&key).copied()), [Some(7), Some(8), None, Some(7)]);
+        assert_eq!(
+            disks.each_ref().map(|disk| disk.get(&key).copied()),
+            [Some(7), Some(8), None, Some(7)]
+        );
         assert!(Arc::ptr_eq(&disks[0].log[0], &disks[3].log[0]));
     }
 

@@ -11,8 +11,8 @@ pub type NetOf<E> = Net<<E as Experiment>::Protocol, <E as Experiment>::Alarm>;
 
 /// The outside world of the simulated peers.
 ///
-/// It does what users and operators do for real peers: it configures and starts them, handles their events, gives them
-/// commands and injects faults.
+/// It does what users and operators do for real peers: it configures and starts them, handles their
+/// events, gives them commands and injects faults.
 pub trait Experiment: Sized {
     /// The protocol that every peer runs.
     type Protocol: Protocol;
@@ -30,16 +30,29 @@ pub trait Experiment: Sized {
     fn on_connected(&mut self, _net: &mut NetOf<Self>, _peer: PeerId, _other: PeerId) {}
 
     /// Called for each event that a peer emits for its host.
-    fn on_event(&mut self, net: &mut NetOf<Self>, peer: PeerId, event: <Self::Protocol as Protocol>::Event);
+    fn on_event(
+        &mut self,
+        net: &mut NetOf<Self>,
+        peer: PeerId,
+        event: <Self::Protocol as Protocol>::Event,
+    );
 
     /// Called when `peer` rejects something that `sender` sent.
-    fn on_reject(&mut self, _net: &mut NetOf<Self>, _peer: PeerId, _sender: PeerId, _reason: Reject) {}
+    fn on_reject(
+        &mut self,
+        _net: &mut NetOf<Self>,
+        _peer: PeerId,
+        _sender: PeerId,
+        _reason: Reject,
+    ) {
+    }
 
     /// Called after each start of a peer, before its connections open.
     fn on_start(&mut self, _net: &mut NetOf<Self>, _peer: PeerId) {}
 
-    /// Whether a protocol cannot tell two records apart, not even by their caches. Peers that write such records under
-    /// the same key at about the same time share one copy. By default, none are shared.
+    /// Whether a protocol cannot tell two records apart, not even by their caches. Peers that write
+    /// such records under the same key at about the same time share one copy. By default, none are
+    /// shared.
     fn is_same_record(
         _one: &<Self::Protocol as Protocol>::Record,
         _other: &<Self::Protocol as Protocol>::Record,
@@ -47,7 +60,8 @@ pub trait Experiment: Sized {
         false
     }
 
-    /// The work that an input causes a peer in this state. The simulator adds that of messages and records.
+    /// The work that an input causes a peer in this state. The simulator adds that of messages and
+    /// records.
     fn input_work(_protocol: &Self::Protocol, _input: &Input<Self::Protocol>) -> Work {
         Work::default()
     }

@@ -1,8 +1,9 @@
 //! Models of a network: topology, latency, bandwidth, losses, places and churn.
 //!
-//! Each model has two forms. The first is the description in a scenario file, which can be read, checked and written.
-//! It is compiled to the second form, which answers a query in a few nanoseconds; the answer depends only on the model
-//! and the arguments. Models do not read files: the caller passes a function that does.
+//! Each model has two forms. The first is the description in a scenario file, which can be read,
+//! checked and written. It is compiled to the second form, which answers a query in a few
+//! nanoseconds; the answer depends only on the model and the arguments. Models do not read files:
+//! the caller passes a function that does.
 
 mod churn;
 mod distribution;

@@ -37,8 +37,8 @@ pub struct Setup {
     pub links: LinkModel,
     /// The duration of a disk sync. If it is zero, every write is durable at once.
     pub disk_sync: Duration,
-    /// Whether to encode and decode each message and each record. This is slower, but reveals values that change when
-    /// they are encoded and decoded.
+    /// Whether to encode and decode each message and each record. This is slower, but reveals
+    /// values that change when they are encoded and decoded.
     pub codec: bool,
 }
 
@@ -64,7 +64,8 @@ pub(crate) enum Action<P: Protocol, A> {
     WorkDone(u32),
 }
 
-/// What is due at a queue [`Entry`]. The numbers are indices into [`Net::actions`] and [`Net::envelopes`].
+/// What is due at a queue [`Entry`]. The numbers are indices into [`Net::actions`] and
+/// [`Net::envelopes`].
 pub(crate) enum EntryKind {
     Action(u32),
     /// The last byte of a message reaches the receiver's downlink.
@@ -105,7 +106,8 @@ pub struct Net<P: Protocol, A> {
     pub(crate) envelopes: Envelopes<P::Message>,
     pub(crate) actions: Slab<Action<P, A>>,
     pub(crate) link_model: LinkModel,
-    /// The region of each peer. It is not part of the peer's state, because senders read the regions of receivers.
+    /// The region of each peer. It is not part of the peer's state, because senders read the
+    /// regions of receivers.
     pub(crate) regions: Vec<u8>,
     /// The line of each peer. Empty if no line has a limit.
     pub(crate) lines: Vec<Line>,
@@ -114,7 +116,8 @@ pub struct Net<P: Protocol, A> {
     pub(crate) seed: u64,
     pub(crate) cuts: Vec<Cut>,
     pub(crate) next_cut: u32,
-    /// Whether any peer or link has ever had a fault. As long as none has, the checks for faults are skipped.
+    /// Whether any peer or link has ever had a fault. As long as none has, the checks for faults
+    /// are skipped.
     pub(crate) has_faults: bool,
     pub(crate) disk_sync: Duration,
     /// The peers that have never started, each with the commands that wait for that.
@@ -138,7 +141,8 @@ impl<P: Protocol, A> Net<P, A> {
         let regions = links.assign_regions(graph.peer_count(), &mut Rng::new(seed, 0, "regions"));
         let lines = links.lines(&regions);
         let has_processors = links.places().iter().any(|place| place.processor.is_some());
-        let processors = has_processors.then(|| Box::new(Processors::new(regions.len(), links.places())));
+        let processors =
+            has_processors.then(|| Box::new(Processors::new(regions.len(), links.places())));
         let mut net = Self {
             now: Time::ZERO,
             queue: Queue::new(),
@@ -227,8 +231,8 @@ impl<P: Protocol, A> Net<P, A> {
         &self.stats
     }
 
-    /// A hash of all events so far. Two runs with equal digests had the same events at the same times in the same
-    /// order.
+    /// A hash of all events so far. Two runs with equal digests had the same events at the same
+    /// times in the same order.
     pub const fn digest(&self) -> u64 {
         self.digest.value()
     }
@@ -268,15 +272,15 @@ impl<P: Protocol, A> Net<P, A> {
         self.schedule(at, 0, Action::Alarm(alarm));
     }
 
-    /// Passes a command to a peer at `at`. If the peer has not started for the first time by then, the command waits
-    /// for that. It is dropped, and counted in [`NetStats::commands_dropped`], if the peer has crashed by then or since
-    /// this call.
+    /// Passes a command to a peer at `at`. If the peer has not started for the first time by then,
+    /// the command waits for that. It is dropped, and counted in [`NetStats::commands_dropped`], if
+    /// the peer has crashed by then or since this call.
     pub fn command(&mut self, at: Time, peer: PeerId, command: P::Command) {
         self.schedule(at, peer.0, Action::Command { peer: peer.0, command });
     }
 
-    /// Sends a message over the link between two peers, as if the protocol of `from` had sent it. Has no effect if `from`
-    /// is down.
+    /// Sends a message over the link between two peers, as if the protocol of `from` had sent it.
+    /// Has no effect if `from` is down.
     pub fn send(&mut self, from: PeerId, to: PeerId, message: P::Message) {
         if self.is_up(from) {
             self.transmit(from.0, &[to], message);
@@ -290,8 +294,8 @@ impl<P: Protocol, A> Net<P, A> {
 
     /// Crashes a peer now, even between two effects of one step. Has no effect if the peer is down.
     ///
-    /// Its neighbours learn that their connections closed. `unsynced` says whether writes that the disk has not synced
-    /// survive.
+    /// Its neighbours learn that their connections closed. `unsynced` says whether writes that the
+    /// disk has not synced survive.
     pub fn crash(&mut self, peer: PeerId, unsynced: UnsyncedWrites) {
         let state = &mut self.peer_states[peer.0 as usize];
         if state.host.take().is_none() {
@@ -310,7 +314,10 @@ impl<P: Protocol, A> Net<P, A> {
             steps = faults.outbox.take();
         }
         if unsynced == UnsyncedWrites::Kept {
-            steps.into_iter().flat_map(|(_, effects)| effects).for_each(|effect| state.write(effect));
+            steps
+                .into_iter()
+                .flat_map(|(_, effects)| effects)
+                .for_each(|effect| state.write(effect));
         }
         if let Some(processors) = &mut self.processors {
             processors.forget(peer.0);
@@ -330,7 +337,10 @@ impl<P: Protocol, A> Net<P, A> {
     ///
     /// If the peer is up.
     pub fn wipe(&mut self, peer: PeerId) {
-        assert!(!self.is_up(peer), "the disk of {peer:?} must only be erased while the peer is down");
+        assert!(
+            !self.is_up(peer),
+            "the disk of {peer:?} must only be erased while the peer is down"
+        );
         self.peer_states[peer.0 as usize].disk = Disk::new();
     }
 
@@ -340,12 +350,16 @@ impl<P: Protocol, A> Net<P, A> {
     ///
     /// If the peer is up.
     pub fn put(&mut self, peer: PeerId, key: Key, record: P::Record) {
-        assert!(!self.is_up(peer), "a record must only be put on the disk of {peer:?} while the peer is down");
+        assert!(
+            !self.is_up(peer),
+            "a record must only be put on the disk of {peer:?} while the peer is down"
+        );
         self.peer_states[peer.0 as usize].disk.put(key, record);
     }
 
-    /// Puts the peers that `from` serves one after the other into random order (Fisher and Yates). In the order of their
-    /// numbers, all senders would serve the same peers first. `count` must differ between the calls for a sender.
+    /// Puts the peers that `from` serves one after the other into random order (Fisher and Yates).
+    /// In the order of their numbers, all senders would serve the same peers first. `count` must
+    /// differ between the calls for a sender.
     pub(crate) fn shuffle<T>(&self, from: u32, count: u64, peers: &mut [T]) {
         let rng = CounterRng::new(self.seed, ORDER_STREAM).fork(u64::from(from)).fork(count);
         for last in 1..peers.len() {
@@ -378,7 +392,8 @@ impl<P: Protocol, A> Net<P, A> {
         Some(entry)
     }
 
-    /// Schedules a check of the peer's timers at its next deadline, unless an earlier check is scheduled.
+    /// Schedules a check of the peer's timers at its next deadline, unless an earlier check is
+    /// scheduled.
     pub(crate) fn schedule_timer_check(&mut self, peer: u32) {
         let state = &mut self.peer_states[peer as usize];
         let Some(deadline) = state.host.as_ref().and_then(Host::next_deadline) else { return };

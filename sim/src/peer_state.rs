@@ -24,8 +24,9 @@ pub(crate) struct Link {
     pub(crate) is_removed: bool,
     /// One-way latency without jitter, in nanoseconds.
     pub(crate) latency: u64,
-    /// The arrival time of the last message sent over the current connection. A connection keeps the order of its
-    /// messages, so later ones arrive no earlier. Messages that the link model reorders ignore this time.
+    /// The arrival time of the last message sent over the current connection. A connection keeps
+    /// the order of its messages, so later ones arrive no earlier. Messages that the link model
+    /// reorders ignore this time.
     pub(crate) last_arrival: Time,
     /// Messages with a lower sequence number were sent over an earlier connection.
     pub(crate) first_sequence: u64,
@@ -60,10 +61,12 @@ pub struct PeerTraffic {
     pub received: MessageCount,
 }
 
-/// The state of a peer. The fields that every message needs come first, in as few cache lines as possible.
+/// The state of a peer. The fields that every message needs come first, in as few cache lines as
+/// possible.
 #[repr(C, align(64))]
 pub(crate) struct PeerState<P: Protocol> {
-    /// The time of the next scheduled timer check. It must be the first field, because [`Self::prefetch`] starts there.
+    /// The time of the next scheduled timer check. It must be the first field, because
+    /// [`Self::prefetch`] starts there.
     pub(crate) timer_check_at: Time,
     /// Entries with a lower sequence number were scheduled before the last start and are stale.
     pub(crate) first_sequence: u64,
@@ -96,7 +99,8 @@ pub(crate) struct FaultState<P: Protocol> {
     /// Inputs that arrived during the pause.
     pub(crate) delayed_inputs: VecDeque<DelayedInput<P>>,
     pub(crate) outbox: Outbox<P>,
-    /// Effects whose disk sync completed during the pause, each with its step's number in the trace.
+    /// Effects whose disk sync completed during the pause, each with its step's number in the
+    /// trace.
     pub(crate) synced_effects: Vec<(u64, Effect<P>)>,
 }
 
@@ -131,12 +135,14 @@ impl<P: Protocol> PeerState<P> {
     pub(crate) fn prefetch(&self, lines: usize) {
         let first = std::slice::from_ref(&self.timer_check_at);
         for line in 0..Self::LINES.min(lines) {
-            // The index is beyond the slice, but within this value. Prefetching does not read memory.
+            // The index is beyond the slice, but within this value. Prefetching does not read
+            // memory.
             prefetch_index(first, line * CACHE_LINE / size_of::<Time>());
         }
     }
 
-    /// Prefetches all links at once, so that later searches do not have to wait for one link after the other.
+    /// Prefetches all links at once, so that later searches do not have to wait for one link after
+    /// the other.
     pub(crate) fn prefetch_links(&self) {
         for index in 0..self.links.len() {
             prefetch_index(&self.links, index);

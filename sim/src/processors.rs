@@ -1,8 +1,10 @@
-//! Processors in virtual time: the work of a step, the queue of each peer, and the cores that peers wait for.
+//! Processors in virtual time: the work of a step, the queue of each peer, and the cores that peers
+//! wait for.
 //!
-//! A peer that has a core handles one input. The effects of that step are released when its time has passed, and the
-//! core goes to the peer that has waited longest. Queues have no bound, so an overloaded peer falls behind and drops
-//! nothing. With a disk that syncs, a peer's commits wait for cores too, beside its steps, as a node's disk thread does.
+//! A peer that has a core handles one input. The effects of that step are released when its time
+//! has passed, and the core goes to the peer that has waited longest. Queues have no bound, so an
+//! overloaded peer falls behind and drops nothing. With a disk that syncs, a peer's commits wait
+//! for cores too, beside its steps, as a node's disk thread does.
 
 use std::collections::VecDeque;
 use std::ops::AddAssign;
@@ -85,7 +87,8 @@ pub(crate) struct Processors<P: Protocol> {
 /// A peer's view of its processor.
 pub(crate) struct Worker<P: Protocol> {
     processor: Processor,
-    /// An index into [`Processors::machines`]. `None` if the peer's work is counted, but takes no time.
+    /// An index into [`Processors::machines`]. `None` if the peer's work is counted, but takes no
+    /// time.
     machine: Option<usize>,
     pub(crate) inbox: VecDeque<DelayedInput<P>>,
     pub(crate) is_timer_due: bool,
@@ -123,11 +126,14 @@ impl<P: Protocol> Processors<P> {
             was_idle: true,
             effects: Vec::new(),
         };
-        let (mut workers, mut machines): (Vec<_>, _) = ((0..peers).map(worker).collect(), Vec::new());
-        for (place, processor) in places.iter().filter_map(|place| Some((place, place.processor?))) {
+        let (mut workers, mut machines): (Vec<_>, _) =
+            ((0..peers).map(worker).collect(), Vec::new());
+        for (place, processor) in places.iter().filter_map(|place| Some((place, place.processor?)))
+        {
             for (index, &peer) in place.peers.iter().enumerate() {
                 if index == 0 || !processor.shared {
-                    machines.push(Machine { idle_cores: processor.cores, waiting: VecDeque::new() });
+                    machines
+                        .push(Machine { idle_cores: processor.cores, waiting: VecDeque::new() });
                 }
                 let worker = &mut workers[peer as usize];
                 (worker.processor, worker.machine) = (processor, Some(machines.len() - 1));
@@ -155,7 +161,8 @@ impl<P: Protocol> Processors<P> {
         true
     }
 
-    /// Takes the core from a job that is done. Returns the job that gets it, which may be the same peer's next step.
+    /// Takes the core from a job that is done. Returns the job that gets it, which may be the same
+    /// peer's next step.
     pub(crate) fn release(&mut self, job: Job) -> Option<Job> {
         let (worker, machine) = self.parts_of(job);
         if matches!(job, Job::Step(_)) {
@@ -168,7 +175,10 @@ impl<P: Protocol> Processors<P> {
         next
     }
 
-    fn parts_of(&mut self, (Job::Commit(peer) | Job::Step(peer)): Job) -> (&mut Worker<P>, &mut Machine) {
+    fn parts_of(
+        &mut self,
+        (Job::Commit(peer) | Job::Step(peer)): Job,
+    ) -> (&mut Worker<P>, &mut Machine) {
         let worker = &mut self.workers[peer as usize];
         let machine = &mut self.machines[worker.machine.expect("the peer's steps take time")];
         (worker, machine)
@@ -206,8 +216,8 @@ impl<P: Protocol> Processors<P> {
 }
 
 impl<P: Protocol, A> Net<P, A> {
-    /// From now on, also counts the work of peers without a processor. It is valued at the default times, and delays
-    /// nothing.
+    /// From now on, also counts the work of peers without a processor. It is valued at the default
+    /// times, and delays nothing.
     pub fn count_work(&mut self) {
         let peers = self.len();
         self.processors.get_or_insert_with(|| Box::new(Processors::new(peers, &[])));

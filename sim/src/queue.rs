@@ -1,11 +1,13 @@
-//! The event queue of the simulator: a calendar queue (Brown 1988), ordered by time and sequence number.
+//! The event queue of the simulator: a calendar queue (Brown 1988), ordered by time and sequence
+//! number.
 //!
-//! Insertion and removal take a few nanoseconds, whatever the number of entries. A heap would cost a cache miss for
-//! each of its levels.
+//! Insertion and removal take a few nanoseconds, whatever the number of entries. A heap would cost
+//! a cache miss for each of its levels.
 //!
-//! Time is divided into *days*, and 4,096 days make a *year*. Each day of the current year has a bucket, and each later
-//! year has one bucket for all its entries. The bucket of a day is sorted when the day begins, or earlier if
-//! [`Queue::ahead`] needs its entries. The length of a day is adjusted to the number of entries per day.
+//! Time is divided into *days*, and 4,096 days make a *year*. Each day of the current year has a
+//! bucket, and each later year has one bucket for all its entries. The bucket of a day is sorted
+//! when the day begins, or earlier if [`Queue::ahead`] needs its entries. The length of a day is
+//! adjusted to the number of entries per day.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap, VecDeque};
@@ -25,7 +27,8 @@ pub(crate) struct Entry {
 
 impl Entry {
     /// Stands for the absence of an entry. No peer has its number.
-    pub(crate) const NONE: Self = Self { at: Time::ZERO, sequence: 0, peer: u32::MAX, kind: u32::MAX };
+    pub(crate) const NONE: Self =
+        Self { at: Time::ZERO, sequence: 0, peer: u32::MAX, kind: u32::MAX };
 }
 
 /// The event queue.
@@ -40,8 +43,8 @@ pub(crate) struct Queue {
     days_begun: u64,
     /// The buckets of the current year.
     days: Vec<Vec<Entry>>,
-    /// The next days with entries. Each was sorted when it was added here; entries scheduled since then follow
-    /// unsorted.
+    /// The next days with entries. Each was sorted when it was added here; entries scheduled since
+    /// then follow unsorted.
     upcoming: VecDeque<u64>,
     /// Empty buckets, for reuse. The last one used is likely to be in the cache.
     spare: Vec<Vec<Entry>>,
@@ -53,7 +56,8 @@ pub(crate) struct Queue {
     day_shift: u32,
     len: usize,
     next_sequence: u64,
-    /// The number of entries and of days with entries since [`Self::adjust_day_length`] was last called.
+    /// The number of entries and of days with entries since [`Self::adjust_day_length`] was last
+    /// called.
     load: (u64, u64),
 }
 
@@ -62,11 +66,12 @@ pub(crate) const LOOKAHEAD_MAX: usize = 16;
 const DAYS_PER_YEAR: u64 = 4_096;
 /// The initial length of a day: 2^17 ns, about an eighth of a millisecond.
 const DAY_SHIFT_FIRST: u32 = 17;
-/// A day lasts from a microsecond to a millisecond. With longer days, idle periods would be skipped faster. But when a
-/// burst of entries ends an idle period, all of them would be due on the current day, and would go into the slow heap
-/// ([`Queue::late`]).
+/// A day lasts from a microsecond to a millisecond. With longer days, idle periods would be skipped
+/// faster. But when a burst of entries ends an idle period, all of them would be due on the current
+/// day, and would go into the slow heap ([`Queue::late`]).
 const DAY_SHIFTS: std::ops::RangeInclusive<u32> = 10..=20;
-/// While the average number of entries per busy day is in this range, the length of a day stays the same.
+/// While the average number of entries per busy day is in this range, the length of a day stays the
+/// same.
 const ENTRIES_PER_DAY: std::ops::RangeInclusive<u64> = 4..=64;
 
 impl Queue {
@@ -93,7 +98,8 @@ impl Queue {
         self.len
     }
 
-    /// The sequence number of the entry that is scheduled next. All entries scheduled so far have a lower one.
+    /// The sequence number of the entry that is scheduled next. All entries scheduled so far have a
+    /// lower one.
     pub(crate) const fn next_sequence(&self) -> u64 {
         self.next_sequence
     }
@@ -112,8 +118,8 @@ impl Queue {
         self.insert(at, sequence, peer, kind);
     }
 
-    /// Schedules an entry that was just taken again, for another time and with another kind. It keeps its sequence
-    /// number.
+    /// Schedules an entry that was just taken again, for another time and with another kind. It
+    /// keeps its sequence number.
     pub(crate) fn push_again(&mut self, at: Time, entry: Entry, kind: u32) {
         self.len += 1;
         self.insert(at, entry.sequence, entry.peer, kind);
@@ -136,13 +142,18 @@ impl Queue {
             return None;
         }
         self.len -= 1;
-        if self.today.last() == Some(next) { self.today.pop() } else { self.late.pop().map(|Reverse(late)| late) }
+        if self.today.last() == Some(next) {
+            self.today.pop()
+        } else {
+            self.late.pop().map(|Reverse(late)| late)
+        }
     }
 
-    /// The entry that follows the next `count` entries. `count` must be less than [`LOOKAHEAD_MAX`].
+    /// The entry that follows the next `count` entries. `count` must be less than
+    /// [`LOOKAHEAD_MAX`].
     ///
-    /// The answer is a guess: entries that were scheduled at short notice may be missing or out of order. It is `None`
-    /// if the current year has too few entries.
+    /// The answer is a guess: entries that were scheduled at short notice may be missing or out of
+    /// order. It is `None` if the current year has too few entries.
     #[inline]
     pub(crate) fn ahead(&self, count: usize) -> Option<&Entry> {
         let mut day = &self.today;
@@ -154,8 +165,9 @@ impl Queue {
         Some(&day[day.len() - remaining])
     }
 
-    /// Puts an entry into its bucket. The fields are passed separately, so that the entry is built in its final place:
-    /// a copy of freshly written fields would make the processor wait (see `World` in world.rs).
+    /// Puts an entry into its bucket. The fields are passed separately, so that the entry is built
+    /// in its final place: a copy of freshly written fields would make the processor wait (see
+    /// `World` in world.rs).
     #[inline]
     fn insert(&mut self, at: Time, sequence: u64, peer: u32, kind: u32) {
         let entry = Entry { at, sequence, peer, kind };
@@ -175,12 +187,16 @@ impl Queue {
         }
     }
 
-    /// Makes the next busy day of this year the current day or, if there is none, the next busy year the current year.
-    /// Returns false if that day or year begins after `end`, or if there are no entries.
+    /// Makes the next busy day of this year the current day or, if there is none, the next busy
+    /// year the current year. Returns false if that day or year begins after `end`, or if there are
+    /// no entries.
     fn advance(&mut self, end: Time) -> bool {
         let end_day = end.0 >> self.day_shift;
         let Some(day) = self.next_busy_day(self.days_begun) else {
-            let is_due = self.years.first_key_value().is_some_and(|(&year, _)| year <= end_day / DAYS_PER_YEAR);
+            let is_due = self
+                .years
+                .first_key_value()
+                .is_some_and(|(&year, _)| year <= end_day / DAYS_PER_YEAR);
             if is_due {
                 self.begin_next_year();
             }
@@ -238,8 +254,8 @@ impl Queue {
         Some(word as u64 * 64 + u64::from(bits.trailing_zeros()))
     }
 
-    /// Halves the length of a day if days have too many entries, and doubles it if they have too few. The current year
-    /// must be over, because its buckets would no longer fit.
+    /// Halves the length of a day if days have too many entries, and doubles it if they have too
+    /// few. The current year must be over, because its buckets would no longer fit.
     fn adjust_day_length(&mut self) {
         let (entries, days) = std::mem::take(&mut self.load);
         let Some(average) = entries.checked_div(days) else { return };
@@ -276,8 +292,8 @@ mod tests {
 
     use super::*;
 
-    /// A random delay from zero to more than an hour. Its distribution changes every 20,000 rounds, so that the length
-    /// of a day is both halved and doubled.
+    /// A random delay from zero to more than an hour. Its distribution changes every 20,000 rounds,
+    /// so that the length of a day is both halved and doubled.
     fn delay(rng: &mut Rng, round: u64) -> u64 {
         let bits = match round / 20_000 % 3 {
             0 => 12,
@@ -303,7 +319,8 @@ mod tests {
             let end = now + delay(&mut rng, round);
             for _ in 0..rng.below(8) {
                 let expected = model.first().copied().filter(|&(at, ..)| at <= end);
-                let got = queue.pop(Time(end)).map(|entry| (entry.at.0, entry.sequence, entry.peer));
+                let got =
+                    queue.pop(Time(end)).map(|entry| (entry.at.0, entry.sequence, entry.peer));
                 assert_eq!(got, expected, "round {round}");
                 let Some((at, ..)) = got else {
                     now = now.max(end);
@@ -311,9 +328,14 @@ mod tests {
                 };
                 model.pop_first();
                 now = at;
-                // The lookahead may miss late entries, but it returns only entries that are still queued.
+                // The lookahead may miss late entries, but it returns only entries that are still
+                // queued.
                 let ahead = queue.ahead(rng.below(LOOKAHEAD_MAX as u64) as usize);
-                assert!(ahead.is_none_or(|entry| model.contains(&(entry.at.0, entry.sequence, entry.peer))));
+                assert!(ahead.is_none_or(|entry| model.contains(&(
+                    entry.at.0,
+                    entry.sequence,
+                    entry.peer
+                ))));
             }
             assert_eq!(queue.len(), model.len());
         }
@@ -343,10 +365,12 @@ mod tests {
                 now = taken.at.0;
                 model.pop_first();
                 let day = |at: u64| at >> queue.day_shift;
-                let this_year = model.iter().filter(|(at, _)| day(*at) / DAYS_PER_YEAR == queue.year);
+                let this_year =
+                    model.iter().filter(|(at, _)| day(*at) / DAYS_PER_YEAR == queue.year);
                 let expected: Vec<(u64, u64)> = this_year.take(LOOKAHEAD_MAX).copied().collect();
                 let ahead = (0..LOOKAHEAD_MAX).map_while(|count| queue.ahead(count));
-                let ahead: Vec<(u64, u64)> = ahead.map(|entry| (entry.at.0, entry.sequence)).collect();
+                let ahead: Vec<(u64, u64)> =
+                    ahead.map(|entry| (entry.at.0, entry.sequence)).collect();
                 assert_eq!(ahead, expected, "round {round}");
                 complete += u32::from(expected.len() == LOOKAHEAD_MAX);
                 let days: BTreeSet<u64> = expected.iter().map(|(at, _)| day(*at)).collect();

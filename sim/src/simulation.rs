@@ -1,4 +1,5 @@
-//! [`Simulation`]: the short way to run a protocol. For faults and everything else, [`World`] takes an [`Experiment`].
+//! [`Simulation`]: the short way to run a protocol. For faults and everything else, [`World`] takes
+//! an [`Experiment`].
 
 use std::convert::Infallible;
 use std::io;
@@ -30,7 +31,10 @@ pub struct Network {
 
 impl Default for Network {
     fn default() -> Self {
-        let links = Links { delay: Some(Distribution::constant(Span::from_millis(50))), ..Links::default() };
+        let links = Links {
+            delay: Some(Distribution::constant(Span::from_millis(50))),
+            ..Links::default()
+        };
         Self { peers: 100, topology: Topology::RandomRegular { degree: 4 }, links, seed: 1 }
     }
 }
@@ -41,17 +45,24 @@ struct Listener<P: Protocol> {
 }
 
 impl<P: Protocol> Simulation<P> {
-    /// Starts all peers at time 0, each with its `params`, and runs until they know their neighbours. That takes the
-    /// latency of the slowest link.
-    pub fn start(network: Network, params: impl FnMut(PeerId) -> P::Params + 'static) -> Result<Self, ModelError> {
+    /// Starts all peers at time 0, each with its `params`, and runs until they know their
+    /// neighbours. That takes the latency of the slowest link.
+    pub fn start(
+        network: Network,
+        params: impl FnMut(PeerId) -> P::Params + 'static,
+    ) -> Result<Self, ModelError> {
         let Network { peers, topology, links, seed } = network;
         let read = |path: &str| -> io::Result<String> { std::fs::read_to_string(path) };
-        let (graph, links) =
-            (topology.build(peers, &mut Rng::new(seed, 0, "topology"), read)?, links.compile(seed, read)?);
+        let (graph, links) = (
+            topology.build(peers, &mut Rng::new(seed, 0, "topology"), read)?,
+            links.compile(seed, read)?,
+        );
         let setup = Setup { seed, graph, links, disk_sync: Duration::ZERO, codec: false };
-        let mut world = World::new(setup, Listener { params: Box::new(params), events: Vec::new() });
+        let mut world =
+            World::new(setup, Listener { params: Box::new(params), events: Vec::new() });
         world.net().peers().for_each(|peer| world.net_mut().start(Time::ZERO, peer));
-        let latencies = world.net().peer_states.iter().flat_map(|state| &state.links).map(|link| link.latency);
+        let latencies =
+            world.net().peer_states.iter().flat_map(|state| &state.links).map(|link| link.latency);
         let now = Time(latencies.max().unwrap_or_default());
         world.run(now, u64::MAX);
         Ok(Self { world, now })
@@ -62,7 +73,8 @@ impl<P: Protocol> Simulation<P> {
         self.world.net_mut().command(self.now, peer, command);
     }
 
-    /// Lets this much virtual time pass. Returns the events that peers have emitted since the last call, in order.
+    /// Lets this much virtual time pass. Returns the events that peers have emitted since the last
+    /// call, in order.
     pub fn run_for(&mut self, span: Duration) -> Vec<(Time, PeerId, P::Event)> {
         self.now = self.now + span;
         self.world.run(self.now, u64::MAX);
@@ -97,10 +109,17 @@ mod tests {
 
     #[test]
     fn the_first_command_finds_all_peers_connected() {
-        let mut simulation = Simulation::<TestProtocol>::start(Network::default(), |_| ()).expect("a valid network");
+        let mut simulation =
+            Simulation::<TestProtocol>::start(Network::default(), |_| ()).expect("a valid network");
         simulation.command(PeerId(0), vec![Request::Emit(7)]);
         let events = simulation.run_for(Duration::from_secs(1));
-        assert_eq!(events.iter().filter(|(.., report)| matches!(report, Report::Up(_))).count(), 400);
-        assert_eq!(events.last(), Some(&(Time::ZERO + Duration::from_millis(50), PeerId(0), Report::Emitted(7))));
+        assert_eq!(
+            events.iter().filter(|(.., report)| matches!(report, Report::Up(_))).count(),
+            400
+        );
+        assert_eq!(
+            events.last(),
+            Some(&(Time::ZERO + Duration::from_millis(50), PeerId(0), Report::Emitted(7)))
+        );
     }
 }

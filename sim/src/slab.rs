@@ -21,7 +21,8 @@ impl<T> Slab<T> {
             return index;
         }
         self.slots.push(Some(value));
-        let index = u32::try_from(self.slots.len() - 1).ok().filter(|index| *index <= EntryKind::INDEX_MAX);
+        let index =
+            u32::try_from(self.slots.len() - 1).ok().filter(|index| *index <= EntryKind::INDEX_MAX);
         index.expect("at most 2^30 actions can be scheduled")
     }
 

@@ -1,5 +1,5 @@
-//! Shared by the tests of the event loop and of traces: a protocol that requests the effects listed in its commands and
-//! reports every input, and an experiment that logs the reports.
+//! Shared by the tests of the event loop and of traces: a protocol that requests the effects listed
+//! in its commands and reports every input, and an experiment that logs the reports.
 
 use std::cell::RefCell;
 use std::time::Duration;
@@ -10,7 +10,8 @@ use synod_machine::{Bytes, Input, Key, Out, PeerId, PrefetchHint, Protocol, Rng,
 use crate::model::{Graph, Links, Topology};
 use crate::{Experiment, NetOf, Setup, UnsyncedWrites, World};
 
-/// A message that pretends to have `size` bytes. It is sent back and forth until it has made all its hops.
+/// A message that pretends to have `size` bytes. It is sent back and forth until it has made all
+/// its hops.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Message {
     pub(crate) number: u32,
@@ -122,9 +123,13 @@ impl TestProtocol {
 
     fn on_request(now: Time, request: Request, out: &mut Out<Self>) {
         match request {
-            Request::Broadcast(to, message) => out.broadcast(to.into_iter().map(PeerId).collect(), message),
+            Request::Broadcast(to, message) => {
+                out.broadcast(to.into_iter().map(PeerId).collect(), message)
+            }
             Request::Emit(number) => out.emit(Report::Emitted(number)),
-            Request::Persist(name, value) => out.persist(Key::new(1, Bytes([name; 32])), Value(value)),
+            Request::Persist(name, value) => {
+                out.persist(Key::new(1, Bytes([name; 32])), Value(value))
+            }
             Request::Send(to, message) => out.send(PeerId(to), message),
             Request::Set(timer, delay) => out.set(timer, now + delay),
         }
@@ -173,7 +178,9 @@ pub(crate) fn setup(seed: u64, graph: Graph, links: &str) -> Setup {
 
 pub(crate) fn complete_graph(peers: u32) -> Graph {
     let mut rng = Rng::new(0, 0, "complete");
-    Topology::Complete {}.build(peers, &mut rng, |_| panic!("no file must be read")).expect("the topology is valid")
+    Topology::Complete {}
+        .build(peers, &mut rng, |_| panic!("no file must be read"))
+        .expect("the topology is valid")
 }
 
 /// A world at [`STARTED`]: all peers are up and connected.

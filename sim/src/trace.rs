@@ -1,5 +1,5 @@
-//! Traces of simulations: recording, filtering and export to ShiViz and Perfetto. Also the digest that identifies a
-//! run.
+//! Traces of simulations: recording, filtering and export to ShiViz and Perfetto. Also the digest
+//! that identifies a run.
 
 mod chrome;
 mod event;
@@ -21,7 +21,8 @@ pub use shiviz::shiviz_log;
 
 /// A running hash over all steps: their times, peers and inputs.
 ///
-/// If two runs differ although they should be equal, so do their digests. It is not a cryptographic hash.
+/// If two runs differ although they should be equal, so do their digests. It is not a cryptographic
+/// hash.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Digest(u64);
 
@@ -44,8 +45,9 @@ impl Digest {
         self.step(at, peer, name_word("crash"));
     }
 
-    /// Mixes a number into the hash, as wyhash does (Wang Yi 2019): multiplies and folds the 128-bit product. The
-    /// factor is one of wyhash's constants, and the number added at the end is 2^64 divided by the golden ratio.
+    /// Mixes a number into the hash, as wyhash does (Wang Yi 2019): multiplies and folds the
+    /// 128-bit product. The factor is one of wyhash's constants, and the number added at the end is
+    /// 2^64 divided by the golden ratio.
     #[inline]
     pub(crate) fn add(&mut self, number: u64) {
         let product = u128::from(self.0 ^ number) * 0xe703_7ed1_a0b4_28db;

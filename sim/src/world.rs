@@ -1,4 +1,5 @@
-//! [`World`]: the event loop. It takes the next event, lets the peer handle it, and carries out the effects.
+//! [`World`]: the event loop. It takes the next event, lets the peer handle it, and carries out the
+//! effects.
 
 mod processing;
 mod syncing;
@@ -41,12 +42,14 @@ pub struct World<E: Experiment> {
 
 /// The time that must pass within [`STALL_EVENTS_MAX`] events.
 const STALL_TIME: Duration = Duration::from_millis(1);
-/// A simulation whose time advances by less than [`STALL_TIME`] in this many events will never end. The peers answer
-/// each other without delay, for example. With ten million peers, each still has a hundred events in a millisecond.
+/// A simulation whose time advances by less than [`STALL_TIME`] in this many events will never end.
+/// The peers answer each other without delay, for example. With ten million peers, each still has a
+/// hundred events in a millisecond.
 const STALL_EVENTS_MAX: u64 = 1 << 30;
 /// The number of events between two checks of whether the time advances.
 const EVENTS_PER_CHECK: u64 = 1 << 20;
-/// A peer that handles more timers than this at one moment sets them to the present again and again.
+/// A peer that handles more timers than this at one moment sets them to the present again and
+/// again.
 const TIMERS_PER_MOMENT_MAX: u64 = 1 << 20;
 
 impl<E: Experiment> World<E> {
@@ -107,8 +110,8 @@ impl<E: Experiment> World<E> {
     ///
     /// # Panics
     ///
-    /// If the simulation hardly advances in a billion events, or if a peer fires a million timers at one moment. Such a
-    /// simulation would never end.
+    /// If the simulation hardly advances in a billion events, or if a peer fires a million timers
+    /// at one moment. Such a simulation would never end.
     pub fn run(&mut self, until: Time, events_max: u64) -> RunStatus {
         let mut remaining = events_max;
         loop {
@@ -128,7 +131,10 @@ impl<E: Experiment> World<E> {
             self.last_advance = (events, now);
         }
         let stalled = events - self.last_advance.0;
-        assert!(stalled <= self.stall_events_max, "the simulation stands still at {now}, after {stalled} events");
+        assert!(
+            stalled <= self.stall_events_max,
+            "the simulation stands still at {now}, after {stalled} events"
+        );
     }
 
     fn run_events(&mut self, until: Time, events_max: u64) -> RunStatus {
@@ -138,7 +144,8 @@ impl<E: Experiment> World<E> {
             }
             let Some(entry) = self.net.pop(until) else {
                 let is_idle = self.net.scheduled() == 0;
-                // If later events are scheduled, the time advances to `until`. Otherwise it stays the same.
+                // If later events are scheduled, the time advances to `until`. Otherwise it stays
+                // the same.
                 self.net.now = self.net.now.max(if is_idle { self.net.now } else { until });
                 return if is_idle { RunStatus::Idle } else { RunStatus::Until };
             };
@@ -163,7 +170,8 @@ impl<E: Experiment> World<E> {
     }
 
     fn run_action(&mut self, entry: Entry, index: u32) {
-        let first_sequence = self.net.peer_states.get(entry.peer as usize).map_or(0, |state| state.first_sequence);
+        let first_sequence =
+            self.net.peer_states.get(entry.peer as usize).map_or(0, |state| state.first_sequence);
         let is_stale = entry.sequence < first_sequence;
         match self.net.actions.remove(index) {
             Action::Alarm(alarm) => {
@@ -196,11 +204,12 @@ impl<E: Experiment> World<E> {
         }
     }
 
-    // A processor cannot forward narrow stores to a wider load: it waits until the stores have reached the cache.
-    // Copying a message right after its fields were written is therefore slow (docs/decisions/0007-simulator.md). To
-    // avoid such copies, an input with a message is built only where it is passed on, `release` is not inlined, and
-    // messages that have just arrived have a function of their own, `step_with_message`. All other inputs, including
-    // messages that were delayed by a pause, go through `step`.
+    // A processor cannot forward narrow stores to a wider load: it waits until the stores have
+    // reached the cache. Copying a message right after its fields were written is therefore slow
+    // (docs/decisions/0007-simulator.md). To avoid such copies, an input with a message is built
+    // only where it is passed on, `release` is not inlined, and messages that have just arrived
+    // have a function of their own, `step_with_message`. All other inputs, including messages that
+    // were delayed by a pause, go through `step`.
 
     /// Lets a peer handle a message that has just arrived. `bytes` is its encoded length.
     #[inline(never)]
@@ -233,7 +242,8 @@ impl<E: Experiment> World<E> {
         self.net.schedule_timer_check(peer);
     }
 
-    /// Lets a peer handle any other input. For a message that was delayed by a pause, `bytes` is its encoded length.
+    /// Lets a peer handle any other input. For a message that was delayed by a pause, `bytes` is
+    /// its encoded length.
     #[inline(never)]
     fn step(&mut self, peer: u32, input: Input<E::Protocol>, bytes: Option<u32>) {
         if self.net.processors.is_some() {
@@ -245,7 +255,8 @@ impl<E: Experiment> World<E> {
         }
     }
 
-    /// Passes an input to a peer, and leaves the effects in `self.out`. Returns `false` if the peer is down or paused.
+    /// Passes an input to a peer, and leaves the effects in `self.out`. Returns `false` if the peer
+    /// is down or paused.
     #[inline]
     fn handle_input(&mut self, peer: u32, input: Input<E::Protocol>, bytes: Option<u32>) -> bool {
         let state = &mut self.net.peer_states[peer as usize];
@@ -267,7 +278,10 @@ impl<E: Experiment> World<E> {
             state.traffic.received.add(1, u64::from(bytes));
         }
         if let Some(observer) = &mut self.net.observer {
-            observer(self.net.now, NetEvent::Input(PeerId(peer), &input, bytes.unwrap_or_default()));
+            observer(
+                self.net.now,
+                NetEvent::Input(PeerId(peer), &input, bytes.unwrap_or_default()),
+            );
         }
         host.step_with_len(now, input, bytes, &mut self.out, &mut self.net.counters);
         true
@@ -287,7 +301,8 @@ impl<E: Experiment> World<E> {
     #[inline]
     fn fire_timers(&mut self, entry: Entry) {
         let state = &mut self.net.peer_states[entry.peer as usize];
-        // Skip a check that was replaced by another one or was scheduled before the peer's last start.
+        // Skip a check that was replaced by another one or was scheduled before the peer's last
+        // start.
         if state.timer_check_at != entry.at || entry.sequence < state.first_sequence {
             return;
         }
@@ -301,7 +316,11 @@ impl<E: Experiment> World<E> {
         let mut fired = 0;
         while self.handle_timer(entry.peer) {
             fired += 1;
-            assert!(fired < TIMERS_PER_MOMENT_MAX, "peer {} sets timers to the present again and again", entry.peer);
+            assert!(
+                fired < TIMERS_PER_MOMENT_MAX,
+                "peer {} sets timers to the present again and again",
+                entry.peer
+            );
             if self.net.processors.is_some() {
                 self.count_work(entry.peer, Work::default());
             }
@@ -310,8 +329,8 @@ impl<E: Experiment> World<E> {
         self.net.schedule_timer_check(entry.peer);
     }
 
-    /// Passes the first timer that is due to a peer, and leaves the effects in `self.out`. Returns `false` if none is
-    /// due, or if the peer is down or paused.
+    /// Passes the first timer that is due to a peer, and leaves the effects in `self.out`. Returns
+    /// `false` if none is due, or if the peer is down or paused.
     #[inline]
     fn handle_timer(&mut self, peer: u32) -> bool {
         let state = &mut self.net.peer_states[peer as usize];
@@ -350,14 +369,18 @@ impl<E: Experiment> World<E> {
         state.first_sequence = first_sequence;
         state.timer_check_at = Time::MAX;
         let now = state.clock().at(self.net.now);
-        state.host = Some(Host::start_with_counters(protocol, now, &mut self.out, &mut self.net.counters));
+        state.host =
+            Some(Host::start_with_counters(protocol, now, &mut self.out, &mut self.net.counters));
         self.process_effects(peer);
         self.net.schedule_timer_check(peer);
         self.experiment.on_start(&mut self.net, id);
         if self.net.is_up(id) {
             self.net.open_all(peer);
         }
-        waiting.into_iter().flatten().for_each(|command| self.net.command(self.net.now, id, command));
+        waiting
+            .into_iter()
+            .flatten()
+            .for_each(|command| self.net.command(self.net.now, id, command));
     }
 
     /// Reports to a peer how its connection to `other` has changed since the last report.
@@ -389,7 +412,8 @@ impl<E: Experiment> World<E> {
         faults.is_paused = false;
         let synced = std::mem::take(&mut faults.synced_effects);
         self.release_synced(peer, synced);
-        let mut inputs = self.net.peer_states[peer as usize].faults_mut().delayed_inputs.split_off(0);
+        let mut inputs =
+            self.net.peer_states[peer as usize].faults_mut().delayed_inputs.split_off(0);
         // Inputs that still wait for the processor have arrived later.
         self.net
             .processors
@@ -405,7 +429,8 @@ impl<E: Experiment> World<E> {
         self.net.schedule_timer_check(peer);
     }
 
-    /// Releases the effects of a step, or stores them until the disk has synced the writes before them.
+    /// Releases the effects of a step, or stores them until the disk has synced the writes before
+    /// them.
     #[inline]
     fn process_effects(&mut self, peer: u32) {
         let mut out = std::mem::take(&mut self.out);
@@ -452,9 +477,11 @@ impl<E: Experiment> World<E> {
 fn input_word<P: Protocol>(input: &Input<P>, bytes: Option<u32>) -> u64 {
     match input {
         Input::Command(_) => name_word("command"),
-        Input::Message { from, message } => {
-            message_word(message.kind(), *from, bytes.unwrap_or_else(|| message.encoded_len() as u32))
-        }
+        Input::Message { from, message } => message_word(
+            message.kind(),
+            *from,
+            bytes.unwrap_or_else(|| message.encoded_len() as u32),
+        ),
         Input::PeerDown(peer) => name_word("down") ^ u64::from(peer.0) << 32,
         Input::PeerUp(peer) => name_word("up") ^ u64::from(peer.0) << 32,
         Input::Timer(_) => name_word("timer"),

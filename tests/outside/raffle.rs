@@ -16,9 +16,13 @@ fn help_texts_name_the_engine() {
 #[test]
 fn real_nodes_confirm_a_payment() {
     let program = Program::new(RAFFLE, "real");
-    assert_has(&program.run("up --consensus raffle --nodes 5 --param tickets=4 --detach"), &["raffle"]);
+    assert_has(
+        &program.run("up --consensus raffle --nodes 5 --param tickets=4 --detach"),
+        &["raffle"],
+    );
     assert_has(&program.run("tx send --from alice --to bob --amount 1 --wait 2"), &["confirm"]);
-    let genesis = std::fs::read_to_string(program.folder.join(".synod/net/genesis.toml")).expect("a genesis");
+    let genesis =
+        std::fs::read_to_string(program.folder.join(".synod/net/genesis.toml")).expect("a genesis");
     assert_has(&genesis, &["name = \"raffle\"", "tickets = 4"]);
 }
 
@@ -34,13 +38,20 @@ fn a_scenario_takes_the_engine_and_checks_its_parameters() {
 
 #[test]
 fn the_swarm_passes() {
-    assert_has(&Program::new(RAFFLE, "swarm").run("swarm --engine raffle --seeds 500"), &["500", "twins"]);
+    assert_has(
+        &Program::new(RAFFLE, "swarm").run("swarm --engine raffle --seeds 500"),
+        &["500", "twins"],
+    );
 }
 
 #[test]
 fn a_comparison_has_it_beside_pbft() {
     let program = Program::new(RAFFLE, "compared");
-    assert_has(&program.run("compare consensus --only engine=raffle,pbft --only peers=4,8,16"), &["raffle", "pbft"]);
-    let report = std::fs::read_to_string(program.folder.join("runs/consensus/latest/report.html")).expect("a report");
+    assert_has(
+        &program.run("compare consensus --only engine=raffle,pbft --only peers=4,8,16"),
+        &["raffle", "pbft"],
+    );
+    let report = std::fs::read_to_string(program.folder.join("runs/consensus/latest/report.html"))
+        .expect("a report");
     assert_has(&report, &["raffle", "pbft", "<svg"]);
 }

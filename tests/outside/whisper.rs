@@ -21,11 +21,15 @@ fn real_nodes_find_a_file() {
 
 #[test]
 fn the_swarm_passes() {
-    assert_has(&Program::new(WHISPER, "swarm").run("swarm --overlay whisper --seeds 500"), &["500"]);
+    assert_has(
+        &Program::new(WHISPER, "swarm").run("swarm --overlay whisper --seeds 500"),
+        &["500"],
+    );
 }
 
 #[test]
 fn a_comparison_has_it_beside_others() {
-    let text = Program::new(WHISPER, "compared").run("compare search --only mode=whisper,flood,chord --only peers=100");
+    let text = Program::new(WHISPER, "compared")
+        .run("compare search --only mode=whisper,flood,chord --only peers=100");
     assert_has(&text, &["whisper", "flood", "chord"]);
 }

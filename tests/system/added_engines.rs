@@ -1,4 +1,5 @@
-//! The engines of `engines/` on real nodes. They are used through the command line alone, as a user's engine would be.
+//! The engines of `engines/` on real nodes. They are used through the command line alone, as a
+//! user's engine would be.
 
 use std::path::PathBuf;
 
@@ -29,7 +30,16 @@ async fn slots_survive_load_a_kill_a_partition_and_a_restart() {
 #[tokio::test]
 async fn twins_run_on_a_real_node_and_a_lost_quorum_is_named() {
     let net = Net(tempfile::tempdir().expect("a temporary folder"));
-    net.run(&["up", "--detach", "--nodes", "4", "--consensus", "tendermint", "--adversary", "peer2=twins"]);
+    net.run(&[
+        "up",
+        "--detach",
+        "--nodes",
+        "4",
+        "--consensus",
+        "tendermint",
+        "--adversary",
+        "peer2=twins",
+    ]);
     net.pay("alice", "peer1", "1");
     net.run(&["fault", "kill", "peer2,peer3"]);
     net.pay("bob", "peer1", "0");
@@ -48,13 +58,19 @@ fn a_wrong_engine_or_parameter_is_named_and_no_network_is_made() {
             &["--consensus", "raft", "--param", "timeout=5"],
             "unknown parameter `timeout`; it has changes, election_timeout_ms",
         ),
-        (&["--consensus", "slots", "--param", "epoch_slots=1"], "`epoch_slots` is 1, but must be 3 to 1024"),
+        (
+            &["--consensus", "slots", "--param", "epoch_slots=1"],
+            "`epoch_slots` is 1, but must be 3 to 1024",
+        ),
         (&["--consensus", "slots", "--param", "epoch_slots=many"], "`epoch_slots`: invalid type"),
     ] {
         let net = Net(tempfile::tempdir().expect("a temporary folder"));
         let output = synod_in(&net.dir(), &[&["up", "--detach"], args].concat());
         let errors = String::from_utf8_lossy(&output.stderr);
-        assert!(matches!(output.status.code(), Some(2 | 3)) && errors.contains(expected), "{args:?}: {errors}");
+        assert!(
+            matches!(output.status.code(), Some(2 | 3)) && errors.contains(expected),
+            "{args:?}: {errors}"
+        );
         assert!(!net.dir().join("net.toml").exists());
     }
 }
@@ -63,11 +79,16 @@ async fn survive(engine: &str, options: &[&str]) -> Net {
     let net = Net(tempfile::tempdir().expect("a temporary folder"));
     net.run(&[&["up", "--detach", "--nodes", "4", "--consensus", engine], options].concat());
     let load = net.run(&["load", "--rate", "40", "--duration", "3s"]);
-    assert!(load["accepted"].as_u64() > Some(60) && load["confirmed"] == load["accepted"], "{load}");
+    assert!(
+        load["accepted"].as_u64() > Some(60) && load["confirmed"] == load["accepted"],
+        "{load}"
+    );
 
     // One of them is the leader.
     let mut payments = Vec::new();
-    for (killed, other) in [("peer1", "peer2"), ("peer2", "peer3"), ("peer3", "peer4"), ("peer4", "peer1")] {
+    for (killed, other) in
+        [("peer1", "peer2"), ("peer2", "peer3"), ("peer3", "peer4"), ("peer4", "peer1")]
+    {
         net.run(&["fault", "kill", killed]);
         payments.push(net.pay("alice", other, "1"));
         net.run(&["fault", "restart", killed]);
@@ -100,17 +121,36 @@ impl Net {
     }
 
     fn pay(&self, from: &str, peer: &str, confirmations: &str) -> String {
-        let args = ["tx", "send", "--from", from, "--to", "dave", "--amount", "1", "--peer", peer, "--timeout", "90s"];
-        self.run(&[&args[..], &["--wait", confirmations]].concat())["id"].as_str().expect("an id").to_owned()
+        let args = [
+            "tx",
+            "send",
+            "--from",
+            from,
+            "--to",
+            "dave",
+            "--amount",
+            "1",
+            "--peer",
+            peer,
+            "--timeout",
+            "90s",
+        ];
+        self.run(&[&args[..], &["--wait", confirmations]].concat())["id"]
+            .as_str()
+            .expect("an id")
+            .to_owned()
     }
 
     fn is_confirmed(&self, id: &str, peer: &str) -> bool {
         let output = synod_in(&self.dir(), &["tx", "show", id, "--peer", peer, "--json"]);
-        serde_json::from_slice::<Value>(&output.stdout).is_ok_and(|shown| shown["status"] == "confirmed")
+        serde_json::from_slice::<Value>(&output.stdout)
+            .is_ok_and(|shown| shown["status"] == "confirmed")
     }
 
     async fn wait_confirmed(&self, ids: &[String]) {
-        for (id, peer) in ids.iter().flat_map(|id| ["peer1", "peer2", "peer3", "peer4"].map(|peer| (id, peer))) {
+        for (id, peer) in
+            ids.iter().flat_map(|id| ["peer1", "peer2", "peer3", "peer4"].map(|peer| (id, peer)))
+        {
             wait(&format!("{peer} to confirm {id}"), async || self.is_confirmed(id, peer)).await;
         }
     }

@@ -1,5 +1,5 @@
-//! Byzantine validators in networks of real processes: `f`, which PBFT tolerates, and `f + 1`, which can fork the
-//! chain.
+//! Byzantine validators in networks of real processes: `f`, which PBFT tolerates, and `f + 1`,
+//! which can fork the chain.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,8 @@ use synod_localnet::settings::{Consensus, Settings};
 
 use crate::support::{Net, metric, synod_in, wait};
 
-/// Configures four validators. Each adversarial behaviour is given to one of them, in order from peer1.
+/// Configures four validators. Each adversarial behaviour is given to one of them, in order from
+/// peer1.
 fn configure_validators(settings: &mut Settings, behaviours: &[&str]) {
     settings.consensus = Consensus::Pbft;
     settings.validators = 4;
@@ -21,7 +22,9 @@ fn configure_validators(settings: &mut Settings, behaviours: &[&str]) {
 
 /// Makes one payment and waits until every peer has seen that many confirmations.
 async fn pay_and_wait(net: &Net, from: &str, confirmations: u64) {
-    let sent = net.synod_json(&["tx", "send", "--from", from, "--to", "bob", "--amount", "1", "--peer", "peer5"]);
+    let sent = net.synod_json(&[
+        "tx", "send", "--from", from, "--to", "bob", "--amount", "1", "--peer", "peer5",
+    ]);
     let id = sent["id"].as_str().expect("an id").parse().expect("a transaction id");
     net.wait_confirmed(id, confirmations).await;
 }
@@ -35,7 +38,10 @@ async fn check_one_faulty_validator_is_tolerated(behaviour: &str) {
     let tip = net.wait_same_tip(5).await;
     assert_eq!(tip.supply, Some(tip.supply_scheduled));
     let status = net.synod_json(&["status"]);
-    assert_eq!(status["peers"][0]["status"]["adversary"], behaviour, "the status must show the adversary: {status}");
+    assert_eq!(
+        status["peers"][0]["status"]["adversary"], behaviour,
+        "the status must show the adversary: {status}"
+    );
     assert_eq!(status["peers"][1]["status"]["adversary"], Value::Null, "{status}");
     for index in 0..5 {
         assert_eq!(net.status(index).await.violation, None, "peer{}", index + 1);
@@ -57,16 +63,20 @@ async fn a_silent_primary_is_replaced() {
     check_one_faulty_validator_is_tolerated("silent").await;
 }
 
-/// Two colluders are more than PBFT tolerates: two blocks at the same height get certificates. The honest validators
-/// and the observer stop, `synod status` shows both certificates, and its exit code is 5.
+/// Two colluders are more than PBFT tolerates: two blocks at the same height get certificates. The
+/// honest validators and the observer stop, `synod status` shows both certificates, and its exit
+/// code is 5.
 #[tokio::test(flavor = "multi_thread")]
 async fn two_colluders_of_four_validators_fork_the_chain_and_the_status_shows_both_certificates() {
-    let net = Net::up(5, |settings| configure_validators(settings, &["colluder", "colluder"])).await;
+    let net =
+        Net::up(5, |settings| configure_validators(settings, &["colluder", "colluder"])).await;
     let mut violations = Vec::new();
     wait("the honest validators and the observer to see both certificates", async || {
-        // Not every equivocation forks the chain: that depends on which validator receives which block. So each poll
-        // makes another payment.
-        net.synod(&["tx", "send", "--from", "alice", "--to", "bob", "--amount", "1", "--peer", "peer5"]);
+        // Not every equivocation forks the chain: that depends on which validator receives which
+        // block. So each poll makes another payment.
+        net.synod(&[
+            "tx", "send", "--from", "alice", "--to", "bob", "--amount", "1", "--peer", "peer5",
+        ]);
         violations.clear();
         for index in [2, 3, 4] {
             violations.extend(net.status(index).await.violation);
@@ -75,7 +85,9 @@ async fn two_colluders_of_four_validators_fork_the_chain_and_the_status_shows_bo
     })
     .await;
     for violation in &violations {
-        let [one, other] = violation.blocks.as_slice() else { panic!("expected two blocks: {violation:?}") };
+        let [one, other] = violation.blocks.as_slice() else {
+            panic!("expected two blocks: {violation:?}")
+        };
         assert_ne!(one.id, other.id);
         assert!(one.votes.len() >= 3, "a quorum has at least 3 votes: {violation:?}");
         assert!(other.votes.len() >= 3, "a quorum has at least 3 votes: {violation:?}");
@@ -102,7 +114,11 @@ fn invalid_adversary_options_are_refused() {
             3,
             "expected the validators peer1 to peer5, got peer9",
         ),
-        (&["--consensus", "pow", "--adversary", "peer1=silent"], 3, "expected selfish-miner, got silent"),
+        (
+            &["--consensus", "pow", "--adversary", "peer1=silent"],
+            3,
+            "expected selfish-miner, got silent",
+        ),
         (
             &["--consensus", "pow", "--light", "1", "--adversary", "peer5=selfish-miner"],
             3,
@@ -135,15 +151,16 @@ async fn count_sent(net: &Net, kinds: &[&str]) -> Vec<u64> {
     for index in 0..net.network.peers().len() {
         let url = format!("http://{}", net.api_address(index));
         for (sum, kind) in sums.iter_mut().zip(kinds) {
-            *sum += metric(&url, "synod_messages_sent_total", &format!("kind=\"{kind}\"")).await as u64;
+            *sum +=
+                metric(&url, "synod_messages_sent_total", &format!("kind=\"{kind}\"")).await as u64;
         }
     }
     sums
 }
 
-/// Checks with the nodes' counters that a payment costs as many messages as the PBFT paper states. `expected` has the
-/// numbers of requests, pre-prepares, prepares, commits and replies. With n validators, these are 1, n − 1, (n − 1)²,
-/// n(n − 1) and n.
+/// Checks with the nodes' counters that a payment costs as many messages as the PBFT paper states.
+/// `expected` has the numbers of requests, pre-prepares, prepares, commits and replies. With n
+/// validators, these are 1, n − 1, (n − 1)², n(n − 1) and n.
 async fn check_payment_cost(validators: usize, expected: [u64; 5]) {
     let net = Net::up(validators + 1, |settings| {
         settings.consensus = Consensus::Pbft;
@@ -154,16 +171,18 @@ async fn check_payment_cost(validators: usize, expected: [u64; 5]) {
     let kinds = ["request", "pre_prepare", "prepare", "commit", "reply"];
     let pay = |from: &str| {
         net.synod_json(&[
-            "tx", "send", "--from", from, "--to", "bob", "--amount", "1", "--wait", "1", "--peer", &client,
+            "tx", "send", "--from", from, "--to", "bob", "--amount", "1", "--wait", "1", "--peer",
+            &client,
         ])
     };
     let mut costs: Vec<Vec<u64>> = Vec::new();
-    // On a busy machine, a validator may request votes again, or fetch a decided block instead of voting. So payments
-    // are repeated until one has the expected cost.
+    // On a busy machine, a validator may request votes again, or fetch a decided block instead of
+    // voting. So payments are repeated until one has the expected cost.
     wait("a payment with the expected number of messages", async || {
         let from = ["alice", "carol", "dave", "erin"][costs.len() % 4];
-        // Validators learn a wallet's key from its first payment, so that payment is not counted. A validator that
-        // missed it does not reply to the wallet, so the next attempt uses another wallet.
+        // Validators learn a wallet's key from its first payment, so that payment is not counted. A
+        // validator that missed it does not reply to the wallet, so the next attempt uses another
+        // wallet.
         if costs.len() < 4 {
             pay(from);
         }
@@ -174,7 +193,8 @@ async fn check_payment_cost(validators: usize, expected: [u64; 5]) {
         let (mut cost, mut equal_polls) = (Vec::new(), 0);
         wait("the message counters to stop changing", async || {
             let after = count_sent(&net, &kinds).await;
-            let new_cost: Vec<u64> = after.iter().zip(&before).map(|(after, before)| after - before).collect();
+            let new_cost: Vec<u64> =
+                after.iter().zip(&before).map(|(after, before)| after - before).collect();
             equal_polls = if new_cost == cost { equal_polls + 1 } else { 0 };
             cost = new_cost;
             equal_polls == EQUAL_POLLS
@@ -200,8 +220,8 @@ async fn a_payment_costs_seven_validators_as_many_messages_as_in_the_paper() {
     check_payment_cost(7, [1, 6, 36, 42, 7]).await;
 }
 
-/// A validator that lost its store follows the chain, but does not vote until every height that it may have voted on is
-/// decided. Otherwise it could contradict its earlier votes.
+/// A validator that lost its store follows the chain, but does not vote until every height that it
+/// may have voted on is decided. Otherwise it could contradict its earlier votes.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_validator_that_lost_its_store_votes_again_only_after_the_heights_of_its_old_votes() {
     let mut net = Net::up(5, |settings| configure_validators(settings, &["lying-donor"])).await;
@@ -210,12 +230,18 @@ async fn a_validator_that_lost_its_store_votes_again_only_after_the_heights_of_i
     }
     let lost_at = net.wait_same_tip(3).await.height;
     let data = net.network.dir().join("peer3/data");
-    assert!(!data.join("identity.unused").exists(), "the validator must have marked its key as used");
+    assert!(
+        !data.join("identity.unused").exists(),
+        "the validator must have marked its key as used"
+    );
     net.network.stop(&[2], std::time::Duration::from_secs(10)).await.expect("the peer stops");
     std::fs::remove_file(data.join("store.redb")).expect("the peer has a store");
     net.start(&[2]).await;
     pay_and_wait(&net, "alice", 1).await;
-    assert!(net.wait_same_tip(lost_at.0 + 1).await.height > lost_at, "the validator must follow the chain");
+    assert!(
+        net.wait_same_tip(lost_at.0 + 1).await.height > lost_at,
+        "the validator must follow the chain"
+    );
     let url = format!("http://{}", net.api_address(2));
     let votes = async || metric(&url, "synod_messages_sent_total", "kind=\"prepare\"").await;
     assert_eq!(votes().await, 0.0, "the validator must not vote yet");
@@ -226,6 +252,9 @@ async fn a_validator_that_lost_its_store_votes_again_only_after_the_heights_of_i
     .await;
     let back_at = net.status(2).await.height;
     // 32 is 2 × `PIPELINE_DEPTH_MAX`, the bound that `consensus/src/pbft/recovery.rs` derives.
-    assert!(back_at.0 >= lost_at.0 + 32, "it voted too early: lost its store at {lost_at}, votes at {back_at}");
+    assert!(
+        back_at.0 >= lost_at.0 + 32,
+        "it voted too early: lost its store at {lost_at}, votes at {back_at}"
+    );
     assert_eq!(net.status(2).await.violation, None);
 }

@@ -1,4 +1,5 @@
-//! Generated command lines: whatever a person types, `synod` answers with an error and an exit code, and never panics.
+//! Generated command lines: whatever a person types, `synod` answers with an error and an exit
+//! code, and never panics.
 
 use std::ffi::{OsStr, OsString};
 use std::io::Read as _;
@@ -76,10 +77,15 @@ struct Example {
 
 /// Returns the examples in the help of a command and of those below it.
 fn examples(command: &[&str]) -> Vec<Example> {
-    let output = Command::new(program()).args(command).arg("--help").output().expect("the program can be started");
+    let output = Command::new(program())
+        .args(command)
+        .arg("--help")
+        .output()
+        .expect("the program can be started");
     let help = String::from_utf8(output.stdout).expect("help is UTF-8");
     let option = |line: &str| Some(line.split_once("--")?.1.split_once(" <")?.0.to_owned());
-    let options: Vec<String> = help.lines().filter_map(option).filter(|name| name != "dir").collect();
+    let options: Vec<String> =
+        help.lines().filter_map(option).filter(|name| name != "dir").collect();
     let words = |line: &str| {
         let line = line.split(['#', '>']).next().unwrap_or_default();
         line.split_whitespace().map(|word| word.trim_matches('\'').to_owned()).collect()
@@ -87,13 +93,19 @@ fn examples(command: &[&str]) -> Vec<Example> {
     let lines = help.lines().filter_map(|line| line.strip_prefix("  synod "));
     let mut examples: Vec<Example> =
         lines.map(|line| Example { words: words(line), options: options.clone() }).collect();
-    let below = help.split_once("\nCommands:\n").map_or("", |(_, rest)| rest.split("\n\n").next().unwrap_or_default());
+    let below = help
+        .split_once("\nCommands:\n")
+        .map_or("", |(_, rest)| rest.split("\n\n").next().unwrap_or_default());
     let names = below.lines().filter_map(|line| line.split_whitespace().next());
-    names.filter(|name| *name != "help").for_each(|name| examples.extend(self::examples(&[command, &[name]].concat())));
+    names
+        .filter(|name| *name != "help")
+        .for_each(|name| examples.extend(self::examples(&[command, &[name]].concat())));
     // Those with a folder belong to other networks.
     let is_excluded = |example: &Example| {
         let line = example.words.join(" ");
-        EXCLUDED.iter().any(|excluded| line.starts_with(excluded)) || line.contains("--dir") || line.contains("slurm")
+        EXCLUDED.iter().any(|excluded| line.starts_with(excluded))
+            || line.contains("--dir")
+            || line.contains("slurm")
     };
     examples.retain(|example| !is_excluded(example));
     examples
@@ -126,7 +138,11 @@ fn generate(examples: &[Example], rng: &mut Rng) -> Vec<OsString> {
 /// Runs a command, interrupts it if it takes long, and checks how it ends.
 async fn run(dir: &Path, folder: &Path, arguments: &[OsString], seed: u64) {
     let mut command = Command::new(program());
-    command.current_dir(folder).env("SYNOD_DIR", dir).env("SYNOD_PASSPHRASE", "word").args(arguments);
+    command
+        .current_dir(folder)
+        .env("SYNOD_DIR", dir)
+        .env("SYNOD_PASSPHRASE", "word")
+        .args(arguments);
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
     let mut child = Running(command.spawn().expect("the program can be started"));
     let mut errors = child.0.stderr.take().expect("a pipe");
@@ -146,5 +162,9 @@ async fn run(dir: &Path, folder: &Path, arguments: &[OsString], seed: u64) {
     .await;
     let errors = errors.join().expect("no thread panics").expect("readable");
     let is_known = code.flatten().is_some_and(|code| (0..=10).contains(&code));
-    assert!(is_known && !errors.contains("panicked"), "seed {seed}: `synod {}` {code:?}: {errors}", line.display());
+    assert!(
+        is_known && !errors.contains("panicked"),
+        "seed {seed}: `synod {}` {code:?}: {errors}",
+        line.display()
+    );
 }

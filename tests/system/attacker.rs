@@ -6,7 +6,9 @@ use prometheus_client::registry::Registry;
 use synod_ledger::VersionedGenesis;
 use synod_machine::wire;
 use synod_node::config::GossipKind;
-use synod_node::net::{self, Identity, Multiaddr, NetCommand, NetConfig, NetEvent, Network, PeerId, Topic};
+use synod_node::net::{
+    self, Identity, Multiaddr, NetCommand, NetConfig, NetEvent, Network, PeerId, Topic,
+};
 use tokio::sync::mpsc;
 
 use crate::support::PATIENCE;
@@ -19,7 +21,8 @@ pub(crate) struct Attacker {
 }
 
 impl Attacker {
-    /// Connects to the node at `address` as a peer of its chain. `number` determines the attacker's identity.
+    /// Connects to the node at `address` as a peer of its chain. `number` determines the attacker's
+    /// identity.
     pub(crate) async fn connect(genesis: &VersionedGenesis, address: &str, number: u8) -> Self {
         let address: Multiaddr = address.parse().expect("a node's address");
         let config = NetConfig {
@@ -43,7 +46,8 @@ impl Attacker {
             transactions_bytes_max: 1 << 23,
         };
         let (sender, events) = mpsc::channel(1_024);
-        let network = net::start(config, sender, &mut Registry::default()).await.expect("a free port");
+        let network =
+            net::start(config, sender, &mut Registry::default()).await.expect("a free port");
         // The victim's real id is known once it is connected.
         let mut attacker = Self { network, events, victim: PeerId::random() };
         attacker.victim = attacker.wait_connected().await;
@@ -54,7 +58,9 @@ impl Attacker {
     async fn wait_connected(&mut self) -> PeerId {
         let connected = async {
             loop {
-                if let NetEvent::Up { peer, .. } = self.events.recv().await.expect("a running network") {
+                if let NetEvent::Up { peer, .. } =
+                    self.events.recv().await.expect("a running network")
+                {
                     return peer;
                 }
             }
@@ -69,7 +75,10 @@ impl Attacker {
 
     /// Sends a well-formed message of the consensus protocol.
     pub(crate) async fn send(&self, message: synod_consensus::Message) {
-        self.send_frame(&wire::encode(&synod_peer::Message::<synod_dht::Contact>::Replica(message))).await;
+        self.send_frame(&wire::encode(&synod_peer::Message::<synod_dht::Contact>::Replica(
+            message,
+        )))
+        .await;
     }
 
     /// Publishes arbitrary bytes by gossip.

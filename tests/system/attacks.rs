@@ -1,5 +1,5 @@
-//! `synod attack` and `synod merchant` on networks of real processes: double spends, equivocation, nothing at stake,
-//! floods.
+//! `synod attack` and `synod merchant` on networks of real processes: double spends, equivocation,
+//! nothing at stake, floods.
 
 use std::time::Duration;
 
@@ -23,19 +23,24 @@ fn u64_field(report: &Value, name: &str) -> u64 {
     report[name].as_u64().unwrap_or_else(|| panic!("no number {name} in {report}"))
 }
 
-/// Whether the conflicting payment is confirmed at all five peers, and the payment to the merchant at none.
+/// Whether the conflicting payment is confirmed at all five peers, and the payment to the merchant
+/// at none.
 fn is_undone_everywhere(run: &Value) -> bool {
     let statuses = run["fates"].as_array().expect("a list of payment statuses");
     statuses.len() == 5
-        && statuses.iter().all(|status| status["rival"] == "confirmed" && status["payment"] != "confirmed")
+        && statuses
+            .iter()
+            .all(|status| status["rival"] == "confirmed" && status["payment"] != "confirmed")
 }
 
-/// With 60 % of the hash rate, the attacker undoes nearly every payment with two confirmations, at all honest peers. It
-/// gives up when it is ten blocks behind, which happens in (2/3)^10 = 1.7 % of the attacks.
+/// With 60 % of the hash rate, the attacker undoes nearly every payment with two confirmations, at
+/// all honest peers. It gives up when it is ten blocks behind, which happens in (2/3)^10 = 1.7 % of
+/// the attacks.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_majority_undoes_payments_that_have_two_confirmations() {
     let net = Net::up(5, configure_fast_blocks).await;
-    let report = double_spend(&net, &["--strategy", "majority", "--share", "0.6", "-z", "2", "--runs", "3"]);
+    let report =
+        double_spend(&net, &["--strategy", "majority", "--share", "0.6", "-z", "2", "--runs", "3"]);
     // One of the three attacks may fail. Two fail with a probability below 0.001.
     assert!(u64_field(&report, "undone") >= 2, "{report:#}");
     for run in report["runs"].as_array().expect("a list of runs") {
@@ -45,67 +50,106 @@ async fn a_majority_undoes_payments_that_have_two_confirmations() {
                 run["reorganisation"].as_u64() >= Some(2),
                 "undoing a payment with two confirmations must replace at least two blocks: {run:#}"
             );
-            assert!(run["costs"]["hashes"].as_u64() > Some(0) && run["costs"]["blocks"].as_u64() >= Some(3), "{run:#}");
-            assert!(run["costs"]["messages"].as_u64() >= Some(3), "the attacker must have sent its blocks: {run:#}");
+            assert!(
+                run["costs"]["hashes"].as_u64() > Some(0)
+                    && run["costs"]["blocks"].as_u64() >= Some(3),
+                "{run:#}"
+            );
+            assert!(
+                run["costs"]["messages"].as_u64() >= Some(3),
+                "the attacker must have sent its blocks: {run:#}"
+            );
         }
     }
     let after = net.wait_same_tip(1).await;
     assert_eq!(after.supply, Some(after.supply_scheduled), "the supply must follow the schedule");
 }
 
-/// A merchant that delivers without waiting for a block loses to a Finney attack, which uses a block mined in advance,
-/// and to a race between two conflicting payments.
+/// A merchant that delivers without waiting for a block loses to a Finney attack, which uses a
+/// block mined in advance, and to a race between two conflicting payments.
 #[tokio::test(flavor = "multi_thread")]
 async fn finney_and_race_attacks_undo_payments_without_confirmations() {
     let net = Net::up(5, configure_fast_blocks).await;
-    let report = double_spend(&net, &["--strategy", "finney", "--share", "0.5", "-z", "0", "--runs", "2"]);
-    // An attack fails only if an honest peer finds a block between the payment and the release of the secret block.
+    let report =
+        double_spend(&net, &["--strategy", "finney", "--share", "0.5", "-z", "0", "--runs", "2"]);
+    // An attack fails only if an honest peer finds a block between the payment and the release of
+    // the secret block.
     assert!(u64_field(&report, "undone") >= 1, "{report:#}");
     let page = net.folder.path().join("report.html");
-    let args = ["--strategy", "race", "-z", "0", "--runs", "6", "--html", page.to_str().expect("a UTF-8 path")];
+    let args = [
+        "--strategy",
+        "race",
+        "-z",
+        "0",
+        "--runs",
+        "6",
+        "--html",
+        page.to_str().expect("a UTF-8 path"),
+    ];
     let report = double_spend(&net, &args);
-    // Four of five peers mine the conflicting payment, so that all six attacks fail with probability 0.2^6, 1 in
-    // 15,000.
+    // Four of five peers mine the conflicting payment, so that all six attacks fail with
+    // probability 0.2^6, 1 in 15,000.
     assert!(u64_field(&report, "tried") == 6 && u64_field(&report, "undone") >= 1, "{report:#}");
-    let outcomes: Vec<&str> =
-        report["runs"].as_array().expect("a list of runs").iter().filter_map(|run| run["outcome"].as_str()).collect();
-    assert!(outcomes.iter().all(|outcome| ["kept", "undelivered", "undone"].contains(outcome)), "{report:#}");
+    let outcomes: Vec<&str> = report["runs"]
+        .as_array()
+        .expect("a list of runs")
+        .iter()
+        .filter_map(|run| run["outcome"].as_str())
+        .collect();
+    assert!(
+        outcomes.iter().all(|outcome| ["kept", "undelivered", "undone"].contains(outcome)),
+        "{report:#}"
+    );
     let html = std::fs::read_to_string(&page).expect("a readable page");
-    assert!(html.contains("double-spend: race") && html.contains("attacks undid a payment"), "{html}");
+    assert!(
+        html.contains("double-spend: race") && html.contains("attacks undid a payment"),
+        "{html}"
+    );
     assert!(!html.contains("http"), "the page must not load anything from the network");
 }
 
-/// Payments to an eclipsed merchant, and on the side of a partition with less work, are undone when the peers
-/// reconnect.
+/// Payments to an eclipsed merchant, and on the side of a partition with less work, are undone when
+/// the peers reconnect.
 #[tokio::test(flavor = "multi_thread")]
 async fn eclipse_and_partition_attacks_undo_confirmed_payments() {
     let net = Net::up(5, configure_fast_blocks).await;
-    // The merchant's peer and the attacker together have about 40 % of the other peers' hash power. They find a block
-    // for the merchant before the others are thirty blocks ahead, when the attacker would give up.
-    let report = double_spend(&net, &["--strategy", "eclipse", "--share", "0.1", "-z", "1", "--give-up", "30"]);
+    // The merchant's peer and the attacker together have about 40 % of the other peers' hash power.
+    // They find a block for the merchant before the others are thirty blocks ahead, when the
+    // attacker would give up.
+    let report = double_spend(
+        &net,
+        &["--strategy", "eclipse", "--share", "0.1", "-z", "1", "--give-up", "30"],
+    );
     assert_eq!(u64_field(&report, "undone"), 1, "{report:#}");
     assert!(is_undone_everywhere(&report["runs"][0]), "{report:#}");
     let timeline = report["runs"][0]["timeline"].as_array().expect("a timeline");
-    let has_entry =
-        |text: &str| timeline.iter().any(|entry| entry["what"].as_str().is_some_and(|what| what.contains(text)));
+    let has_entry = |text: &str| {
+        timeline.iter().any(|entry| entry["what"].as_str().is_some_and(|what| what.contains(text)))
+    };
     assert!(
-        has_entry("delivers at") && has_entry("reverted") && has_entry("all of the merchant's connections"),
+        has_entry("delivers at")
+            && has_entry("reverted")
+            && has_entry("all of the merchant's connections"),
         "{report:#}"
     );
-    // The merchant's side has two of the five peers. The other side has three, and the attacker, which has more hash
-    // power than all five.
-    let report = double_spend(&net, &["--strategy", "partition", "--share", "0.6", "-z", "1", "--give-up", "30"]);
+    // The merchant's side has two of the five peers. The other side has three, and the attacker,
+    // which has more hash power than all five.
+    let report = double_spend(
+        &net,
+        &["--strategy", "partition", "--share", "0.6", "-z", "1", "--give-up", "30"],
+    );
     assert_eq!(u64_field(&report, "undone"), 1, "{report:#}");
     let after = net.wait_same_tip(1).await;
     assert_eq!(after.supply, Some(after.supply_scheduled), "the supply must follow the schedule");
 }
 
-/// Vector76: the attacker sends a block with the payment to the merchant's peer alone, while the other peers mine the
-/// conflicting payment.
+/// Vector76: the attacker sends a block with the payment to the merchant's peer alone, while the
+/// other peers mine the conflicting payment.
 ///
-/// The miner of the merchant's peer is paused. So an attack succeeds if the attacker, with 0.6 of the hash power, finds
-/// the next block and no second one before it stops mining. If stopping takes 200 ms and a block comes every 1.3 s, the
-/// probability is 0.6 (1 - 0.14) = 0.51. All ten attacks fail with probability 0.0008.
+/// The miner of the merchant's peer is paused. So an attack succeeds if the attacker, with 0.6 of
+/// the hash power, finds the next block and no second one before it stops mining. If stopping takes
+/// 200 ms and a block comes every 1.3 s, the probability is 0.6 (1 - 0.14) = 0.51. All ten attacks
+/// fail with probability 0.0008.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_vector76_attack_undoes_a_payment_with_one_confirmation() {
     let configure = |settings: &mut Settings| {
@@ -114,14 +158,20 @@ async fn a_vector76_attack_undoes_a_payment_with_one_confirmation() {
     };
     let net = Net::up(5, configure).await;
     assert!(net.synod(&["fault", "rest", "peer5"]).status.success());
-    let report = double_spend(&net, &["--strategy", "vector76", "--share", "0.6", "-z", "1", "--runs", "10"]);
+    let report = double_spend(
+        &net,
+        &["--strategy", "vector76", "--share", "0.6", "-z", "1", "--runs", "10"],
+    );
     assert!(u64_field(&report, "tried") == 10 && u64_field(&report, "undone") >= 1, "{report:#}");
     assert!(report["expected"].is_null(), "the formula assumes that all peers mine: {report:#}");
     for run in report["runs"].as_array().expect("a list of runs") {
         match run["outcome"].as_str() {
             Some("undone") => {
                 assert!(is_undone_everywhere(run) && run["reorganisation"] == 1, "{run:#}");
-                assert!(run["evidence"].as_array().is_some_and(|evidence| !evidence.is_empty()), "{run:#}");
+                assert!(
+                    run["evidence"].as_array().is_some_and(|evidence| !evidence.is_empty()),
+                    "{run:#}"
+                );
             }
             // Without a block in time, the attacker sends nothing.
             Some("kept" | "undelivered") => assert_eq!(run["reorganisation"], 0, "{run:#}"),
@@ -131,10 +181,14 @@ async fn a_vector76_attack_undoes_a_payment_with_one_confirmation() {
     let after = net.wait_same_tip(1).await;
     assert_eq!(after.supply, Some(after.supply_scheduled), "the supply must follow the schedule");
     let faults = net.client(4).faults().await.expect("the peer answers");
-    assert!(faults.resting && faults.cut.is_empty(), "the attack must restore the earlier faults: {faults:?}");
+    assert!(
+        faults.resting && faults.cut.is_empty(),
+        "the attack must restore the earlier faults: {faults:?}"
+    );
 }
 
-/// Three of five equal stakes mint a secret branch. An attack fails with probability 0.008, both with 0.008^2.
+/// Three of five equal stakes mint a secret branch. An attack fails with probability 0.008, both
+/// with 0.008^2.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_majority_of_stake_undoes_payments_and_is_not_slashed() {
     let configure = |settings: &mut Settings| {
@@ -153,24 +207,32 @@ async fn a_majority_of_stake_undoes_payments_and_is_not_slashed() {
         assert_eq!(u64_field(&run["costs"], "stake"), 0, "{run:#}");
         if run["outcome"] == "undone" {
             let statuses = run["fates"].as_array().expect("a list of payment statuses");
-            assert!(statuses.len() == 2 && statuses.iter().all(|status| status["rival"] == "confirmed"), "{run:#}");
+            assert!(
+                statuses.len() == 2 && statuses.iter().all(|status| status["rival"] == "confirmed"),
+                "{run:#}"
+            );
             assert!(run["reorganisation"].as_u64() >= Some(1), "{run:#}");
         }
     }
     for index in 0..5 {
-        assert_eq!(net.client(index).faults().await.expect("the peer answers").cut, Vec::<String>::new());
+        assert_eq!(
+            net.client(index).faults().await.expect("the peer answers").cut,
+            Vec::<String>::new()
+        );
     }
     net.wait_same_tip(1).await;
 }
 
-/// An interrupted attack restores the network. A network with a node that does not belong to it is not attacked.
+/// An interrupted attack restores the network. A network with a node that does not belong to it is
+/// not attacked.
 #[tokio::test(flavor = "multi_thread")]
 async fn ctrl_c_cleans_up_an_attack_and_networks_with_foreign_nodes_are_refused() {
     let net = Net::up(3, configure_fast_blocks).await;
     let dir = net.network.dir().to_owned();
     let mut command = std::process::Command::new(crate::support::program());
     command.args(["attack", "double-spend", "--share", "0.3", "-z", "1000"]).env("SYNOD_DIR", &dir);
-    let mut attack = Running(command.stderr(std::process::Stdio::null()).spawn().expect("the program runs"));
+    let mut attack =
+        Running(command.stderr(std::process::Stdio::null()).spawn().expect("the program runs"));
     let cut_count = async || net.client(0).faults().await.expect("the peer answers").cut.len();
     let peer_count = async || net.client(0).peers().await.expect("the peer answers").len();
     // The attacker's node joins, and then disconnects to mine in secret.
@@ -200,25 +262,33 @@ async fn ctrl_c_cleans_up_an_attack_and_networks_with_foreign_nodes_are_refused(
     assert_eq!(output.status.code(), Some(2));
 }
 
-/// `synod merchant` prints an event for each payment that it sees, delivers or loses, and the totals at the end.
+/// `synod merchant` prints an event for each payment that it sees, delivers or loses, and the
+/// totals at the end.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_merchant_delivers_when_a_payment_has_its_confirmations() {
     let net = Net::up(3, configure_fast_blocks).await;
     let args = ["merchant", "--address", "bob", "--confirmations", "2", "--for", "12s", "--json"];
     let dir = net.network.dir().to_owned();
     let merchant = tokio::task::spawn_blocking(move || synod_in(&dir, &args));
-    // The merchant ignores payments from before its start. Four are sent, so that it sees at least one.
+    // The merchant ignores payments from before its start. Four are sent, so that it sees at least
+    // one.
     for _ in 0..4 {
-        net.synod_json(&["tx", "send", "--from", "alice", "--to", "bob", "--amount", "2", "--wait", "1"]);
+        net.synod_json(&[
+            "tx", "send", "--from", "alice", "--to", "bob", "--amount", "2", "--wait", "1",
+        ]);
     }
     let output = merchant.await.expect("the command ends");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    let lines: Vec<Value> = text.lines().map(|line| serde_json::from_str(line).expect("valid JSON")).collect();
+    let lines: Vec<Value> =
+        text.lines().map(|line| serde_json::from_str(line).expect("valid JSON")).collect();
     let count = |event: &str| lines.iter().filter(|line| line["event"] == event).count() as u64;
     let tally = &lines.last().expect("a line with the totals")["tally"];
     assert!(count("delivered") > 0, "{text}");
-    assert_eq!((tally["seen"].as_u64(), tally["delivered"].as_u64()), (Some(count("seen")), Some(count("delivered"))));
+    assert_eq!(
+        (tally["seen"].as_u64(), tally["delivered"].as_u64()),
+        (Some(count("seen")), Some(count("delivered")))
+    );
     assert_eq!((count("undone"), tally["undone"].as_u64()), (0, Some(0)));
 }
 
@@ -242,14 +312,16 @@ async fn double_spends_with_bad_options_or_on_unsuitable_networks_are_refused() 
     // Only networks on loopback may be attacked; this peer's configuration has another address.
     let path = net.network.config_path(1);
     let text = std::fs::read_to_string(&path).expect("a readable file");
-    std::fs::write(&path, text.replacen("/ip4/127.0.0.1/", "/ip4/0.0.0.0/", 1)).expect("a writable folder");
+    std::fs::write(&path, text.replacen("/ip4/127.0.0.1/", "/ip4/0.0.0.0/", 1))
+        .expect("a writable folder");
     check_refused(&net, &[], "/ip4/0.0.0.0/", 4);
 
     let voters = Net::up(4, |settings| settings.consensus = Consensus::Pbft).await;
     check_refused(&voters, &[], "needs proof of work", 2);
 }
 
-/// One colluder of four validators cannot fork the chain. Two can, and the report shows both certificates.
+/// One colluder of four validators cannot fork the chain. Two can, and the report shows both
+/// certificates.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_equivocation_attack_forks_the_chain_only_with_more_than_f_colluders() {
     let configure = |settings: &mut Settings| {
@@ -263,7 +335,16 @@ async fn an_equivocation_attack_forks_the_chain_only_with_more_than_f_colluders(
     let net = Net::up(5, configure).await;
     let page = net.folder.path().join("report.html");
     let html = page.to_str().expect("a UTF-8 path");
-    let tolerated = net.synod_json(&["attack", "equivocation", "--colluders", "1", "--for", "8s", "--html", html]);
+    let tolerated = net.synod_json(&[
+        "attack",
+        "equivocation",
+        "--colluders",
+        "1",
+        "--for",
+        "8s",
+        "--html",
+        html,
+    ]);
     let page = std::fs::read_to_string(page).expect("a readable file");
     assert!(page.contains("<h1>equivocation</h1><p>The chain did not fork.</p>"), "{page}");
     assert_eq!(
@@ -271,19 +352,33 @@ async fn an_equivocation_attack_forks_the_chain_only_with_more_than_f_colluders(
         (Some(false), Some(0)),
         "{tolerated:#}"
     );
-    assert!(u64_field(&tolerated, "pairs") >= 2, "payments must be decided during the attack: {tolerated:#}");
+    assert!(
+        u64_field(&tolerated, "pairs") >= 2,
+        "payments must be decided during the attack: {tolerated:#}"
+    );
     net.wait_same_tip(1).await;
 
     let args = ["attack", "equivocation", "--for", "80s", "--json"];
     let output = net.synod(&args);
     let forked: Value = serde_json::from_slice(&output.stdout).expect("valid JSON");
-    assert_eq!((output.status.code(), &forked["forked"]), (Some(5), &Value::Bool(true)), "{forked:#}");
+    assert_eq!(
+        (output.status.code(), &forked["forked"]),
+        (Some(5), &Value::Bool(true)),
+        "{forked:#}"
+    );
     assert_eq!(forked["colluders"].as_array().map(Vec::len), Some(2));
     let blocks = forked["violation"]["blocks"].as_array().expect("two certified blocks");
     assert_eq!(blocks.len(), 2, "{forked:#}");
-    assert!(blocks.iter().all(|block| block["votes"].as_array().is_some_and(|votes| votes.len() >= 3)), "{forked:#}");
+    assert!(
+        blocks.iter().all(|block| block["votes"].as_array().is_some_and(|votes| votes.len() >= 3)),
+        "{forked:#}"
+    );
     for index in 0..5 {
-        assert_eq!(net.status(index).await.adversary, None, "the colluders must be honest again after the attack");
+        assert_eq!(
+            net.status(index).await.adversary,
+            None,
+            "the colluders must be honest again after the attack"
+        );
     }
 }
 
@@ -294,9 +389,13 @@ async fn a_minter_on_every_branch_is_slashed() {
         (settings.consensus, settings.block_time) = (Consensus::Pos, Duration::from_secs(2));
     };
     let net = Net::up(4, configure).await;
-    let report = net.synod_json(&["attack", "nothing-at-stake", "--minter", "peer2", "--for", "5m"]);
+    let report =
+        net.synod_json(&["attack", "nothing-at-stake", "--minter", "peer2", "--for", "5m"]);
     assert_eq!(report["lost"], Value::Bool(true), "{report:#}");
-    assert!(report["lost_at"].as_u64() > Some(0) && report["stake"].as_u64() > Some(0), "{report:#}");
+    assert!(
+        report["lost_at"].as_u64() > Some(0) && report["stake"].as_u64() > Some(0),
+        "{report:#}"
+    );
     // The evidence is a pair of headers, of which an honest minter would have signed only one.
     let headers = report["evidence"][0]["headers"].as_array().expect("two headers");
     assert!(headers.len() == 2 && headers[0]["id"] != headers[1]["id"], "{report:#}");
@@ -307,7 +406,8 @@ async fn a_minter_on_every_branch_is_slashed() {
     assert_eq!(shown["lost_at"], report["lost_at"], "{shown:#}");
 }
 
-/// A peer under a flood of payments, connections or messages still confirms the payments of an honest client.
+/// A peer under a flood of payments, connections or messages still confirms the payments of an
+/// honest client.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_flooded_peer_serves_an_honest_client() {
     let net = Net::up(3, configure_fast_blocks).await;
@@ -317,7 +417,10 @@ async fn a_flooded_peer_serves_an_honest_client() {
         assert!(u64_field(&report, "taken") > 0, "{report:#}");
         if kind == "messages" {
             // Messages in flight at the end are not counted.
-            assert!(u64_field(&report["answers"], "messages") > u64_field(&report, "taken") / 2, "{report:#}");
+            assert!(
+                u64_field(&report["answers"], "messages") > u64_field(&report, "taken") / 2,
+                "{report:#}"
+            );
         }
         for part in ["before", "during"] {
             let load = &report[part];

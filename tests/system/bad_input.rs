@@ -1,11 +1,11 @@
-//! Invalid input from peers and clients: the node keeps running, refuses each item with a specific reason and counts
-//! the refusals.
+//! Invalid input from peers and clients: the node keeps running, refuses each item with a specific
+//! reason and counts the refusals.
 
 use synod_consensus::message::{BLOCKS_MAX, INVENTORY_MAX};
 use synod_consensus::{Message, PowRule};
 use synod_ledger::{
-    Address, Amount, Block, BlockId, BlockTree, Coin, Coinbase, CompactTarget, Header, OutPoint, Output, Payment,
-    PaymentBuilder, Seal, SecretKey, Tx, TxId, U256,
+    Address, Amount, Block, BlockId, BlockTree, Coin, Coinbase, CompactTarget, Header, OutPoint,
+    Output, Payment, PaymentBuilder, Seal, SecretKey, Tx, TxId, U256,
 };
 use synod_localnet::create::{node_config, save_config};
 use synod_machine::{Bytes, Rng, Time, wire};
@@ -30,7 +30,8 @@ impl Victim {
         Self::start(Net::create(1, |settings| settings.hash_rate = 20_000), &[0]).await
     }
 
-    /// Starts a node that does not mine: its tip stays the genesis until the test sends a valid block.
+    /// Starts a node that does not mine: its tip stays the genesis until the test sends a valid
+    /// block.
     async fn without_miner() -> Self {
         let net = Net::create(1, |settings| settings.hash_rate = 20_000);
         let config = Config { mining: None, ..node_config(net.network.manifest(), 0) };
@@ -69,7 +70,8 @@ impl Victim {
     /// Waits until the node mines another block.
     pub(crate) async fn wait_next_block(&self) {
         let before = self.net.status(0).await.height;
-        wait("the node to mine another block", async || self.net.status(0).await.height > before).await;
+        wait("the node to mine another block", async || self.net.status(0).await.height > before)
+            .await;
     }
 }
 
@@ -80,14 +82,16 @@ async fn malformed_frames_and_gossip_are_counted_and_do_not_stop_a_node() {
     victim.wait_next_block().await;
 }
 
-/// Sends random bytes, truncated messages and an oversized frame, and checks that the node counts them.
+/// Sends random bytes, truncated messages and an oversized frame, and checks that the node counts
+/// them.
 pub(crate) async fn send_malformed_input(victim: &Victim) {
     let mut rng = Rng::new(1, 0, "bad input");
-    let valid = wire::encode(&synod_peer::Message::<synod_dht::Contact>::Replica(Message::GetBlocks(vec![BlockId(
-        Bytes([1; 32]),
-    )])));
+    let valid = wire::encode(&synod_peer::Message::<synod_dht::Contact>::Replica(
+        Message::GetBlocks(vec![BlockId(Bytes([1; 32]))]),
+    ));
     for number in 1..=4 {
-        // Each round uses a new identity, because the node disconnects a peer that sends so much invalid input.
+        // Each round uses a new identity, because the node disconnects a peer that sends so much
+        // invalid input.
         let mut attacker = victim.attacker(number).await;
         let before = victim.rejections("malformed").await;
         for _ in 0..3 {
@@ -99,12 +103,18 @@ pub(crate) async fn send_malformed_input(victim: &Victim) {
         }
         attacker.drain();
         // Random bytes can happen to be valid, but the 3 truncated messages are not.
-        wait("malformed bytes to be counted", async || victim.rejections("malformed").await >= before + 3.0).await;
+        wait("malformed bytes to be counted", async || {
+            victim.rejections("malformed").await >= before + 3.0
+        })
+        .await;
     }
     let attacker = victim.attacker(100).await;
     let before = victim.rejections("oversized").await;
     attacker.send_frame(&vec![0; frame_bytes_max() + 1]).await;
-    wait("an oversized frame to be counted", async || victim.rejections("oversized").await > before).await;
+    wait("an oversized frame to be counted", async || {
+        victim.rejections("oversized").await > before
+    })
+    .await;
 }
 
 fn frame_bytes_max() -> usize {
@@ -128,13 +138,23 @@ pub(crate) async fn send_invalid_requests(victim: &Victim) {
     };
     victim
         .repeat_until_rejected("too_many", async || {
-            attacker.send(Message::GetBlocks((0..=BLOCKS_MAX).map(|number| BlockId(id(number))).collect())).await;
+            attacker
+                .send(Message::GetBlocks(
+                    (0..=BLOCKS_MAX).map(|number| BlockId(id(number))).collect(),
+                ))
+                .await;
         })
         .await;
-    victim.repeat_until_rejected("unsolicited", async || attacker.send(Message::Headers(Vec::new())).await).await;
+    victim
+        .repeat_until_rejected("unsolicited", async || {
+            attacker.send(Message::Headers(Vec::new())).await
+        })
+        .await;
     victim
         .repeat_until_rejected("too_many", async || {
-            attacker.send(Message::Pool((0..=INVENTORY_MAX).map(|number| TxId(id(number))).collect())).await;
+            attacker
+                .send(Message::Pool((0..=INVENTORY_MAX).map(|number| TxId(id(number))).collect()))
+                .await;
         })
         .await;
 }
@@ -154,7 +174,8 @@ pub(crate) async fn submit_invalid_payments(victim: &Victim) {
     let to = Address(Bytes([9; 20]));
     let pay = |index: usize, amount: u64| {
         let (outpoint, coin) = coins[index];
-        let builder = PaymentBuilder::new(chain).spend(outpoint, coin, &alice).pay(to, Amount(amount));
+        let builder =
+            PaymentBuilder::new(chain).spend(outpoint, coin, &alice).pay(to, Amount(amount));
         builder.fee(Amount(100_000)).build(alice.address()).expect("enough money")
     };
     // A payment that was changed after it was signed.
@@ -174,11 +195,19 @@ pub(crate) async fn submit_invalid_payments(victim: &Victim) {
     };
     let first = pay(1, 1_000);
     victim.net.client(0).submit(&first).await.expect("a valid payment");
-    let again = victim.net.client(0).submit(&first).await.expect("submitting a payment twice is not an error");
+    let again = victim
+        .net
+        .client(0)
+        .submit(&first)
+        .await
+        .expect("submitting a payment twice is not an error");
     assert_eq!(again.id, first.id());
 
     let table: [(&str, Tx); 9] = [
-        ("tx_overspend", signed_again(&|payment| payment.outputs[0].amount = Amount(2_000_000_000_000))),
+        (
+            "tx_overspend",
+            signed_again(&|payment| payment.outputs[0].amount = Amount(2_000_000_000_000)),
+        ),
         ("tx_conflict", pay(1, 2_000)),
         (
             "tx_amount_overflow",
@@ -192,16 +221,25 @@ pub(crate) async fn submit_invalid_payments(victim: &Victim) {
         ("tx_missing_coin", signed_again(&|payment| payment.inputs[0].coin.index = 77_777)),
         ("tx_twice", signed_again(&|payment| payment.inputs.push(payment.inputs[0]))),
         ("tx_form", signed_again(&|payment| payment.outputs[0].amount = Amount::ZERO)),
-        ("tx_key", signed_again(&|payment| payment.inputs[0].key = SecretKey::from_bytes([3; 32]).public())),
+        (
+            "tx_key",
+            signed_again(&|payment| {
+                payment.inputs[0].key = SecretKey::from_bytes([3; 32]).public()
+            }),
+        ),
     ];
     for (reason, tx) in table {
         let error = victim.net.client(0).submit(&tx).await.expect_err(reason);
         let text = format!("{error:?}");
-        // If a block already contains the first payment, the coin that both payments spend no longer exists.
+        // If a block already contains the first payment, the coin that both payments spend no
+        // longer exists.
         let is_spent = reason == "tx_conflict" && text.contains("tx_missing_coin");
         let reason = if is_spent { "tx_missing_coin" } else { reason };
         assert!(text.contains(reason), "{reason}: {text}");
-        assert!(metric(&victim.url, "synod_submits_total", reason).await >= 1.0, "the node must count {reason}");
+        assert!(
+            metric(&victim.url, "synod_submits_total", reason).await >= 1.0,
+            "the node must count {reason}"
+        );
     }
 }
 
@@ -215,7 +253,9 @@ async fn invalid_blocks_are_refused_with_specific_reasons() {
         ("block_height", &|header| header.height = header.height.next()),
         ("block_time_past", &|header| header.time = Time::ZERO),
         ("block_time_future", &|header| header.time = Time(u64::MAX / 2)),
-        ("block_target", &|header| header.seal = Seal::Work { target: CompactTarget::MAX, nonce: 0 }),
+        ("block_target", &|header| {
+            header.seal = Seal::Work { target: CompactTarget::MAX, nonce: 0 }
+        }),
         ("block_foreign_chain", &|header| header.chain.0.0[0] ^= 1),
     ];
     let mut number = 0;
@@ -253,24 +293,32 @@ async fn invalid_blocks_are_refused_with_specific_reasons() {
     .await;
 }
 
-/// Makes a child of the genesis block and applies `change` to its header. The proof of work is valid if `is_mined`,
-/// else invalid.
-fn make_block(victim: &Victim, tree: &BlockTree, reward: Amount, change: HeaderEdit<'_>, is_mined: bool) -> Block {
+/// Makes a child of the genesis block and applies `change` to its header. The proof of work is
+/// valid if `is_mined`, else invalid.
+fn make_block(
+    victim: &Victim,
+    tree: &BlockTree,
+    reward: Amount,
+    change: HeaderEdit<'_>,
+    is_mined: bool,
+) -> Block {
     let params = victim.genesis.engine.pow().expect("a proof-of-work chain");
     let rule = PowRule::with_version(params.clone(), victim.genesis.version());
     let chain = victim.genesis.chain_id();
     let parent = victim.genesis.block();
     let to = Address(Bytes([5; 20]));
     // Makes each block different, because the node ignores gossip that it has already received.
-    let extra =
-        std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).expect("a time after 1970").as_nanos()
-            as u64;
+    let extra = std::time::SystemTime::now()
+        .duration_since(std::time::UNIX_EPOCH)
+        .expect("a time after 1970")
+        .as_nanos() as u64;
     let height = parent.height().next();
     let coinbase = Coinbase { chain, height, extra, outputs: vec![Output::plain(reward, to)] };
     let root = Block::root_of(&coinbase, &[]);
     let target = rule.target_after(tree, &parent.id());
     let seal = Seal::Work { target, nonce: 0 };
-    let mut header = Header { chain, parent: parent.id(), height, time: Time::from_millis(1), root, seal };
+    let mut header =
+        Header { chain, parent: parent.id(), height, time: Time::from_millis(1), root, seal };
     change(&mut header);
     let threshold = target.to_target().expect("a target");
     for nonce in 0_u64.. {

@@ -1,5 +1,5 @@
-//! Invalid messages to the overlays: the node keeps running, refuses each with a specific reason and counts the
-//! refusals.
+//! Invalid messages to the overlays: the node keeps running, refuses each with a specific reason
+//! and counts the refusals.
 
 use synod_dht::content::{self, hash_of};
 use synod_dht::content_routing::Message;
@@ -34,18 +34,31 @@ fn entry(bytes: usize) -> Entry {
 
 /// Returns invalid messages, each with a description and the expected reason for the refusal.
 fn invalid_messages() -> Vec<(&'static str, &'static str, Message<Contact>)> {
-    let query = |ttl, hops| flood::Message::Query { id: 1, ttl, hops, question: Question::Hash(Bytes([1; 32])) };
+    let query = |ttl, hops| flood::Message::Query {
+        id: 1,
+        ttl,
+        hops,
+        question: Question::Hash(Bytes([1; 32])),
+    };
     let stored = kademlia::StoredEntry { entry: entry(2_000), replicas: 3, secs: 60 };
     vec![
         ("a query with a TTL of 255", "query_hops", Message::Flood(query(255, 0))),
         ("a query with 255 hops", "query_hops", Message::Flood(query(1, 255))),
-        ("unsolicited hits", "unsolicited", Message::Flood(flood::Message::Hit { id: 9, hops: 1, hits: hits(1) })),
+        (
+            "unsolicited hits",
+            "unsolicited",
+            Message::Flood(flood::Message::Hit { id: 9, hops: 1, hits: hits(1) }),
+        ),
         (
             "an empty list of hits",
             "query_list",
             Message::Flood(flood::Message::Hit { id: 9, hops: 1, hits: Vec::new() }),
         ),
-        ("a thousand hits", "query_list", Message::Flood(flood::Message::Hit { id: 9, hops: 1, hits: hits(1_000) })),
+        (
+            "a thousand hits",
+            "query_list",
+            Message::Flood(flood::Message::Hit { id: 9, hops: 1, hits: hits(1_000) }),
+        ),
         (
             "a request with another peer's contact",
             "node_foreign",
@@ -59,7 +72,11 @@ fn invalid_messages() -> Vec<(&'static str, &'static str, Message<Contact>)> {
         (
             "a value over the limit in Chord",
             "value_form",
-            Message::Chord(chord::Message::Store { number: 1, key: Id::of(b"key"), entries: vec![entry(2_000)] }),
+            Message::Chord(chord::Message::Store {
+                number: 1,
+                key: Id::of(b"key"),
+                entries: vec![entry(2_000)],
+            }),
         ),
         (
             "a value over the limit in Kademlia",
@@ -74,7 +91,11 @@ fn invalid_messages() -> Vec<(&'static str, &'static str, Message<Contact>)> {
         (
             "an unsolicited owner of a key",
             "unsolicited",
-            Message::Chord(chord::Message::Owner { number: 77, node: other_peer(), more: Vec::new() }),
+            Message::Chord(chord::Message::Owner {
+                number: 77,
+                node: other_peer(),
+                more: Vec::new(),
+            }),
         ),
         (
             "an unsolicited next hop",
@@ -84,7 +105,11 @@ fn invalid_messages() -> Vec<(&'static str, &'static str, Message<Contact>)> {
         (
             "a registration at an index with another peer's contact",
             "node_foreign",
-            Message::Index(index::Message::Register { node: other_peer(), is_first: true, items: vec![item(1)] }),
+            Message::Index(index::Message::Register {
+                node: other_peer(),
+                is_first: true,
+                items: vec![item(1)],
+            }),
         ),
         (
             "an unsolicited answer of an index",
@@ -99,7 +124,11 @@ fn invalid_messages() -> Vec<(&'static str, &'static str, Message<Contact>)> {
         (
             "a registration at a superpeer with another peer's contact",
             "node_foreign",
-            Message::Superpeer(superpeer::Message::Attach { node: other_peer(), is_first: true, items: vec![item(1)] }),
+            Message::Superpeer(superpeer::Message::Attach {
+                node: other_peer(),
+                is_first: true,
+                items: vec![item(1)],
+            }),
         ),
         (
             "a query to a superpeer with a TTL of 255",
@@ -129,26 +158,31 @@ async fn invalid_overlay_messages_are_refused_with_specific_reasons() {
     let victim = Victim::start(net, &[0]).await;
     for (number, (description, reason, message)) in (1..).zip(invalid_messages()) {
         println!("{description}");
-        // Each message has a new sender, because the node disconnects a peer that sends much invalid input.
+        // Each message has a new sender, because the node disconnects a peer that sends much
+        // invalid input.
         let attacker = victim.attacker(number).await;
         let message = synod_peer::Message::Discovery(Box::new(message));
         let bytes = wire::encode(&message);
         victim.repeat_until_rejected(reason, async || attacker.send_frame(&bytes).await).await;
     }
     let attacker = victim.attacker(200).await;
-    let hello = chord::Message::Hello { node: Contact { identity: invalid_identity(), addresses: Vec::new() } };
+    let hello = chord::Message::Hello {
+        node: Contact { identity: invalid_identity(), addresses: Vec::new() },
+    };
     let hello = wire::encode(&synod_peer::Message::Discovery(Box::new(Message::Chord(hello))));
     victim.repeat_until_rejected("malformed", async || attacker.send_frame(&hello).await).await;
     // 2 is the tag of `synod_peer::Message::Discovery`, and 99 is not the tag of any overlay.
     victim.repeat_until_rejected("malformed", async || attacker.send_frame(&[2, 99]).await).await;
     let too_long = flood::Message::Hit { id: 9, hops: 1, hits: hits(200_000) };
-    let too_long = wire::encode(&synod_peer::Message::Discovery(Box::new(Message::Flood(too_long))));
+    let too_long =
+        wire::encode(&synod_peer::Message::Discovery(Box::new(Message::Flood(too_long))));
     victim.repeat_until_rejected("oversized", async || attacker.send_frame(&too_long).await).await;
     victim.wait_next_block().await;
 }
 
 /// An identity whose bytes are not an ed25519 public key.
 fn invalid_identity() -> Identity {
-    let bytes = (0..=255).map(|byte| [byte; 32]).find(|bytes| synod_node::net::peer_of(bytes).is_none());
+    let bytes =
+        (0..=255).map(|byte| [byte; 32]).find(|bytes| synod_node::net::peer_of(bytes).is_none());
     Identity(Bytes(bytes.expect("half of all byte strings are not points of the curve")))
 }

@@ -1,4 +1,5 @@
-//! Compares the simulator with real processes: the same scenario must cost about as many messages in both.
+//! Compares the simulator with real processes: the same scenario must cost about as many messages
+//! in both.
 
 use std::time::Duration;
 
@@ -20,11 +21,16 @@ type Figure = fn(&MessageCosts) -> Option<f64>;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn real_and_simulated_peers_send_equally_many_messages_per_block_and_payment() {
-    let scenario = Scenario::parse(include_str!("../../scenarios/pow-small.toml")).expect("a scenario");
-    let plan = scenario.plan(scenario.seed, |_| unreachable!("the scenario refers to no other file")).expect("a plan");
+    let scenario =
+        Scenario::parse(include_str!("../../scenarios/pow-small.toml")).expect("a scenario");
+    let plan = scenario
+        .plan(scenario.seed, |_| unreachable!("the scenario refers to no other file"))
+        .expect("a plan");
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let options = Options { program: program().to_owned(), dir: folder.path().join("net"), gossip: None };
-    let real = measure::run(&scenario, &plan, &options, |_| {}).await.expect("a run with real peers");
+    let options =
+        Options { program: program().to_owned(), dir: folder.path().join("net"), gossip: None };
+    let real =
+        measure::run(&scenario, &plan, &options, |_| {}).await.expect("a run with real peers");
     let simulated = measure::simulate(&plan).expect("a simulated run");
     eprintln!("real {real:#?}\nsimulated {simulated:#?}");
     assert_eq!((real.peers, real.gossip), (12, "mesh"));
@@ -37,15 +43,19 @@ async fn real_and_simulated_peers_send_equally_many_messages_per_block_and_payme
         ("push, ihave and iwant per payment", |costs| costs.per_payment),
     ];
     for (name, figure) in figures {
-        let value = |costs: &MessageCosts| figure(costs).unwrap_or_else(|| panic!("no value for {name}"));
+        let value =
+            |costs: &MessageCosts| figure(costs).unwrap_or_else(|| panic!("no value for {name}"));
         let (real, simulated) = (value(&real.costs), value(&simulated.costs));
-        assert!((real / simulated - 1.0).abs() < TOLERANCE, "{name}: {real} on real peers, {simulated} simulated");
+        assert!(
+            (real / simulated - 1.0).abs() < TOLERANCE,
+            "{name}: {real} on real peers, {simulated} simulated"
+        );
     }
 }
 
-/// Runs lookups with our Kademlia on sockets and in the simulator; the numbers of messages and hops must agree. The
-/// test also prints the costs of libp2p's Kademlia and of Chord. `docs/accuracy.md` has the results and explains why
-/// those of libp2p differ.
+/// Runs lookups with our Kademlia on sockets and in the simulator; the numbers of messages and hops
+/// must agree. The test also prints the costs of libp2p's Kademlia and of Chord. `docs/accuracy.md`
+/// has the results and explains why those of libp2p differ.
 #[tokio::test(flavor = "multi_thread")]
 async fn kademlia_lookups_cost_the_same_on_sockets_and_in_the_simulator() {
     const PEERS: usize = 20;
@@ -62,12 +72,20 @@ async fn kademlia_lookups_cost_the_same_on_sockets_and_in_the_simulator() {
             let mut is_member = true;
             for table in [FindMode::KademliaLab, FindMode::Kademlia] {
                 let request = LookupRequest { table, key: Id::random(&mut join_rng).into() };
-                is_member &= net.client(index).lookup(&request).await.expect("a finished lookup").failure.is_none();
+                is_member &= net
+                    .client(index)
+                    .lookup(&request)
+                    .await
+                    .expect("a finished lookup")
+                    .failure
+                    .is_none();
             }
             let overlays = net.client(index).overlays().await.expect("a peer with overlays");
             let buckets = overlays.kademlia_lab.expect("a peer with Kademlia").buckets;
             let known: usize = buckets.iter().map(|bucket| bucket.nodes.len()).sum();
-            is_member && known == PEERS - 1 && overlays.chord.is_some_and(|chord| chord.successors.len() == 8)
+            is_member
+                && known == PEERS - 1
+                && overlays.chord.is_some_and(|chord| chord.successors.len() == 8)
         })
         .await;
     }
@@ -78,19 +96,26 @@ async fn kademlia_lookups_cost_the_same_on_sockets_and_in_the_simulator() {
         let (mut messages, mut hops) = (0, 0);
         for number in 0..LOOKUPS {
             let request = LookupRequest { table, key: Id::random(&mut rng).into() };
-            let answer = net.client(number % PEERS).lookup(&request).await.expect("a finished lookup");
+            let answer =
+                net.client(number % PEERS).lookup(&request).await.expect("a finished lookup");
             assert_eq!(answer.failure, None, "{}", table.name());
             messages += answer.cost.messages;
             hops += answer.cost.hops;
         }
         let mean = |sum: u32| f64::from(sum) / LOOKUPS as f64;
-        eprintln!("{}: {:.2} messages and {:.2} hops per lookup", table.name(), mean(messages), mean(hops));
+        eprintln!(
+            "{}: {:.2} messages and {:.2} hops per lookup",
+            table.name(),
+            mean(messages),
+            mean(hops)
+        );
         means.push((mean(messages), mean(hops)));
     }
     let mut simulated = kademlia::Network::build(kademlia::NetworkConfig::new(1, PEERS as u32));
     let answers = simulated.run_lookups(LOOKUPS as u32, Duration::from_millis(100));
     let mean = |of: fn(&Cost) -> u32| {
-        answers.iter().map(|(_, answer)| f64::from(of(&answer.cost))).sum::<f64>() / answers.len() as f64
+        answers.iter().map(|(_, answer)| f64::from(of(&answer.cost))).sum::<f64>()
+            / answers.len() as f64
     };
     let (messages, hops) = (mean(|cost| cost.messages), mean(|cost| cost.hops));
     eprintln!("simulated: {messages:.2} messages and {hops:.2} hops per lookup");
@@ -99,5 +124,8 @@ async fn kademlia_lookups_cost_the_same_on_sockets_and_in_the_simulator() {
         (real_messages / messages - 1.0).abs() < TOLERANCE,
         "messages per lookup: {real_messages} real, {messages} simulated"
     );
-    assert!((real_hops / hops - 1.0).abs() < TOLERANCE, "hops per lookup: {real_hops} real, {hops} simulated");
+    assert!(
+        (real_hops / hops - 1.0).abs() < TOLERANCE,
+        "hops per lookup: {real_hops} real, {hops} simulated"
+    );
 }

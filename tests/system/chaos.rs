@@ -18,7 +18,8 @@ async fn killed_peers_lose_no_acknowledged_payment() {
     check_no_payment_is_lost(Consensus::Pow).await;
 }
 
-/// A minter stores what it signed last, so that it does not sign twice after a restart and is not slashed.
+/// A minter stores what it signed last, so that it does not sign twice after a restart and is not
+/// slashed.
 #[tokio::test(flavor = "multi_thread")]
 async fn killed_minters_lose_no_acknowledged_payment() {
     check_no_payment_is_lost(Consensus::Pos).await;
@@ -33,7 +34,10 @@ async fn killed_validators_lose_no_acknowledged_payment() {
 async fn check_no_payment_is_lost(consensus: Consensus) {
     let kills = env_number("SYNOD_KILLS").unwrap_or(KILLS);
     let seed = env_number("SYNOD_SEED").map_or(1, |seed| seed as u64);
-    println!("replay: SYNOD_SEED={seed} SYNOD_KILLS={kills} cargo test -p synod --test system chaos -- --nocapture");
+    println!(
+        "replay: SYNOD_SEED={seed} SYNOD_KILLS={kills} cargo test -p synod --test system chaos -- \
+         --nocapture"
+    );
     let mut rng = Rng::new(seed, 0, "chaos");
     let mut net = Net::up(PEERS, |settings| configure(settings, consensus)).await;
     let out = net.folder.path().join("acknowledged.jsonl");
@@ -57,9 +61,14 @@ async fn check_no_payment_is_lost(consensus: Consensus) {
         wait("payments to continue", async || acknowledged_ids(&out).len() > before + 5).await;
         println!("kill {} of {kills}: {}", kill + 1, net.network.peers()[index].name);
     }
-    let pid = nix::unistd::Pid::from_raw(i32::try_from(load.id().expect("the load runs")).expect("a pid"));
+    let pid = nix::unistd::Pid::from_raw(
+        i32::try_from(load.id().expect("the load runs")).expect("a pid"),
+    );
     nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGINT).expect("the load runs");
-    tokio::time::timeout(PATIENCE, load.wait()).await.expect("the load ends in time").expect("an exit status");
+    tokio::time::timeout(PATIENCE, load.wait())
+        .await
+        .expect("the load ends in time")
+        .expect("an exit status");
 
     let ids = acknowledged_ids(&out);
     println!("{} acknowledged payments", ids.len());
@@ -82,7 +91,8 @@ fn env_number(variable: &str) -> Option<usize> {
     std::env::var(variable).ok()?.parse().ok()
 }
 
-/// Returns the ids of the acknowledged payments from the output of `synod load`. Ignores an incomplete last line.
+/// Returns the ids of the acknowledged payments from the output of `synod load`. Ignores an
+/// incomplete last line.
 fn acknowledged_ids(path: &std::path::Path) -> BTreeSet<TxId> {
     let text = std::fs::read_to_string(path).unwrap_or_default();
     let complete = text.rsplit_once('\n').map_or("", |(complete, _)| complete);

@@ -1,4 +1,5 @@
-//! `synod classic`: every claim holds over a thousand seeds, and fails in the case that is meant to break it.
+//! `synod classic`: every claim holds over a thousand seeds, and fails in the case that is meant to
+//! break it.
 
 use std::path::Path;
 use std::process::{Command, Output};
@@ -9,7 +10,12 @@ use crate::support::{json, program};
 
 fn classic(folder: &Path, line: &str) -> Output {
     let mut command = Command::new(program());
-    command.arg("classic").args(line.split_whitespace()).current_dir(folder).output().expect("the program runs")
+    command
+        .arg("classic")
+        .args(line.split_whitespace())
+        .current_dir(folder)
+        .output()
+        .expect("the program runs")
 }
 
 fn value(line: &str) -> Value {
@@ -18,7 +24,8 @@ fn value(line: &str) -> Value {
 
 fn all(line: &str) -> Vec<Value> {
     // The other tests need a core, too.
-    let reports = value(&format!("{line} --jobs 1"))["classics"].as_array().cloned().expect("a list");
+    let reports =
+        value(&format!("{line} --jobs 1"))["classics"].as_array().cloned().expect("a list");
     assert_eq!(reports.len(), synod_classics::all().count());
     reports
 }
@@ -26,7 +33,11 @@ fn all(line: &str) -> Vec<Value> {
 #[test]
 fn every_claim_holds_over_a_thousand_seeds_of_which_many_put_it_to_the_test() {
     for report in all("--all") {
-        assert_eq!((&report["verdict"], &report["seeds"]["runs"]), (&"holds".into(), &1_000.into()), "{report}");
+        assert_eq!(
+            (&report["verdict"], &report["seeds"]["runs"]),
+            (&"holds".into(), &1_000.into()),
+            "{report}"
+        );
         assert!(report["seeds"]["idle"].as_u64() < Some(700), "{report}");
     }
 }
@@ -35,21 +46,34 @@ fn every_claim_holds_over_a_thousand_seeds_of_which_many_put_it_to_the_test() {
 fn every_broken_case_fails_and_its_options_repeat_that() {
     for report in all("--all --break --seeds 300") {
         assert_eq!(report["verdict"], "fails as it must", "{report}");
-        let [name, options] = ["name", "options"].map(|field| report[field].as_str().expect("a text"));
+        let [name, options] =
+            ["name", "options"].map(|field| report[field].as_str().expect("a text"));
         let again = value(&format!("{name} {options} --seeds 0"));
-        assert_eq!((&again["seen"], &again["verdict"]), (&report["seen"], &"fails, as it may".into()), "{name}");
+        assert_eq!(
+            (&again["seen"], &again["verdict"]),
+            (&report["seen"], &"fails, as it may".into()),
+            "{name}"
+        );
     }
 }
 
 #[test]
 fn a_run_tells_its_story_within_80_columns_and_draws_it() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let output =
-        classic(folder.path(), "two-phase-commit --crash coordinator@after-votes --svg run.svg --record run.jsonl");
+    let output = classic(
+        folder.path(),
+        "two-phase-commit --crash coordinator@after-votes --svg run.svg --record run.jsonl",
+    );
     let text = String::from_utf8_lossy(&output.stdout);
     let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(words.contains("prepared, locks held, blocked for 30 s until the coordinator returned"), "{text}");
-    assert!(text.lines().all(|line| line.chars().count() <= 80 || line.contains("synod classic")), "{text}");
+    assert!(
+        words.contains("prepared, locks held, blocked for 30 s until the coordinator returned"),
+        "{text}"
+    );
+    assert!(
+        text.lines().all(|line| line.chars().count() <= 80 || line.contains("synod classic")),
+        "{text}"
+    );
     let read = |name| std::fs::read_to_string(folder.path().join(name)).expect(name);
     assert!(read("run.svg").contains(">coordinator crashes</text>"));
     synod_view::recording::read(&read("run.jsonl")).expect("a recording");
@@ -57,10 +81,15 @@ fn a_run_tells_its_story_within_80_columns_and_draws_it() {
 
 #[test]
 fn clocks_stamp_the_runs_of_scenarios_and_of_other_classics() {
-    for line in ["lamport-clocks --of paxos", "vector-clocks --of pow-small", "matrix-clocks --of raft-election"] {
+    for line in [
+        "lamport-clocks --of paxos",
+        "vector-clocks --of pow-small",
+        "matrix-clocks --of raft-election",
+    ] {
         let report = value(line);
         assert!(
-            report["verdict"] == "holds" && report["steps"].as_array().is_some_and(|steps| steps.len() > 20),
+            report["verdict"] == "holds"
+                && report["steps"].as_array().is_some_and(|steps| steps.len() > 20),
             "{report}"
         );
     }
@@ -80,7 +109,10 @@ fn a_history_from_a_file_is_checked_and_a_wrong_one_is_refused() {
     );
     let refused = check("a,write,x,1,0,1\nb,swap,x,,2,3\n");
     assert_eq!(refused.status.code(), Some(3));
-    assert!(String::from_utf8_lossy(&refused.stdout).contains("history.csv: line 2: the operation is `swap`"));
+    assert!(
+        String::from_utf8_lossy(&refused.stdout)
+            .contains("history.csv: line 2: the operation is `swap`")
+    );
 }
 
 #[test]
@@ -102,7 +134,12 @@ fn wrong_command_lines_are_refused() {
 fn the_manual_has_the_claim_and_a_picture_of_each() {
     let manual = include_str!("../../docs/classics.md");
     for classic in synod_classics::all() {
-        let picture = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../docs/classics/{}.svg", classic.name));
-        assert!(manual.contains(classic.claim) && picture.is_file(), "run scripts/classics-doc for {}", classic.name);
+        let picture = Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join(format!("../docs/classics/{}.svg", classic.name));
+        assert!(
+            manual.contains(classic.claim) && picture.is_file(),
+            "run scripts/classics-doc for {}",
+            classic.name
+        );
     }
 }

@@ -29,7 +29,10 @@ async fn a_peer_whose_newest_block_is_a_day_ahead_says_until_when_it_waits() {
     let wait_ms = clock_wait.until_unix_ms - status.time_unix_ms;
     assert!((day_ms - 180_000..day_ms).contains(&wait_ms), "{clock_wait:?}");
     let text = String::from_utf8_lossy(&net.synod(&["status"]).stdout).into_owned();
-    assert!(text.contains("ahead of this machine's clock; the next one is possible in 23 h"), "{text}");
+    assert!(
+        text.contains("ahead of this machine's clock; the next one is possible in 23 h"),
+        "{text}"
+    );
     let log = net.network.log_tail(0).join("\n");
     assert!(log.contains("ahead of this machine's clock. No block can follow it until "), "{log}");
 }
@@ -57,7 +60,8 @@ fn mine_a_day_ahead(net: &Net, height: Height) {
     let owner = StoreIdentity { chain: genesis.name.clone(), genesis: genesis.digest(), peer };
     let store = Store::open(&data.join("store.redb"), &owner).expect("a new store");
     let start = UNIX_EPOCH + Duration::from_millis(genesis.time_unix_ms);
-    let mut now = Time::ZERO + (SystemTime::now() + DAY).duration_since(start).expect("a genesis in the past");
+    let mut now = Time::ZERO
+        + (SystemTime::now() + DAY).duration_since(start).expect("a genesis in the past");
     let params = Params {
         chain: Chain::real(genesis).expect("a valid genesis"),
         limits: Limits::default(),
@@ -69,7 +73,9 @@ fn mine_a_day_ahead(net: &Net, height: Height) {
     let (sender, found) = channel();
     let miner = Miner::start(1, 100_000_000, 0, move |nonce| _ = sender.send(nonce));
     let mut effects = Vec::new();
-    let mut host = Host::start(Replica::restore(params, std::iter::empty()), now, |effect| effects.push(effect));
+    let mut host = Host::start(Replica::restore(params, std::iter::empty()), now, |effect| {
+        effects.push(effect)
+    });
     loop {
         let mut writes = Vec::new();
         for effect in effects.drain(..) {

@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use crate::support::{Net, json, synod_in};
 
-/// Also checks that all peers report the exact balance after the payment, and that the supply is the sum of the genesis
-/// coins and the subsidies.
+/// Also checks that all peers report the exact balance after the payment, and that the supply is
+/// the sum of the genesis coins and the subsidies.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_payment_survives_a_restart_of_the_network() {
     let folder = tempfile::tempdir().expect("a temporary folder");
@@ -14,7 +14,9 @@ async fn a_payment_survives_a_restart_of_the_network() {
     let up = ["up", "--nodes", "5", "--block-time", "1s", "--detach", "--json"];
     json(&up, &synod_in(&dir, &up));
 
-    let send = ["tx", "send", "--from", "alice", "--to", "bob", "--amount", "12.5", "--wait", "3", "--json"];
+    let send = [
+        "tx", "send", "--from", "alice", "--to", "bob", "--amount", "12.5", "--wait", "3", "--json",
+    ];
     let sent = json(&send, &synod_in(&dir, &send));
     let id = sent["id"].as_str().expect("an id").to_owned();
 
@@ -23,7 +25,10 @@ async fn a_payment_survives_a_restart_of_the_network() {
     let amounts: Vec<u64> = find_all(&balances, "balance");
     assert_eq!(amounts.len(), 5, "{balances}");
     // Bob has 1,000 coins in the genesis and receives 12.5.
-    assert!(amounts.iter().all(|&amount| amount == (1_000 + 12) * 100_000_000 + 50_000_000), "{balances}");
+    assert!(
+        amounts.iter().all(|&amount| amount == (1_000 + 12) * 100_000_000 + 50_000_000),
+        "{balances}"
+    );
 
     let status = ["status", "--json"];
     let status = json(&status, &synod_in(&dir, &status));
@@ -54,8 +59,8 @@ async fn a_payment_survives_a_restart_of_the_network() {
     json(&["down"], &synod_in(&dir, &["down", "--json"]));
 }
 
-/// With `--json`, a failed command prints a single JSON object that has an error code and a message. `lab/src/exit.rs`
-/// explains the exit codes.
+/// With `--json`, a failed command prints a single JSON object that has an error code and a
+/// message. `lab/src/exit.rs` explains the exit codes.
 #[tokio::test(flavor = "multi_thread")]
 async fn failed_commands_have_an_exit_code_and_print_one_json_object() {
     let net = Net::up(2, |_| {}).await;
@@ -74,7 +79,8 @@ async fn failed_commands_have_an_exit_code_and_print_one_json_object() {
         let text = [output.stdout.clone(), output.stderr.clone()].concat();
         let text = String::from_utf8_lossy(&text);
         assert_eq!(output.status.code(), Some(exit_code), "{args:?}: {text}");
-        let value: Value = serde_json::from_str(&text).unwrap_or_else(|error| panic!("{args:?} ({error}): {text}"));
+        let value: Value = serde_json::from_str(&text)
+            .unwrap_or_else(|error| panic!("{args:?} ({error}): {text}"));
         assert!(value["error"]["code"].is_string(), "{args:?}: {value}");
         assert!(value["error"]["message"].is_string(), "{args:?}: {value}");
     }
@@ -86,7 +92,9 @@ fn man_pages_explain_commands_and_options() {
     let pages = folder.path().to_str().expect("a path in UTF-8");
     let written = synod_in(folder.path(), &["man-pages", pages]);
     assert!(written.status.success(), "{written:?}");
-    for (page, option) in [("synod.1", "Exit codes"), ("synod-up.1", "block\\-time"), ("synod-tx-send.1", "amount")] {
+    for (page, option) in
+        [("synod.1", "Exit codes"), ("synod-up.1", "block\\-time"), ("synod-tx-send.1", "amount")]
+    {
         let text = std::fs::read_to_string(folder.path().join(page)).expect(page);
         assert!(text.contains(option), "{page} must explain {option}: {text}");
     }

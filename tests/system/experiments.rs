@@ -21,7 +21,8 @@ fn text(output: &Output) -> String {
 }
 
 fn json(output: &Output) -> Value {
-    serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {}", text(output)))
+    serde_json::from_slice(&output.stdout)
+        .unwrap_or_else(|error| panic!("{error}: {}", text(output)))
 }
 
 /// The smallest comparison: two engines, four peers, one load, two seeds.
@@ -47,16 +48,19 @@ fn repeating_a_comparison_writes_identical_results() {
     let cells = first["summary"]["cells"].as_array().expect("a list of cells");
     assert_eq!(cells.len(), 2);
     // Proof of work waits for six blocks of five seconds, PBFT for a few link delays of 50 ms.
-    let latency = |cell: usize| cells[cell]["figures"]["latency_p50"]["mean"].as_f64().expect("a latency");
+    let latency =
+        |cell: usize| cells[cell]["figures"]["latency_p50"]["mean"].as_f64().expect("a latency");
     assert!(latency(0) > 10.0 && latency(1) < 2.0, "{first}");
-    let folder_of = |run: &Value| folder.path().join(run["folder"].as_str().expect("a folder's path"));
+    let folder_of =
+        |run: &Value| folder.path().join(run["folder"].as_str().expect("a folder's path"));
     for name in ["records.csv", "records.jsonl", "traffic.csv", "payments.csv", "summary.json"] {
         let read = |run: &Value| fs::read(folder_of(run).join(name)).expect(name);
         assert_eq!(read(&first), read(&second), "{name}");
     }
     let page = fs::read_to_string(folder_of(&first).join("report.html")).expect("a readable file");
     assert!(page.contains("latency_p50") && page.contains("uPlot"));
-    let paths = [&first, &second].map(|run| run["folder"].as_str().expect("a folder's path").to_owned());
+    let paths =
+        [&first, &second].map(|run| run["folder"].as_str().expect("a folder's path").to_owned());
     let diff = synod(folder.path(), &["diff", &paths[0], &paths[1], "--check"]);
     assert_eq!(diff.status.code(), Some(0), "{}", text(&diff));
     assert!(text(&diff).starts_with("no significant change in "), "{}", text(&diff));
@@ -70,20 +74,29 @@ fn any_value_runs_and_the_terminal_answers_within_80_columns() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let compare = |what: &str, only: &[&str]| {
         let only = only.iter().flat_map(|only| ["--only", only]);
-        let output =
-            synod(folder.path(), &["compare", what, "--repetitions", "2"].into_iter().chain(only).collect::<Vec<_>>());
+        let output = synod(
+            folder.path(),
+            &["compare", what, "--repetitions", "2"].into_iter().chain(only).collect::<Vec<_>>(),
+        );
         assert_eq!(output.status.code(), Some(0), "{}", text(&output));
-        let widest = String::from_utf8_lossy(&output.stdout).lines().map(|line| line.chars().count()).max();
+        let widest =
+            String::from_utf8_lossy(&output.stdout).lines().map(|line| line.chars().count()).max();
         assert!(widest <= Some(80), "{}", text(&output));
         text(&output).split_whitespace().collect::<Vec<_>>().join(" ")
     };
     let said = compare("consensus", &["peers=10", "load=3"]);
     assert!(
-        said.contains("Median client latency:") && said.contains("pbft has 2") && said.contains("network lan, world"),
+        said.contains("Median client latency:")
+            && said.contains("pbft has 2")
+            && said.contains("network lan, world"),
         "{said}"
     );
-    let page = fs::read_to_string(folder.path().join("runs/consensus/latest/report.html")).expect("a report");
-    assert!(page.contains("synod compare consensus --only peers=10 --only load=3") && page.contains("Antminer"));
+    let page = fs::read_to_string(folder.path().join("runs/consensus/latest/report.html"))
+        .expect("a report");
+    assert!(
+        page.contains("synod compare consensus --only peers=10 --only load=3")
+            && page.contains("Antminer")
+    );
     compare("gossip", &["peers=8"]);
     let said = compare("double-spend", &["share=0.1", "confirmations=1,2"]);
     assert!(said.contains("below 1 % from 4 confirmations (Nakamoto: 4)"), "{said}");
@@ -92,9 +105,20 @@ fn any_value_runs_and_the_terminal_answers_within_80_columns() {
 #[test]
 fn real_nodes_accept_every_engine_of_their_comparison() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let short = ["--only", "peers=4", "--only", "warm-up=1s", "--only", "duration=2s", "--only", "settle=1s"];
-    let output =
-        synod(folder.path(), &[&["compare", "consensus", "--real", "--repetitions", "1"], &short[..]].concat());
+    let short = [
+        "--only",
+        "peers=4",
+        "--only",
+        "warm-up=1s",
+        "--only",
+        "duration=2s",
+        "--only",
+        "settle=1s",
+    ];
+    let output = synod(
+        folder.path(),
+        &[&["compare", "consensus", "--real", "--repetitions", "1"], &short[..]].concat(),
+    );
     assert_eq!(output.status.code(), Some(0), "{}", text(&output));
 }
 
@@ -104,7 +128,10 @@ fn a_simulated_run_draws_how_a_block_spread() {
     for (file, start) in [("block.svg", "<svg"), ("block.pdf", "%PDF-")] {
         let output = synod(folder.path(), &["sim", "run", "pow-small", "--spread", file]);
         assert_eq!(output.status.code(), Some(0), "{}", text(&output));
-        assert!(fs::read(folder.path().join(file)).expect(file).starts_with(start.as_bytes()), "{file}");
+        assert!(
+            fs::read(folder.path().join(file)).expect(file).starts_with(start.as_bytes()),
+            "{file}"
+        );
     }
 }
 
@@ -113,8 +140,9 @@ fn an_interrupted_experiment_can_be_resumed() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let printed = synod(folder.path(), &[&SMALL[..], &["--print"]].concat());
     assert_eq!(printed.status.code(), Some(0), "{}", text(&printed));
-    let experiment =
-        String::from_utf8(printed.stdout).expect("UTF-8 text").replace("name = \"consensus\"", "name = \"mine\"");
+    let experiment = String::from_utf8(printed.stdout)
+        .expect("UTF-8 text")
+        .replace("name = \"consensus\"", "name = \"mine\"");
     let experiment = experiment.replace("repetitions = 2", "repetitions = 200");
     fs::write(folder.path().join("mine.toml"), &experiment).expect("a writable folder");
     let mut child = Command::new(program())
@@ -133,16 +161,25 @@ fn an_interrupted_experiment_can_be_resumed() {
         std::thread::sleep(Duration::from_millis(20));
     }
     kill(Pid::from_raw(child.id() as i32), Signal::SIGINT).expect("a running process");
-    assert_eq!(child.wait().expect("an exit status").code(), Some(8), "expected the exit code of an interruption");
+    assert_eq!(
+        child.wait().expect("an exit status").code(),
+        Some(8),
+        "expected the exit code of an interruption"
+    );
     let finished = count_finished();
-    assert!((2..400).contains(&finished), "expected an interruption before the last of 400 runs, got {finished} runs");
+    assert!(
+        (2..400).contains(&finished),
+        "expected an interruption before the last of 400 runs, got {finished} runs"
+    );
     assert!(
         folder.path().join("runs/mine/latest/report.html").is_file(),
         "an interrupted experiment must have a report, too"
     );
     // Three repetitions suffice to check that the experiment continues.
     let file = folder.path().join("runs/mine/latest/experiment.toml");
-    let shorter = fs::read_to_string(&file).expect("a readable file").replace("repetitions = 200", "repetitions = 3");
+    let shorter = fs::read_to_string(&file)
+        .expect("a readable file")
+        .replace("repetitions = 200", "repetitions = 3");
     fs::write(&file, shorter).expect("a writable folder");
     let resumed = synod(folder.path(), &["run", "--resume", "runs/mine/latest", "--json"]);
     assert_eq!(resumed.status.code(), Some(0), "{}", text(&resumed));
@@ -152,12 +189,17 @@ fn an_interrupted_experiment_can_be_resumed() {
 #[test]
 fn errors_name_the_position_or_the_expected_values() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    fs::write(folder.path().join("bad.toml"), "name = \"bad\"\nwarm = 3\n").expect("a writable folder");
+    fs::write(folder.path().join("bad.toml"), "name = \"bad\"\nwarm = 3\n")
+        .expect("a writable folder");
     let cases: [(&[&str], i32, &str); 6] = [
         (&["run", "bad.toml"], 3, "bad.toml: line 2, column 1: unknown field `warm`"),
         (&["run", "none.toml"], 1, "none.toml"),
         (&["run"], 2, "required"),
-        (&["compare", "consensus", "--only", "engine=paxos"], 3, "pow, pos, pbft, raft, tendermint, slots, got paxos"),
+        (
+            &["compare", "consensus", "--only", "engine=paxos"],
+            3,
+            "pow, pos, pbft, raft, tendermint, slots, got paxos",
+        ),
         (&["report", "."], 3, "no experiment was run here"),
         (&["diff", ".", "."], 3, "no experiment was run here"),
     ];
@@ -168,8 +210,8 @@ fn errors_name_the_position_or_the_expected_values() {
     }
 }
 
-/// Runs the same search queries on real peers and in the simulator. With an index, a query costs one hop and two
-/// messages in both.
+/// Runs the same search queries on real peers and in the simulator. With an index, a query costs
+/// one hop and two messages in both.
 #[test]
 fn real_and_simulated_peers_answer_the_same_queries() {
     let folder = tempfile::tempdir().expect("a temporary folder");
@@ -196,13 +238,25 @@ fn real_and_simulated_peers_answer_the_same_queries() {
         };
         assert_eq!(figure(&real, "asked"), figure(&simulated, "asked"), "cell {cell}");
         // On a busy machine, single queries may time out.
-        assert!(figure(&real, "success") > 0.9 && figure(&simulated, "success") > 0.9, "cell {cell}: {real}");
+        assert!(
+            figure(&real, "success") > 0.9 && figure(&simulated, "success") > 0.9,
+            "cell {cell}: {real}"
+        );
         assert!(figure(&real, "latency_p99") < 5.0 && figure(&real, "memory_peak") > 1e6);
     }
-    let index_figure = |run: &Value, name: &str| run["summary"]["cells"][2]["figures"][name]["mean"].as_f64();
+    let index_figure =
+        |run: &Value, name: &str| run["summary"]["cells"][2]["figures"][name]["mean"].as_f64();
     for run in [&real, &simulated] {
-        assert_eq!((index_figure(run, "hops"), index_figure(run, "messages_per_question")), (Some(1.0), Some(2.0)));
+        assert_eq!(
+            (index_figure(run, "hops"), index_figure(run, "messages_per_question")),
+            (Some(1.0), Some(2.0))
+        );
     }
-    let logs = folder.path().join(real["folder"].as_str().expect("a folder's path")).join("logs/0000-1");
-    assert_eq!(fs::read_dir(logs).expect("a folder of logs").count(), 8, "expected one log per peer");
+    let logs =
+        folder.path().join(real["folder"].as_str().expect("a folder's path")).join("logs/0000-1");
+    assert_eq!(
+        fs::read_dir(logs).expect("a folder of logs").count(),
+        8,
+        "expected one log per peer"
+    );
 }

@@ -5,7 +5,8 @@ use synod_localnet::settings::Gossip;
 use crate::outside::{NetDir, get, text};
 use crate::support::{Net, metric, wait};
 
-/// Checks that payments are confirmed with this gossip protocol and that its messages are counted by kind.
+/// Checks that payments are confirmed with this gossip protocol and that its messages are counted
+/// by kind.
 async fn check_gossip(gossip: Gossip) {
     let net = Net::up(4, |settings| settings.gossip = gossip).await;
     let sent = net.synod_json(&["tx", "send", "--from", "alice", "--to", "bob", "--amount", "3"]);
@@ -17,7 +18,11 @@ async fn check_gossip(gossip: Gossip) {
         let url = format!("http://{}", net.api_address(index));
         for kind in ["push_block", "push_payment"] {
             let count = metric(&url, "synod_messages_", &format!("kind=\"{kind}\"")).await;
-            assert!(count > 0.0, "peer{} must have sent or received a message of the kind {kind}", index + 1);
+            assert!(
+                count > 0.0,
+                "peer{} must have sent or received a message of the kind {kind}",
+                index + 1
+            );
         }
         assert_eq!(metric(&url, "libp2p_gossip_", "").await, 0.0, "gossipsub must be off");
     }
@@ -45,22 +50,29 @@ async fn gossipsub_messages_are_counted_by_topic() {
             > 0.0
     })
     .await;
-    assert_eq!(metric(&url, "synod_messages_", "kind=\"push").await, 0.0, "our own gossip protocols must be off");
+    assert_eq!(
+        metric(&url, "synod_messages_", "kind=\"push").await,
+        0.0,
+        "our own gossip protocols must be off"
+    );
 }
 
-/// Peers that start together often dial each other at once. Nobody mines, so only gossip can spread a payment.
-/// `SYNOD_SMALL_NETWORKS` sets the number of networks.
+/// Peers that start together often dial each other at once. Nobody mines, so only gossip can spread
+/// a payment. `SYNOD_SMALL_NETWORKS` sets the number of networks.
 #[tokio::test]
 async fn every_peer_of_a_small_network_hears_every_other() {
-    let networks = std::env::var("SYNOD_SMALL_NETWORKS").map_or(6, |count| count.parse().expect("a number"));
+    let networks =
+        std::env::var("SYNOD_SMALL_NETWORKS").map_or(6, |count| count.parse().expect("a number"));
     for number in 0..networks {
         let net = NetDir::new();
         let apis = net.up(&format!("--nodes {} --hash-rate 0", 2 + number % 3));
         for (peer, payer) in (1..=apis.len()).zip(["alice", "bob", "carol", "dave"]) {
-            let sent = net.run(&format!("tx send --from {payer} --to erin --amount 1 --peer peer{peer}"));
+            let sent =
+                net.run(&format!("tx send --from {payer} --to erin --amount 1 --peer peer{peer}"));
             let path = format!("/v1/transactions/{}", text(&sent["id"]));
             let state = format!("all peers of network {number} to hear peer{peer}");
-            wait(&state, async || apis.iter().all(|api| get(api, &path)["status"].is_string())).await;
+            wait(&state, async || apis.iter().all(|api| get(api, &path)["status"].is_string()))
+                .await;
         }
     }
 }

@@ -7,7 +7,8 @@ use synod_localnet::settings::{Consensus, Settings};
 
 use crate::support::{Net, wait};
 
-/// A peer that joins late synchronises the chain and finds the other peers from one bootstrap address.
+/// A peer that joins late synchronises the chain and finds the other peers from one bootstrap
+/// address.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_late_peer_catches_up_and_finds_all_others() {
     check_late_peer(|_| {}, 10).await;
@@ -26,15 +27,18 @@ async fn a_late_minter_catches_up_and_finds_all_others() {
 async fn check_late_peer(configure: impl FnOnce(&mut Settings), height: u64) {
     let mut net = Net::create(4, configure);
     net.start(&[0, 1, 2]).await;
-    wait("the first peers to have some blocks", async || net.status(0).await.height.0 >= height).await;
+    wait("the first peers to have some blocks", async || net.status(0).await.height.0 >= height)
+        .await;
     net.start(&[3]).await;
     let status = net.wait_same_tip(height + 1).await;
     assert_eq!(status.supply, Some(status.supply_scheduled));
-    wait("the late peer to be connected to all others", async || net.status(3).await.peers == 3).await;
+    wait("the late peer to be connected to all others", async || net.status(3).await.peers == 3)
+        .await;
 }
 
-/// The fourth validator joins late and catches up with the others' certificates. Then one of the first three is killed,
-/// so that a quorum needs the late validator's votes. An observer joins last.
+/// The fourth validator joins late and catches up with the others' certificates. Then one of the
+/// first three is killed, so that a quorum needs the late validator's votes. An observer joins
+/// last.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_late_validator_catches_up_and_votes_and_a_late_observer_follows() {
     let configure = |settings: &mut Settings| {
@@ -45,7 +49,10 @@ async fn a_late_validator_catches_up_and_votes_and_a_late_observer_follows() {
     net.start(&[0, 1, 2]).await;
     for _ in 0..3 {
         let id = pay(&net, "peer1");
-        wait("three of four validators to confirm a payment", async || is_confirmed(&net, 0, id).await).await;
+        wait("three of four validators to confirm a payment", async || {
+            is_confirmed(&net, 0, id).await
+        })
+        .await;
     }
     let height = net.status(0).await.height;
     assert!(height.0 >= 1, "expected a block before the late peers start");
@@ -54,7 +61,8 @@ async fn a_late_validator_catches_up_and_votes_and_a_late_observer_follows() {
 
     net.network.kill(0).await.expect("a running peer");
     let id = pay(&net, "peer2");
-    wait("a quorum with the late validator's votes", async || is_confirmed(&net, 3, id).await).await;
+    wait("a quorum with the late validator's votes", async || is_confirmed(&net, 3, id).await)
+        .await;
     net.start(&[0, 4]).await;
     let status = net.wait_same_tip(height.0 + 1).await;
     assert!(is_confirmed(&net, 4, id).await, "the observer must have the whole chain");
@@ -62,7 +70,9 @@ async fn a_late_validator_catches_up_and_votes_and_a_late_observer_follows() {
 }
 
 fn pay(net: &Net, peer: &str) -> TxId {
-    let sent = net.synod_json(&["tx", "send", "--from", "alice", "--to", "carol", "--amount", "1", "--peer", peer]);
+    let sent = net.synod_json(&[
+        "tx", "send", "--from", "alice", "--to", "carol", "--amount", "1", "--peer", peer,
+    ]);
     sent["id"].as_str().expect("an id").parse().expect("a transaction id")
 }
 
@@ -86,7 +96,10 @@ async fn nodes_with_different_genesis_blocks_refuse_each_other() {
 
     for (net, other) in [(&ours, &theirs), (&theirs, &ours)] {
         let other_id = other.status(0).await.peer_id;
-        wait("the status to show the refused peer", async || !net.status(0).await.refused.is_empty()).await;
+        wait("the status to show the refused peer", async || {
+            !net.status(0).await.refused.is_empty()
+        })
+        .await;
         let refused = net.status(0).await.refused;
         assert_eq!(refused[0].peer_id, other_id);
         assert!(refused[0].reason.contains("genesis"), "{}", refused[0].reason);
@@ -94,8 +107,8 @@ async fn nodes_with_different_genesis_blocks_refuse_each_other() {
     }
 }
 
-/// A node does not start with a data folder that another process uses or that belongs to another network, nor with an
-/// API port that is in use.
+/// A node does not start with a data folder that another process uses or that belongs to another
+/// network, nor with an API port that is in use.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_refuses_a_locked_or_foreign_data_folder_and_a_port_in_use() {
     let mut net = Net::create(2, |_| {});
@@ -108,7 +121,8 @@ async fn a_node_refuses_a_locked_or_foreign_data_folder_and_a_port_in_use() {
 
     // The second peer with the API port of the first.
     let other = net.network.config_path(1);
-    let mut table: toml::Table = std::fs::read_to_string(&other).expect("a readable file").parse().expect("valid TOML");
+    let mut table: toml::Table =
+        std::fs::read_to_string(&other).expect("a readable file").parse().expect("valid TOML");
     let api = net.api_address(0);
     table.insert("api".into(), toml::Value::String(api));
     std::fs::write(&other, table.to_string()).expect("a writable folder");
@@ -123,9 +137,11 @@ async fn a_node_refuses_a_locked_or_foreign_data_folder_and_a_port_in_use() {
     let ours = std::path::absolute(net.network.config_path(0)).expect("an absolute path");
     let data = ours.parent().expect("a parent folder").join("data");
     let path = foreign.network.config_path(0);
-    let mut table: toml::Table = std::fs::read_to_string(&path).expect("a readable file").parse().expect("valid TOML");
+    let mut table: toml::Table =
+        std::fs::read_to_string(&path).expect("a readable file").parse().expect("valid TOML");
     table.insert("data".into(), toml::Value::String(data.to_string_lossy().into_owned()));
     std::fs::write(&path, table.to_string()).expect("a writable folder");
-    let refused = foreign.synod(&["node", "--config", path.to_str().expect("a UTF-8 path"), "--json"]);
+    let refused =
+        foreign.synod(&["node", "--config", path.to_str().expect("a UTF-8 path"), "--json"]);
     assert_eq!(refused.status.code(), Some(3), "{refused:?}");
 }

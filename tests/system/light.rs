@@ -1,4 +1,5 @@
-//! Blocks and payments as shared content, and light peers, which store only headers and fetch blocks from other peers.
+//! Blocks and payments as shared content, and light peers, which store only headers and fetch
+//! blocks from other peers.
 
 use std::time::Duration;
 
@@ -7,8 +8,8 @@ use synod_localnet::network::STOP_GRACE;
 use synod_localnet::settings::{Consensus, Settings};
 use synod_node::api::client::Client;
 use synod_node::api::types::{
-    AddressQuery, BlockRef, FetchRequest, FindMode, FindQuestion, FindRequest, MempoolQuery, PaymentInfo,
-    TransactionStatus,
+    AddressQuery, BlockRef, FetchRequest, FindMode, FindQuestion, FindRequest, MempoolQuery,
+    PaymentInfo, TransactionStatus,
 };
 use synod_node::config::{DhtKind, SearchKind, load_genesis};
 
@@ -17,7 +18,9 @@ use crate::support::{Net, wait};
 
 /// Sends a payment from Alice to Bob with `synod tx send` and returns its id.
 fn pay(net: &Net, peer: &str) -> synod_ledger::TxId {
-    let sent = net.synod_json(&["tx", "send", "--from", "alice", "--to", "bob", "--amount", "3", "--peer", peer]);
+    let sent = net.synod_json(&[
+        "tx", "send", "--from", "alice", "--to", "bob", "--amount", "3", "--peer", peer,
+    ]);
     sent["id"].as_str().expect("an id").parse().expect("a transaction id")
 }
 
@@ -27,18 +30,27 @@ fn payment(net: &Net) -> Tx {
     let owner = alice(net);
     let (outpoint, coin) = State::genesis(&genesis).coins_of(&owner.address())[0];
     let payment = PaymentBuilder::new(genesis.chain_id()).spend(outpoint, coin, &owner);
-    payment.pay(owner.address(), Amount::from_coins(1)).fee(Amount(2_000)).build(owner.address()).expect("enough money")
+    payment
+        .pay(owner.address(), Amount::from_coins(1))
+        .fee(Amount(2_000))
+        .build(owner.address())
+        .expect("enough money")
 }
 
-/// Waits until a light peer can fetch the block at this height, and compares it with the block of a full peer.
+/// Waits until a light peer can fetch the block at this height, and compares it with the block of a
+/// full peer.
 async fn check_fetched_block(net: &Net, index: usize, height: Height) -> BlockId {
     let full = net.client(0).block(BlockRef::Height(height)).await.expect("a block at this height");
     wait("the light peer to fetch a block", async || {
         net.client(index).block(BlockRef::Id(full.summary.id)).await.is_ok()
     })
     .await;
-    let read = net.client(index).block(BlockRef::Id(full.summary.id)).await.expect("the block once more");
-    assert_eq!((&read.summary, read.root, &read.coinbase), (&full.summary, full.root, &full.coinbase));
+    let read =
+        net.client(index).block(BlockRef::Id(full.summary.id)).await.expect("the block once more");
+    assert_eq!(
+        (&read.summary, read.root, &read.coinbase),
+        (&full.summary, full.root, &full.coinbase)
+    );
     let mut transactions = full.transactions;
     transactions.iter_mut().for_each(|transaction| forget_amounts(&mut transaction.payment));
     assert_eq!(read.transactions, transactions);
@@ -53,9 +65,13 @@ fn forget_amounts(payment: &mut PaymentInfo) {
 /// Checks that a light peer refuses requests for coins and pending payments.
 async fn check_refusals(client: &Client) {
     let address = "syn1glhphlst8c52rxj4k5fy6deklr87arwpzhvdra".parse().expect("an address");
-    let error = client.address(address, AddressQuery { coins: None }).await.expect_err("a light peer has no coins");
+    let error = client
+        .address(address, AddressQuery { coins: None })
+        .await
+        .expect_err("a light peer has no coins");
     assert!(error.to_string().contains("stores headers only"), "{error}");
-    let error = client.mempool(MempoolQuery { limit: None }).await.expect_err("a light peer has no pool");
+    let error =
+        client.mempool(MempoolQuery { limit: None }).await.expect_err("a light peer has no pool");
     assert!(error.to_string().contains("stores headers only"), "{error}");
 }
 
@@ -84,18 +100,26 @@ async fn every_overlay_finds_blocks_and_payments() {
             wait(&format!("{} to find the {word}", mode.name()), async || {
                 let answer = net.client(4).find(&request).await.expect("a search ends");
                 let Some(hit) = answer.hits.first() else { return false };
-                assert_eq!((hit.item.name.as_str(), hit.item.keywords.contains(word)), (name.as_str(), true));
-                let fetch = FetchRequest { item: hit.item.clone(), holders: vec![hit.holder.clone()] };
+                assert_eq!(
+                    (hit.item.name.as_str(), hit.item.keywords.contains(word)),
+                    (name.as_str(), true)
+                );
+                let fetch =
+                    FetchRequest { item: hit.item.clone(), holders: vec![hit.holder.clone()] };
                 // `fetch` checks the content's hash.
-                net.client(4).fetch(&fetch).await.is_ok_and(|(content, _)| content.len() as u64 == hit.item.bytes)
+                net.client(4)
+                    .fetch(&fetch)
+                    .await
+                    .is_ok_and(|(content, _)| content.len() as u64 == hit.item.bytes)
             })
             .await;
         }
     }
 }
 
-/// On a proof-of-work chain, a light peer follows the headers, fetches blocks and payments from full peers and forwards
-/// its user's payments. It keeps its headers after a kill, and can become a full peer with the same store.
+/// On a proof-of-work chain, a light peer follows the headers, fetches blocks and payments from
+/// full peers and forwards its user's payments. It keeps its headers after a kill, and can become a
+/// full peer with the same store.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_light_peer_reads_submits_and_verifies_payments_and_can_become_full() {
     const LIGHT: usize = 5;
@@ -109,7 +133,8 @@ async fn a_light_peer_reads_submits_and_verifies_payments_and_can_become_full() 
     assert!(status.light && status.supply.is_none(), "{status:?}");
     assert!(!tip.light && tip.supply.is_some(), "{tip:?}");
     check_refusals(&net.client(LIGHT)).await;
-    let error = net.client(LIGHT).chain(Default::default()).await.expect_err("a light peer has no blocks");
+    let error =
+        net.client(LIGHT).chain(Default::default()).await.expect_err("a light peer has no blocks");
     assert!(error.to_string().contains("stores headers only"), "{error}");
     check_fetched_block(&net, LIGHT, Height(2)).await;
 
@@ -117,8 +142,10 @@ async fn a_light_peer_reads_submits_and_verifies_payments_and_can_become_full() 
     let tx = payment(&net);
     let id = net.client(LIGHT).submit(&tx).await.expect("a well-formed payment").id;
     net.wait_confirmed(id, 2).await;
-    let (full, light) = (net.client(0).transaction(id).await, net.client(LIGHT).transaction(id).await);
-    let (mut full, light) = (full.expect("a confirmed payment"), light.expect("a payment fetched from other peers"));
+    let (full, light) =
+        (net.client(0).transaction(id).await, net.client(LIGHT).transaction(id).await);
+    let (mut full, light) =
+        (full.expect("a confirmed payment"), light.expect("a payment fetched from other peers"));
     full.payment.iter_mut().for_each(forget_amounts);
     assert_eq!(light.status, TransactionStatus::Confirmed);
     assert_eq!((light.block, light.height, light.index), (full.block, full.height, full.index));
@@ -137,7 +164,8 @@ async fn a_light_peer_reads_submits_and_verifies_payments_and_can_become_full() 
     );
     net.wait_same_tip(restarted.height.0 + 1).await;
 
-    // The light peer restarts as a full peer. It still has the headers, and fetches the blocks' bodies.
+    // The light peer restarts as a full peer. It still has the headers, and fetches the blocks'
+    // bodies.
     let all_peers: Vec<usize> = (0..=LIGHT).collect();
     let _ = net.network.stop(&all_peers, STOP_GRACE).await;
     let settings = Settings { light: 0, ..net.network.manifest().settings.clone() };
@@ -145,7 +173,10 @@ async fn a_light_peer_reads_submits_and_verifies_payments_and_can_become_full() 
     net.start(&all_peers).await;
     let tip = net.wait_same_tip(restarted.height.0 + 2).await;
     let upgraded = net.status(LIGHT).await;
-    assert!(!upgraded.light && upgraded.supply == Some(upgraded.supply_scheduled), "{upgraded:?}; first peer: {tip:?}");
+    assert!(
+        !upgraded.light && upgraded.supply == Some(upgraded.supply_scheduled),
+        "{upgraded:?}; first peer: {tip:?}"
+    );
 }
 
 /// On a PBFT chain, a light peer knows from a header's certificate that a payment is final.
@@ -165,7 +196,8 @@ async fn a_light_peer_of_a_pbft_chain_knows_that_a_payment_is_final() {
     check_fetched_block(&net, LIGHT, read.height.expect("a confirmed payment")).await;
 }
 
-/// Neither validators nor peers of a proof-of-stake chain can be light, and a network needs a full peer.
+/// Neither validators nor peers of a proof-of-stake chain can be light, and a network needs a full
+/// peer.
 #[tokio::test(flavor = "multi_thread")]
 async fn light_mode_is_refused_where_it_cannot_work() {
     let net = Net::create(1, |settings| {
@@ -175,12 +207,16 @@ async fn light_mode_is_refused_where_it_cannot_work() {
     let config = config.to_str().expect("a UTF-8 path");
     let output = net.synod(&["node", "--config", config, "--light"]);
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
-    assert!(text.contains("proves nothing there without the coins") && text.contains("as a full peer"), "{text}");
+    assert!(
+        text.contains("proves nothing there without the coins") && text.contains("as a full peer"),
+        "{text}"
+    );
     assert_eq!(output.status.code(), Some(3));
 
     let net = Net::create(4, |settings| settings.consensus = Consensus::Pbft);
     let config = net.network.config_path(0);
-    let output = net.synod(&["node", "--config", config.to_str().expect("a UTF-8 path"), "--light"]);
+    let output =
+        net.synod(&["node", "--config", config.to_str().expect("a UTF-8 path"), "--light"]);
     let text = String::from_utf8_lossy(&output.stderr).into_owned();
     assert!(text.contains("it is a validator of its chain"), "{text}");
     assert_eq!(output.status.code(), Some(3));

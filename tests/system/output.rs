@@ -1,4 +1,5 @@
-//! Output that cannot be written, paths that are no valid text, and commands that are printed to be copied.
+//! Output that cannot be written, paths that are no valid text, and commands that are printed to be
+//! copied.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, File};
@@ -28,7 +29,12 @@ rate = 1
 /// Prepares a run of `synod` in `folder`, whose network is `folder/net`.
 fn synod(folder: &Path, args: &[impl AsRef<OsStr>]) -> Command {
     let mut command = Command::new(program());
-    command.current_dir(folder).args(args).env("SYNOD_DIR", "net").env("SYNOD_PASSPHRASE", "word").env("NO_COLOR", "1");
+    command
+        .current_dir(folder)
+        .args(args)
+        .env("SYNOD_DIR", "net")
+        .env("SYNOD_PASSPHRASE", "word")
+        .env("NO_COLOR", "1");
     command
 }
 
@@ -41,8 +47,9 @@ fn stderr(output: &Output) -> String {
 }
 
 fn json(output: &Output) -> Value {
-    serde_json::from_slice(&output.stdout)
-        .unwrap_or_else(|error| panic!("{error}: {}{}", String::from_utf8_lossy(&output.stdout), stderr(output)))
+    serde_json::from_slice(&output.stdout).unwrap_or_else(|error| {
+        panic!("{error}: {}{}", String::from_utf8_lossy(&output.stdout), stderr(output))
+    })
 }
 
 /// Commands that need no running network. The first one creates the wallet of the others.
@@ -65,13 +72,21 @@ fn output_that_cannot_be_written_is_an_error() {
     fs::write(folder.path().join("idle.toml"), NO_BLOCKS).expect("a writable folder");
     for args in OFFLINE {
         let full = File::options().write(true).open("/dev/full").expect("Linux has this device");
-        let output = synod(folder.path(), args).stdout(full).output().expect("the program can be started");
+        let output =
+            synod(folder.path(), args).stdout(full).output().expect("the program can be started");
         assert_eq!(output.status.code(), Some(10), "{args:?}: {}", stderr(&output));
-        assert!(stderr(&output).contains("the output could not be written: No space left"), "{}", stderr(&output));
+        assert!(
+            stderr(&output).contains("the output could not be written: No space left"),
+            "{}",
+            stderr(&output)
+        );
     }
     // The error that ends a command is not lost either, and decides the exit code.
     let full = File::options().write(true).open("/dev/full").expect("Linux has this device");
-    let output = synod(folder.path(), &["status", "--json"]).stdout(full).output().expect("the program can be started");
+    let output = synod(folder.path(), &["status", "--json"])
+        .stdout(full)
+        .output()
+        .expect("the program can be started");
     assert_eq!(output.status.code(), Some(4), "{}", stderr(&output));
     assert!(stderr(&output).contains("there is no network"), "{}", stderr(&output));
 }
@@ -83,7 +98,8 @@ fn a_closed_pipe_is_no_error() {
     for args in OFFLINE {
         let (reader, writer) = std::io::pipe().expect("a pipe");
         drop(reader);
-        let output = synod(folder.path(), args).stdout(writer).output().expect("the program can be started");
+        let output =
+            synod(folder.path(), args).stdout(writer).output().expect("the program can be started");
         assert_eq!((output.status.code(), stderr(&output).as_str()), (Some(0), ""), "{args:?}");
     }
 }
@@ -97,7 +113,17 @@ fn paths_that_are_not_utf8_can_be_printed_as_json() {
     fs::write(&scenario, NO_BLOCKS).expect("a writable folder");
     let path = |name: &str| folder.join(name).into_os_string();
     let words = |words: &[&str]| words.iter().map(OsString::from).collect::<Vec<OsString>>();
-    let small = ["compare", "consensus", "--only", "peers=4", "--only", "engine=pbft", "--repetitions", "1", "--runs"];
+    let small = [
+        "compare",
+        "consensus",
+        "--only",
+        "peers=4",
+        "--only",
+        "engine=pbft",
+        "--repetitions",
+        "1",
+        "--runs",
+    ];
     for args in [
         [words(&["wallet", "new", "alice", "--dir"]), vec![path("net")]].concat(),
         [words(&["wallet", "show", "alice", "--dir"]), vec![path("net")]].concat(),
@@ -117,14 +143,22 @@ fn a_run_without_blocks_has_no_figures_of_blocks() {
     fs::write(folder.path().join("idle.toml"), NO_BLOCKS).expect("a writable folder");
     let outcome = &json(&run(folder.path(), &["sim", "run", "idle.toml", "--json"]))["outcome"];
     assert_eq!(outcome["chain"]["found"], 0, "{outcome}");
-    for figure in ["/spread/delay_mean", "/spread/delay_percentiles/50", "/chain/stale_rate", "/chain/block_bytes_mean"]
-    {
+    for figure in [
+        "/spread/delay_mean",
+        "/spread/delay_percentiles/50",
+        "/chain/stale_rate",
+        "/chain/block_bytes_mean",
+    ] {
         assert_eq!(outcome.pointer(figure), Some(&Value::Null), "{figure}: {outcome}");
     }
-    for args in [&["sim", "run", "idle.toml"][..], &["sim", "run", "idle.toml", "--seeds", "1..=2"]] {
+    for args in [&["sim", "run", "idle.toml"][..], &["sim", "run", "idle.toml", "--seeds", "1..=2"]]
+    {
         let output = run(folder.path(), args);
         let text = String::from_utf8_lossy(&output.stdout).into_owned();
-        assert!(output.status.success() && !text.contains("0.000") && !text.contains("NaN"), "{args:?}: {text}");
+        assert!(
+            output.status.success() && !text.contains("0.000") && !text.contains("NaN"),
+            "{args:?}: {text}"
+        );
     }
 }
 
@@ -132,11 +166,15 @@ fn a_run_without_blocks_has_no_figures_of_blocks() {
 fn the_highest_seed_is_run_once() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     fs::write(folder.path().join("idle.toml"), NO_BLOCKS).expect("a writable folder");
-    let run = json(&run(folder.path(), &["sim", "run", "idle.toml", "--json", "--seed", "18446744073709551615"]));
+    let run = json(&run(
+        folder.path(),
+        &["sim", "run", "idle.toml", "--json", "--seed", "18446744073709551615"],
+    ));
     assert_eq!(run["seed"], u64::MAX);
 }
 
-/// The commands that continue an experiment and replay a failure are run by a shell as they are printed.
+/// The commands that continue an experiment and replay a failure are run by a shell as they are
+/// printed.
 #[test]
 fn printed_commands_can_be_copied_from_folders_with_spaces() {
     let folder = tempfile::tempdir().expect("a temporary folder");
@@ -146,14 +184,29 @@ fn printed_commands_can_be_copied_from_folders_with_spaces() {
     let hasty = NO_BLOCKS.replace("stop = {", "stop = { blocks = 3,").replace("checks = []\n", "");
     fs::write(dir.join("hasty.toml"), hasty).expect("a writable folder");
     let output = run(folder.path(), &["sim", "run", "it's here/hasty.toml"]);
-    assert_eq!(output.status.code(), Some(5), "{}{}", String::from_utf8_lossy(&output.stdout), stderr(&output));
+    assert_eq!(
+        output.status.code(),
+        Some(5),
+        "{}{}",
+        String::from_utf8_lossy(&output.stdout),
+        stderr(&output)
+    );
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
-    let replay = text.lines().find_map(|line| line.strip_prefix("replay: synod ")).expect("a command");
+    let replay =
+        text.lines().find_map(|line| line.strip_prefix("replay: synod ")).expect("a command");
     let script = format!("\"$0\" {replay}");
     let mut shell = Command::new("bash");
-    let replayed = shell.args(["-c", &script]).arg(program()).current_dir(folder.path()).output().expect("bash runs");
+    let replayed = shell
+        .args(["-c", &script])
+        .arg(program())
+        .current_dir(folder.path())
+        .output()
+        .expect("bash runs");
     assert_eq!(replayed.status.code(), Some(5), "{script}: {}", stderr(&replayed));
-    assert!(String::from_utf8_lossy(&replayed.stdout).contains("reproduced: both runs failed"), "{script}");
+    assert!(
+        String::from_utf8_lossy(&replayed.stdout).contains("reproduced: both runs failed"),
+        "{script}"
+    );
 }
 
 /// Values that people mistype, and values at the limits of types. None of them is an address.
@@ -217,8 +270,10 @@ async fn no_argument_makes_a_command_panic() {
     let net = Net::up(2, |_| {}).await;
     for line in COMMANDS.lines() {
         for value in VALUES {
-            let word = |word| if word == "VALUE" { OsStr::from_bytes(value) } else { OsStr::new(word) };
-            let args: Vec<&OsStr> = line.split(' ').map(word).chain([OsStr::new("--json")]).collect();
+            let word =
+                |word| if word == "VALUE" { OsStr::from_bytes(value) } else { OsStr::new(word) };
+            let args: Vec<&OsStr> =
+                line.split(' ').map(word).chain([OsStr::new("--json")]).collect();
             let mut command = synod(net.folder.path(), &args);
             let output = command.stdin(Stdio::null()).output().expect("the program can be started");
             assert!(output.status.code().is_some_and(|code| code <= 10), "{args:?}: {output:?}");
@@ -235,12 +290,18 @@ async fn no_argument_makes_a_command_panic() {
 #[tokio::test(flavor = "multi_thread")]
 async fn ids_can_be_copied_from_tables() {
     let net = Net::up(1, |_| {}).await;
-    let sent = net.synod_json(&["tx", "send", "--from", "alice", "--to", "bob", "--amount", "1", "--wait", "1"]);
-    let (payment, block) = (sent["id"].as_str().expect("an id"), sent["block"].as_str().expect("an id"));
+    let sent = net.synod_json(&[
+        "tx", "send", "--from", "alice", "--to", "bob", "--amount", "1", "--wait", "1",
+    ]);
+    let (payment, block) =
+        (sent["id"].as_str().expect("an id"), sent["block"].as_str().expect("an id"));
     let table = net.synod(&["chain", "--limit", "200"]);
     assert!(String::from_utf8_lossy(&table.stdout).contains(&block[..12]), "{table:?}");
     assert_eq!(net.synod_json(&["block", "show", &block[..12]])["id"], block);
     assert_eq!(net.synod_json(&["tx", "show", &payment[..12]])["id"], payment);
     let unknown = net.synod(&["tx", "show", "0123456789abcdef", "--json"]);
-    assert_eq!((unknown.status.code(), &json(&unknown)["error"]["code"]), (Some(1), &"unknown_transaction".into()));
+    assert_eq!(
+        (unknown.status.code(), &json(&unknown)["error"]["code"]),
+        (Some(1), &"unknown_transaction".into())
+    );
 }

@@ -1,5 +1,5 @@
-//! A network as another program sees it: through the command line and plain HTTP, without synod's types. Tests that use
-//! nothing else also run with another release (`SYNOD_TEST_PROGRAM`).
+//! A network as another program sees it: through the command line and plain HTTP, without synod's
+//! types. Tests that use nothing else also run with another release (`SYNOD_TEST_PROGRAM`).
 
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;
@@ -26,7 +26,10 @@ impl NetDir {
     /// Starts the network with these options, and returns the address of each peer's API.
     pub(crate) fn up(&self, options: &str) -> Vec<String> {
         self.run(&format!("up --detach {options}"));
-        list(&self.run("status")["peers"]).iter().map(|peer| text(&peer["api"]).to_owned()).collect()
+        list(&self.run("status")["peers"])
+            .iter()
+            .map(|peer| text(&peer["api"]).to_owned())
+            .collect()
     }
 
     /// Runs a command, which must succeed, and returns its JSON.
@@ -44,7 +47,10 @@ impl Drop for NetDir {
 
 /// The JSON at a path of the API, which may be that of an error. Null if the peer does not answer.
 pub(crate) fn get(api: &str, path: &str) -> Value {
-    request(api, path, "").ok().and_then(|body| serde_json::from_reader(body).ok()).unwrap_or_default()
+    request(api, path, "")
+        .ok()
+        .and_then(|body| serde_json::from_reader(body).ok())
+        .unwrap_or_default()
 }
 
 /// The text at a path of the API. Each line of `headers` ends with CR LF.
@@ -54,7 +60,8 @@ pub(crate) fn page(api: &str, path: &str, headers: &str) -> String {
 
 /// The data of the server-sent events at a path. Each line of `headers` ends with CR LF.
 pub(crate) fn events(api: &str, path: &str, headers: &str) -> impl Iterator<Item = Value> + use<> {
-    let lines = request(api, path, headers).expect("the peer answers").lines().map_while(Result::ok);
+    let lines =
+        request(api, path, headers).expect("the peer answers").lines().map_while(Result::ok);
     // Comments keep a stream without events open.
     let start = std::time::Instant::now();
     let lines = lines.take_while(move |_| start.elapsed() < PATIENCE);

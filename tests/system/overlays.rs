@@ -1,11 +1,12 @@
-//! DHTs and search overlays on real peers: they find shared items. The DHTs do so even after a quarter of the peers is
-//! killed at once.
+//! DHTs and search overlays on real peers: they find shared items. The DHTs do so even after a
+//! quarter of the peers is killed at once.
 
 use std::collections::BTreeSet;
 
 use synod_localnet::settings::Settings;
 use synod_node::api::types::{
-    FetchRequest, FindAnswer, FindMode, FindQuestion, FindRequest, ItemInfo, LookupRequest, NewItem, OverlaysInfo,
+    FetchRequest, FindAnswer, FindMode, FindQuestion, FindRequest, ItemInfo, LookupRequest,
+    NewItem, OverlaysInfo,
 };
 use synod_node::config::{DhtKind, SearchKind};
 
@@ -28,11 +29,19 @@ async fn overlays(net: &Net, index: usize) -> OverlaysInfo {
 fn is_settled(overlays: &OverlaysInfo, peer_count: usize) -> bool {
     // By default, a Chord node keeps 8 successors, and every node looks for at least 4 neighbours.
     let chord = overlays.chord.as_ref().is_some_and(|chord| {
-        chord.member && chord.predecessor.is_some() && chord.successors.len() == (peer_count - 1).min(8)
+        chord.member
+            && chord.predecessor.is_some()
+            && chord.successors.len() == (peer_count - 1).min(8)
     });
     let kademlia = overlays.kademlia_lab.as_ref().is_some_and(|kademlia| kademlia.member);
-    let flood = overlays.flood.as_ref().is_some_and(|neighbours| neighbours.len() >= (peer_count - 1).min(4));
-    let superpeer = overlays.superpeer.as_ref().is_some_and(|role| role.superpeer || !role.superpeers.is_empty());
+    let flood = overlays
+        .flood
+        .as_ref()
+        .is_some_and(|neighbours| neighbours.len() >= (peer_count - 1).min(4));
+    let superpeer = overlays
+        .superpeer
+        .as_ref()
+        .is_some_and(|role| role.superpeer || !role.superpeers.is_empty());
     let index = overlays.index.is_some_and(|index| index.server || index.registrations == 1);
     chord && kademlia && flood && superpeer && index && overlays.unpublished == 0
 }
@@ -40,7 +49,8 @@ fn is_settled(overlays: &OverlaysInfo, peer_count: usize) -> bool {
 async fn wait_settled(net: &Net, indices: &[usize]) {
     for &index in indices {
         let state = format!("peer{} to join every overlay", index + 1);
-        wait(&state, async || is_settled(&overlays(net, index).await, net.network.peers().len())).await;
+        wait(&state, async || is_settled(&overlays(net, index).await, net.network.peers().len()))
+            .await;
     }
 }
 
@@ -61,19 +71,29 @@ async fn share(net: &Net, number: usize, indices: &[usize]) -> ItemInfo {
     let new = NewItem { name: format!("item {number}"), keywords: format!("kind{}", number % 3) };
     let mut shared = None;
     for &index in indices {
-        shared = Some(net.client(index).add_item(&new, content(number)).await.expect("the peer shares the item"));
+        shared = Some(
+            net.client(index)
+                .add_item(&new, content(number))
+                .await
+                .expect("the peer shares the item"),
+        );
     }
     shared.expect("at least one peer")
 }
 
 async fn fetch(net: &Net, index: usize, answer: &FindAnswer, item: &ItemInfo) -> Vec<u8> {
-    let holders = answer.hits.iter().filter(|hit| hit.item.hash == item.hash).map(|hit| hit.holder.clone()).collect();
+    let holders = answer
+        .hits
+        .iter()
+        .filter(|hit| hit.item.hash == item.hash)
+        .map(|hit| hit.holder.clone())
+        .collect();
     let fetched = net.client(index).fetch(&FetchRequest { item: item.clone(), holders }).await;
     fetched.expect("a holder that sends the item").0
 }
 
-/// Every overlay finds every item on twenty peers. Right after five peers are killed, a lookup in a DHT may fail with a
-/// reason; once the DHTs are repaired, they find all items again.
+/// Every overlay finds every item on twenty peers. Right after five peers are killed, a lookup in a
+/// DHT may fail with a reason; once the DHTs are repaired, they find all items again.
 #[tokio::test(flavor = "multi_thread")]
 async fn every_overlay_finds_every_item_and_dhts_recover_when_a_quarter_of_the_peers_is_killed() {
     const PEERS: usize = 20;
@@ -98,14 +118,28 @@ async fn every_overlay_finds_every_item_and_dhts_recover_when_a_quarter_of_the_p
             .await;
             let answer = find(&net, searcher, mode, question()).await;
             assert!(answer.failure.is_none(), "{}: {answer:?}", mode.name());
-            assert_eq!(fetch(&net, searcher, &answer, item).await, content(number), "{}", mode.name());
+            assert_eq!(
+                fetch(&net, searcher, &answer, item).await,
+                content(number),
+                "{}",
+                mode.name()
+            );
         }
         let answer = find(&net, 0, mode, FindQuestion::Words("item kind1".into())).await;
         let names: BTreeSet<&str> = answer.hits.iter().map(|hit| hit.item.name.as_str()).collect();
-        assert!(names.iter().all(|name| ["item 1", "item 4", "item 7"].contains(name)), "{}: {names:?}", mode.name());
+        assert!(
+            names.iter().all(|name| ["item 1", "item 4", "item 7"].contains(name)),
+            "{}: {names:?}",
+            mode.name()
+        );
         assert!(!names.is_empty(), "{}: {answer:?}", mode.name());
         let answer = find(&net, 0, mode, FindQuestion::Hash(items[2].hash)).await;
-        assert_eq!(answer.hits.first().map(|hit| hit.item.hash), Some(items[2].hash), "{}", mode.name());
+        assert_eq!(
+            answer.hits.first().map(|hit| hit.item.hash),
+            Some(items[2].hash),
+            "{}",
+            mode.name()
+        );
         let answer = find(&net, 0, mode, FindQuestion::Words("nobody shares this".into())).await;
         assert!(answer.failure.is_some_and(|failure| !failure.is_empty()), "{}", mode.name());
     }
@@ -117,24 +151,34 @@ async fn every_overlay_finds_every_item_and_dhts_recover_when_a_quarter_of_the_p
     let alive: Vec<usize> = all_peers.into_iter().filter(|index| !killed.contains(index)).collect();
     for mode in DHTS {
         for (number, item) in items.iter().enumerate() {
-            // The lookup ends with or without a hit. `find` panics if the client times out after 30 s.
-            let answer = find(&net, alive[number], mode, FindQuestion::Name(item.name.clone())).await;
-            assert_eq!(answer.failure.is_none(), !answer.hits.is_empty(), "{}: {answer:?}", mode.name());
+            // The lookup ends with or without a hit. `find` panics if the client times out after 30
+            // s.
+            let answer =
+                find(&net, alive[number], mode, FindQuestion::Name(item.name.clone())).await;
+            assert_eq!(
+                answer.failure.is_none(),
+                !answer.hits.is_empty(),
+                "{}: {answer:?}",
+                mode.name()
+            );
         }
     }
     for mode in DHTS {
         for (number, item) in items.iter().enumerate() {
             let searcher = alive[(number * 4 + 1) % alive.len()];
             wait(&format!("{} to find {} again", mode.name(), item.name), async || {
-                let answer = find(&net, searcher, mode, FindQuestion::Name(item.name.clone())).await;
-                answer.failure.is_none() && fetch(&net, searcher, &answer, item).await == content(number)
+                let answer =
+                    find(&net, searcher, mode, FindQuestion::Name(item.name.clone())).await;
+                answer.failure.is_none()
+                    && fetch(&net, searcher, &answer, item).await == content(number)
             })
             .await;
         }
     }
 }
 
-/// A peer stores its shared items on disk and shares them again after a kill. A removed item is not found any more.
+/// A peer stores its shared items on disk and shares them again after a kill. A removed item is not
+/// found any more.
 #[tokio::test(flavor = "multi_thread")]
 async fn shared_items_survive_a_kill_and_removed_items_disappear() {
     let mut net = Net::up(5, enable_all_overlays).await;
@@ -158,7 +202,8 @@ async fn shared_items_survive_a_kill_and_removed_items_disappear() {
         })
         .await;
     }
-    let missing = net.client(3).item(&item.hash).await.expect_err("an error, as the item was removed");
+    let missing =
+        net.client(3).item(&item.hash).await.expect_err("an error, as the item was removed");
     assert!(missing.to_string().contains("does not share"), "{missing}");
 }
 
@@ -182,16 +227,21 @@ async fn lookups_return_the_peers_that_are_responsible_for_a_key() {
             std::slice::from_ref(&node.peer_id),
             "a node is responsible for its own identifier: {answer:?}"
         );
-        // A key just above the node's identifier belongs to the next node. If the last byte wraps around to 0, the key
-        // is below the identifier and still belongs to the node itself.
+        // A key just above the node's identifier belongs to the next node. If the last byte wraps
+        // around to 0, the key is below the identifier and still belongs to the node itself.
         let mut key = node.id;
         key.0[31] = key.0[31].wrapping_add(1);
         let owner = &ring[(number + usize::from(key.0[31] != 0)) % ring.len()];
-        let answer = searcher.lookup(&LookupRequest { key, ..chord }).await.expect("a finished lookup");
+        let answer =
+            searcher.lookup(&LookupRequest { key, ..chord }).await.expect("a finished lookup");
         assert_eq!(answer.peers, std::slice::from_ref(&owner.peer_id), "{answer:?}");
         let kademlia = LookupRequest { table: FindMode::KademliaLab, key };
         let answer = searcher.lookup(&kademlia).await.expect("a finished lookup");
-        assert_eq!(answer.peers.first(), Some(&node.peer_id), "the closest node must come first: {answer:?}");
+        assert_eq!(
+            answer.peers.first(),
+            Some(&node.peer_id),
+            "the closest node must come first: {answer:?}"
+        );
         assert_eq!(answer.peers.len(), 8, "expected all 8 nodes, as up to 20 are returned");
     }
 }
@@ -211,7 +261,8 @@ fn a_file_that_is_too_long_to_share_is_refused_with_the_limit() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_search_without_overlays_fails_with_a_hint() {
     let net = Net::up(1, |settings| settings.hash_rate = 0).await;
-    let error = net.client(0).overlays().await.expect_err("an error, as the network has no overlays");
+    let error =
+        net.client(0).overlays().await.expect_err("an error, as the network has no overlays");
     assert!(error.to_string().contains("takes part in no overlay"), "{error}");
     let output = net.synod(&["find", "anything"]);
     let text = String::from_utf8_lossy(&output.stderr).into_owned();

@@ -19,8 +19,14 @@ async fn two_halves_fork_and_converge_after_the_partition_heals() {
     })
     .await;
     let (first, second) = (net.status(0).await, net.status(2).await);
-    assert!(net.client(2).transaction(first_id).await.is_err(), "the payment must not cross the partition");
-    assert!(net.client(0).transaction(second_id).await.is_err(), "the payment must not cross the partition");
+    assert!(
+        net.client(2).transaction(first_id).await.is_err(),
+        "the payment must not cross the partition"
+    );
+    assert!(
+        net.client(0).transaction(second_id).await.is_err(),
+        "the payment must not cross the partition"
+    );
 
     net.synod_json(&["fault", "heal"]);
     let healed = net.wait_same_tip(first.height.0.max(second.height.0) + 1).await;
@@ -30,8 +36,8 @@ async fn two_halves_fork_and_converge_after_the_partition_heals() {
     assert_eq!(healed.supply, Some(healed.supply_scheduled), "the supply must follow the schedule");
 }
 
-/// In a partition, three of four validators keep confirming payments. A payment that is sent to the fourth waits until
-/// the partition heals.
+/// In a partition, three of four validators keep confirming payments. A payment that is sent to the
+/// fourth waits until the partition heals.
 #[tokio::test(flavor = "multi_thread")]
 async fn validators_with_a_quorum_continue_and_a_minority_waits() {
     let net = Net::up(4, |settings| settings.consensus = Consensus::Pbft).await;
@@ -40,8 +46,9 @@ async fn validators_with_a_quorum_continue_and_a_minority_waits() {
     net.synod_json(&["fault", "partition", "peer4|rest"]);
 
     let (quorum_id, minority_id) = (pay(&net, "alice", "peer1"), pay(&net, "bob", "peer4"));
-    let is_confirmed =
-        async |index: usize, id| net.client(index).transaction(id).await.is_ok_and(|info| info.confirmations > 0);
+    let is_confirmed = async |index: usize, id| {
+        net.client(index).transaction(id).await.is_ok_and(|info| info.confirmations > 0)
+    };
     wait("the quorum to confirm a payment", async || is_confirmed(2, quorum_id).await).await;
     assert!(!is_confirmed(3, quorum_id).await, "the payment must not cross the partition");
     assert!(!is_confirmed(3, minority_id).await, "a single validator must not confirm a payment");
@@ -55,6 +62,8 @@ async fn validators_with_a_quorum_continue_and_a_minority_waits() {
 }
 
 fn pay(net: &Net, from: &str, peer: &str) -> synod_ledger::TxId {
-    let sent = net.synod_json(&["tx", "send", "--from", from, "--to", "carol", "--amount", "1", "--peer", peer]);
+    let sent = net.synod_json(&[
+        "tx", "send", "--from", from, "--to", "carol", "--amount", "1", "--peer", peer,
+    ]);
     sent["id"].as_str().expect("an id").parse().expect("a transaction id")
 }

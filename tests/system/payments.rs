@@ -16,7 +16,8 @@ fn set_coins(settings: &mut Settings, coins: u32) {
     }
 }
 
-/// Runs a command of `synod` several times at once. The last arguments of each run name one of the peers in turn.
+/// Runs a command of `synod` several times at once. The last arguments of each run name one of the
+/// peers in turn.
 fn run_at_once(net: &Net, args: &[&str], count: usize) -> Vec<Output> {
     let peers: Vec<&str> = net.network.peers().iter().map(|peer| peer.name.as_str()).collect();
     std::thread::scope(|scope| {
@@ -41,11 +42,16 @@ async fn payments_that_are_made_at_once_through_any_peers_all_arrive() {
     let net = Net::up(3, |_| {}).await;
     let before = balance(&net, "bob")[0];
     let args = ["tx", "send", "--from", "alice", "--to", "bob", "--amount", "1"];
-    let receipts: Vec<Value> = run_at_once(&net, &args, 24).iter().map(|output| json(&args, output)).collect();
-    let ids: BTreeSet<&str> = receipts.iter().filter_map(|receipt| receipt["id"].as_str()).collect();
+    let receipts: Vec<Value> =
+        run_at_once(&net, &args, 24).iter().map(|output| json(&args, output)).collect();
+    let ids: BTreeSet<&str> =
+        receipts.iter().filter_map(|receipt| receipt["id"].as_str()).collect();
     assert_eq!(ids.len(), 24, "each call must make a payment of its own");
     let expected = before + 24 * 100_000_000;
-    wait("all payments to be confirmed", async || balance(&net, "bob").iter().all(|got| *got == expected)).await;
+    wait("all payments to be confirmed", async || {
+        balance(&net, "bob").iter().all(|got| *got == expected)
+    })
+    .await;
 }
 
 /// Peers that are cut from each other know none of the earlier payments, as over slow links.
@@ -55,14 +61,20 @@ async fn payments_through_peers_that_do_not_know_the_earlier_ones_all_arrive() {
     let before = balance(&net, "bob")[0];
     net.synod_json(&["fault", "partition", "peer1|peer2|peer3"]);
     for peer in ["peer1", "peer2", "peer3", "peer1", "peer2", "peer3"] {
-        net.synod_json(&["tx", "send", "--from", "alice", "--to", "bob", "--amount", "1", "--peer", peer]);
+        net.synod_json(&[
+            "tx", "send", "--from", "alice", "--to", "bob", "--amount", "1", "--peer", peer,
+        ]);
     }
     net.synod_json(&["fault", "heal"]);
     let expected = before + 6 * 100_000_000;
-    wait("all payments to be confirmed", async || balance(&net, "bob").iter().all(|got| *got == expected)).await;
+    wait("all payments to be confirmed", async || {
+        balance(&net, "bob").iter().all(|got| *got == expected)
+    })
+    .await;
 }
 
-/// Without blocks, a chain of unconfirmed payments has at most 26 links: a payment may depend on 25 others.
+/// Without blocks, a chain of unconfirmed payments has at most 26 links: a payment may depend on 25
+/// others.
 #[tokio::test(flavor = "multi_thread")]
 async fn payments_from_a_single_coin_are_made_or_refused_with_a_clear_error() {
     let configure = |settings: &mut Settings| {
@@ -70,12 +82,18 @@ async fn payments_from_a_single_coin_are_made_or_refused_with_a_clear_error() {
         set_coins(settings, 1);
     };
     let net = Net::up(2, configure).await;
-    let outputs = run_at_once(&net, &["tx", "send", "--from", "alice", "--to", "bob", "--amount", "1"], 29);
-    let (made, refused): (Vec<Output>, Vec<Output>) = outputs.into_iter().partition(|output| output.status.success());
+    let outputs =
+        run_at_once(&net, &["tx", "send", "--from", "alice", "--to", "bob", "--amount", "1"], 29);
+    let (made, refused): (Vec<Output>, Vec<Output>) =
+        outputs.into_iter().partition(|output| output.status.success());
     assert_eq!((made.len(), refused.len()), (26, 3));
     for output in refused {
         let answer: Value = serde_json::from_slice(&output.stdout).expect("valid JSON");
-        assert_eq!((output.status.code(), &answer["error"]["code"]), (Some(7), &"coins_in_use".into()), "{answer:#}");
+        assert_eq!(
+            (output.status.code(), &answer["error"]["code"]),
+            (Some(7), &"coins_in_use".into()),
+            "{answer:#}"
+        );
     }
     let mempool = net.synod_json(&["mempool"]);
     assert_eq!(mempool["payments"], 26, "every payment that was reported must exist: {mempool:#}");
@@ -99,7 +117,9 @@ async fn stake_that_is_locked_at_once_is_locked_in_full() {
 async fn a_payment_from_many_small_coins_combines_them_first() {
     // A payment spends at most 512 coins.
     let net = Net::up(2, |settings| set_coins(settings, 1_000)).await;
-    let receipt = net.synod_json(&["tx", "send", "--from", "alice", "--to", "bob", "--amount", "900", "--wait", "1"]);
+    let receipt = net.synod_json(&[
+        "tx", "send", "--from", "alice", "--to", "bob", "--amount", "900", "--wait", "1",
+    ]);
     assert_eq!(receipt["status"], "confirmed", "{receipt:#}");
 }
 
@@ -108,13 +128,26 @@ async fn a_payment_from_many_small_coins_combines_them_first() {
 async fn a_load_combines_small_coins_and_divides_large_ones() {
     let net = Net::up(2, |_| {}).await;
     let load = |options: &[&str]| {
-        let report = net.synod_json(&[&["load", "--rate", "10", "--duration", "3s"], options].concat());
-        assert_eq!((&report["accepted"], &report["confirmed"]), (&30.into(), &30.into()), "{report:#}");
+        let report =
+            net.synod_json(&[&["load", "--rate", "10", "--duration", "3s"], options].concat());
+        assert_eq!(
+            (&report["accepted"], &report["confirmed"]),
+            (&30.into(), &30.into()),
+            "{report:#}"
+        );
         assert_eq!(report["clients"], 8, "{report:#}");
     };
     load(&["--amount", "10"]);
-    net.synod_json(&["wallet", "new", "frank", "--passphrase-file", passphrase_file(&net).as_str()]);
-    net.synod_json(&["tx", "send", "--from", "alice", "--to", "frank", "--amount", "50", "--wait", "1"]);
+    net.synod_json(&[
+        "wallet",
+        "new",
+        "frank",
+        "--passphrase-file",
+        passphrase_file(&net).as_str(),
+    ]);
+    net.synod_json(&[
+        "tx", "send", "--from", "alice", "--to", "frank", "--amount", "50", "--wait", "1",
+    ]);
     load(&["--wallets", "frank", "--passphrase-file", passphrase_file(&net).as_str()]);
 }
 

@@ -1,7 +1,10 @@
-//! Networks to play with: blocks on demand, the same ids every time, snapshots, time, reorganisations and money.
+//! Networks to play with: blocks on demand, the same ids every time, snapshots, time,
+//! reorganisations and money.
 
 use serde_json::Value;
-use synod_ledger::{Amount, ChainId, Coin, Height, OutPoint, Output, PaymentBuilder, SecretKey, TxId};
+use synod_ledger::{
+    Amount, ChainId, Coin, Height, OutPoint, Output, PaymentBuilder, SecretKey, TxId,
+};
 use synod_localnet::settings::{Consensus, PlaySettings, Settings};
 use synod_machine::Bytes;
 use synod_node::api::types::{BlockRef, HistoryQuery};
@@ -23,7 +26,10 @@ async fn network(nodes: usize, consensus: Consensus) -> Net {
 }
 
 fn text<'a>(value: &'a Value, path: &str) -> &'a str {
-    value.pointer(path).and_then(Value::as_str).unwrap_or_else(|| panic!("no text at {path}: {value:#}"))
+    value
+        .pointer(path)
+        .and_then(Value::as_str)
+        .unwrap_or_else(|| panic!("no text at {path}: {value:#}"))
 }
 
 /// Pays, confirms, reorganises where that is possible, and returns the ids.
@@ -42,7 +48,10 @@ async fn play(net: &Net, consensus: Consensus) -> Vec<String> {
     }
     let result = net.synod_json(&["reorg", "--depth", "1"]);
     assert_eq!(text(&result, "/replaced/0/id"), ids[1]);
-    assert_eq!(net.client(0).transaction(id).await.expect("the payment has returned").confirmations, 0);
+    assert_eq!(
+        net.client(0).transaction(id).await.expect("the payment has returned").confirmations,
+        0
+    );
     ids.extend([0, 1].map(|index| text(&result, &format!("/blocks/{index}/id")).to_owned()));
     net.synod_json(&["mine"]);
     net.wait_confirmed(id, 1).await;
@@ -93,7 +102,11 @@ fn a_return_lists_dropped_payments_below_many_blocks_and_while_the_network_is_st
     for commands in [&[][..], &["mine 1000", "mine 10"], &["down"]] {
         let paid = net.run("fund bob 5");
         commands.iter().for_each(|command| drop(net.run(command)));
-        assert_eq!(net.run("snapshot revert start")["dropped"], serde_json::json!([paid["id"]]), "{commands:?}");
+        assert_eq!(
+            net.run("snapshot revert start")["dropped"],
+            serde_json::json!([paid["id"]]),
+            "{commands:?}"
+        );
     }
 }
 
@@ -102,12 +115,16 @@ async fn both_sides_of_a_partition_make_blocks_and_their_tie_can_be_saved() {
     let net = network(2, Consensus::Pow).await;
     net.synod_json(&["fault", "partition", "peer1"]);
     net.synod_json(&["mine"]);
-    let mine = async || net.client(1).mine(&Default::default()).await.expect("a block").blocks[0].id.to_string();
+    let mine = async || {
+        net.client(1).mine(&Default::default()).await.expect("a block").blocks[0].id.to_string()
+    };
     mine().await;
     net.synod_json(&["snapshot", "save", "tie"]);
     let dropped = mine().await;
     net.synod_json(&["snapshot", "revert", "tie"]);
-    let event = events(&net.api_address(1), &format!("/v1/events?after={dropped}"), "").next().expect("an event");
+    let event = events(&net.api_address(1), &format!("/v1/events?after={dropped}"), "")
+        .next()
+        .expect("an event");
     assert_eq!((text(&event, "/event"), text(&event, "/id")), ("disconnected", &*dropped));
 }
 
@@ -128,7 +145,9 @@ fn commands_that_move_the_time_at_once_add_up() {
     let api = net.up("--nodes 2 --seed 7").remove(0);
     let time = || get(&api, "/v1/time")["time_unix_ms"].as_u64().expect("a time");
     let before = time();
-    std::thread::scope(|scope| (0..8).for_each(|_| drop(scope.spawn(|| net.run("time forward 1h")))));
+    std::thread::scope(|scope| {
+        (0..8).for_each(|_| drop(scope.spawn(|| net.run("time forward 1h"))))
+    });
     assert_eq!(time() - before, 8 * 3_600_000);
 }
 
@@ -170,11 +189,17 @@ async fn a_copy_runs_beside_its_original_and_never_meets_it() {
     assert_eq!(copy["height_max"], 2);
     crate::support::json(&["mine"], &crate::support::synod_in(&dir, &["mine", "--json"]));
     net.synod_json(&["mine", "2"]);
-    let status = |dir| crate::support::json(&["status"], &crate::support::synod_in(dir, &["status", "--json"]));
-    let heights = [status(net.network.dir()), status(&dir)].map(|status| status["height_max"].clone());
+    let status = |dir| {
+        crate::support::json(&["status"], &crate::support::synod_in(dir, &["status", "--json"]))
+    };
+    let heights =
+        [status(net.network.dir()), status(&dir)].map(|status| status["height_max"].clone());
     crate::support::synod_in(&dir, &["down"]);
     assert_eq!(heights, [Value::from(4), Value::from(3)]);
-    assert!(net.statuses().await.into_iter().flatten().all(|status| status.refused.is_empty()), "the copy has dialled");
+    assert!(
+        net.statuses().await.into_iter().flatten().all(|status| status.refused.is_empty()),
+        "the copy has dialled"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -184,8 +209,14 @@ async fn a_check_tells_what_is_wrong_with_a_payment_and_stores_nothing() {
     let alice = wallets.unlock_test("alice").expect("a key file").expect("a test wallet").secret;
     let client = net.client(0);
     let status = client.status().await.expect("the peer answers");
-    let genesis = client.block(BlockRef::Id(status.chain.genesis_block)).await.expect("the genesis");
-    let output = genesis.coinbase.outputs.iter().position(|output| output.to == alice.address()).expect("her coins");
+    let genesis =
+        client.block(BlockRef::Id(status.chain.genesis_block)).await.expect("the genesis");
+    let output = genesis
+        .coinbase
+        .outputs
+        .iter()
+        .position(|output| output.to == alice.address())
+        .expect("her coins");
     let outpoint = OutPoint { tx: genesis.coinbase.id, index: output as u32 };
     let coin = Coin {
         output: Output::plain(genesis.coinbase.outputs[output].amount, alice.address()),
@@ -207,7 +238,8 @@ async fn a_check_tells_what_is_wrong_with_a_payment_and_stores_nothing() {
 #[test]
 fn the_example_of_the_wallet_page_is_right() {
     let page = include_str!("../../docs/wallet.md");
-    let example = page.split("```json").nth(1).and_then(|rest| rest.split("```").next()).expect("an example");
+    let example =
+        page.split("```json").nth(1).and_then(|rest| rest.split("```").next()).expect("an example");
     let example: Value = serde_json::from_str(example).expect("valid JSON");
     let bytes = |path| -> Bytes<32> { text(&example, path).parse().expect("32 bytes") };
     let number = |path| example.pointer(path).and_then(Value::as_u64).expect("a number");

@@ -1,4 +1,5 @@
-//! What people read while a network is in trouble: the reason for which there are no blocks, and what goes on meanwhile.
+//! What people read while a network is in trouble: the reason for which there are no blocks, and
+//! what goes on meanwhile.
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, ChildStdout, Command, Stdio};
@@ -18,7 +19,20 @@ async fn a_network_without_a_quorum_says_how_many_validators_are_connected() {
         status_text(&net).contains("no quorum: 2 of 4 validators connected, 3 needed")
     })
     .await;
-    let send = ["tx", "send", "--from", "alice", "--to", "bob", "--amount", "1", "--wait", "1", "--timeout", "1s"];
+    let send = [
+        "tx",
+        "send",
+        "--from",
+        "alice",
+        "--to",
+        "bob",
+        "--amount",
+        "1",
+        "--wait",
+        "1",
+        "--timeout",
+        "1s",
+    ];
     let output = net.synod(&send);
     let error = String::from_utf8_lossy(&output.stderr).into_owned();
     assert_eq!(output.status.code(), Some(9), "{error}");
@@ -42,12 +56,16 @@ fn status_text(net: &Net) -> String {
 async fn a_merchant_goes_on_after_its_peer_has_restarted() {
     let configure = |settings: &mut Settings| settings.block_time = Duration::from_millis(500);
     let net = Net::up(3, configure).await;
-    let merchant =
-        RunningCommand::start(&net, &["merchant", "--address", "bob", "--peer", "peer2", "--confirmations", "1"]);
+    let merchant = RunningCommand::start(
+        &net,
+        &["merchant", "--address", "bob", "--peer", "peer2", "--confirmations", "1"],
+    );
     merchant.wait_for("Watching payments");
     net.synod_json(&["fault", "kill", "peer2"]);
     merchant.wait_for("peer2 does not answer");
-    net.synod_json(&["tx", "send", "--from", "alice", "--to", "bob", "--amount", "3", "--peer", "peer1"]);
+    net.synod_json(&[
+        "tx", "send", "--from", "alice", "--to", "bob", "--amount", "3", "--peer", "peer1",
+    ]);
     net.synod_json(&["fault", "restart", "peer2"]);
     merchant.wait_for("peer2 answers again");
     merchant.wait_for("delivered");
@@ -62,13 +80,20 @@ struct RunningCommand {
 impl RunningCommand {
     fn start(net: &Net, args: &[&str]) -> Self {
         let mut command = Command::new(program());
-        command.args(args).env("SYNOD_DIR", net.network.dir()).env("NO_COLOR", "1").stdout(Stdio::piped());
+        command
+            .args(args)
+            .env("SYNOD_DIR", net.network.dir())
+            .env("NO_COLOR", "1")
+            .stdout(Stdio::piped());
         let mut process = command.spawn().expect("the program can be started");
         let output: ChildStdout = process.stdout.take().expect("the output is a pipe");
         let (send, lines) = channel();
         std::thread::spawn(move || {
             // The receiver is gone when the test has ended.
-            BufReader::new(output).lines().map_while(Result::ok).try_for_each(|line| send.send(line))
+            BufReader::new(output)
+                .lines()
+                .map_while(Result::ok)
+                .try_for_each(|line| send.send(line))
         });
         Self { process, lines }
     }
@@ -76,7 +101,10 @@ impl RunningCommand {
     /// Reads lines until one begins with `text`.
     fn wait_for(&self, text: &str) {
         loop {
-            let line = self.lines.recv_timeout(PATIENCE).unwrap_or_else(|error| panic!("no line `{text}`: {error}"));
+            let line = self
+                .lines
+                .recv_timeout(PATIENCE)
+                .unwrap_or_else(|error| panic!("no line `{text}`: {error}"));
             if line.starts_with(text) {
                 return;
             }

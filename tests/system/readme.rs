@@ -8,23 +8,36 @@ use crate::support::program;
 #[test]
 fn the_tour_of_the_readme_works_as_written() {
     let readme = include_str!("../../README.md");
-    let tour =
-        readme.split("## A tour").nth(1).and_then(|rest| rest.split("\n## ").next()).expect("the README has a tour");
-    let blocks: Vec<&str> = tour.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next()).collect();
+    let tour = readme
+        .split("## A tour")
+        .nth(1)
+        .and_then(|rest| rest.split("\n## ").next())
+        .expect("the README has a tour");
+    let blocks: Vec<&str> =
+        tour.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next()).collect();
     assert!(blocks.len() >= 3, "the tour must have at least 3 blocks of commands: {tour}");
     let folder = tempfile::tempdir().expect("a temporary folder");
     let _cleanup = StopNetworks(folder.path());
     let output = shell(folder.path(), &blocks.concat());
     let text = [output.stdout, output.stderr].concat();
-    assert!(output.status.success(), "the tour ended with {}:\n{}", output.status, String::from_utf8_lossy(&text));
+    assert!(
+        output.status.success(),
+        "the tour ended with {}:\n{}",
+        output.status,
+        String::from_utf8_lossy(&text)
+    );
 }
 
-/// Runs `script` in `folder`, stops at the first command that fails, and prints each command before it runs.
+/// Runs `script` in `folder`, stops at the first command that fails, and prints each command before
+/// it runs.
 fn shell(folder: &Path, script: &str) -> std::process::Output {
     let binaries = program().parent().expect("the program lies in a folder").display();
     let path = format!("{binaries}:{}", std::env::var("PATH").unwrap_or_default());
     let mut bash = Command::new("bash");
-    bash.args(["-euxo", "pipefail", "-c", script]).current_dir(folder).env("PATH", path).env_remove("SYNOD_DIR");
+    bash.args(["-euxo", "pipefail", "-c", script])
+        .current_dir(folder)
+        .env("PATH", path)
+        .env_remove("SYNOD_DIR");
     bash.output().expect("bash runs")
 }
 
@@ -33,6 +46,9 @@ struct StopNetworks<'a>(&'a Path);
 
 impl Drop for StopNetworks<'_> {
     fn drop(&mut self) {
-        shell(self.0, "for dir in .synod/net votes finders play; do synod down --dir $dir || true; done");
+        shell(
+            self.0,
+            "for dir in .synod/net votes finders play; do synod down --dir $dir || true; done",
+        );
     }
 }

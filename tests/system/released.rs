@@ -1,5 +1,6 @@
-//! Networks that earlier releases have stored open whole. `tests/released` has a folder for each release, with archives of
-//! networks and what the release said about their blocks and balances, and one for each later schema of the store.
+//! Networks that earlier releases have stored open whole. `tests/released` has a folder for each
+//! release, with archives of networks and what the release said about their blocks and balances,
+//! and one for each later schema of the store.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -20,7 +21,11 @@ fn networks_of_the_first_release_open_whole_even_if_their_migration_is_killed() 
             let store = net.path.join("peer1/data/store.redb");
             let stored = fs::read(&store).expect("a store");
             (1..=kills).for_each(|writes| kill_after_writes(&net.path.join("peer1"), writes));
-            assert_eq!(fs::read(&store).expect("a store") != stored, kills > 0, "killed peers have written");
+            assert_eq!(
+                fs::read(&store).expect("a store") != stored,
+                kills > 0,
+                "killed peers have written"
+            );
             assert_whole(&net, name);
             net.run("tx send --from alice --to bob --amount 1 --wait 1");
         }
@@ -38,11 +43,19 @@ fn a_payment_in_the_log_of_schema_6_is_still_known() {
 
 /// Starts a peer and kills it once its store was seen to change so often, or once it is ready.
 fn kill_after_writes(peer: &Path, mut writes: usize) {
-    let changed_at = || fs::metadata(peer.join("data/store.redb")).and_then(|file| file.modified()).expect("a store");
+    let changed_at = || {
+        fs::metadata(peer.join("data/store.redb"))
+            .and_then(|file| file.modified())
+            .expect("a store")
+    };
     let (mut last, ready, start) = (changed_at(), peer.join("data/run.json"), Instant::now());
     let _ = fs::remove_file(&ready);
     let mut command = Command::new(program());
-    command.args(["node", "--config"]).arg(peer.join("node.toml")).stdout(Stdio::null()).stderr(Stdio::inherit());
+    command
+        .args(["node", "--config"])
+        .arg(peer.join("node.toml"))
+        .stdout(Stdio::null())
+        .stderr(Stdio::inherit());
     let mut node = Running(command.spawn().expect("the program can be started"));
     // The peer ends by itself if another test uses its port. It has opened its store by then.
     while writes > 0 && !ready.exists() && node.0.try_wait().expect("a child").is_none() {
@@ -57,17 +70,23 @@ fn kill_after_writes(peer: &Path, mut writes: usize) {
 fn assert_whole(net: &NetDir, name: &str) {
     let api = net.up("").remove(0);
     let said = |what: &str| -> Value {
-        serde_json::from_slice(&fs::read(sample(&format!("{name}.{what}.json"))).expect("a sample")).expect("JSON")
+        serde_json::from_slice(&fs::read(sample(&format!("{name}.{what}.json"))).expect("a sample"))
+            .expect("JSON")
     };
     for expected in list(&said("chain")["blocks"]) {
         let block = get(&api, &format!("/v1/blocks/{}", text(&expected["id"])));
         assert_eq!(block["height"], expected["height"], "{name}: {block}");
         for tx in list(&block["transactions"]) {
-            assert_eq!(get(&api, &format!("/v1/transactions/{}", text(&tx["id"])))["status"], "confirmed", "{name}");
+            assert_eq!(
+                get(&api, &format!("/v1/transactions/{}", text(&tx["id"])))["status"],
+                "confirmed",
+                "{name}"
+            );
         }
     }
-    for wallet in
-        list(&said("balances")["wallets"]).iter().filter(|wallet| !text(&wallet["wallet"]).starts_with("miner"))
+    for wallet in list(&said("balances")["wallets"])
+        .iter()
+        .filter(|wallet| !text(&wallet["wallet"]).starts_with("miner"))
     {
         let now = get(&api, &format!("/v1/addresses/{}", text(&wallet["address"])));
         assert_eq!(now["balance"], wallet["peers"][0]["balance"], "{name}: {}", wallet["wallet"]);

@@ -1,5 +1,5 @@
-//! Selfish mining on networks of real processes: the pool's revenue, the network's state afterwards, and invalid
-//! options.
+//! Selfish mining on networks of real processes: the pool's revenue, the network's state
+//! afterwards, and invalid options.
 
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -9,8 +9,8 @@ use synod_localnet::settings::{Consensus, Settings};
 
 use crate::support::{Net, program, wait};
 
-/// Configures fast blocks with a constant, low difficulty, so that one core suffices for an attacker with 80 % of the
-/// hash power.
+/// Configures fast blocks with a constant, low difficulty, so that one core suffices for an
+/// attacker with 80 % of the hash power.
 fn configure_fast_blocks(settings: &mut Settings) {
     settings.block_time = Duration::from_millis(500);
     settings.hash_rate = 10_000;
@@ -26,28 +26,47 @@ async fn check_healthy(net: &Net, height: u64) {
     net.wait_same_tip(height + 1).await;
     for index in 0..net.network.peers().len() {
         let status = net.status(index).await;
-        assert_eq!(status.supply, Some(status.supply_scheduled), "the supply must follow the schedule");
+        assert_eq!(
+            status.supply,
+            Some(status.supply_scheduled),
+            "the supply must follow the schedule"
+        );
         assert_eq!(status.adversary, None);
     }
 }
 
 /// A pool with 80 % of the hash power stays ahead, and its blocks nearly always win.
 ///
-/// The test fails if at most 85 of 100 blocks are the pool's. By Algorithm 1 of the selfish-mining paper, this has a
-/// probability of 1 in 1.3 million if the pool loses every tie. With a share of 0.7 it would be 1 in 1,300.
+/// The test fails if at most 85 of 100 blocks are the pool's. By Algorithm 1 of the selfish-mining
+/// paper, this has a probability of 1 in 1.3 million if the pool loses every tie. With a share of
+/// 0.7 it would be 1 in 1,300.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_selfish_majority_earns_nearly_all_rewards_and_the_network_recovers() {
     let net = Net::up(4, configure_fast_blocks).await;
     let page = net.folder.path().join("report.html");
     let html = page.to_str().expect("a UTF-8 path");
-    let args = ["attack", "selfish-mining", "--share", "0.8", "--blocks", "100", "--timeout", "120s", "--html", html];
+    let args = [
+        "attack",
+        "selfish-mining",
+        "--share",
+        "0.8",
+        "--blocks",
+        "100",
+        "--timeout",
+        "120s",
+        "--html",
+        html,
+    ];
     let report = net.synod_json(&args);
     assert_eq!(report["is_complete"], Value::Bool(true), "{report:#}");
     let (own, others) = (u64_field(&report, "own_main"), u64_field(&report, "others_main"));
     assert!(own + others >= 100, "{report:#}");
     assert!(own > 85 * (own + others) / 100, "the pool must earn more than its share: {report:#}");
     assert!(u64_field(&report, "own_found") >= own, "{report:#}");
-    assert!(u64_field(&report, "others_found") > others, "some blocks of the other miners must be lost: {report:#}");
+    assert!(
+        u64_field(&report, "others_found") > others,
+        "some blocks of the other miners must be lost: {report:#}"
+    );
     assert!(u64_field(&report, "hashes") > 0 && u64_field(&report, "messages") > 0, "{report:#}");
     assert_eq!(report["expected_gamma_0"].as_f64(), Some(1.0), "{report:#}");
     let page = std::fs::read_to_string(page).expect("a readable file");
@@ -58,24 +77,36 @@ async fn a_selfish_majority_earns_nearly_all_rewards_and_the_network_recovers() 
 
     // An interrupted attack reports the blocks until then.
     let mut command = Command::new(program());
-    let command = command.args(["attack", "selfish-mining", "--share", "0.3", "--blocks", "10000", "--json"]);
-    let command = command.env("SYNOD_DIR", net.network.dir()).stdout(Stdio::piped()).stderr(Stdio::null());
+    let command =
+        command.args(["attack", "selfish-mining", "--share", "0.3", "--blocks", "10000", "--json"]);
+    let command =
+        command.env("SYNOD_DIR", net.network.dir()).stdout(Stdio::piped()).stderr(Stdio::null());
     let attack = command.spawn().expect("the program runs");
     let before = net.status(0).await.height.0;
-    wait("eight blocks during the attack", async || net.status(0).await.height.0 > before + 8).await;
+    wait("eight blocks during the attack", async || net.status(0).await.height.0 > before + 8)
+        .await;
     let pid = nix::unistd::Pid::from_raw(attack.id().cast_signed());
     nix::sys::signal::kill(pid, nix::sys::signal::Signal::SIGINT).expect("a running process");
     let output = attack.wait_with_output().expect("an exit status");
     let report: Value = serde_json::from_slice(&output.stdout).expect("valid JSON");
-    assert_eq!((output.status.code(), &report["is_complete"]), (Some(8), &Value::Bool(false)), "{report:#}");
-    // The height is not read exactly when the attack begins and ends, so up to 8 more blocks are accepted.
+    assert_eq!(
+        (output.status.code(), &report["is_complete"]),
+        (Some(8), &Value::Bool(false)),
+        "{report:#}"
+    );
+    // The height is not read exactly when the attack begins and ends, so up to 8 more blocks are
+    // accepted.
     let counted = u64_field(&report, "own_main") + u64_field(&report, "others_main");
     let height = net.status(0).await.height.0;
-    assert!((1..=height - before + 8).contains(&counted), "blocks from before the attack must not count: {report:#}");
+    assert!(
+        (1..=height - before + 8).contains(&counted),
+        "blocks from before the attack must not count: {report:#}"
+    );
     check_healthy(&net, before + 8).await;
 }
 
-/// A peer can be configured as a selfish miner. Its status shows this behaviour, and the peers still agree on a chain.
+/// A peer can be configured as a selfish miner. Its status shows this behaviour, and the peers
+/// still agree on a chain.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_selfish_miner_is_shown_in_the_status_and_agrees_with_the_other_peers() {
     let configure = |settings: &mut Settings| {
@@ -85,7 +116,10 @@ async fn a_selfish_miner_is_shown_in_the_status_and_agrees_with_the_other_peers(
     let net = Net::up(4, configure).await;
     net.wait_same_tip(12).await;
     let status = net.status(0).await;
-    assert_eq!((status.adversary.as_deref(), status.supply), (Some("selfish-miner"), Some(status.supply_scheduled)));
+    assert_eq!(
+        (status.adversary.as_deref(), status.supply),
+        (Some("selfish-miner"), Some(status.supply_scheduled))
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]

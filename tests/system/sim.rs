@@ -27,10 +27,12 @@ fn text(output: &Output) -> String {
 }
 
 fn json(output: &Output) -> Value {
-    serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {}", text(output)))
+    serde_json::from_slice(&output.stdout)
+        .unwrap_or_else(|error| panic!("{error}: {}", text(output)))
 }
 
-/// Writes a scenario that fails, because its time limit is too short for its blocks. Returns its folder and its path.
+/// Writes a scenario that fails, because its time limit is too short for its blocks. Returns its
+/// folder and its path.
 fn failing_scenario() -> (tempfile::TempDir, PathBuf) {
     let folder = tempfile::tempdir().expect("the folder can be created");
     let file = folder.path().join("hasty.toml");
@@ -71,10 +73,16 @@ fn built_in_scenarios_can_be_listed_and_run_by_name_in_any_folder() {
     let folder = tempfile::tempdir().expect("the folder can be created");
     let sim = |arguments: &[&str]| {
         let mut command = Command::new(program());
-        command.arg("sim").args(arguments).current_dir(&folder).output().expect("the program can be started")
+        command
+            .arg("sim")
+            .args(arguments)
+            .current_dir(&folder)
+            .output()
+            .expect("the program can be started")
     };
     let listed = json(&sim(&["list", "--json"]));
-    let names: Vec<&str> = listed.as_array().expect("a list").iter().filter_map(|row| row["name"].as_str()).collect();
+    let names: Vec<&str> =
+        listed.as_array().expect("a list").iter().filter_map(|row| row["name"].as_str()).collect();
     assert!(names.len() > 10 && names.contains(&"pow-small"), "{names:?}");
     let by_name = json(&sim(&["run", "pow-small", "--json"]));
     assert_eq!((&by_name["file"], &by_name["failed"]), (&Value::from("pow-small"), &Value::Null));
@@ -82,7 +90,10 @@ fn built_in_scenarios_can_be_listed_and_run_by_name_in_any_folder() {
     assert_eq!(by_name["outcome"]["trace_hash"], by_path["outcome"]["trace_hash"]);
     let missing = sim(&["run", "pow-smal"]);
     let message = String::from_utf8_lossy(&missing.stderr).into_owned();
-    assert!(message.contains("there is no scenario pow-smal\n") && message.contains("`synod sim list`"), "{message}");
+    assert!(
+        message.contains("there is no scenario pow-smal\n") && message.contains("`synod sim list`"),
+        "{message}"
+    );
 }
 
 #[test]
@@ -90,7 +101,10 @@ fn parallel_runs_are_listed_by_seed_and_equal_single_runs() {
     let file = scenarios().join("pow-small.toml");
     let runs = json(&sim(&["run", path(&file), "--seeds", "5..=8", "--jobs", "3", "--json"]));
     let runs = runs.as_array().expect("the output is a list");
-    assert_eq!(runs.iter().filter_map(|run| run["seed"].as_u64()).collect::<Vec<_>>(), [5, 6, 7, 8]);
+    assert_eq!(
+        runs.iter().filter_map(|run| run["seed"].as_u64()).collect::<Vec<_>>(),
+        [5, 6, 7, 8]
+    );
     let alone = json(&sim(&["run", path(&file), "--seed", "7", "--json"]));
     assert_eq!(runs[2]["outcome"]["trace_hash"], alone["outcome"]["trace_hash"]);
 }
@@ -104,8 +118,11 @@ fn every_shipped_scenario_gives_the_same_bytes_on_one_two_and_four_threads() {
         // Each call is a process of its own.
         let [one, two, four] = ["1", "2", "4"].map(|jobs| {
             let size = ["--peers", &peers, "--set", "stop.blocks=3"];
-            let mut runs =
-                json(&sim(&[&["run", name, "--seeds", "1..=4", "--jobs", jobs, "--json"], &size[..]].concat()));
+            let mut runs = json(&sim(&[
+                &["run", name, "--seeds", "1..=4", "--jobs", jobs, "--json"],
+                &size[..],
+            ]
+            .concat()));
             for run in runs.as_array_mut().expect("a list") {
                 assert!(run["outcome"]["trace_hash"].is_string(), "{run}");
                 // Time and memory are the machine's.
@@ -141,18 +158,25 @@ fn a_failed_run_prints_a_command_that_replays_it() {
     assert!(shown.contains(failed), "the replay must fail in the same way: {shown}");
 }
 
-/// Whether a process catches SIGINT and has used half a second of CPU time, so that its run has produced some blocks.
+/// Whether a process catches SIGINT and has used half a second of CPU time, so that its run has
+/// produced some blocks.
 ///
-/// See proc(5): `SigCgt` in `status` is the mask of caught signals. `utime` in `stat` is in ticks of 10 ms; it is the
-/// twelfth field after the program's name, which is in parentheses.
+/// See proc(5): `SigCgt` in `status` is the mask of caught signals. `utime` in `stat` is in ticks
+/// of 10 ms; it is the twelfth field after the program's name, which is in parentheses.
 fn has_computed(pid: u32) -> bool {
-    let read = |name: &str| std::fs::read_to_string(format!("/proc/{pid}/{name}")).expect("the process runs");
+    let read = |name: &str| {
+        std::fs::read_to_string(format!("/proc/{pid}/{name}")).expect("the process runs")
+    };
     let status = read("status");
-    let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:")).expect("the status has a line SigCgt");
+    let caught = status
+        .lines()
+        .find_map(|line| line.strip_prefix("SigCgt:"))
+        .expect("the status has a line SigCgt");
     let caught = u64::from_str_radix(caught.trim(), 16).expect("the mask is hexadecimal");
     let stat = read("stat");
     let ticks = stat.rsplit(')').next().and_then(|rest| rest.split_whitespace().nth(11));
-    let ticks: u64 = ticks.expect("the line has a field utime").parse().expect("the field is a number");
+    let ticks: u64 =
+        ticks.expect("the line has a field utime").parse().expect("the field is a number");
     caught >> (Signal::SIGINT as u64 - 1) & 1 == 1 && ticks >= 50
 }
 
@@ -182,8 +206,17 @@ fn an_interrupted_run_prints_its_outcome_so_far() {
 fn shrinking_a_failed_scenario_removes_peers_and_actions() {
     let (folder, file) = failing_scenario();
     let smaller = folder.path().join("smaller.toml");
-    let shrunk =
-        json(&sim(&["shrink", path(&file), "--seed", "3", "--tries", "60", "--out", path(&smaller), "--json"]));
+    let shrunk = json(&sim(&[
+        "shrink",
+        path(&file),
+        "--seed",
+        "3",
+        "--tries",
+        "60",
+        "--out",
+        path(&smaller),
+        "--json",
+    ]));
     // `peers` and `actions` are pairs: the numbers before and after shrinking.
     assert!(shrunk["peers"][1].as_u64() < Some(9), "{shrunk}");
     assert_eq!(shrunk["actions"][1], 0, "the failure does not need the pause: {shrunk}");
@@ -200,12 +233,24 @@ fn traces_are_written_for_chrome_and_shiviz() {
     let file = scenarios().join("pow-small.toml");
     let (chrome, shiviz) = (folder.path().join("a.json"), folder.path().join("a.shiviz"));
     for trace in [&chrome, &shiviz] {
-        let ran = sim(&["run", path(&file), "--trace", path(trace), "--trace-peers", "0-2", "--trace-until", "20s"]);
+        let ran = sim(&[
+            "run",
+            path(&file),
+            "--trace",
+            path(trace),
+            "--trace-peers",
+            "0-2",
+            "--trace-until",
+            "20s",
+        ]);
         assert!(ran.status.success(), "{}", text(&ran));
     }
     let text = std::fs::read_to_string(chrome).expect("the trace was just written");
     let events: Value = serde_json::from_str(&text).expect("the trace is JSON");
-    assert!(events["traceEvents"].as_array().is_some_and(|events| events.len() > 100), "expected more than 100 events");
+    assert!(
+        events["traceEvents"].as_array().is_some_and(|events| events.len() > 100),
+        "expected more than 100 events"
+    );
     let log = std::fs::read_to_string(shiviz).expect("the trace was just written");
     assert!(log.contains("peer2"), "the log must name its hosts");
 }
@@ -216,7 +261,8 @@ fn errors_have_a_position_and_a_code() {
     let file = folder.path().join("wrong.toml");
     std::fs::write(
         &file,
-        "name = 'wrong'\npeers = 3\nstop = { time = '1 h' }\nlinks = {}\ntopology = { kind = 'star' }\n",
+        "name = 'wrong'\npeers = 3\nstop = { time = '1 h' }\nlinks = {}\ntopology = { kind = \
+         'star' }\n",
     )
     .expect("the file can be written");
     let ran = sim(&["run", path(&file), "--json"]);
@@ -237,7 +283,8 @@ fn the_schema_and_the_list_of_scenarios_are_printed_as_text_and_json() {
     assert!(shown.contains("\n[chain]\n"), "{shown}");
     let folder = scenarios();
     let listed = json(&sim(&["list", path(&folder), "--json"]));
-    let names: Vec<&str> = listed.as_array().expect("a list").iter().filter_map(|row| row["name"].as_str()).collect();
+    let names: Vec<&str> =
+        listed.as_array().expect("a list").iter().filter_map(|row| row["name"].as_str()).collect();
     assert!(names.contains(&"pow-10k"), "{names:?}");
     let shown = text(&sim(&["list", path(&folder)]));
     assert!(shown.lines().count() == names.len() + 1, "{shown}");

@@ -16,7 +16,8 @@ fn share(net: &NetDir) {
 
 /// Searches for the file, and returns the result of each mode.
 fn find(net: &NetDir, options: &str) -> Vec<Value> {
-    let args: Vec<&str> = "find --name song.txt --json".split(' ').chain(options.split(' ')).collect();
+    let args: Vec<&str> =
+        "find --name song.txt --json".split(' ').chain(options.split(' ')).collect();
     let answer: Value = serde_json::from_slice(&synod_in(&net.path, &args).stdout).expect("JSON");
     answer["modes"].as_array().cloned().unwrap_or_default()
 }
@@ -33,7 +34,8 @@ async fn peers_with_fewer_connections_than_the_network_has_peers_keep_their_ring
     net.run("down");
     for peer in 1..=PEERS {
         let file = net.path.join(format!("peer{peer}/node.toml"));
-        let mut config: toml::Table = fs::read_to_string(&file).expect("readable").parse().expect("TOML");
+        let mut config: toml::Table =
+            fs::read_to_string(&file).expect("readable").parse().expect("TOML");
         config["network"]["connections_max"] = 16.into();
         fs::write(&file, config.to_string()).expect("writable");
     }
@@ -41,13 +43,17 @@ async fn peers_with_fewer_connections_than_the_network_has_peers_keep_their_ring
     wait("every peer to know its successor", async || {
         let mut tables: Vec<Value> = apis.iter().map(|api| get(api, "/v1/overlays")).collect();
         tables.sort_by_key(|table| text(&table["own"]["id"]).to_owned());
-        (0..PEERS).all(|place| tables[place]["chord"]["successors"][0] == tables[(place + 1) % PEERS]["own"])
+        (0..PEERS).all(|place| {
+            tables[place]["chord"]["successors"][0] == tables[(place + 1) % PEERS]["own"]
+        })
     })
     .await;
     share(&net);
     for peer in 1..=PEERS {
-        wait(&format!("peer{peer} to find the item"), async || is_found(&find(&net, &format!("--peer peer{peer}"))))
-            .await;
+        wait(&format!("peer{peer} to find the item"), async || {
+            is_found(&find(&net, &format!("--peer peer{peer}")))
+        })
+        .await;
     }
     for api in &apis {
         assert!(list(&get(api, "/v1/peers")).len() <= 16, "the limit must have been in force");
@@ -76,7 +82,8 @@ async fn the_cost_of_a_slow_search_in_chord_leaves_out_the_upkeep_of_the_ring() 
     net.run("fault delay all 400ms");
     for peer in 1..=6 {
         let cost = find(&net, &format!("--peer peer{peer}")).remove(0);
-        // Two messages for each of at most three steps, three replicas and one provider, and room for a second read.
+        // Two messages for each of at most three steps, three replicas and one provider, and room
+        // for a second read.
         assert!(cost["messages"].as_u64().is_some_and(|messages| messages <= 26), "{cost}");
     }
 }

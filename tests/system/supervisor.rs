@@ -1,4 +1,5 @@
-//! `synod up` and `synod down` when commands run at once, are killed, or lose the network's directory.
+//! `synod up` and `synod down` when commands run at once, are killed, or lose the network's
+//! directory.
 
 use std::io::{BufRead as _, BufReader};
 use std::net::{Ipv4Addr, TcpListener};
@@ -55,13 +56,19 @@ fn shell(dir: &Path, script: &str) -> Output {
 #[tokio::test(flavor = "multi_thread")]
 async fn of_several_first_ups_at_once_one_starts_the_network() {
     let scratch = Scratch::new();
-    let started = [(); 3].map(|()| spawn(&scratch.dir, &["up", "--nodes", "2", "--detach", "--json"], Stdio::piped()));
+    let started = [(); 3].map(|()| {
+        spawn(&scratch.dir, &["up", "--nodes", "2", "--detach", "--json"], Stdio::piped())
+    });
     let outputs = started.map(|up| up.wait_with_output().expect("the command ends"));
     let mut codes = outputs.each_ref().map(|output| output.status.code());
     codes.sort_unstable();
     assert_eq!(codes, [Some(0), Some(4), Some(4)], "{outputs:?}");
     assert_eq!(scratch.peers().len(), 2, "the others must not stop the network");
-    assert_eq!(std::fs::read_dir(scratch.base.path()).expect("the folder exists").count(), 1, "nothing else is left");
+    assert_eq!(
+        std::fs::read_dir(scratch.base.path()).expect("the folder exists").count(),
+        1,
+        "nothing else is left"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -82,14 +89,16 @@ async fn peers_end_with_a_killed_supervisor_even_if_another_command_restarted_th
 async fn peers_end_when_their_directory_is_gone() {
     let net = Net::up(2, |_| {}).await;
     let dir = net.network.dir().to_owned();
-    std::fs::rename(&dir, net.folder.path().join("elsewhere")).expect("the directory can be renamed");
+    std::fs::rename(&dir, net.folder.path().join("elsewhere"))
+        .expect("the directory can be renamed");
     wait("the peers to end", async || find_peers(&dir).is_empty()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_network_starts_again_after_another_program_took_a_port() {
     let net = Net::create(2, |_| {});
-    let _program = TcpListener::bind((Ipv4Addr::LOCALHOST, net.network.peers()[0].api_port)).expect("the port is free");
+    let _program = TcpListener::bind((Ipv4Addr::LOCALHOST, net.network.peers()[0].api_port))
+        .expect("the port is free");
     let started = net.synod_json(&["up", "--detach"]);
     assert_eq!(started["new_ports"], serde_json::json!(["peer1"]), "{started}");
     assert_eq!(net.synod_json(&["status"])["agree"], true);
@@ -108,13 +117,18 @@ async fn a_low_soft_limit_on_open_files_is_raised() {
 #[test]
 fn a_system_without_a_list_of_processes_is_refused_at_once() {
     let scratch = Scratch::new();
-    let hide = "unshare --user --map-root-user --mount sh -c 'mount -t tmpfs none /proc && exec \"$@\"' sh";
+    let hide = "unshare --user --map-root-user --mount sh -c 'mount -t tmpfs none /proc && exec \
+                \"$@\"' sh";
     if !shell(&scratch.dir, &format!("{hide} true")).status.success() {
         return;
     }
     let output = shell(&scratch.dir, &format!("{hide} \"$1\" up --detach --json"));
     let error: Value = serde_json::from_slice(&output.stdout).expect("the error is JSON");
-    assert_eq!((output.status.code(), &error["error"]["code"]), (Some(4), &"no_process_list".into()), "{error}");
+    assert_eq!(
+        (output.status.code(), &error["error"]["code"]),
+        (Some(4), &"no_process_list".into()),
+        "{error}"
+    );
     assert!(!scratch.dir.exists());
 }
 
@@ -124,7 +138,10 @@ fn the_welcome_names_the_wallets_of_the_network() {
     let settings = scratch.base.path().join("settings.toml");
     let text = "nodes = 1\n[[wallets]]\nname = \"zoe\"\namount = \"20\"\ncoins = 2\n";
     std::fs::write(&settings, text).expect("a writable folder");
-    let output = synod_in(&scratch.dir, &["up", "--detach", "--config", settings.to_str().expect("a path in UTF-8")]);
+    let output = synod_in(
+        &scratch.dir,
+        &["up", "--detach", "--config", settings.to_str().expect("a path in UTF-8")],
+    );
     let text = String::from_utf8_lossy(&output.stdout);
     assert!(text.contains("synod tx send --from zoe --to miner-peer1 --amount 2 "), "{output:?}");
     assert!(!text.contains("alice"), "{text}");

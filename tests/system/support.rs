@@ -1,4 +1,5 @@
-//! Helpers for tests: networks in temporary folders, and functions that wait until a peer reaches a state.
+//! Helpers for tests: networks in temporary folders, and functions that wait until a peer reaches a
+//! state.
 
 use std::ffi::OsString;
 use std::path::Path;
@@ -14,14 +15,17 @@ use synod_node::api::client::Client;
 use synod_node::api::types::{Status, TransactionStatus};
 use tempfile::TempDir;
 
-/// The longest that a test waits for a state. Generous, because other tests may keep the machine busy.
+/// The longest that a test waits for a state. Generous, because other tests may keep the machine
+/// busy.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
 /// The time between two polls of a state.
 const POLL: Duration = Duration::from_millis(50);
 
-/// Returns the path of the `synod` program under test: the one that was built, unless `SYNOD_TEST_PROGRAM` names another.
+/// Returns the path of the `synod` program under test: the one that was built, unless
+/// `SYNOD_TEST_PROGRAM` names another.
 pub(crate) fn program() -> &'static Path {
-    static OTHER: LazyLock<Option<OsString>> = LazyLock::new(|| std::env::var_os("SYNOD_TEST_PROGRAM"));
+    static OTHER: LazyLock<Option<OsString>> =
+        LazyLock::new(|| std::env::var_os("SYNOD_TEST_PROGRAM"));
     OTHER.as_ref().map_or(Path::new(env!("CARGO_BIN_EXE_synod")), Path::new)
 }
 
@@ -46,15 +50,16 @@ impl Net {
     /// Creates a network of `nodes` peers without starting them.
     pub(crate) fn create(nodes: usize, configure: impl FnOnce(&mut Settings)) -> Self {
         let folder = tempfile::tempdir().expect("the folder can be created");
-        let mut settings = Settings { nodes, block_time: Duration::from_secs(1), ..Settings::default() };
+        let mut settings =
+            Settings { nodes, block_time: Duration::from_secs(1), ..Settings::default() };
         configure(&mut settings);
         let dir = folder.path().join("net");
         let network = Network::create(&dir, &settings, program()).expect("the settings are valid");
         Self { network, folder }
     }
 
-    /// Creates and starts a network, and waits until each peer has at least three connections. In networks of
-    /// up to three peers, waits until all are connected to each other.
+    /// Creates and starts a network, and waits until each peer has at least three connections. In
+    /// networks of up to three peers, waits until all are connected to each other.
     pub(crate) async fn up(nodes: usize, configure: impl FnOnce(&mut Settings)) -> Self {
         let mut net = Self::create(nodes, configure);
         let indices: Vec<usize> = (0..nodes).collect();
@@ -62,7 +67,9 @@ impl Net {
         let connections_min = (nodes as u64 - 1).min(3);
         wait("peers to find each other", async || {
             let statuses = net.statuses().await;
-            statuses.iter().all(|status| status.as_ref().is_some_and(|status| status.peers >= connections_min))
+            statuses
+                .iter()
+                .all(|status| status.as_ref().is_some_and(|status| status.peers >= connections_min))
         })
         .await;
         net
@@ -96,13 +103,16 @@ impl Net {
         self.client(index).status().await.expect("the peer answers")
     }
 
-    /// Waits until all peers have the same tip at `height` or above, and returns the first peer's status.
+    /// Waits until all peers have the same tip at `height` or above, and returns the first peer's
+    /// status.
     pub(crate) async fn wait_same_tip(&self, height: u64) -> Status {
         let mut common = None;
         wait("all peers to have the same tip", async || {
             let statuses = self.statuses().await;
             let Some(Some(first)) = statuses.first() else { return false };
-            let is_same = statuses.iter().all(|status| status.as_ref().is_some_and(|status| status.tip == first.tip));
+            let is_same = statuses
+                .iter()
+                .all(|status| status.as_ref().is_some_and(|status| status.tip == first.tip));
             common = Some(first.clone());
             is_same && first.height.0 >= height
         })
@@ -110,7 +120,8 @@ impl Net {
         common.expect("the peers have just answered")
     }
 
-    /// Waits until the payment has at least `confirmations` at every peer. With 0, a pending payment suffices.
+    /// Waits until the payment has at least `confirmations` at every peer. With 0, a pending
+    /// payment suffices.
     pub(crate) async fn wait_confirmed(&self, id: TxId, confirmations: u64) {
         for client in self.clients() {
             wait(&format!("payment {id} to have {confirmations} confirmations"), async || {
@@ -126,7 +137,8 @@ impl Net {
         synod_in(self.network.dir(), args)
     }
 
-    /// Runs `synod --json` on this network and returns the JSON value that it prints. Panics if the command fails.
+    /// Runs `synod --json` on this network and returns the JSON value that it prints. Panics if the
+    /// command fails.
     pub(crate) fn synod_json(&self, args: &[&str]) -> Value {
         let output = self.synod(&[args, &["--json"]].concat());
         json(args, &output)
@@ -160,10 +172,12 @@ pub(crate) fn json(args: &[&str], output: &Output) -> Value {
     let text = String::from_utf8_lossy(&output.stdout);
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{args:?} failed: {text}\n{errors}");
-    serde_json::from_str(&text).unwrap_or_else(|error| panic!("{args:?} printed invalid JSON ({error}): {text}"))
+    serde_json::from_str(&text)
+        .unwrap_or_else(|error| panic!("{args:?} printed invalid JSON ({error}): {text}"))
 }
 
-/// Polls until `is_reached` returns true. Panics after [`PATIENCE`], naming the `state` that was not reached.
+/// Polls until `is_reached` returns true. Panics after [`PATIENCE`], naming the `state` that was
+/// not reached.
 pub(crate) async fn wait(state: &str, mut is_reached: impl AsyncFnMut() -> bool) {
     let begin = Instant::now();
     while !is_reached().await {
@@ -172,7 +186,8 @@ pub(crate) async fn wait(state: &str, mut is_reached: impl AsyncFnMut() -> bool)
     }
 }
 
-/// Returns the sum of a peer's metrics whose names start with `name` and whose lines contain `label`.
+/// Returns the sum of a peer's metrics whose names start with `name` and whose lines contain
+/// `label`.
 pub(crate) async fn metric(api_url: &str, name: &str, label: &str) -> f64 {
     let page = Client::new(api_url).metrics().await.expect("the peer answers");
     let lines = page.lines().filter(|line| line.starts_with(name) && line.contains(label));

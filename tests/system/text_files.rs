@@ -57,7 +57,9 @@ fn latin(text: &str) -> Vec<u8> {
 fn a_scenario_and_its_data_files_run_the_same_in_every_encoding() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let run = |encode: fn(&str) -> Vec<u8>| {
-        for (name, text) in [("scenario.toml", SCENARIO), ("links.csv", LINKS), ("regions.toml", REGIONS)] {
+        for (name, text) in
+            [("scenario.toml", SCENARIO), ("links.csv", LINKS), ("regions.toml", REGIONS)]
+        {
             fs::write(folder.path().join(name), encode(text)).expect("the file can be written");
         }
         let file = folder.path().join("scenario.toml");
@@ -80,7 +82,17 @@ fn an_experiment_runs_the_same_in_every_encoding() {
     let (file, runs) = (path("mine.toml"), path("runs"));
     let run = |encode: fn(&str) -> Vec<u8>| {
         fs::write(&file, encode(&experiment)).expect("the file can be written");
-        let small = ["--only", "peers=4", "--only", "engine=pbft", "--only", "load=5", "--repetitions", "1", "--json"];
+        let small = [
+            "--only",
+            "peers=4",
+            "--only",
+            "engine=pbft",
+            "--only",
+            "load=5",
+            "--repetitions",
+            "1",
+            "--json",
+        ];
         let args = [&["run", &file, "--runs", &runs], &small[..]].concat();
         json(&args, &synod_in(folder.path(), &args))["summary"]["cells"].clone()
     };
@@ -113,7 +125,8 @@ fn files_in_windows_1252_are_refused_with_the_encoding_and_the_promised_exit_cod
     for (args, exit_code) in cases {
         let output = synod_in(&folder.path().join("net"), &[args, &["--json"]].concat());
         assert_eq!(output.status.code(), Some(exit_code), "{args:?}: {output:?}");
-        let value: Value = serde_json::from_slice(&output.stdout).expect("an error is a JSON value");
+        let value: Value =
+            serde_json::from_slice(&output.stdout).expect("an error is a JSON value");
         let message = value["error"]["message"].as_str().expect("an error has a message");
         assert!(message.contains("probably Windows-1252; save it as UTF-8"), "{args:?}: {message}");
     }
@@ -123,7 +136,8 @@ fn files_in_windows_1252_are_refused_with_the_encoding_and_the_promised_exit_cod
 fn an_exported_test_wallet_opens_elsewhere_with_its_new_passphrase() {
     let net = Net::create(1, |_| {});
     let elsewhere = tempfile::tempdir().expect("a temporary folder");
-    let path = |name: &str| elsewhere.path().join(name).to_str().expect("a path in UTF-8").to_owned();
+    let path =
+        |name: &str| elsewhere.path().join(name).to_str().expect("a path in UTF-8").to_owned();
     let (own, copy) = (path("own.txt"), path("alice.json"));
     fs::write(&own, "open sesame\n").expect("the file can be written");
     let exported = net.synod(&["wallet", "export", "alice", "--passphrase-file", &own]);
@@ -142,12 +156,17 @@ fn an_exported_test_wallet_opens_elsewhere_with_its_new_passphrase() {
 async fn an_interrupted_passphrase_prompt_leaves_the_terminal_with_echo() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let terminal = openpty(None, None).expect("the system has terminals");
-    let has_echo = || tcgetattr(&terminal.slave).expect("a terminal").local_flags.contains(LocalFlags::ECHO);
+    let has_echo =
+        || tcgetattr(&terminal.slave).expect("a terminal").local_flags.contains(LocalFlags::ECHO);
     assert!(has_echo());
     let input = File::from(terminal.slave.try_clone().expect("the terminal is open"));
     let mut command = Command::new(program());
-    command.args(["wallet", "new", "frank"]).env("SYNOD_DIR", folder.path()).env_remove("SYNOD_PASSPHRASE");
-    let mut child = command.stdin(input).stderr(Stdio::null()).spawn().expect("the program can be started");
+    command
+        .args(["wallet", "new", "frank"])
+        .env("SYNOD_DIR", folder.path())
+        .env_remove("SYNOD_PASSPHRASE");
+    let mut child =
+        command.stdin(input).stderr(Stdio::null()).spawn().expect("the program can be started");
     wait("the prompt to hide its input", async || !has_echo()).await;
     kill(Pid::from_raw(child.id() as i32), Signal::SIGINT).expect("the prompt waits");
     let mut code = None;
@@ -165,12 +184,19 @@ fn nodes_do_not_inherit_the_passphrase() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let synod = |args: &[&str]| {
         let mut command = Command::new(program());
-        command.args(args).env("SYNOD_DIR", folder.path().join("net")).env("SYNOD_PASSPHRASE", "open sesame");
+        command
+            .args(args)
+            .env("SYNOD_DIR", folder.path().join("net"))
+            .env("SYNOD_PASSPHRASE", "open sesame");
         json(args, &command.output().expect("the program can be started"))
     };
     let status = synod(&["up", "--nodes", "1", "--detach", "--json"]);
-    let environment = fs::read(Path::new("/proc").join(status["peers"][0]["pid"].to_string()).join("environ"));
+    let environment =
+        fs::read(Path::new("/proc").join(status["peers"][0]["pid"].to_string()).join("environ"));
     synod(&["down", "--json"]);
     let environment = String::from_utf8_lossy(&environment.expect("the node runs")).into_owned();
-    assert!(environment.contains("SYNOD_DIR=") && !environment.contains("open sesame"), "{environment}");
+    assert!(
+        environment.contains("SYNOD_DIR=") && !environment.contains("open sesame"),
+        "{environment}"
+    );
 }

@@ -77,7 +77,9 @@ impl Command {
     pub(crate) fn nodes(&self) -> &[usize] {
         match self {
             Self::Attack { .. } | Self::Heal | Self::Pace { .. } => &[],
-            Self::Behave { nodes, .. } | Self::Delay { nodes, .. } | Self::Lose { nodes, .. } => nodes,
+            Self::Behave { nodes, .. } | Self::Delay { nodes, .. } | Self::Lose { nodes, .. } => {
+                nodes
+            }
             Self::Cut { nodes } | Self::Kill { nodes } | Self::Pause { nodes } => nodes,
             Self::Restart { nodes } | Self::Resume { nodes } => nodes,
             Self::Link { nodes, .. } => nodes,
@@ -87,23 +89,42 @@ impl Command {
 
     /// Checks the command for a network of this many nodes.
     pub(crate) fn check(&self, node_count: usize) -> Result<(), String> {
-        let require = |is_met: bool, message: &str| if is_met { Ok(()) } else { Err(message.to_owned()) };
+        let require =
+            |is_met: bool, message: &str| if is_met { Ok(()) } else { Err(message.to_owned()) };
         let names_nodes = !matches!(self, Self::Attack { .. } | Self::Heal | Self::Pace { .. });
         require(!names_nodes || !self.nodes().is_empty(), "choose a node first")?;
-        require(self.nodes().iter().all(|node| *node < node_count), "the network has no such node")?;
+        require(
+            self.nodes().iter().all(|node| *node < node_count),
+            "the network has no such node",
+        )?;
         match self {
             Self::Attack { share, confirmations, tries, .. } => {
-                require(*share > 0.0 && *share < 1.0, "the attacker's share must be above 0 and below 100 %")?;
-                require(*confirmations <= CONFIRMATIONS_MAX, &format!("at most {CONFIRMATIONS_MAX} confirmations"))?;
-                require((1..=TRIES_MAX).contains(tries), &format!("1 to {TRIES_MAX} tries are possible"))
+                require(
+                    *share > 0.0 && *share < 1.0,
+                    "the attacker's share must be above 0 and below 100 %",
+                )?;
+                require(
+                    *confirmations <= CONFIRMATIONS_MAX,
+                    &format!("at most {CONFIRMATIONS_MAX} confirmations"),
+                )?;
+                require(
+                    (1..=TRIES_MAX).contains(tries),
+                    &format!("1 to {TRIES_MAX} tries are possible"),
+                )
             }
-            Self::Cut { nodes } => require(nodes.len() < node_count, "leave at least one node on the other side"),
-            Self::Link { nodes: [one, other], .. } if one == other => Err("a link has two different nodes".to_owned()),
+            Self::Cut { nodes } => {
+                require(nodes.len() < node_count, "leave at least one node on the other side")
+            }
+            Self::Link { nodes: [one, other], .. } if one == other => {
+                Err("a link has two different nodes".to_owned())
+            }
             Self::Link { loss, .. } | Self::Lose { loss, .. } => {
                 require((0.0..=1.0).contains(loss), "the loss must be from 0 to 100 %")
             }
             Self::Pace { speed } => require((0.0..=SPEED_MAX).contains(speed), "no such speed"),
-            Self::Search { words, .. } => require(words.contains(char::is_alphanumeric), "enter a word to search for"),
+            Self::Search { words, .. } => {
+                require(words.contains(char::is_alphanumeric), "enter a word to search for")
+            }
             _ => Ok(()),
         }
     }
@@ -111,17 +132,25 @@ impl Command {
     /// What the command means. `name` returns the name of a node.
     pub(crate) fn text(&self, name: impl Fn(usize) -> String) -> String {
         let names: Vec<String> = self.nodes().iter().map(|node| name(*node)).collect();
-        let who = if names.len() > NAMED_MAX { format!("{} nodes", names.len()) } else { names.join(", ") };
+        let who = if names.len() > NAMED_MAX {
+            format!("{} nodes", names.len())
+        } else {
+            names.join(", ")
+        };
         let percent = |share: &f64| (share * 1_000.0).round() / 10.0;
         match self {
-            Self::Attack { strategy, share, .. } => format!("Start a double spend: {strategy}, {} %", percent(share)),
+            Self::Attack { strategy, share, .. } => {
+                format!("Start a double spend: {strategy}, {} %", percent(share))
+            }
             Self::Behave { behaviour, .. } => format!("Give {who} the behaviour “{behaviour}”"),
             Self::Cut { .. } => format!("Cut off {who}"),
             Self::Delay { delay_ms, .. } => format!("Delay {who} by {delay_ms} ms"),
             Self::Heal => "Heal the network".to_owned(),
             Self::Kill { .. } => format!("Kill {who}"),
             Self::Link { cut: true, .. } => format!("Cut the link {who}"),
-            Self::Link { delay_ms, loss, .. } => format!("Link {who}: {delay_ms} ms, {} % loss", percent(loss)),
+            Self::Link { delay_ms, loss, .. } => {
+                format!("Link {who}: {delay_ms} ms, {} % loss", percent(loss))
+            }
             Self::Lose { loss, .. } => format!("Let {who} lose {} %", percent(loss)),
             Self::Pace { speed } => format!("Run at {speed} times real time"),
             Self::Pause { .. } => format!("Pause {who}"),
@@ -135,17 +164,23 @@ impl Command {
     /// The actions of a scenario that do the same at this time, if scenarios have such.
     pub(crate) fn action(&self, time_ms: f64) -> Option<String> {
         let action = |rest: &str| format!("[[actions]]\nat = \"{time_ms:.0} ms\"\ndo = {rest}\n");
-        let on_peers = |name: &str, rest: &str| action(&format!("\"{name}\"\npeers = {:?}{rest}", self.nodes()));
+        let on_peers = |name: &str, rest: &str| {
+            action(&format!("\"{name}\"\npeers = {:?}{rest}", self.nodes()))
+        };
         Some(match self {
             Self::Behave { behaviour, .. } => {
                 on_peers("turn", &format!("\nbehaviour = {}", toml::Value::from(&**behaviour)))
             }
-            Self::Cut { .. } => action("\"reconnect\"") + "\n" + &on_peers("cut", "\nnotice = \"0 s\""),
+            Self::Cut { .. } => {
+                action("\"reconnect\"") + "\n" + &on_peers("cut", "\nnotice = \"0 s\"")
+            }
             Self::Heal => action("\"heal\""),
             Self::Kill { .. } => on_peers("crash", "\ntail = \"kept\""),
             Self::Lose { loss, .. } => on_peers("omit", &format!("\nsent = {loss:?}")),
             Self::Pause { .. } => on_peers("pause", ""),
-            Self::Restart { .. } => on_peers("crash", "\ntail = \"kept\"") + "\n" + &on_peers("start", ""),
+            Self::Restart { .. } => {
+                on_peers("crash", "\ntail = \"kept\"") + "\n" + &on_peers("start", "")
+            }
             Self::Resume { .. } => on_peers("resume", ""),
             Self::Attack { .. } | Self::Delay { .. } | Self::Link { .. } => return None,
             Self::Pace { .. } | Self::Pay { .. } | Self::Search { .. } => return None,
@@ -165,18 +200,21 @@ mod tests {
 
     #[test]
     fn the_actions_of_all_faults_make_a_valid_scenario() {
-        let commands =
-            ["cut", "kill", "pause", "restart", "resume"].map(|name| format!(r#"{{"do":"{name}","nodes":[0,2]}}"#));
+        let commands = ["cut", "kill", "pause", "restart", "resume"]
+            .map(|name| format!(r#"{{"do":"{name}","nodes":[0,2]}}"#));
         let others = [
             r#"{"do":"heal"}"#,
             r#"{"do":"lose","nodes":[1],"loss":1}"#,
             r#"{"do":"behave","nodes":[1],"behaviour":"mute"}"#,
         ];
         let all = commands.iter().map(String::as_str).chain(others);
-        let actions: Vec<String> = all.map(|text| parse(text).action(1_500.4).expect("an action")).collect();
+        let actions: Vec<String> =
+            all.map(|text| parse(text).action(1_500.4).expect("an action")).collect();
         let text = [include_str!("../../scenarios/pow-small.toml"), &actions.join("\n")].join("\n");
         assert_eq!(
-            Scenario::parse(&text).map(|scenario| scenario.actions.len()).map_err(|error| error.to_string()),
+            Scenario::parse(&text)
+                .map(|scenario| scenario.actions.len())
+                .map_err(|error| error.to_string()),
             Ok(10)
         );
     }

@@ -14,7 +14,9 @@ pub enum ViewError {
         source: io::Error,
     },
     /// The recording has a format of a later release.
-    #[error("the recording has format {got}, but this release reads up to {expected}; use a later one")]
+    #[error(
+        "the recording has format {got}, but this release reads up to {expected}; use a later one"
+    )]
     Format {
         /// The latest known format.
         expected: u64,
@@ -22,7 +24,10 @@ pub enum ViewError {
         got: u64,
     },
     /// A file is no recording, or is damaged.
-    #[error("line {line} is not part of a recording: {reason}; `synod sim run SCENARIO --record FILE` makes one")]
+    #[error(
+        "line {line} is not part of a recording: {reason}; `synod sim run SCENARIO --record FILE` \
+         makes one"
+    )]
     Malformed {
         /// The line, from 1.
         line: usize,

@@ -9,7 +9,8 @@ use tokio::sync::watch;
 
 use crate::record::{Header, Note};
 
-/// Each class of records has a limit of its own, so that many of one class displace none of another.
+/// Each class of records has a limit of its own, so that many of one class displace none of
+/// another.
 #[derive(Clone, Copy, Debug)]
 enum Class {
     /// Messages and timers.
@@ -66,7 +67,10 @@ impl Feed {
     }
 
     pub(crate) fn with_header(header: String) -> Self {
-        Self { lines: Arc::new(Mutex::new(Lines { header, ..Lines::default() })), readers: watch::Sender::new(0) }
+        Self {
+            lines: Arc::new(Mutex::new(Lines { header, ..Lines::default() })),
+            readers: watch::Sender::new(0),
+        }
     }
 
     pub(crate) fn observe(&self, observed: &Observed<usize>) {
@@ -75,7 +79,9 @@ impl Feed {
             | Observation::Receive { .. }
             | Observation::Send { .. }
             | Observation::Timer { .. } => Class::Detail,
-            Observation::Connection { .. } | Observation::Fault { .. } | Observation::View { .. } => Class::Lasting,
+            Observation::Connection { .. }
+            | Observation::Fault { .. }
+            | Observation::View { .. } => Class::Lasting,
             _ => Class::Ledger,
         };
         self.push(json(observed), class);
@@ -109,18 +115,20 @@ impl Feed {
         list.push_back((lines.last, line.into()));
     }
 
-    /// Up to `max` lines after the one with the number `after`, or from the header on, and the number of the last of them.
+    /// Up to `max` lines after the one with the number `after`, or from the header on, and the
+    /// number of the last of them.
     pub(crate) fn read(&self, after: Option<u64>, max: usize) -> Option<(String, u64)> {
         let lines = self.lock();
         let Some(after) = after else { return Some((lines.header.clone(), 0)) };
-        let mut lists = lines
-            .lists
-            .each_ref()
-            .map(|list| list.range(list.partition_point(|(number, _)| *number <= after)..).peekable());
+        let mut lists = lines.lists.each_ref().map(|list| {
+            list.range(list.partition_point(|(number, _)| *number <= after)..).peekable()
+        });
         let (mut text, mut last) = (Vec::new(), after);
         while text.len() < max {
-            let next =
-                lists.iter_mut().filter_map(|list| Some((list.peek()?.0, list))).min_by_key(|(number, _)| *number);
+            let next = lists
+                .iter_mut()
+                .filter_map(|list| Some((list.peek()?.0, list)))
+                .min_by_key(|(number, _)| *number);
             let Some((number, line)) = next.and_then(|(_, list)| list.next()) else { break };
             text.push(&**line);
             last = *number;

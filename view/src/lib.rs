@@ -1,8 +1,9 @@
 //! The live page: one page in a browser for real networks, simulated runs and recordings.
 //!
-//! A *source* writes records into a [`Feed`]: [`RealNetwork`] follows the nodes' `/v1/events`, a [`Recorder`] observes
-//! the simulator, and [`recording::read`] reads a file. The [`Server`] streams the feed to the page, and passes the
-//! page's commands back. The page, in `page/`, knows nothing but the records. `docs/page.md` describes both.
+//! A *source* writes records into a [`Feed`]: [`RealNetwork`] follows the nodes' `/v1/events`, a
+//! [`Recorder`] observes the simulator, and [`recording::read`] reads a file. The [`Server`]
+//! streams the feed to the page, and passes the page's commands back. The page, in `page/`, knows
+//! nothing but the records. `docs/page.md` describes both.
 
 mod command;
 mod error;

@@ -44,22 +44,30 @@ const STYLES: [(&str, &str); 2] = [
     ("page.css", include_str!("../page/page.css")),
 ];
 
-const LICENCES: &str =
-    concat!(include_str!("../page/vendor/LICENSE"), "\n", include_str!("../../experiment/assets/uplot/LICENSE"));
+const LICENCES: &str = concat!(
+    include_str!("../page/vendor/LICENSE"),
+    "\n",
+    include_str!("../../experiment/assets/uplot/LICENSE")
+);
 
 /// The content security policy of the served page: only its own files, and no markup from strings.
-pub(crate) const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; \
-    img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'";
+pub(crate) const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
+                                 connect-src 'self'; img-src data:; base-uri 'none'; form-action \
+                                 'none'; frame-ancestors 'none'; require-trusted-types-for \
+                                 'script'";
 
 /// The page as the server sends it. Without a token, it sends no commands.
 pub(crate) fn index(token: Option<&str>) -> String {
-    let token = token.map(|token| format!("<meta name=\"token\" content=\"{token}\">\n")).unwrap_or_default();
+    let token = token
+        .map(|token| format!("<meta name=\"token\" content=\"{token}\">\n"))
+        .unwrap_or_default();
     fill(&(token + &links(|name, _| name.to_owned())))
 }
 
 /// The media type and the content of one of the page's files.
 pub(crate) fn file(name: &str) -> Option<(&'static str, &'static str)> {
-    let (_, content) = MODULES.iter().chain(&LIBRARIES).chain(&STYLES).find(|(known, _)| *known == name)?;
+    let (_, content) =
+        MODULES.iter().chain(&LIBRARIES).chain(&STYLES).find(|(known, _)| *known == name)?;
     Some((media_type(name), content))
 }
 
@@ -67,31 +75,42 @@ pub(crate) fn file(name: &str) -> Option<(&'static str, &'static str)> {
 pub fn export(feed: &Feed) -> String {
     let nonce = crate::server::random_token();
     let mut head = format!(
-        "<meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; script-src 'nonce-{nonce}' data:; \
-         style-src data:; img-src data:; base-uri 'none'; form-action 'none'\">\n<!--\nd3 and uPlot:\n{LICENCES}-->\n"
+        "<meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; script-src \
+         'nonce-{nonce}' data:; style-src data:; img-src data:; base-uri 'none'; form-action \
+         'none'\">\n<!--\nd3 and uPlot:\n{LICENCES}-->\n"
     );
-    // A module at a data URL has no neighbours, so it imports the others by names that the import map resolves.
+    // A module at a data URL has no neighbours, so it imports the others by names that the import
+    // map resolves.
     let url = |name: &str, content: &str| data_url(name, &content.replace("from \"./", "from \""));
     let imports: serde_json::Map<_, _> =
         MODULES.iter().map(|(name, code)| ((*name).to_owned(), url(name, code).into())).collect();
     let map = serde_json::json!({ "imports": imports });
-    writeln!(head, "<script type=\"importmap\" nonce=\"{nonce}\">{map}</script>").expect("a string takes any text");
+    writeln!(head, "<script type=\"importmap\" nonce=\"{nonce}\">{map}</script>")
+        .expect("a string takes any text");
     // In JSON, `<` occurs only in strings, where it can be escaped.
     let records = feed.text().replace('<', "\\u003c");
-    fill(&format!("{head}{}<script type=\"application/x-ndjson\" id=\"recording\">{records}</script>", links(url)))
+    fill(&format!(
+        "{head}{}<script type=\"application/x-ndjson\" id=\"recording\">{records}</script>",
+        links(url)
+    ))
 }
 
 fn fill(head: &str) -> String {
     INDEX.replacen("<!-- files -->", head, 1)
 }
 
-/// The elements that load the page's files. `url` returns the address of a file with this name and content.
+/// The elements that load the page's files. `url` returns the address of a file with this name and
+/// content.
 fn links(url: impl Fn(&str, &str) -> String) -> String {
-    let styles = STYLES.iter().map(|(name, text)| format!("<link rel=\"stylesheet\" href=\"{}\">\n", url(name, text)));
-    let libraries =
-        LIBRARIES.iter().map(|(name, code)| format!("<script defer src=\"{}\"></script>\n", url(name, code)));
-    let main =
-        MODULES.last().map(|(name, code)| format!("<script type=\"module\" src=\"{}\"></script>\n", url(name, code)));
+    let styles = STYLES
+        .iter()
+        .map(|(name, text)| format!("<link rel=\"stylesheet\" href=\"{}\">\n", url(name, text)));
+    let libraries = LIBRARIES
+        .iter()
+        .map(|(name, code)| format!("<script defer src=\"{}\"></script>\n", url(name, code)));
+    let main = MODULES.last().map(|(name, code)| {
+        format!("<script type=\"module\" src=\"{}\"></script>\n", url(name, code))
+    });
     styles.chain(libraries).chain(main).collect()
 }
 

@@ -22,7 +22,8 @@ pub(crate) struct Path {
     searcher: usize,
     mode: FindMode,
     key: ShortId,
-    /// The nodes that Chord's lookup has asked and that have not answered. Upkeep sends the same kinds of messages.
+    /// The nodes that Chord's lookup has asked and that have not answered. Upkeep sends the same
+    /// kinds of messages.
     asked: BTreeSet<usize>,
     pub(crate) hops: Vec<Hop>,
     pub(crate) messages: u64,
@@ -34,11 +35,14 @@ impl Path {
         Self { searcher, mode, key, asked: BTreeSet::new(), hops: Vec::new(), messages: 0 }
     }
 
-    /// Adds a received message if it belongs to the search. Messages must be added in the order of their arrival.
+    /// Adds a received message if it belongs to the search. Messages must be added in the order of
+    /// their arrival.
     pub(crate) fn add(&mut self, from: usize, to: usize, message: &MessageFacts) -> bool {
         let belongs = match &*message.kind {
             "chord_step"
-                if self.mode == FindMode::Chord && from == self.searcher && message.about == Some(self.key) =>
+                if self.mode == FindMode::Chord
+                    && from == self.searcher
+                    && message.about == Some(self.key) =>
             {
                 self.asked.insert(to);
                 true
@@ -72,7 +76,11 @@ mod tests {
             (4, 5, "flood_query", None, false),
         ];
         for (from, to, kind, about, expected) in table {
-            assert_eq!(path.add(from, to, &MessageFacts { kind: kind.into(), about }), expected, "{kind} to {to}");
+            assert_eq!(
+                path.add(from, to, &MessageFacts { kind: kind.into(), about }),
+                expected,
+                "{kind} to {to}"
+            );
         }
     }
 }

@@ -1,5 +1,6 @@
-//! The source for a local network of real nodes. While a page is open, it follows each node's observations, merges them by
-//! time, and adds what only the outside sees: processes, routing tables and attacks.
+//! The source for a local network of real nodes. While a page is open, it follows each node's
+//! observations, merges them by time, and adds what only the outside sees: processes, routing
+//! tables and attacks.
 
 mod commands;
 mod follow;
@@ -22,7 +23,8 @@ use crate::Feed;
 use crate::paths::Path;
 use crate::record::{FORMAT, Header, NodeFacts, Note, success_by_theory};
 
-/// How long the nodes are still followed after the last page has closed. A page that is loaded again misses nothing.
+/// How long the nodes are still followed after the last page has closed. A page that is loaded
+/// again misses nothing.
 const LINGER: Duration = Duration::from_secs(3);
 /// The number of lines of a node's log that the page shows.
 const LOG_LINES: usize = 40;
@@ -53,7 +55,8 @@ pub struct RealNetwork {
 }
 
 impl RealNetwork {
-    /// Prepares to show a network. `program` executes the page's commands, and `command_line` formats their arguments.
+    /// Prepares to show a network. `program` executes the page's commands, and `command_line`
+    /// formats their arguments.
     pub fn new(
         network: Network,
         program: PathBuf,
@@ -105,7 +108,8 @@ impl RealNetwork {
     /// What the page shows of a selected node beside the records.
     pub(crate) async fn details(&self, node: usize) -> Option<Value> {
         let peer = self.network.peers().get(node)?;
-        let status = tokio::time::timeout(Duration::from_secs(1), self.network.client(node).status()).await;
+        let status =
+            tokio::time::timeout(Duration::from_secs(1), self.network.client(node).status()).await;
         let store = std::fs::metadata(self.network.data_path(node).join("store.redb"));
         Some(json!({
             "api": peer.api_address().to_string(),
@@ -142,8 +146,12 @@ fn unix_ms() -> f64 {
 
 fn modes(network: &Network) -> impl Iterator<Item = FindMode> + use<> {
     let settings = &network.manifest().settings;
-    let names: Vec<&str> =
-        settings.dht.iter().map(|dht| dht.name()).chain(settings.search.iter().map(|it| it.name())).collect();
+    let names: Vec<&str> = settings
+        .dht
+        .iter()
+        .map(|dht| dht.name())
+        .chain(settings.search.iter().map(|it| it.name()))
+        .collect();
     FindMode::all().into_iter().filter(move |mode| names.contains(&mode.name()))
 }
 
@@ -154,9 +162,14 @@ fn header(network: &Network) -> Header {
         name: peer.name.clone(),
         address: Some(peer.miner),
         share: (index < full && validators == 0).then_some(1.0 / full as f64),
-        role: if index < validators { Some("validator") } else { (index >= full).then_some("light") },
+        role: if index < validators {
+            Some("validator")
+        } else {
+            (index >= full).then_some("light")
+        },
     };
-    let attacker = NodeFacts { name: "attacker".to_owned(), role: Some("attacker"), ..NodeFacts::default() };
+    let attacker =
+        NodeFacts { name: "attacker".to_owned(), role: Some("attacker"), ..NodeFacts::default() };
     let wallets = Wallets::of(network.dir());
     let mut payers = wallets.names().unwrap_or_default();
     payers.retain(|name| wallets.load(name).is_ok_and(|file| is_test(&file)));
@@ -167,9 +180,15 @@ fn header(network: &Network) -> Header {
     let mut engine = toml::Table::try_from(&settings.params).unwrap_or_default();
     engine.insert("kind".to_owned(), about.name.into());
     engine.extend((validators > 0).then(|| ("validators".to_owned(), (validators as i64).into())));
-    engine.extend((settings.consensus == Consensus::Pos).then(|| ("minters".to_owned(), (full as i64).into())));
+    engine.extend(
+        (settings.consensus == Consensus::Pos)
+            .then(|| ("minters".to_owned(), (full as i64).into())),
+    );
     let load = if about.is_final() { "\n[load]\nrate = 5.0" } else { "" };
-    let engine = format!("engine = {}\nblock-time = \"{block_time_ms} ms\"{load}", toml::Value::Table(engine));
+    let engine = format!(
+        "engine = {}\nblock-time = \"{block_time_ms} ms\"{load}",
+        toml::Value::Table(engine)
+    );
     let topology = if settings.nodes <= 12 || validators > 0 {
         "kind = \"complete\""
     } else {
@@ -188,7 +207,8 @@ fn header(network: &Network) -> Header {
         modes: modes(network).map(FindMode::name).collect(),
         behaviours: Vec::new(),
         scenario: format!(
-            "name = \"pressed\"\npeers = {}\n\n[topology]\n{topology}\n\n[links]\ndelay = \"1 ms\"\n\n[chain]\n{engine}\n",
+            "name = \"pressed\"\npeers = {}\n\n[topology]\n{topology}\n\n[links]\ndelay = \"1 \
+             ms\"\n\n[chain]\n{engine}\n",
             settings.nodes
         ),
         theory: success_by_theory(),

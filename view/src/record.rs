@@ -1,5 +1,5 @@
-//! The records that sources add to the [`Observed`](synod_peer::observation::Observed) of single nodes. All name nodes
-//! by their index in the [`Header`].
+//! The records that sources add to the [`Observed`](synod_peer::observation::Observed) of single
+//! nodes. All name nodes by their index in the [`Header`].
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,8 @@ use crate::paths::Hop;
 
 /// The version of the records' format. Raise it when older pages would misunderstand them.
 pub(crate) const FORMAT: u64 = 1;
-/// The number of blocks behind the honest chain at which an attacker gives up, as in `synod attack double-spend`.
+/// The number of blocks behind the honest chain at which an attacker gives up, as in
+/// `synod attack double-spend`.
 pub(crate) const GIVE_UP: u64 = 10;
 /// The most confirmations that an attack on the page waits for.
 pub(crate) const CONFIRMATIONS_MAX: u64 = 12;
@@ -73,7 +74,8 @@ pub(crate) enum Note {
     Clock {
         speed: f64,
     },
-    /// Somebody has pressed something: what it means, the command line that does the same, and the action of a scenario.
+    /// Somebody has pressed something: what it means, the command line that does the same, and the
+    /// action of a scenario.
     Command {
         text: String,
         line: Option<String>,
@@ -101,7 +103,8 @@ pub(crate) enum Note {
         keys: u64,
         roles: BTreeMap<&'static str, Vec<usize>>,
     },
-    /// A real node is being followed from here on. It has no connections but those that it tells next.
+    /// A real node is being followed from here on. It has no connections but those that it tells
+    /// next.
     Watch {
         node: usize,
     },
@@ -121,11 +124,19 @@ pub(crate) struct Search {
     pub(crate) path: Vec<Hop>,
 }
 
-/// The probability that a majority attack succeeds, for 1 to [`CONFIRMATIONS_MAX`] confirmations and shares of 2, 4, … 98 %.
+/// The probability that a majority attack succeeds, for 1 to [`CONFIRMATIONS_MAX`] confirmations
+/// and shares of 2, 4, … 98 %.
 pub(crate) fn success_by_theory() -> Vec<Vec<f64>> {
     let success = |confirmations, attacker| {
         let honest = 100 - attacker;
-        let race = DuelParams { honest, attacker, confirmations, in_hand: 0, wait: Wait::Raced, behind_max: GIVE_UP };
+        let race = DuelParams {
+            honest,
+            attacker,
+            confirmations,
+            in_hand: 0,
+            wait: Wait::Raced,
+            behind_max: GIVE_UP,
+        };
         (theory::success(&race) * 1e6).round() / 1e6
     };
     (1..=CONFIRMATIONS_MAX).map(|z| (1..50).map(|step| success(z, 2 * step)).collect()).collect()

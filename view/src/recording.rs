@@ -15,20 +15,28 @@ struct Common {
 
 /// Reads the text of a recording. A last line that was cut off is left out.
 pub fn read(text: &str) -> Result<Feed, ViewError> {
-    let malformed = |index: usize, reason: &str| ViewError::Malformed { line: index + 1, reason: reason.to_owned() };
-    let mut lines = text.lines().map(str::trim).enumerate().filter(|(_, line)| !line.is_empty()).peekable();
+    let malformed = |index: usize, reason: &str| ViewError::Malformed {
+        line: index + 1,
+        reason: reason.to_owned(),
+    };
+    let mut lines =
+        text.lines().map(str::trim).enumerate().filter(|(_, line)| !line.is_empty()).peekable();
     let (index, header) = lines.next().ok_or_else(|| malformed(0, "the file is empty"))?;
-    let first = serde_json::from_str::<Common>(header).ok().filter(|first| first.event == "network");
+    let first =
+        serde_json::from_str::<Common>(header).ok().filter(|first| first.event == "network");
     match first.and_then(|first| first.format) {
         None => return Err(malformed(index, "a recording begins with the event `network`")),
         Some(got) if got > FORMAT => return Err(ViewError::Format { expected: FORMAT, got }),
         Some(_) => {}
     }
-    // JSON allows a carriage return between its parts, but it would end a line of the stream to the page.
+    // JSON allows a carriage return between its parts, but it would end a line of the stream to the
+    // page.
     let feed = Feed::with_header(header.replace('\r', " "));
     while let Some((index, line)) = lines.next() {
         match serde_json::from_str::<Common>(line) {
-            Ok(Common { time_ms: None, .. }) => return Err(malformed(index, "it has no `time_ms`")),
+            Ok(Common { time_ms: None, .. }) => {
+                return Err(malformed(index, "it has no `time_ms`"));
+            }
             Ok(Common { event, .. }) => feed.replay(line.replace('\r', " "), &event),
             Err(error) if error.is_eof() && lines.peek().is_none() => {}
             Err(_) => return Err(malformed(index, "it is no object of JSON with an `event`")),
@@ -46,7 +54,8 @@ mod tests {
 
     #[test]
     fn line_endings_empty_lines_and_a_cut_off_end_do_not_matter() {
-        let feed = read(&format!("{HEADER}\r\n\r\n{TIP}\r\n{{\"event\":\"ti")).expect("a recording");
+        let feed =
+            read(&format!("{HEADER}\r\n\r\n{TIP}\r\n{{\"event\":\"ti")).expect("a recording");
         assert_eq!(feed.text(), format!("{HEADER}\n{TIP}\n"));
     }
 
@@ -56,8 +65,14 @@ mod tests {
             (String::new(), "line 1 is not part of a recording: the file is empty"),
             ("peers = 5".into(), "line 1 is not part of a recording: a recording begins with"),
             (format!("{HEADER}\n{{\n{TIP}"), "line 2 is not part of a recording: it is no object"),
-            (format!("{HEADER}\n{HEADER}"), "line 2 is not part of a recording: it has no `time_ms`"),
-            (HEADER.replace('1', "2"), "the recording has format 2, but this release reads up to 1"),
+            (
+                format!("{HEADER}\n{HEADER}"),
+                "line 2 is not part of a recording: it has no `time_ms`",
+            ),
+            (
+                HEADER.replace('1', "2"),
+                "the recording has format 2, but this release reads up to 1",
+            ),
         ] {
             let error = read(&text).expect_err("no recording").to_string();
             assert!(error.starts_with(expected), "{error}");

@@ -1,7 +1,8 @@
 //! The page's HTTP server, on loopback.
 //!
-//! Other web pages that the user has open can send requests to it, too. So a request must name this server in `Host`, which
-//! defeats DNS rebinding, and must have no other `Origin`. A command needs the token in the page, which others cannot read.
+//! Other web pages that the user has open can send requests to it, too. So a request must name this
+//! server in `Host`, which defeats DNS rebinding, and must have no other `Origin`. A command needs
+//! the token in the page, which others cannot read.
 
 use std::convert::Infallible;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -48,7 +49,8 @@ struct Shared {
     source: Source,
     address: SocketAddr,
     token: String,
-    /// Begins the id of each event, so that a page notices if another server has taken over the port.
+    /// Begins the id of each event, so that a page notices if another server has taken over the
+    /// port.
     instance: String,
 }
 
@@ -70,7 +72,12 @@ impl Server {
         let address = listener.local_addr().map_err(error)?;
         Ok(Self {
             listener,
-            shared: Arc::new(Shared { source, address, token: random_token(), instance: random_token() }),
+            shared: Arc::new(Shared {
+                source,
+                address,
+                token: random_token(),
+                instance: random_token(),
+            }),
         })
     }
 
@@ -136,20 +143,39 @@ impl Shared {
         let text = |name| headers.get(name).map(|value| value.to_str().unwrap_or("?"));
         // Any port is allowed, because a tunnel such as `ssh -L` has its own.
         let host = text(header::HOST).unwrap_or_default();
-        let name = host.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok()).map_or(host, |(name, _)| name);
+        let name = host
+            .rsplit_once(':')
+            .filter(|(_, port)| port.parse::<u16>().is_ok())
+            .map_or(host, |(name, _)| name);
         if !["127.0.0.1", "localhost", "[::1]"].contains(&name) {
-            return Some(refusal(StatusCode::FORBIDDEN, "host_forbidden", &format!("use http://{}/", self.address)));
+            return Some(refusal(
+                StatusCode::FORBIDDEN,
+                "host_forbidden",
+                &format!("use http://{}/", self.address),
+            ));
         }
         if text(header::ORIGIN).is_some_and(|origin| origin.strip_prefix("http://") != Some(host)) {
-            return Some(refusal(StatusCode::FORBIDDEN, "origin_forbidden", "the request comes from another web page"));
+            return Some(refusal(
+                StatusCode::FORBIDDEN,
+                "origin_forbidden",
+                "the request comes from another web page",
+            ));
         }
-        let token = text(header::AUTHORIZATION).and_then(|value| value.strip_prefix("Bearer ")).unwrap_or_default();
+        let token = text(header::AUTHORIZATION)
+            .and_then(|value| value.strip_prefix("Bearer "))
+            .unwrap_or_default();
         // The time of this comparison does not depend on where the two differ.
-        let difference = token.bytes().zip(self.token.bytes()).fold(0, |sum, (one, other)| sum | one ^ other);
-        let is_allowed =
-            matches!(*method, Method::GET | Method::HEAD) || token.len() == self.token.len() && difference == 0;
-        (!is_allowed)
-            .then(|| refusal(StatusCode::UNAUTHORIZED, "token_required", "the page is out of date; load it again"))
+        let difference =
+            token.bytes().zip(self.token.bytes()).fold(0, |sum, (one, other)| sum | one ^ other);
+        let is_allowed = matches!(*method, Method::GET | Method::HEAD)
+            || token.len() == self.token.len() && difference == 0;
+        (!is_allowed).then(|| {
+            refusal(
+                StatusCode::UNAUTHORIZED,
+                "token_required",
+                "the page is out of date; load it again",
+            )
+        })
     }
 }
 
@@ -160,15 +186,18 @@ async fn index(State(shared): State<Arc<Shared>>) -> Html<String> {
 
 async fn file(Path(name): Path<String>) -> Response {
     match page::file(&name) {
-        Some((media_type, content)) => ([(header::CONTENT_TYPE, media_type)], content).into_response(),
+        Some((media_type, content)) => {
+            ([(header::CONTENT_TYPE, media_type)], content).into_response()
+        }
         None => refusal(StatusCode::NOT_FOUND, "not_found", "the page has no such file"),
     }
 }
 
 /// Streams all records, or those after the event whose id is in `Last-Event-ID`.
 async fn events(State(shared): State<Arc<Shared>>, headers: HeaderMap) -> Response {
-    let last =
-        headers.get("last-event-id").and_then(|id| id.to_str().ok()?.strip_prefix(&shared.instance)?.parse().ok());
+    let last = headers
+        .get("last-event-id")
+        .and_then(|id| id.to_str().ok()?.strip_prefix(&shared.instance)?.parse().ok());
     let reader = shared.source.feed().reader();
     let events = stream::unfold((shared, last, reader), |(shared, last, reader)| async move {
         loop {
@@ -201,9 +230,9 @@ async fn command(State(shared): State<Arc<Shared>>, body: String) -> Response {
     };
     let result = match &shared.source {
         // A command goes on if the page is closed meanwhile.
-        Source::Network(network) => {
-            tokio::spawn(Arc::clone(network).execute(command)).await.unwrap_or_else(|error| Err(error.to_string()))
-        }
+        Source::Network(network) => tokio::spawn(Arc::clone(network).execute(command))
+            .await
+            .unwrap_or_else(|error| Err(error.to_string())),
         Source::Recording(_) => Err("this is a recording".to_owned()),
         Source::Simulation(run) => run.execute(command).await,
     };
@@ -219,12 +248,17 @@ mod tests {
 
     #[test]
     fn only_the_page_itself_may_read_and_command() {
-        let (source, address) = (Source::Recording(Feed::with_header(String::new())), (Ipv4Addr::LOCALHOST, 80).into());
+        let (source, address) =
+            (Source::Recording(Feed::with_header(String::new())), (Ipv4Addr::LOCALHOST, 80).into());
         let shared = Shared { source, address, token: "secret".into(), instance: String::new() };
         let own = ("host", "localhost:80");
         for (method, headers, expected) in [
             (Method::GET, vec![own], None),
-            (Method::GET, vec![("host", "127.0.0.1:9000"), ("origin", "http://127.0.0.1:9000")], None),
+            (
+                Method::GET,
+                vec![("host", "127.0.0.1:9000"), ("origin", "http://127.0.0.1:9000")],
+                None,
+            ),
             (Method::GET, vec![], Some(403)),
             (Method::GET, vec![("host", "localhost.example:80")], Some(403)),
             (Method::GET, vec![own, ("origin", "http://localhost:3000")], Some(403)),
@@ -234,9 +268,15 @@ mod tests {
             (Method::POST, vec![own, ("authorization", "Bearer secreT")], Some(401)),
             (Method::POST, vec![own, ("authorization", "Bearer secret")], None),
         ] {
-            let pair = |(name, value): &(&str, &str)| (name.parse().expect("a name"), value.parse().expect("a value"));
+            let pair = |(name, value): &(&str, &str)| {
+                (name.parse().expect("a name"), value.parse().expect("a value"))
+            };
             let refusal = shared.refusal(&method, &headers.iter().map(pair).collect());
-            assert_eq!(refusal.map(|response| response.status().as_u16()), expected, "{method} {headers:?}");
+            assert_eq!(
+                refusal.map(|response| response.status().as_u16()),
+                expected,
+                "{method} {headers:?}"
+            );
         }
     }
 }

@@ -1,4 +1,5 @@
-//! The source for a simulated run: observes the simulator and writes the records that real nodes would.
+//! The source for a simulated run: observes the simulator and writes the records that real nodes
+//! would.
 
 mod attack;
 mod live;
@@ -8,7 +9,9 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use synod_machine::{Effect, Input, PeerId, Time};
-use synod_peer::observation::{MessageFacts, Observation, Observed, ShortId, short_id, stored_block};
+use synod_peer::observation::{
+    MessageFacts, Observation, Observed, ShortId, short_id, stored_block,
+};
 use synod_peer::{Behaviour, Command, Peer};
 use synod_scenario::{Plan, Scenario, Trial};
 use synod_sim::{CutId, NetEvent, NetOf};
@@ -24,7 +27,8 @@ pub const PEERS_MAX: usize = 20_000;
 const WATCHED_PEERS_MAX: usize = 200;
 /// In larger networks, only messages with blocks, payments or votes are recorded, and no timers.
 const DETAILED_PEERS_MAX: usize = 30;
-/// In the time of one block, about this many arrivals of payments at peers are recorded with their messages.
+/// In the time of one block, about this many arrivals of payments at peers are recorded with their
+/// messages.
 const TRACED_ARRIVALS: f64 = 60.0;
 
 /// The behaviours that a click can give a peer, with their names in scenarios.
@@ -68,7 +72,11 @@ impl Recorder {
             return Err(ViewError::TooManyPeers { expected: PEERS_MAX, got: peers });
         }
         let feed = Feed::new(&header(scenario, plan));
-        feed.observe(&Observed { time_ms: 0.0, node: 0, what: Observation::Block(plan.chain.block().into()) });
+        feed.observe(&Observed {
+            time_ms: 0.0,
+            node: 0,
+            what: Observation::Block(plan.chain.block().into()),
+        });
         let rate = plan.load.clients.map_or(plan.load.rate, |clients| f64::from(clients.count));
         let arrivals = rate * speed(plan) * 2.0 * peers.min(WATCHED_PEERS_MAX) as f64;
         let state = State {
@@ -89,7 +97,8 @@ impl Recorder {
         net.observe(move |at, event| recorder.lock().on_event(at, &event));
     }
 
-    /// Notes the end of the run. A run in which nobody has searched gets one search, so that its page can show one.
+    /// Notes the end of the run. A run in which nobody has searched gets one search, so that its
+    /// page can show one.
     pub fn finish(&self, at: Time, text: &str) {
         if let Some(overlays) = &mut self.lock().overlays {
             overlays.search_once(at);
@@ -128,7 +137,11 @@ impl State {
             NetEvent::Input(peer, input, bytes) => self.on_input(at, *peer, input, *bytes),
             NetEvent::Omitting(peer, sent, received) => {
                 let loss = sent.max(*received);
-                self.observe(at, *peer, Observation::Fault { cut: Vec::new(), delay_ms: 0, loss, links: Vec::new() });
+                self.observe(
+                    at,
+                    *peer,
+                    Observation::Fault { cut: Vec::new(), delay_ms: 0, loss, links: Vec::new() },
+                );
             }
             NetEvent::Paused(peer) => state(peer, "paused"),
             NetEvent::Resumed(peer) | NetEvent::Started(peer) => state(peer, "running"),
@@ -140,17 +153,30 @@ impl State {
         let what = match input {
             Input::Command(Command::Behave(behaviour)) => {
                 let known = BEHAVIOURS.iter().find(|(known, ..)| known == behaviour);
-                let name =
-                    known.map_or_else(|| format!("{behaviour:?}").to_lowercase(), |(_, name, _)| (*name).to_owned());
+                let name = known.map_or_else(
+                    || format!("{behaviour:?}").to_lowercase(),
+                    |(_, name, _)| (*name).to_owned(),
+                );
                 return self.feed.note(millis(at), &Note::Behaviour { node: index(peer), name });
             }
-            Input::Message { from, message } if index(peer).max(index(*from)) < WATCHED_PEERS_MAX => {
-                let message = Some(MessageFacts::of(message)).filter(|message| self.is_recorded(message));
-                message.map(|message| Observation::Receive { from: index(*from), message, bytes: bytes as usize })
+            Input::Message { from, message }
+                if index(peer).max(index(*from)) < WATCHED_PEERS_MAX =>
+            {
+                let message =
+                    Some(MessageFacts::of(message)).filter(|message| self.is_recorded(message));
+                message.map(|message| Observation::Receive {
+                    from: index(*from),
+                    message,
+                    bytes: bytes as usize,
+                })
             }
-            Input::PeerDown(other) => Some(Observation::Connection { peer: index(*other), up: false }),
+            Input::PeerDown(other) => {
+                Some(Observation::Connection { peer: index(*other), up: false })
+            }
             Input::PeerUp(other) => Some(Observation::Connection { peer: index(*other), up: true }),
-            Input::Timer(timer) if self.peers <= DETAILED_PEERS_MAX => Some(Observation::of_timer(*timer)),
+            Input::Timer(timer) if self.peers <= DETAILED_PEERS_MAX => {
+                Some(Observation::of_timer(*timer))
+            }
             Input::Command(_) | Input::Message { .. } | Input::Timer(_) => None,
         };
         what.into_iter().for_each(|what| self.observe(at, peer, what));
@@ -159,17 +185,23 @@ impl State {
     fn on_effect(&mut self, at: Time, peer: PeerId, effect: &Effect<Peer>) {
         let is_watched = index(peer) < WATCHED_PEERS_MAX;
         let send = |to: &[PeerId], message| {
-            let to: Vec<usize> = to.iter().copied().map(index).filter(|to| *to < WATCHED_PEERS_MAX).collect();
+            let to: Vec<usize> =
+                to.iter().copied().map(index).filter(|to| *to < WATCHED_PEERS_MAX).collect();
             let message = MessageFacts::of(message);
-            (!to.is_empty() && self.is_recorded(&message)).then_some(Observation::Send { to, message })
+            (!to.is_empty() && self.is_recorded(&message))
+                .then_some(Observation::Send { to, message })
         };
         let what = match (effect, stored_block(effect)) {
             (Effect::Broadcast { to, message }, _) if is_watched => send(to, message),
             (Effect::Send { to, message }, _) if is_watched => send(&[*to], message),
-            (_, Some(block)) => self.blocks.insert(short_id(block.id().0)).then(|| Observation::Block(block.into())),
+            (_, Some(block)) => {
+                self.blocks.insert(short_id(block.id().0)).then(|| Observation::Block(block.into()))
+            }
             (_, None) => Observation::of_event(effect).filter(|what| match what {
                 Observation::Conflict { .. } | Observation::View { .. } => is_watched,
-                Observation::Payment { id, submitted } => *submitted || is_watched && self.is_traced(*id),
+                Observation::Payment { id, submitted } => {
+                    *submitted || is_watched && self.is_traced(*id)
+                }
                 _ => true,
             }),
         };
@@ -213,17 +245,22 @@ fn speed(plan: &Plan) -> f64 {
 }
 
 fn header(scenario: &Scenario, plan: &Plan) -> Header {
-    let (engine, validators) = (plan.chain.about().name, plan.chain.genesis().engine.validators().len());
+    let (engine, validators) =
+        (plan.chain.about().name, plan.chain.genesis().engine.validators().len());
     let total: u64 = plan.power.iter().sum();
     let node = |(node, power): (usize, &u64)| NodeFacts {
         name: name(node),
         address: None,
-        share: (validators == 0 && total > 0).then(|| (1e6 * *power as f64 / total as f64).round() / 1e6),
+        share: (validators == 0 && total > 0)
+            .then(|| (1e6 * *power as f64 / total as f64).round() / 1e6),
         role: (node < validators).then_some("validator"),
     };
-    let mut table = toml::Table::try_from(Scenario { seed: plan.seed, ..scenario.clone() }).unwrap_or_default();
+    let mut table =
+        toml::Table::try_from(Scenario { seed: plan.seed, ..scenario.clone() }).unwrap_or_default();
     // The page adds tables to this list, which an empty one would forbid.
-    table.retain(|key, value| key != "actions" || value.as_array().is_some_and(|actions| !actions.is_empty()));
+    table.retain(|key, value| {
+        key != "actions" || value.as_array().is_some_and(|actions| !actions.is_empty())
+    });
     Header {
         format: FORMAT,
         name: scenario.name.clone(),

@@ -30,24 +30,41 @@ pub(super) const fn is_willing(node: Id, setup: &Setup) -> bool {
     node != setup.nodes - 1 || setup.seed % 4 != 3
 }
 
-/// All who decide, decide the same, and they commit only if all have voted yes. Returns the decision.
-pub(super) fn check_atomicity<P: Process<Fact = Fact>>(run: &Run<P>) -> Result<Option<Decision>, String> {
-    let who = |wanted: Fact| run.facts.iter().filter(move |(.., fact)| *fact == wanted).map(|(_, by, _)| *by);
-    match (who(Fact::Decided(Decision::Commit)).next_back(), who(Fact::Decided(Decision::Abort)).next_back()) {
-        (Some(one), Some(other)) => {
-            Err(format!("the transaction is split: {} commits, and {} aborts", run.name(one), run.name(other)))
-        }
-        (Some(_), None) if who(Fact::Voted { is_yes: true }).collect::<BTreeSet<_>>().len() < run.n - 1 => {
+/// All who decide, decide the same, and they commit only if all have voted yes. Returns the
+/// decision.
+pub(super) fn check_atomicity<P: Process<Fact = Fact>>(
+    run: &Run<P>,
+) -> Result<Option<Decision>, String> {
+    let who = |wanted: Fact| {
+        run.facts.iter().filter(move |(.., fact)| *fact == wanted).map(|(_, by, _)| *by)
+    };
+    match (
+        who(Fact::Decided(Decision::Commit)).next_back(),
+        who(Fact::Decided(Decision::Abort)).next_back(),
+    ) {
+        (Some(one), Some(other)) => Err(format!(
+            "the transaction is split: {} commits, and {} aborts",
+            run.name(one),
+            run.name(other)
+        )),
+        (Some(_), None)
+            if who(Fact::Voted { is_yes: true }).collect::<BTreeSet<_>>().len() < run.n - 1 =>
+        {
             Err("the transaction is committed, although not all have voted yes".into())
         }
-        (committed, aborted) => Ok(committed.map(|_| Decision::Commit).or(aborted.map(|_| Decision::Abort))),
+        (committed, aborted) => {
+            Ok(committed.map(|_| Decision::Commit).or(aborted.map(|_| Decision::Abort)))
+        }
     }
 }
 
-/// The longest time for which a participant that has voted yes has waited for the decision, with its locks held.
+/// The longest time for which a participant that has voted yes has waited for the decision, with
+/// its locks held.
 pub(super) fn longest_wait<P: Process<Fact = Fact>>(run: &Run<P>) -> Option<(Time, Time)> {
     let prepared = run.facts.iter().filter(|(.., fact)| *fact == Fact::Voted { is_yes: true });
-    let decided = |node: Id| run.facts.iter().find(|(_, by, fact)| *by == node && matches!(fact, Fact::Decided(_)));
+    let decided = |node: Id| {
+        run.facts.iter().find(|(_, by, fact)| *by == node && matches!(fact, Fact::Decided(_)))
+    };
     let waits = prepared.filter_map(|(from, node, _)| Some((*from, decided(*node)?.0)));
     waits.max_by_key(|(from, until)| until.since(*from))
 }

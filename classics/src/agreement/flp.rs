@@ -1,13 +1,15 @@
-//! The schedule that keeps consensus undecided (Fischer, Lynch and Paterson, "Impossibility of Distributed Consensus with One
-//! Faulty Process", 1985, section 3).
+//! The schedule that keeps consensus undecided (Fischer, Lynch and Paterson, "Impossibility of
+//! Distributed Consensus with One Faulty Process", 1985, section 3).
 //!
-//! A configuration is *bivalent* if both decisions are still possible. Lemma 3 says that in a protocol that bears one crash,
-//! any waiting message can be delivered, perhaps after some others, so that the configuration stays bivalent. The scheduler
-//! does that with the oldest message, again and again. So every message is delivered, nobody crashes, and nobody decides.
+//! A configuration is *bivalent* if both decisions are still possible. Lemma 3 says that in a
+//! protocol that bears one crash, any waiting message can be delivered, perhaps after some others,
+//! so that the configuration stays bivalent. The scheduler does that with the oldest message, again
+//! and again. So every message is delivered, nobody crashes, and nobody decides.
 //!
-//! The scheduler stands for the paper's message buffer: all messages pass through it. It knows nothing particular about the
-//! protocol, but tries it out on a copy. The protocol is Ben-Or's (1983) for three processes, made deterministic: where Ben-Or
-//! tosses a coin, it takes the parity of the round. It is safe, and it decides in almost every schedule.
+//! The scheduler stands for the paper's message buffer: all messages pass through it. It knows
+//! nothing particular about the protocol, but tries it out on a copy. The protocol is Ben-Or's
+//! (1983) for three processes, made deterministic: where Ben-Or tosses a coin, it takes the parity
+//! of the round. It is safe, and it decides in almost every schedule.
 
 use std::collections::VecDeque;
 
@@ -19,14 +21,20 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "flp",
     source: "Fischer, Lynch and Paterson 1985, theorem 1",
     file: file!(),
-    claim: "a scheduler can keep a consensus protocol undecided for as long as one looks, and yet deliver every message",
+    claim: "a scheduler can keep a consensus protocol undecided for as long as one looks, and yet \
+            deliver every message",
     always: "--delay 1ms",
     excluded: |setup| {
-        let is_other = setup.faults != Setup::calm(setup.classic, 0).faults || setup.is("scheduler", "random");
+        let is_other =
+            setup.faults != Setup::calm(setup.classic, 0).faults || setup.is("scheduler", "random");
         is_other.then_some("any other schedule")
     },
     params: &[
-        Param { name: "scheduler", about: "bivalent, or random", values: Values::Words(&["bivalent", "random"]) },
+        Param {
+            name: "scheduler",
+            about: "bivalent, or random",
+            values: Values::Words(&["bivalent", "random"]),
+        },
         Param {
             name: "stages",
             about: "how long to look: the oldest message is delivered so often; 24",
@@ -53,8 +61,8 @@ const SCHEDULER: Id = 0;
 /// The values with which p1, p2 and p3 begin. That some such values are bivalent is lemma 2.
 const INPUTS: [u8; 3] = [0, 1, 1];
 
-/// A message of Ben-Or's protocol. A round has two steps: a report of the sender's value, and then a proposal, which has a value
-/// only if both reports that the sender has looked at had it.
+/// A message of Ben-Or's protocol. A round has two steps: a report of the sender's value, and then
+/// a proposal, which has a value only if both reports that the sender has looked at had it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct Vote {
     to: Id,
@@ -73,7 +81,11 @@ struct BenOr {
 
 impl BenOr {
     fn new(me: Id) -> Self {
-        Self { own: Vote { to: me, step: 0, value: Some(INPUTS[me - 1]) }, early: BTreeMap::new(), decided: None }
+        Self {
+            own: Vote { to: me, step: 0, value: Some(INPUTS[me - 1]) },
+            early: BTreeMap::new(),
+            decided: None,
+        }
     }
 
     fn votes(&self) -> impl Iterator<Item = Vote> + use<> {
@@ -92,7 +104,8 @@ impl BenOr {
             let common = value.filter(|_| value == other);
             let is_proposal = step % 2 == 1;
             self.decided = self.decided.or(common.filter(|_| is_proposal));
-            self.own.value = if is_proposal { value.or(other).or(Some((step / 2 % 2) as u8)) } else { common };
+            self.own.value =
+                if is_proposal { value.or(other).or(Some((step / 2 % 2) as u8)) } else { common };
             self.own.step += 1;
             sent.extend(self.votes());
         }
@@ -100,7 +113,8 @@ impl BenOr {
     }
 }
 
-/// The paper's configuration: the states of all processes, and the message buffer with the oldest message first.
+/// The paper's configuration: the states of all processes, and the message buffer with the oldest
+/// message first.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Configuration {
     processes: Vec<BenOr>,
@@ -138,16 +152,19 @@ impl Configuration {
         decisions.any(|decision| Some(decision) != first)
     }
 
-    /// Lemma 3: the shortest schedule that ends with the oldest message and in a bivalent configuration.
+    /// Lemma 3: the shortest schedule that ends with the oldest message and in a bivalent
+    /// configuration.
     fn stage(&self, rng: &mut Rng) -> Option<Vec<usize>> {
         let (mut queue, mut seen) = (VecDeque::from([(self.clone(), Vec::new())]), BTreeSet::new());
         while let Some((before, schedule)) = queue.pop_front().filter(|_| seen.len() < 100_000) {
             if before.after(0).is_bivalent(rng) {
                 return Some([schedule, vec![0]].concat());
             }
-            let longer =
-                (1..before.buffer.len()).map(|index| (before.after(index), [&schedule[..], &[index]].concat()));
-            queue.extend(longer.filter(|(next, _)| next.decision().is_none() && seen.insert(next.clone())));
+            let longer = (1..before.buffer.len())
+                .map(|index| (before.after(index), [&schedule[..], &[index]].concat()));
+            queue.extend(
+                longer.filter(|(next, _)| next.decision().is_none() && seen.insert(next.clone())),
+            );
         }
         None
     }
@@ -191,13 +208,22 @@ impl Process for Node {
 
     fn on_timer(&mut self, (): (), cx: &mut Context<'_, Self>) {
         let Self::Scheduler(copy, stage, stages) = self else { return };
-        if stage.is_empty() && *stages < cx.setup.number("stages").unwrap_or(24) && copy.decision().is_none() {
+        if stage.is_empty()
+            && *stages < cx.setup.number("stages").unwrap_or(24)
+            && copy.decision().is_none()
+        {
             *stages += 1;
-            let bivalent = if cx.setup.is("scheduler", "random") { None } else { copy.stage(cx.rng) };
-            if let Some(others) = bivalent.as_ref().map(|schedule| schedule.len() - 1).filter(|others| *others > 0) {
+            let bivalent =
+                if cx.setup.is("scheduler", "random") { None } else { copy.stage(cx.rng) };
+            if let Some(others) =
+                bivalent.as_ref().map(|schedule| schedule.len() - 1).filter(|others| *others > 0)
+            {
                 let Vote { to, step, .. } = copy.buffer[0];
                 let others = count(others, "other");
-                cx.say(format!("holds back the vote of step {step} to p{to}, which would settle the outcome, and first delivers {others}"));
+                cx.say(format!(
+                    "holds back the vote of step {step} to p{to}, which would settle the outcome, \
+                     and first delivers {others}"
+                ));
             }
             stage.extend(bivalent.unwrap_or_else(|| vec![cx.below(copy.buffer.len())]));
         }
@@ -210,17 +236,26 @@ impl Process for Node {
 
     fn judge(run: &Run<Self>) -> Finding {
         if let Some((at, by, value)) = run.facts.first() {
-            return Err(format!("{} decides {value} after {}", run.name(*by), span(at.since(Time::ZERO))));
+            return Err(format!(
+                "{} decides {value} after {}",
+                run.name(*by),
+                span(at.since(Time::ZERO))
+            ));
         }
         if let Some((_, Self::Scheduler(copy, ..))) = run.correct().next() {
-            let is_as_planned =
-                |(id, node): (Id, &Self)| matches!(node, Self::Process(it) if *it == copy.processes[id - 1]);
-            ensure(run.correct().skip(1).all(is_as_planned), || "messages have not arrived as scheduled".into())?;
+            let is_as_planned = |(id, node): (Id, &Self)| matches!(node, Self::Process(it) if *it == copy.processes[id - 1]);
+            ensure(run.correct().skip(1).all(is_as_planned), || {
+                "messages have not arrived as scheduled".into()
+            })?;
         }
-        let step =
-            |(_, node): (Id, &Self)| if let Self::Process(process) = node { Some(process.own.step) } else { None };
+        let step = |(_, node): (Id, &Self)| {
+            if let Self::Process(process) = node { Some(process.own.step) } else { None }
+        };
         let rounds = run.correct().filter_map(step).min().unwrap_or_default() / 2;
-        Ok(Seen::new(format!("each process has finished {} or more, and none has decided", count(rounds, "round")))
-            .with("decisions", 0.0))
+        Ok(Seen::new(format!(
+            "each process has finished {} or more, and none has decided",
+            count(rounds, "round")
+        ))
+        .with("decisions", 0.0))
     }
 }

@@ -1,4 +1,5 @@
-//! What the two algorithms of the Byzantine generals share: orders, rounds, and the conditions IC1 and IC2.
+//! What the two algorithms of the Byzantine generals share: orders, rounds, and the conditions IC1
+//! and IC2.
 
 use crate::prelude::*;
 
@@ -30,7 +31,9 @@ impl Order {
 /// Each lieutenant reports the order that it obeys.
 pub(super) fn judge<P: Process<Fact = Order>>(run: &Run<P>, rounds: usize) -> Finding {
     let loyal: Vec<_> = run.facts.iter().filter(|(_, by, _)| !run.setup.is_traitor(*by)).collect();
-    let Some(&&(_, first, order)) = loyal.first() else { return Ok(Seen::idle("no loyal lieutenant has decided")) };
+    let Some(&&(_, first, order)) = loyal.first() else {
+        return Ok(Seen::idle("no loyal lieutenant has decided"));
+    };
     if let Some((_, other, differing)) = loyal.iter().find(|(.., obeyed)| *obeyed != order) {
         let (first, other) = (run.name(first), run.name(*other));
         return Err(format!(
@@ -48,7 +51,8 @@ pub(super) fn judge<P: Process<Fact = Order>>(run: &Run<P>, rounds: usize) -> Fi
             order.word()
         )
     })?;
-    let (rounds_text, traitors) = (count(rounds, "round"), count(run.setup.faults.traitors.len(), "traitor"));
+    let (rounds_text, traitors) =
+        (count(rounds, "round"), count(run.setup.faults.traitors.len(), "traitor"));
     let seen = Seen::new(format!(
         "all loyal lieutenants {} after {rounds_text}, with {traitors} among {}",
         order.word(),

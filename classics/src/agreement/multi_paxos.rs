@@ -1,8 +1,9 @@
 //! Paxos for many decrees, with a stable leader (Lamport, "Paxos Made Simple", 2001, section 3).
 //!
-//! A leader runs phase 1 once, for all slots of the log. After that, each decree needs phase 2 alone: one message to each
-//! acceptor and one back. A new leader first proposes again whatever the promises show for a slot. Every node is an acceptor, and
-//! any may try to lead when it has heard no leader for a while. Two leaders at once cost time, but never safety.
+//! A leader runs phase 1 once, for all slots of the log. After that, each decree needs phase 2
+//! alone: one message to each acceptor and one back. A new leader first proposes again whatever the
+//! promises show for a slot. Every node is an acceptor, and any may try to lead when it has heard
+//! no leader for a while. Two leaders at once cost time, but never safety.
 
 use crate::prelude::*;
 
@@ -10,7 +11,8 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "multi-paxos",
     source: "Lamport 2001, section 3",
     file: file!(),
-    claim: "each slot of the log gets one decree, whoever leads; a stable leader needs one round trip for each",
+    claim: "each slot of the log gets one decree, whoever leads; a stable leader needs one round \
+            trip for each",
     model: Model::HARSH,
     nodes: 3,
     sizes: 3..=100,
@@ -84,7 +86,8 @@ impl Process for Node {
         let ballot = (self.stable.promised / cx.n + 1) * cx.n + cx.me;
         cx.say(format!("hears no leader, and begins ballot {ballot}"));
         self.promise(ballot, cx);
-        (self.ballot, self.promises, self.slot) = (Some(ballot), BTreeMap::from([(cx.me, self.stable.log.clone())]), 0);
+        (self.ballot, self.promises, self.slot) =
+            (Some(ballot), BTreeMap::from([(cx.me, self.stable.log.clone())]), 0);
         cx.broadcast(Message::Prepare(ballot));
     }
 
@@ -94,7 +97,9 @@ impl Process for Node {
                 self.promise(ballot, cx);
                 cx.send(from, Message::Promise { ballot, slots: self.stable.log.clone() });
             }
-            Message::Promise { ballot, slots } if self.ballot == Some(ballot) && self.promises.len() <= cx.n / 2 => {
+            Message::Promise { ballot, slots }
+                if self.ballot == Some(ballot) && self.promises.len() <= cx.n / 2 =>
+            {
                 self.promises.insert(from, slots);
                 if self.promises.len() > cx.n / 2 {
                     cx.say("leads, and needs no more promises");
@@ -106,10 +111,15 @@ impl Process for Node {
                 self.accept(ballot, slot, decree, cx);
                 cx.send(from, Message::Accepted { ballot, slot });
             }
-            Message::Accepted { ballot, slot } if (self.ballot, self.slot) == (Some(ballot), slot) => {
+            Message::Accepted { ballot, slot }
+                if (self.ballot, self.slot) == (Some(ballot), slot) =>
+            {
                 self.accepted_by.insert(from);
                 if self.accepted_by.len() > cx.n / 2 {
-                    cx.say(format!("knows that decree {} is chosen for slot {slot}", self.stable.log[&slot].1));
+                    cx.say(format!(
+                        "knows that decree {} is chosen for slot {slot}",
+                        self.stable.log[&slot].1
+                    ));
                     self.slot += 1;
                     if self.slot == 3 {
                         cx.moment("after-third-decree");
@@ -117,17 +127,25 @@ impl Process for Node {
                     self.propose(ballot, cx);
                 }
             }
-            Message::Prepare(_) | Message::Promise { .. } | Message::Accept { .. } | Message::Accepted { .. } => {}
+            Message::Prepare(_)
+            | Message::Promise { .. }
+            | Message::Accept { .. }
+            | Message::Accepted { .. } => {}
         }
     }
 
     fn judge(run: &Run<Self>) -> Finding {
         let mut acceptors: BTreeMap<Self::Fact, BTreeSet<Id>> = BTreeMap::new();
-        run.facts.iter().for_each(|(_, by, accepted)| _ = acceptors.entry(*accepted).or_default().insert(*by));
+        run.facts
+            .iter()
+            .for_each(|(_, by, accepted)| _ = acceptors.entry(*accepted).or_default().insert(*by));
         let (mut log, mut ballots) = (BTreeMap::new(), BTreeSet::new());
-        for (&(slot, ballot, decree), _) in acceptors.iter().filter(|(_, by)| by.len() > run.n / 2) {
+        for (&(slot, ballot, decree), _) in acceptors.iter().filter(|(_, by)| by.len() > run.n / 2)
+        {
             let first = *log.entry(slot).or_insert(decree);
-            ensure(first == decree, || format!("two decrees are chosen for slot {slot}: {first} and {decree}"))?;
+            ensure(first == decree, || {
+                format!("two decrees are chosen for slot {slot}: {first} and {decree}")
+            })?;
             ballots.insert(ballot);
         }
         let text = format!(
@@ -136,12 +154,17 @@ impl Process for Node {
             count(ballots.len(), "successful ballot")
         );
         let messages = (run.messages() as f64 - 2.0 * (run.n - 1) as f64) / SLOTS as f64;
-        Ok(if log.is_empty() { Seen::idle(text) } else { Seen::new(text).with(CLASSIC.costs[0].figure, messages) })
+        Ok(if log.is_empty() {
+            Seen::idle(text)
+        } else {
+            Seen::new(text).with(CLASSIC.costs[0].figure, messages)
+        })
     }
 }
 
 impl Node {
-    /// Phase 2a: the decree of the highest ballot that the promises have for this slot, or else a new one.
+    /// Phase 2a: the decree of the highest ballot that the promises have for this slot, or else a
+    /// new one.
     fn propose(&mut self, ballot: Ballot, cx: &mut Context<'_, Self>) {
         let slot = self.slot;
         if slot < SLOTS {
@@ -170,6 +193,10 @@ impl Node {
     /// Waits longer with each ballot, unless the log is full.
     fn wait(&self, cx: &mut Context<'_, Self>) {
         let patience = ms(100) * (1 + self.stable.promised / cx.n) as u32;
-        if self.stable.log.len() < SLOTS { cx.set_within((), patience, 2 * patience) } else { cx.cancel(()) }
+        if self.stable.log.len() < SLOTS {
+            cx.set_within((), patience, 2 * patience)
+        } else {
+            cx.cancel(())
+        }
     }
 }

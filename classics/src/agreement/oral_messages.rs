@@ -1,9 +1,10 @@
 //! The Byzantine generals with oral messages, OM(m) (Lamport, Shostak and Pease 1982, section 3).
 //!
-//! A commander sends an order to its lieutenants. Nobody can prove what it has heard, so each lieutenant tells the others,
-//! then tells them what the others have said, m times over, and takes majorities from the inside out. A message names the
-//! path on which it came. The case of `--break` is figure 1 of the paper: with three generals, a loyal lieutenant cannot
-//! tell whether the commander or the other lieutenant lies.
+//! A commander sends an order to its lieutenants. Nobody can prove what it has heard, so each
+//! lieutenant tells the others, then tells them what the others have said, m times over, and takes
+//! majorities from the inside out. A message names the path on which it came. The case of `--break`
+//! is figure 1 of the paper: with three generals, a loyal lieutenant cannot tell whether the
+//! commander or the other lieutenant lies.
 
 use super::generals::{self, COMMANDER, Order, ROUND};
 use crate::prelude::*;
@@ -12,7 +13,8 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "oral-messages",
     source: "Lamport, Shostak and Pease 1982, theorem 1",
     file: file!(),
-    claim: "with more than 3m generals, m traitors cannot split the loyal lieutenants, or turn them against a loyal commander",
+    claim: "with more than 3m generals, m traitors cannot split the loyal lieutenants, or turn \
+            them against a loyal commander",
     model: Model { failures: Failures::Lie(Tolerated::Third), ..Model::SYNCHRONOUS },
     has_traitors: true,
     roles: &["commander"],
@@ -22,7 +24,11 @@ pub(crate) const CLASSIC: Classic = Classic {
     broken_by: "one traitor among three generals, so n = 3m",
     costs: &[Cost {
         formula: "(n − 1) + (n − 1)(n − 2) + …, with m + 1 terms",
-        theory: |n| (1..=(n as i32 + 2) / 3).map(|terms| (1..=terms).map(|k| n - f64::from(k)).product::<f64>()).sum(),
+        theory: |n| {
+            (1..=(n as i32 + 2) / 3)
+                .map(|terms| (1..=terms).map(|k| n - f64::from(k)).product::<f64>())
+                .sum()
+        },
         values: &[4, 7, 10],
         ..Cost::EXACT
     }],
@@ -42,7 +48,8 @@ struct Says {
     via: Vec<Id>,
 }
 
-/// The number of traitors for which the algorithm is run. The messages grow as nᵐ, so more than three are not prepared for.
+/// The number of traitors for which the algorithm is run. The messages grow as nᵐ, so more than
+/// three are not prepared for.
 fn m(setup: &Setup) -> usize {
     ((setup.nodes - 1) / 3).max(setup.faults.traitors.len()).min(3).min(setup.nodes - 2)
 }
@@ -56,7 +63,11 @@ impl Process for General {
     fn start(cx: &mut Context<'_, Self>) -> Self {
         if cx.me == COMMANDER {
             let order = Order::of_commander(cx.setup);
-            cx.say(if cx.is_traitor() { "is a traitor".into() } else { format!("orders {}", order.word()) });
+            cx.say(if cx.is_traitor() {
+                "is a traitor".into()
+            } else {
+                format!("orders {}", order.word())
+            });
             tell(order, vec![COMMANDER], cx);
         } else {
             cx.set(1, ROUND);
@@ -70,10 +81,14 @@ impl Process for General {
 
     fn on_timer(&mut self, round: usize, cx: &mut Context<'_, Self>) {
         if round <= m(cx.setup) {
-            // Step 2: the lieutenant acts as the commander of OM(m − 1), for each order that it should have heard.
-            let paths =
-                (1..round).fold(vec![vec![COMMANDER]], |paths, _| paths.iter().flat_map(|it| longer(it, cx)).collect());
-            paths.into_iter().for_each(|path| tell(self.value(&path), [path, vec![cx.me]].concat(), cx));
+            // Step 2: the lieutenant acts as the commander of OM(m − 1), for each order that it
+            // should have heard.
+            let paths = (1..round).fold(vec![vec![COMMANDER]], |paths, _| {
+                paths.iter().flat_map(|it| longer(it, cx)).collect()
+            });
+            paths
+                .into_iter()
+                .for_each(|path| tell(self.value(&path), [path, vec![cx.me]].concat(), cx));
             return cx.set(round + 1, ROUND);
         }
         let order = self.majority(&[COMMANDER], cx);
@@ -95,7 +110,8 @@ impl General {
         self.heard.get(path).copied().unwrap_or(Order::Retreat)
     }
 
-    /// Step 3: the majority of what this lieutenant has heard itself, and of what it concludes that the others have heard.
+    /// Step 3: the majority of what this lieutenant has heard itself, and of what it concludes that
+    /// the others have heard.
     fn majority(&self, path: &[Id], cx: &Context<'_, Self>) -> Order {
         let mut values = vec![self.value(path)];
         if path.len() <= m(cx.setup) {

@@ -1,9 +1,10 @@
 //! Paxos for one decree (Lamport, "Paxos Made Simple", 2001, section 2.2).
 //!
-//! A proposer first asks a majority of acceptors to promise that they will accept no lower ballot. If any of them has accepted
-//! a value, it must propose the one of the highest ballot instead of its own. A value is chosen once a majority has accepted
-//! it in one ballot. Two majorities share an acceptor, so every later ballot carries that value, provided that acceptors
-//! remember their words through a crash.
+//! A proposer first asks a majority of acceptors to promise that they will accept no lower ballot.
+//! If any of them has accepted a value, it must propose the one of the highest ballot instead of
+//! its own. A value is chosen once a majority has accepted it in one ballot. Two majorities share
+//! an acceptor, so every later ballot carries that value, provided that acceptors remember their
+//! words through a crash.
 
 use crate::prelude::*;
 
@@ -11,14 +12,16 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "paxos",
     source: "Lamport 2001, section 2",
     file: file!(),
-    claim: "only one value is ever chosen, however messages are lost and nodes crash, if they keep their disks",
+    claim: "only one value is ever chosen, however messages are lost and nodes crash, if they \
+            keep their disks",
     model: Model::HARSH,
     roles: &["alice", "bob"],
     nodes: 5,
     sizes: 5..=100,
     moments: &["after-promise", "after-accept"],
     shown: "--crash alice@35ms",
-    broken: "--crash p2@after-accept+1ms --crash p3@after-accept+1ms --crash p4@after-accept+1ms --amnesia",
+    broken: "--crash p2@after-accept+1ms --crash p3@after-accept+1ms --crash p4@after-accept+1ms \
+             --amnesia",
     broken_by: "acceptors forget in a crash what they have accepted",
     run: simulate::<Node>,
     ..Classic::USUAL
@@ -37,7 +40,8 @@ pub(super) struct Node {
     /// As a proposer: the answers to its ballot, by acceptor.
     promises: BTreeMap<Id, Option<(Ballot, Value)>>,
     accepted_by: BTreeSet<Id>,
-    /// In `paxos_duel.rs`, a proposer tries again after exactly this time, and not after a random one.
+    /// In `paxos_duel.rs`, a proposer tries again after exactly this time, and not after a random
+    /// one.
     patience: Option<Duration>,
 }
 
@@ -69,7 +73,11 @@ impl Process for Node {
     type Fact = Fact;
 
     fn start(cx: &mut Context<'_, Self>) -> Self {
-        let patience = cx.setup.number("patience").filter(|millis| *millis > 0).map(|millis| ms(millis as u64));
+        let patience = cx
+            .setup
+            .number("patience")
+            .filter(|millis| *millis > 0)
+            .map(|millis| ms(millis as u64));
         if cx.me < PROPOSALS.len() {
             cx.set((), patience.map_or(ms(50), |patience| patience / 2) * cx.me as u32);
         } else if cx.now == Time::ZERO {
@@ -80,7 +88,8 @@ impl Process for Node {
 
     /// Phase 1a.
     fn on_timer(&mut self, (): (), cx: &mut Context<'_, Self>) {
-        let ballot = if self.stable.ballot == 0 { cx.me + 1 } else { self.stable.ballot + PROPOSALS.len() };
+        let ballot =
+            if self.stable.ballot == 0 { cx.me + 1 } else { self.stable.ballot + PROPOSALS.len() };
         self.stable.ballot = ballot;
         cx.save(self.stable);
         (self.promises, self.accepted_by) = Default::default();
@@ -102,11 +111,17 @@ impl Process for Node {
             }
             // Phase 2a.
             Message::Promise { ballot, accepted } if ballot == self.stable.ballot => {
-                if self.promises.insert(from, accepted).is_none() && self.promises.len() == majority(cx.n) {
+                if self.promises.insert(from, accepted).is_none()
+                    && self.promises.len() == majority(cx.n)
+                {
                     let earlier = self.promises.values().flatten().max();
                     let value = earlier.map_or(PROPOSALS[cx.me], |(_, value)| value);
-                    let reason = earlier.map_or("its own value".into(), |(of, _)| format!("the value of ballot {of}"));
-                    cx.say(format!("has a majority of the acceptors, and proposes {value}, {reason}"));
+                    let reason = earlier.map_or("its own value".into(), |(of, _)| {
+                        format!("the value of ballot {of}")
+                    });
+                    cx.say(format!(
+                        "has a majority of the acceptors, and proposes {value}, {reason}"
+                    ));
                     cx.send_to(PROPOSALS.len()..cx.n, Message::Accept(ballot, value));
                 }
             }
@@ -134,9 +149,13 @@ impl Process for Node {
 
     fn judge(run: &Run<Self>) -> Finding {
         let chosen = chosen(run);
-        let Some(&(first, value)) = chosen.first() else { return Ok(Seen::idle("nothing is chosen yet")) };
+        let Some(&(first, value)) = chosen.first() else {
+            return Ok(Seen::idle("nothing is chosen yet"));
+        };
         if let Some((later, other)) = chosen.iter().find(|(_, other)| *other != value) {
-            return Err(format!("two values are chosen: {value} in ballot {first}, and {other} in ballot {later}"));
+            return Err(format!(
+                "two values are chosen: {value} in ballot {first}, and {other} in ballot {later}"
+            ));
         }
         let again = if chosen.len() > 1 {
             format!(", and again in {}", count(chosen.len() - 1, "later ballot"))
@@ -155,7 +174,11 @@ pub(super) fn chosen(run: &Run<Node>) -> Vec<(Ballot, Value)> {
             acceptors.entry((ballot, value)).or_default().insert(*by);
         }
     }
-    acceptors.into_iter().filter(|(_, by)| by.len() >= majority(run.n)).map(|(proposal, _)| proposal).collect()
+    acceptors
+        .into_iter()
+        .filter(|(_, by)| by.len() >= majority(run.n))
+        .map(|(proposal, _)| proposal)
+        .collect()
 }
 
 const fn majority(nodes: usize) -> usize {

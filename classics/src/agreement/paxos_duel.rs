@@ -1,8 +1,10 @@
-//! Duelling proposers (Lamport, "Paxos Made Simple", 2001, section 2.4). The protocol is that of `paxos.rs`.
+//! Duelling proposers (Lamport, "Paxos Made Simple", 2001, section 2.4). The protocol is that of
+//! `paxos.rs`.
 //!
-//! Each proposer gets its promises, but before its proposal arrives, the other one has got promises for a higher ballot. No
-//! message is lost and nobody crashes, and yet nothing is ever chosen. Here all messages take 10 ms, and the proposers try again
-//! every 30 ms, in turn. Paxos guarantees safety only; a random pause, or one leader, ends the duel.
+//! Each proposer gets its promises, but before its proposal arrives, the other one has got promises
+//! for a higher ballot. No message is lost and nobody crashes, and yet nothing is ever chosen. Here
+//! all messages take 10 ms, and the proposers try again every 30 ms, in turn. Paxos guarantees
+//! safety only; a random pause, or one leader, ends the duel.
 
 use super::paxos::{Fact, Node, chosen};
 use crate::prelude::*;
@@ -14,7 +16,8 @@ pub(crate) const CLASSIC: Classic = Classic {
     claim: "two proposers that keep overtaking each other choose nothing, although nothing fails",
     always: "--delay 10ms --set patience=30",
     excluded: |setup| {
-        let is_the_duel = setup.faults == Setup::calm(setup.classic, 0).faults && setup.is("patience", "30");
+        let is_the_duel =
+            setup.faults == Setup::calm(setup.classic, 0).faults && setup.is("patience", "30");
         (!is_the_duel).then_some("any other schedule")
     },
     params: &[Param {
@@ -38,5 +41,9 @@ fn judge(run: &Run<Node>) -> Finding {
         return Err(format!("the duel ends: {value} is chosen in ballot {ballot}"));
     }
     let ballots = run.facts.iter().filter(|(.., fact)| matches!(fact, Fact::Began)).count();
-    Ok(Seen::new(format!("{} in {}, and nothing is chosen", count(ballots, "ballot"), span(CLASSIC.until))))
+    Ok(Seen::new(format!(
+        "{} in {}, and nothing is chosen",
+        count(ballots, "ballot"),
+        span(CLASSIC.until)
+    )))
 }

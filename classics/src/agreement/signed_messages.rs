@@ -1,9 +1,10 @@
 //! The Byzantine generals with signed messages, SM(m) (Lamport, Shostak and Pease 1982, section 4).
 //!
-//! A lieutenant that sees a new order signs it and passes it on. An order counts in round k only with k signatures, so one
-//! that counts in the last round has been signed by a loyal general, who has shown it to all. Any number of traitors can be
-//! borne, but each costs a round. Signatures are modelled (assumption A4): a loyal general's name gets under an order only
-//! through its own handler, and traitors can sign for each other.
+//! A lieutenant that sees a new order signs it and passes it on. An order counts in round k only
+//! with k signatures, so one that counts in the last round has been signed by a loyal general, who
+//! has shown it to all. Any number of traitors can be borne, but each costs a round. Signatures are
+//! modelled (assumption A4): a loyal general's name gets under an order only through its own
+//! handler, and traitors can sign for each other.
 
 use super::generals::{self, COMMANDER, Order, ROUND};
 use crate::prelude::*;
@@ -12,7 +13,8 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "signed-messages",
     source: "Lamport, Shostak and Pease 1982, theorem 2",
     file: file!(),
-    claim: "if signatures cannot be forged, m + 1 rounds bring agreement despite up to m traitors, for any m",
+    claim: "if signatures cannot be forged, m + 1 rounds bring agreement despite up to m \
+            traitors, for any m",
     model: Model { failures: Failures::Lie(Tolerated::AllButTwo), ..Model::SYNCHRONOUS },
     has_traitors: true,
     excluded: |setup| (m(setup) < setup.faults.traitors.len()).then_some("more than m traitors"),
@@ -88,7 +90,12 @@ impl Process for General {
     fn on_timer(&mut self, (): (), cx: &mut Context<'_, Self>) {
         if self.round > m(cx.setup) {
             // Step 3: choice(V) is the one order in V, and otherwise retreat.
-            let order = self.orders.first().copied().filter(|_| self.orders.len() == 1).unwrap_or(Order::Retreat);
+            let order = self
+                .orders
+                .first()
+                .copied()
+                .filter(|_| self.orders.len() == 1)
+                .unwrap_or(Order::Retreat);
             if cx.me != COMMANDER && !cx.is_traitor() {
                 cx.say(format!("obeys {}", order.word()));
                 cx.report(order);
@@ -105,8 +112,10 @@ impl Process for General {
         for Signed { order, mut by } in std::mem::take(&mut self.to_pass_on) {
             by.push(cx.me);
             // A traitor shows an order to some only.
-            let to: Vec<Id> =
-                cx.others().filter(|to| !by.contains(to) && (!cx.is_traitor() || cx.below(2) == 0)).collect();
+            let to: Vec<Id> = cx
+                .others()
+                .filter(|to| !by.contains(to) && (!cx.is_traitor() || cx.below(2) == 0))
+                .collect();
             cx.send_to(to, Signed { order, by });
         }
         cx.set((), ROUND);
@@ -119,8 +128,10 @@ impl Process for General {
 
 /// The orders to which other traitors can give so many signatures, if the commander is one of them.
 fn forge(signatures: usize, cx: &mut Context<'_, General>) -> Vec<Signed> {
-    let by: Vec<Id> = cx.others().filter(|node| cx.setup.is_traitor(*node)).take(signatures).collect();
+    let by: Vec<Id> =
+        cx.others().filter(|node| cx.setup.is_traitor(*node)).take(signatures).collect();
     let is_valid = by.len() == signatures && *by.first().unwrap_or(&cx.me) == COMMANDER;
-    let orders = [Order::Attack, Order::Retreat].into_iter().filter(|_| is_valid && cx.below(3) > 0);
+    let orders =
+        [Order::Attack, Order::Retreat].into_iter().filter(|_| is_valid && cx.below(3) > 0);
     orders.map(|order| Signed { order, by: by.clone() }).collect()
 }

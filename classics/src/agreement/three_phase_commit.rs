@@ -1,11 +1,13 @@
 //! Three-phase commit (Skeen, "Nonblocking Commit Protocols", 1981, sections 6 and 7).
 //!
-//! Between the votes and the commit lies one more state, *pre-committed*. Nobody commits before all that are alive have reached it.
-//! So if the coordinator crashes, a backup can decide by its own state: if it is pre-committed, all have voted yes; if not,
-//! nobody has committed. It first brings all others into its own state, so that the next backup would decide the same. The
-//! participants become the backup in turn, by the clock.
+//! Between the votes and the commit lies one more state, *pre-committed*. Nobody commits before all
+//! that are alive have reached it. So if the coordinator crashes, a backup can decide by its own
+//! state: if it is pre-committed, all have voted yes; if not, nobody has committed. It first brings
+//! all others into its own state, so that the next backup would decide the same. The participants
+//! become the backup in turn, by the clock.
 //!
-//! That silence means a crash is the whole trick. In a partition, one side may be pre-committed and the other not.
+//! That silence means a crash is the whole trick. In a partition, one side may be pre-committed and
+//! the other not.
 
 use super::commit::{COORDINATOR, Decision, Fact, check_atomicity, is_willing, longest_wait};
 use crate::prelude::*;
@@ -128,7 +130,8 @@ impl Process for Node {
             return Err(format!("{} is alive, and blocks", run.name(node)));
         }
         let Some(decision) = decision else { return Ok(Seen::idle("all have crashed")) };
-        let held = span(longest_wait(run).map_or(Duration::ZERO, |(from, until)| until.since(from)));
+        let held =
+            span(longest_wait(run).map_or(Duration::ZERO, |(from, until)| until.since(from)));
         let text = format!(
             "everybody alive {}; {} crashed, and locks were held for {held} at most",
             decision.verb(),
@@ -145,7 +148,8 @@ impl Node {
 
     fn spread_state(&mut self, cx: &mut Context<'_, Self>) {
         self.answers.clear();
-        let message = if self.is_pre_committed { Message::PreCommit } else { Message::BackToWaiting };
+        let message =
+            if self.is_pre_committed { Message::PreCommit } else { Message::BackToWaiting };
         send_all(&message, "after-first-pre-commit", cx);
         cx.set(Timer::Acks, ROUND_TRIP);
     }

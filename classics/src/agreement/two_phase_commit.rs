@@ -1,9 +1,11 @@
 //! Two-phase commit (Gray, "Notes on Data Base Operating Systems", 1978, section 5.8.3.3).
 //!
-//! The coordinator asks all participants to prepare. One that votes yes has given up its right to abort: it holds its locks until
-//! it hears the decision. The coordinator commits if all vote yes, and writes that to its disk before it tells anybody. If it
-//! crashes between the votes and the telling, the participants can neither commit nor abort, because either may be what it has decided. They block. A
-//! coordinator that returns and finds no decision on its disk aborts. With one seed in four, a participant votes no.
+//! The coordinator asks all participants to prepare. One that votes yes has given up its right to
+//! abort: it holds its locks until it hears the decision. The coordinator commits if all vote yes,
+//! and writes that to its disk before it tells anybody. If it crashes between the votes and the
+//! telling, the participants can neither commit nor abort, because either may be what it has
+//! decided. They block. A coordinator that returns and finds no decision on its disk aborts. With
+//! one seed in four, a participant votes no.
 
 use super::commit::{COORDINATOR, Decision, Fact, check_atomicity, is_willing, longest_wait};
 use crate::prelude::*;
@@ -12,7 +14,8 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "two-phase-commit",
     source: "Gray 1978, section 5.8.3",
     file: file!(),
-    claim: "all commit or all abort, at the price that prepared participants block while the coordinator is away",
+    claim: "all commit or all abort, at the price that prepared participants block while the \
+            coordinator is away",
     model: Model { busy: ms(50), ..Model::HARSH },
     roles: &["coordinator"],
     moments: &["after-votes", "after-first-decision", "after-preparing"],
@@ -20,7 +23,11 @@ pub(crate) const CLASSIC: Classic = Classic {
     shown: "--crash coordinator@after-votes",
     broken: "--crash coordinator@after-first-decision --amnesia",
     broken_by: "the coordinator forgets in a crash what it has decided",
-    costs: &[Cost { formula: "3(n − 1), without acknowledgements", theory: |n| 3.0 * (n - 1.0), ..Cost::EXACT }],
+    costs: &[Cost {
+        formula: "3(n − 1), without acknowledgements",
+        theory: |n| 3.0 * (n - 1.0),
+        ..Cost::EXACT
+    }],
     run: simulate::<Node>,
     ..Classic::USUAL
 };
@@ -56,7 +63,8 @@ impl Process for Node {
     type Fact = Fact;
 
     fn start(cx: &mut Context<'_, Self>) -> Self {
-        let mut node = Self { state: cx.saved().unwrap_or(State::Initial), yes_votes: BTreeSet::new() };
+        let mut node =
+            Self { state: cx.saved().unwrap_or(State::Initial), yes_votes: BTreeSet::new() };
         cx.set((), PATIENCE);
         if cx.me == COORDINATOR && cx.now == Time::ZERO {
             cx.broadcast(Message::Prepare);
@@ -92,7 +100,9 @@ impl Process for Node {
             }
             (Message::No, _) => self.decide(Decision::Abort, cx),
             (Message::Decision(decision), _) => self.decide(decision, cx),
-            (Message::WhatIsDecided, State::Decided(decision)) => cx.send(from, Message::Decision(decision)),
+            (Message::WhatIsDecided, State::Decided(decision)) => {
+                cx.send(from, Message::Decision(decision))
+            }
             (Message::Yes | Message::WhatIsDecided, _) => {}
         }
     }
@@ -121,9 +131,17 @@ impl Process for Node {
         };
         let is_during = |at: &Time| longest_wait(run).is_some_and(|(_, until)| *at <= until);
         let was_away = run.crashes().iter().any(|(at, node)| *node == COORDINATOR && is_during(at));
-        let wait = longest_wait(run).map(|(from, until)| until.since(from)).filter(|wait| *wait > PATIENCE);
-        let reason = if was_away { "until the coordinator returned" } else { "until the decision got through" };
-        let wait = wait.map(|wait| format!("prepared, locks held, blocked for {} {reason}; then ", span(wait)));
+        let wait = longest_wait(run)
+            .map(|(from, until)| until.since(from))
+            .filter(|wait| *wait > PATIENCE);
+        let reason = if was_away {
+            "until the coordinator returned"
+        } else {
+            "until the decision got through"
+        };
+        let wait = wait.map(|wait| {
+            format!("prepared, locks held, blocked for {} {reason}; then ", span(wait))
+        });
         let seen = Seen::new(format!(
             "{}everybody{} {}",
             wait.unwrap_or_default(),

@@ -12,7 +12,8 @@ const SPEED: f64 = 0.02;
 impl Diagram {
     /// The lines of a recording with this name and description.
     pub fn recording(&self, name: &str, about: &str) -> String {
-        let nodes: Vec<Value> = self.names[..self.lanes()].iter().map(|name| json!({ "name": name })).collect();
+        let nodes: Vec<Value> =
+            self.names[..self.lanes()].iter().map(|name| json!({ "name": name })).collect();
         let mut records = vec![json!({
             "event": "network", "format": 1, "name": name, "about": about, "is_simulated": true, "engine": "none",
             "block_time_ms": 0, "speed": SPEED, "nodes": nodes, "wallets": [], "modes": [], "behaviours": [], "scenario": "",
@@ -21,9 +22,9 @@ impl Diagram {
         let links: BTreeSet<(usize, usize)> =
             self.steps.iter().filter_map(|step| step.sender().zip(step.node)).collect();
         let link = |(node, peer): (usize, usize)| json!({ "event": "connection", "time_ms": 0, "node": node, "peer": peer, "up": true });
-        records.extend(
-            (0..self.lanes()).map(|node| json!({ "event": "state", "time_ms": 0, "node": node, "state": "running" })),
-        );
+        records.extend((0..self.lanes()).map(
+            |node| json!({ "event": "state", "time_ms": 0, "node": node, "state": "running" }),
+        ));
         records.extend(links.into_iter().filter(|(from, to)| from != to).map(link));
         records.extend(self.steps.iter().map(|step| self.record(step)));
         let end = self.steps.last().map_or(0.0, |step| step.time_ms) + 1.0;
@@ -39,7 +40,11 @@ impl Diagram {
             StepKind::Crash => state("stopped"),
             StepKind::Lost { from } => story(format!("From {}: {text}", self.names[from])),
             StepKind::Message { from, sent_ms } => {
-                let kind = if step.is_quiet { "upkeep" } else { text.split(['(', ' ']).next().unwrap_or_default() };
+                let kind = if step.is_quiet {
+                    "upkeep"
+                } else {
+                    text.split(['(', ' ']).next().unwrap_or_default()
+                };
                 json!({ "event": "receive", "time_ms": time_ms, "node": node, "from": from, "sent_ms": sent_ms, "kind": kind, "text": text, "bytes": 0 })
             }
             StepKind::Restart => state("running"),

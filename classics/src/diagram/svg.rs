@@ -1,4 +1,5 @@
-//! A diagram as SVG. Time runs down in the order of the steps, not to scale, and a message goes from its sending to its arrival.
+//! A diagram as SVG. Time runs down in the order of the steps, not to scale, and a message goes
+//! from its sending to its arrival.
 
 use super::{Diagram, StepKind};
 
@@ -8,9 +9,12 @@ const LEFT: f64 = 104.0;
 const TOP: f64 = 58.0;
 /// The mean width of a letter.
 const LETTER: f64 = 6.0;
-const STYLE: &str = "text{font:11px sans-serif;fill:#222}path{fill:none}.time{fill:#777;text-anchor:end}\
-    .name{font-weight:bold;text-anchor:middle}.title{font-size:13px}.lane{stroke:#bbb}.down{stroke:#fff;stroke-width:3;stroke-dasharray:5 2}\
-    path.message{stroke:#0072b2;marker-end:url(#head)}text.message{fill:#0072b2}path.fault{stroke:#d55e00}text.fault{fill:#d55e00}";
+const STYLE: &str = "text{font:11px \
+                     sans-serif;fill:#222}path{fill:none}.time{fill:#777;text-anchor:end}.\
+                     name{font-weight:bold;text-anchor:middle}.title{font-size:13px}.lane{stroke:#\
+                     bbb}.down{stroke:#fff;stroke-width:3;stroke-dasharray:5 \
+                     2}path.message{stroke:#0072b2;marker-end:url(#head)}text.message{fill:#\
+                     0072b2}path.fault{stroke:#d55e00}text.fault{fill:#d55e00}";
 
 impl Diagram {
     /// The diagram as a picture with this title.
@@ -35,17 +39,25 @@ impl Diagram {
             }
             parts.push(text(class, captions, y(row) + 4.0, &self.caption(step)));
             let Some(node) = step.node.filter(|node| *node < self.lanes()) else { continue };
-            let cross = |left: f64| path(class, format!("{} {}l8 8m0 -8l-8 8", left - 4.0, y(row) - 4.0));
+            let cross =
+                |left: f64| path(class, format!("{} {}l8 8m0 -8l-8 8", left - 4.0, y(row) - 4.0));
             match step.kind {
                 StepKind::Crash => {
-                    let back =
-                        self.steps[row..].iter().position(|it| it.kind == StepKind::Restart && it.node == step.node);
+                    let back = self.steps[row..]
+                        .iter()
+                        .position(|it| it.kind == StepKind::Restart && it.node == step.node);
                     let end = back.map_or(bottom, |rows| y(row + rows));
-                    parts.extend([path("down", format!("{} {}V{end}", x(node), y(row))), cross(x(node))]);
+                    parts.extend([
+                        path("down", format!("{} {}V{end}", x(node), y(row))),
+                        cross(x(node)),
+                    ]);
                 }
                 StepKind::Lost { from } => {
                     let end = x(node) + (x(from) - x(node)).signum() * 12.0;
-                    parts.extend([path(class, format!("{} {}L{end} {}", x(from), y(row) - 6.0, y(row))), cross(end)]);
+                    parts.extend([
+                        path(class, format!("{} {}L{end} {}", x(from), y(row) - 6.0, y(row))),
+                        cross(end),
+                    ]);
                 }
                 StepKind::Message { from, sent_ms } => {
                     // In the row of the step that has sent it, or else between two rows.
@@ -67,13 +79,21 @@ impl Diagram {
                 &format!("({} further steps are left out)", self.omitted),
             ));
         }
-        let longest =
-            self.steps.iter().map(|step| self.caption(step).chars().count()).max().unwrap_or_default().max(32);
-        let width = (captions + LETTER * longest as f64).max(7.0 * title.chars().count() as f64) + 16.0;
+        let longest = self
+            .steps
+            .iter()
+            .map(|step| self.caption(step).chars().count())
+            .max()
+            .unwrap_or_default()
+            .max(32);
+        let width =
+            (captions + LETTER * longest as f64).max(7.0 * title.chars().count() as f64) + 16.0;
         format!(
-            "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" height=\"{}\"><style>{STYLE}</style>\n\
-             <marker id=\"head\" refX=\"7\" refY=\"3\" markerWidth=\"7\" markerHeight=\"6\" orient=\"auto\">\
-             <polygon points=\"0 0 7 3 0 6\" fill=\"#0072b2\"/></marker><rect width=\"100%\" height=\"100%\" fill=\"#fff\"/>\n{}\n</svg>\n",
+            "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width}\" \
+             height=\"{}\"><style>{STYLE}</style>\n<marker id=\"head\" refX=\"7\" refY=\"3\" \
+             markerWidth=\"7\" markerHeight=\"6\" orient=\"auto\"><polygon points=\"0 0 7 3 0 6\" \
+             fill=\"#0072b2\"/></marker><rect width=\"100%\" height=\"100%\" \
+             fill=\"#fff\"/>\n{}\n</svg>\n",
             bottom + 20.0,
             parts.join("\n")
         )
@@ -85,7 +105,10 @@ fn path(class: &str, data: String) -> String {
 }
 
 fn text(class: &str, x: f64, y: f64, content: &str) -> String {
-    let content =
-        content.replace(char::is_control, " ").replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+    let content = content
+        .replace(char::is_control, " ")
+        .replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('>', "&gt;");
     format!(r#"<text class="{class}" x="{x}" y="{y}">{content}</text>"#)
 }

@@ -17,13 +17,19 @@ impl Diagram {
         let (mut is_down, mut last_clock) = (vec![false; lanes], String::new());
         for step in &self.steps {
             if let Some(is_down) = step.node.and_then(|node| is_down.get_mut(node)) {
-                *is_down = step.kind == StepKind::Crash || (*is_down && step.kind != StepKind::Restart);
+                *is_down =
+                    step.kind == StepKind::Crash || (*is_down && step.kind != StepKind::Restart);
             }
-            let empty: Vec<char> =
-                (0..gap * lanes).map(|at| if at % gap > 0 || is_down[at / gap] { ' ' } else { '│' }).collect();
+            let empty: Vec<char> = (0..gap * lanes)
+                .map(|at| if at % gap > 0 || is_down[at / gap] { ' ' } else { '│' })
+                .collect();
             let clock = Some(step.clock()).filter(|clock| *clock != last_clock);
             last_clock = step.clock();
-            let mut left = format!("{:>CLOCK$} {}", clock.unwrap_or_default() + " ", draw(step, empty.clone(), gap));
+            let mut left = format!(
+                "{:>CLOCK$} {}",
+                clock.unwrap_or_default() + " ",
+                draw(step, empty.clone(), gap)
+            );
             for line in wrap(&self.caption(step), caption_width) {
                 rows.push(format!("{left}{line}"));
                 left = format!("{:CLOCK$} {}", "", String::from_iter(&empty));
@@ -47,7 +53,9 @@ impl Diagram {
 }
 
 fn draw(step: &Step, mut row: Vec<char>, gap: usize) -> String {
-    let Some(at) = step.node.map(|node| gap * node).filter(|at| *at < row.len()) else { return String::from_iter(row) };
+    let Some(at) = step.node.map(|node| gap * node).filter(|at| *at < row.len()) else {
+        return String::from_iter(row);
+    };
     match step.sender().map(|from| gap * from) {
         Some(from) if from == at => row[at] = '↺',
         Some(from) => {

@@ -1,8 +1,10 @@
-//! The bully algorithm (Garcia-Molina, "Elections in a Distributed Computing System", 1982), in the form that textbooks give it.
+//! The bully algorithm (Garcia-Molina, "Elections in a Distributed Computing System", 1982), in the
+//! form that textbooks give it.
 //!
-//! A node that misses the coordinator calls all higher nodes. Each that is alive answers, which silences the caller, and calls those
-//! above itself. A node that gets no answer in time is the highest alive, and tells all. It takes silence for death, so it needs a
-//! bound on delays. The highest node is the coordinator at first, and crashes at once.
+//! A node that misses the coordinator calls all higher nodes. Each that is alive answers, which
+//! silences the caller, and calls those above itself. A node that gets no answer in time is the
+//! highest alive, and tells all. It takes silence for death, so it needs a bound on delays. The
+//! highest node is the coordinator at first, and crashes at once.
 
 use crate::prelude::*;
 
@@ -10,7 +12,8 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "bully",
     source: "Garcia-Molina 1982",
     file: file!(),
-    claim: "there are never two coordinators, and in the end all follow the highest node that is alive",
+    claim: "there are never two coordinators, and in the end all follow the highest node that is \
+            alive",
     model: Model { failures: Failures::Stop(Tolerated::AllButOne), ..Model::SYNCHRONOUS },
     params: &[Param {
         name: "notices",
@@ -107,7 +110,9 @@ impl Process for Node {
             Message::Election => {
                 cx.send(from, Message::Answer);
                 match self.coordinator {
-                    Some(coordinator) if coordinator == cx.me => cx.send(from, Message::Coordinator),
+                    Some(coordinator) if coordinator == cx.me => {
+                        cx.send(from, Message::Coordinator)
+                    }
                     Some(_) => self.call(None, cx),
                     None => {}
                 }
@@ -129,19 +134,31 @@ impl Process for Node {
         let mut reigning = BTreeSet::new();
         for &(at, by, reigns) in &run.facts {
             reigning.retain(|node| {
-                *node != by && !run.crashes().iter().any(|(when, crashed)| crashed == node && *when <= at)
+                *node != by
+                    && !run.crashes().iter().any(|(when, crashed)| crashed == node && *when <= at)
             });
             if let Some(other) = reigning.first().filter(|_| reigns) {
-                return Err(format!("{} and {} are coordinators at once", run.name(*other), run.name(by)));
+                return Err(format!(
+                    "{} and {} are coordinators at once",
+                    run.name(*other),
+                    run.name(by)
+                ));
             }
             reigning.extend(reigns.then_some(by));
         }
-        let Some((highest, _)) = run.correct().last() else { return Ok(Seen::idle("all have crashed")) };
+        let Some((highest, _)) = run.correct().last() else {
+            return Ok(Seen::idle("all have crashed"));
+        };
         if let Some((id, _)) = run.correct().find(|(_, node)| node.coordinator != Some(highest)) {
             return Err(format!("{} does not follow {}", run.name(id), run.name(highest)));
         }
-        let text = format!("all follow {}, after {}", run.name(highest), count(run.messages(), "message"));
-        Ok(if run.messages() == 0 { Seen::idle(text) } else { Seen::new(text).with("messages", run.messages() as f64) })
+        let text =
+            format!("all follow {}, after {}", run.name(highest), count(run.messages(), "message"));
+        Ok(if run.messages() == 0 {
+            Seen::idle(text)
+        } else {
+            Seen::new(text).with("messages", run.messages() as f64)
+        })
     }
 }
 

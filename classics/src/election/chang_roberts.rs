@@ -1,9 +1,10 @@
-//! Election on a ring (Chang and Roberts, "An Improved Algorithm for Decentralized Extrema-Finding in Circular Configurations of
-//! Processes", 1979).
+//! Election on a ring (Chang and Roberts, "An Improved Algorithm for Decentralized Extrema-Finding
+//! in Circular Configurations of Processes", 1979).
 //!
-//! Every node sends its number to the next. A node passes on higher numbers and swallows lower ones, so only the highest comes
-//! home, and its owner is the leader. A number travels until it meets a higher one: one hop if the numbers rise along the ring,
-//! all the way to the highest if they fall. The paper counts these messages, without the n that announce the leader.
+//! Every node sends its number to the next. A node passes on higher numbers and swallows lower
+//! ones, so only the highest comes home, and its owner is the leader. A number travels until it
+//! meets a higher one: one hop if the numbers rise along the ring, all the way to the highest if
+//! they fall. The paper counts these messages, without the n that announce the leader.
 
 use synod_machine::Rng;
 
@@ -13,7 +14,8 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "chang-roberts",
     source: "Chang and Roberts 1979",
     file: file!(),
-    claim: "exactly the node with the highest number is elected, for n log n messages on average and n² at worst",
+    claim: "exactly the node with the highest number is elected, for n log n messages on average \
+            and n² at worst",
     params: &[Param {
         name: "order",
         about: "the numbers along the ring: random, rising or falling",
@@ -24,7 +26,12 @@ pub(crate) const CLASSIC: Classic = Classic {
     broken: "--crash p2@1ms",
     broken_by: "a crash breaks the ring",
     costs: &[
-        Cost { formula: "2n − 1, at best", theory: |n| 2.0 * n - 1.0, options: "--set order=rising", ..SIZES },
+        Cost {
+            formula: "2n − 1, at best",
+            theory: |n| 2.0 * n - 1.0,
+            options: "--set order=rising",
+            ..SIZES
+        },
         Cost {
             formula: "n(1 + 1/2 + … + 1/n), on average",
             theory: |n| (1..=n as u32).map(|k| n / f64::from(k)).sum(),
@@ -77,7 +84,9 @@ impl Process for Node {
     fn on_message(&mut self, _: Id, message: Message, cx: &mut Context<'_, Self>) {
         match message {
             Message::Candidate(number) if number > self.number => cx.send(cx.next(), message),
-            Message::Candidate(number) if number < self.number => cx.say(format!("swallows {number}")),
+            Message::Candidate(number) if number < self.number => {
+                cx.say(format!("swallows {number}"))
+            }
             Message::Candidate(number) => {
                 cx.say("gets its own number back, and is the leader");
                 cx.send(cx.next(), Message::Elected(number));
@@ -91,11 +100,17 @@ impl Process for Node {
 
     fn judge(run: &Run<Self>) -> Finding {
         if let Some((id, node)) = run.correct().find(|(_, node)| node.leader != Some(run.n)) {
-            let belief = node.leader.map_or("knows no leader".into(), |leader| format!("follows the number {leader}"));
+            let belief = node
+                .leader
+                .map_or("knows no leader".into(), |leader| format!("follows the number {leader}"));
             return Err(format!("{} {belief}", run.name(id)));
         }
         let messages = run.messages().saturating_sub(run.n);
-        Ok(Seen::new(format!("all follow the number {}, after {}", run.n, count(messages, "message")))
-            .with("messages", messages as f64))
+        Ok(Seen::new(format!(
+            "all follow the number {}, after {}",
+            run.n,
+            count(messages, "message")
+        ))
+        .with("messages", messages as f64))
     }
 }

@@ -1,11 +1,13 @@
-//! Raft's election (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", 2014, section 5.2). The whole
-//! protocol, with its log, is in `engines/raft`.
+//! Raft's election (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm",
+//! 2014, section 5.2). The whole protocol, with its log, is in `engines/raft`.
 //!
-//! Time is cut into terms. A follower that hears no leader for a random time begins the next term, and asks for votes. Each node has
-//! one vote in a term, and keeps it on its disk. Two majorities share a node, so a term has at most one leader. Two nodes can believe
-//! at the same time that they lead, but in different terms. The random times make split votes rare.
+//! Time is cut into terms. A follower that hears no leader for a random time begins the next term,
+//! and asks for votes. Each node has one vote in a term, and keeps it on its disk. Two majorities
+//! share a node, so a term has at most one leader. Two nodes can believe at the same time that they
+//! lead, but in different terms. The random times make split votes rare.
 //!
-//! Unlike in figure 2, a call of an old term gets no answer, and any news of a later term restarts the election timer.
+//! Unlike in figure 2, a call of an old term gets no answer, and any news of a later term restarts
+//! the election timer.
 
 use crate::prelude::*;
 
@@ -75,7 +77,8 @@ impl Process for Server {
     }
 
     fn on_message(&mut self, from: Id, message: Message, cx: &mut Context<'_, Self>) {
-        let (Message::RequestVote { term } | Message::Vote { term } | Message::Heartbeat { term }) = message;
+        let (Message::RequestVote { term } | Message::Vote { term } | Message::Heartbeat { term }) =
+            message;
         if term > self.stable.term {
             if std::mem::take(&mut self.votes).len() > cx.n / 2 {
                 cx.say(format!("hears of term {term}, and steps down"));
@@ -91,7 +94,10 @@ impl Process for Server {
             }
             Message::RequestVote { .. } => cx.say(format!("has already voted in term {term}")),
             Message::Vote { .. } => {
-                if !self.votes.is_empty() && self.votes.insert(from) && self.votes.len() == cx.n / 2 + 1 {
+                if !self.votes.is_empty()
+                    && self.votes.insert(from)
+                    && self.votes.len() == cx.n / 2 + 1
+                {
                     cx.say(format!("has a majority, and leads term {term}"));
                     cx.report(term);
                     cx.moment("after-victory");
@@ -109,12 +115,22 @@ impl Process for Server {
         let mut leaders = BTreeMap::new();
         for &(_, by, term) in &run.facts {
             if let Some(other) = leaders.insert(term, by) {
-                return Err(format!("term {term} has two leaders, {} and {}", run.name(other), run.name(by)));
+                return Err(format!(
+                    "term {term} has two leaders, {} and {}",
+                    run.name(other),
+                    run.name(by)
+                ));
             }
         }
-        let reigns: Vec<String> =
-            leaders.iter().map(|(term, by)| format!("{} leads term {term}", run.name(*by))).collect();
-        Ok(if reigns.is_empty() { Seen::idle("nobody is elected yet") } else { Seen::new(reigns.join(", ")) })
+        let reigns: Vec<String> = leaders
+            .iter()
+            .map(|(term, by)| format!("{} leads term {term}", run.name(*by)))
+            .collect();
+        Ok(if reigns.is_empty() {
+            Seen::idle("nobody is elected yet")
+        } else {
+            Seen::new(reigns.join(", "))
+        })
     }
 }
 

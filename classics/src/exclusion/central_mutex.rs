@@ -1,7 +1,9 @@
-//! Mutual exclusion by a coordinator (Tanenbaum and van Steen, "Distributed Systems", 2nd edition, section 6.3.2).
+//! Mutual exclusion by a coordinator (Tanenbaum and van Steen, "Distributed Systems", 2nd edition,
+//! section 6.3.2).
 //!
-//! A node asks the coordinator, waits for the grant, and releases it. The coordinator queues requests while somebody is inside.
-//! Nothing is simpler or cheaper, but the coordinator alone knows who is inside.
+//! A node asks the coordinator, waits for the grant, and releases it. The coordinator queues
+//! requests while somebody is inside. Nothing is simpler or cheaper, but the coordinator alone
+//! knows who is inside.
 
 use std::collections::VecDeque;
 
@@ -52,7 +54,10 @@ impl Process for Node {
         } else {
             leave(cx)
         }
-        cx.send(COORDINATOR, if timer == Timer::Want { Message::Request } else { Message::Release });
+        cx.send(
+            COORDINATOR,
+            if timer == Timer::Want { Message::Request } else { Message::Release },
+        );
     }
 
     fn on_message(&mut self, from: Id, message: Message, cx: &mut Context<'_, Self>) {

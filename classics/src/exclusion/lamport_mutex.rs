@@ -1,7 +1,9 @@
-//! Lamport's mutual exclusion ("Time, Clocks, and the Ordering of Events in a Distributed System", 1978, rules 1 to 5).
+//! Lamport's mutual exclusion ("Time, Clocks, and the Ordering of Events in a Distributed System",
+//! 1978, rules 1 to 5).
 //!
-//! Every node keeps the same queue of requests, ordered by Lamport time. A node enters when its request is the first, and it has
-//! heard something later from everybody. Links keep order, so no earlier request can still be under way.
+//! Every node keeps the same queue of requests, ordered by Lamport time. A node enters when its
+//! request is the first, and it has heard something later from everybody. Links keep order, so no
+//! earlier request can still be under way.
 
 use super::{Fact, PER_ENTRY, Timer, enter, leave, want, want_soon};
 use crate::prelude::*;
@@ -81,8 +83,11 @@ impl Process for Node {
             Message::Release(_) => self.queue.retain(|(_, node)| *node != from),
         }
         // Rule 5.
-        let is_mine = |&(time, node): &(usize, Id)| node == cx.me && cx.others().all(|other| self.heard[other] > time);
-        if self.queue.first().is_some_and(is_mine) && !std::mem::replace(&mut self.is_inside, true) {
+        let is_mine = |&(time, node): &(usize, Id)| {
+            node == cx.me && cx.others().all(|other| self.heard[other] > time)
+        };
+        if self.queue.first().is_some_and(is_mine) && !std::mem::replace(&mut self.is_inside, true)
+        {
             enter(cx);
         }
     }

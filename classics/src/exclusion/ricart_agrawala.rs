@@ -1,8 +1,10 @@
-//! Ricart and Agrawala's mutual exclusion ("An Optimal Algorithm for Mutual Exclusion in Computer Networks", 1981, section 2).
+//! Ricart and Agrawala's mutual exclusion ("An Optimal Algorithm for Mutual Exclusion in Computer
+//! Networks", 1981, section 2).
 //!
-//! A node asks all others, and enters when all have replied. One whose own request is older does not reply until it has left. So the
-//! reply does the work of both Lamport's acknowledgement and his release, and messages may overtake each other. But silence means
-//! no: a single crash stops everybody.
+//! A node asks all others, and enters when all have replied. One whose own request is older does
+//! not reply until it has left. So the reply does the work of both Lamport's acknowledgement and
+//! his release, and messages may overtake each other. But silence means no: a single crash stops
+//! everybody.
 
 use super::{Fact, PER_ENTRY, Timer, enter, leave, want, want_soon};
 use crate::prelude::*;

@@ -1,7 +1,9 @@
-//! Mutual exclusion by a token on a ring (Le Lann, "Distributed Systems: Towards a Formal Approach", 1977).
+//! Mutual exclusion by a token on a ring (Le Lann, "Distributed Systems: Towards a Formal
+//! Approach", 1977).
 //!
-//! One token goes round, and only its holder may enter. If everybody wants in, each message brings an entry. If nobody does, the
-//! token travels for nothing, so an entry can cost any number of messages. Here the token is taken out when all have been inside.
+//! One token goes round, and only its holder may enter. If everybody wants in, each message brings
+//! an entry. If nobody does, the token travels for nothing, so an entry can cost any number of
+//! messages. Here the token is taken out when all have been inside.
 
 use super::{Fact, PER_ENTRY, Timer, enter, leave, want};
 use crate::prelude::*;
@@ -19,7 +21,12 @@ pub(crate) const CLASSIC: Classic = Classic {
     broken: "--loss 30%",
     broken_by: "the token is lost",
     costs: &[
-        Cost { formula: "1, if all want to enter", theory: |_| 1.0, options: "--set idle=0", ..PER_ENTRY },
+        Cost {
+            formula: "1, if all want to enter",
+            theory: |_| 1.0,
+            options: "--set idle=0",
+            ..PER_ENTRY
+        },
         Cost {
             formula: "1 + idle / 40 ms, with four nodes and hops of 10 ms",
             theory: |idle| 1.0 + idle / 40.0,

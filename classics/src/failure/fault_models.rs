@@ -1,8 +1,9 @@
-//! The models of failure (Cristian, "Understanding Fault-Tolerant Distributed Systems", 1991), tried on FloodSet (Lynch, "Distributed Algorithms",
-//! 1996, section 6.2).
+//! The models of failure (Cristian, "Understanding Fault-Tolerant Distributed Systems", 1991),
+//! tried on FloodSet (Lynch, "Distributed Algorithms", 1996, section 6.2).
 //!
-//! In each of f + 1 rounds, all send all values that they know. With at most f crashes, one round has none, and after it all know the same. They
-//! decide the least value. The proof needs a faulty node to fall silent for good, so each worse kind of fault breaks it:
+//! In each of f + 1 rounds, all send all values that they know. With at most f crashes, one round
+//! has none, and after it all know the same. They decide the least value. The proof needs a faulty
+//! node to fall silent for good, so each worse kind of fault breaks it:
 //!
 //! | Fault | Switch | The node |
 //! |---|---|---|
@@ -17,15 +18,21 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "fault-models",
     source: "Cristian 1991; Lynch 1996, section 6.2",
     file: file!(),
-    claim: "FloodSet agrees despite a crash (--crash), but not despite omissions (--omit), lateness (--pause) or lies (--traitors)",
+    claim: "FloodSet agrees despite a crash (--crash), but not despite omissions (--omit), \
+            lateness (--pause) or lies (--traitors)",
     model: Model { failures: Failures::Stop(Tolerated::One), busy: ms(50), ..Model::SYNCHRONOUS },
     has_traitors: true,
     sizes: 3..=100,
     moments: &["mid-broadcast"],
     shown: "--crash p0@mid-broadcast",
     broken: "--omit p0",
-    broken_by: "a node omits messages instead of stopping, and so shows its value only in the last round",
-    costs: &[Cost { formula: "(f + 1) n(n − 1), with f = 1", theory: |n| 2.0 * n * (n - 1.0), ..Cost::EXACT }],
+    broken_by: "a node omits messages instead of stopping, and so shows its value only in the \
+                last round",
+    costs: &[Cost {
+        formula: "(f + 1) n(n − 1), with f = 1",
+        theory: |n| 2.0 * n * (n - 1.0),
+        ..Cost::EXACT
+    }],
     run: simulate::<Node>,
     ..Classic::USUAL
 };
@@ -83,11 +90,16 @@ impl Process for Node {
 
     fn judge(run: &Run<Self>) -> Finding {
         let faults = &run.setup.faults;
-        let is_faulty =
-            |node: &Id| faults.omitters.contains(node) || faults.pauses.iter().any(|pause| pause.nodes.contains(node));
-        let correct: Vec<Id> = run.correct().map(|(id, _)| id).filter(|id| !is_faulty(id)).collect();
+        let is_faulty = |node: &Id| {
+            faults.omitters.contains(node)
+                || faults.pauses.iter().any(|pause| pause.nodes.contains(node))
+        };
+        let correct: Vec<Id> =
+            run.correct().map(|(id, _)| id).filter(|id| !is_faulty(id)).collect();
         let mut decisions = run.facts.iter().filter(|(_, by, _)| correct.contains(by));
-        let Some((_, first, value)) = decisions.next() else { return Ok(Seen::idle("no correct node has decided")) };
+        let Some((_, first, value)) = decisions.next() else {
+            return Ok(Seen::idle("no correct node has decided"));
+        };
         if let Some((_, other, differing)) = decisions.find(|(.., decided)| decided != value) {
             return Err(format!(
                 "the correct nodes disagree: {} decides {value}, and {} decides {differing}",
@@ -95,7 +107,8 @@ impl Process for Node {
                 run.name(*other)
             ));
         }
-        Ok(Seen::new(format!("all correct nodes decide {value}")).with("messages", run.messages() as f64))
+        Ok(Seen::new(format!("all correct nodes decide {value}"))
+            .with("messages", run.messages() as f64))
     }
 }
 

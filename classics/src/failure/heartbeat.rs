@@ -1,8 +1,11 @@
-//! Failure detection by heartbeats (Chen, Toueg and Aguilera, "On the Quality of Service of Failure Detectors", 2002, section 1.2).
+//! Failure detection by heartbeats (Chen, Toueg and Aguilera, "On the Quality of Service of Failure
+//! Detectors", 2002, section 1.2).
 //!
-//! Each node sends a heartbeat every 100 ms, and the monitor suspects a node that it has not heard for the timeout. If messages are never lost
-//! or late, a timeout above the interval and the greatest delay is never wrong. Otherwise there is a trade: each further interval of patience
-//! makes false alarms rarer by the share of messages that are lost, and makes the monitor notice a crash that much later.
+//! Each node sends a heartbeat every 100 ms, and the monitor suspects a node that it has not heard
+//! for the timeout. If messages are never lost or late, a timeout above the interval and the
+//! greatest delay is never wrong. Otherwise there is a trade: each further interval of patience
+//! makes false alarms rarer by the share of messages that are lost, and makes the monitor notice a
+//! crash that much later.
 //!
 //! This is the paper's "common algorithm", on which it then improves.
 
@@ -12,10 +15,20 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "heartbeat",
     source: "Chen, Toueg and Aguilera 2002",
     file: file!(),
-    claim: "without loss or lateness, every crash is noticed within the timeout and one delay, and there is no false alarm",
-    model: Model { failures: Failures::Stop(Tolerated::All), spared: 1, busy: ms(2_000), ..Model::SYNCHRONOUS },
+    claim: "without loss or lateness, every crash is noticed within the timeout and one delay, \
+            and there is no false alarm",
+    model: Model {
+        failures: Failures::Stop(Tolerated::All),
+        spared: 1,
+        busy: ms(2_000),
+        ..Model::SYNCHRONOUS
+    },
     excluded: |setup| (timeout(setup) <= INTERVAL + DELAY_MAX).then_some("such a short timeout"),
-    params: &[Param { name: "timeout", about: "in milliseconds; 150", values: Values::Numbers(1..=5_000) }],
+    params: &[Param {
+        name: "timeout",
+        about: "in milliseconds; 150",
+        values: Values::Numbers(1..=5_000),
+    }],
     roles: &["monitor"],
     nodes: 3,
     until: ms(10_000),
@@ -87,11 +100,13 @@ impl Process for Node {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        let is_down = |node: Id, at: Time| run.crashes().iter().any(|crash| crash.1 == node && crash.0 <= at);
+        let is_down =
+            |node: Id, at: Time| run.crashes().iter().any(|crash| crash.1 == node && crash.0 <= at);
         let false_alarms = run.facts.iter().filter(|(at, _, node)| !is_down(*node, *at)).count();
         // A node that is under suspicion when it crashes is noticed at once.
-        let notice =
-            |&(crashed, node): &(Time, Id)| run.facts.iter().rfind(|it| it.2 == node).map(|it| it.0.since(crashed));
+        let notice = |&(crashed, node): &(Time, Id)| {
+            run.facts.iter().rfind(|it| it.2 == node).map(|it| it.0.since(crashed))
+        };
         let noticed: Vec<Duration> = run.crashes().iter().filter_map(notice).collect();
         let slowest = noticed.iter().copied().max().unwrap_or_default();
         let text = format!(
@@ -101,9 +116,11 @@ impl Process for Node {
             span(slowest),
             count(false_alarms, "false alarm")
         );
-        let holds =
-            false_alarms == 0 && noticed.len() == run.crashes().len() && slowest <= timeout(&run.setup) + DELAY_MAX;
-        let seen = Seen::new(text).with(CLASSIC.costs[0].figure, 1e3 * false_alarms as f64 / run.messages() as f64);
+        let holds = false_alarms == 0
+            && noticed.len() == run.crashes().len()
+            && slowest <= timeout(&run.setup) + DELAY_MAX;
+        let seen = Seen::new(text)
+            .with(CLASSIC.costs[0].figure, 1e3 * false_alarms as f64 / run.messages() as f64);
         seen.with("ms to notice a crash", slowest.as_secs_f64() * 1e3).if_only(holds)
     }
 }

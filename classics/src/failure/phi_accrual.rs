@@ -1,9 +1,11 @@
 //! The φ accrual failure detector (Hayashibara, Défago, Yared and Katayama 2004, section 4).
 //!
-//! The monitor does not ask whether a node is late, but how unlikely its silence is. It keeps the last times between heartbeats, takes them for
-//! normally distributed, and computes φ = −log₁₀ of the chance that a heartbeat comes still later. A user that suspects at φ = 2 is wrong about one
-//! heartbeat in a hundred, on a quiet network as on a restless one, without tuning a timeout. This holds only as far as the times are normal:
-//! lost heartbeats are a tail that the detector does not expect.
+//! The monitor does not ask whether a node is late, but how unlikely its silence is. It keeps the
+//! last times between heartbeats, takes them for normally distributed, and computes φ = −log₁₀ of
+//! the chance that a heartbeat comes still later. A user that suspects at φ = 2 is wrong about one
+//! heartbeat in a hundred, on a quiet network as on a restless one, without tuning a timeout. This
+//! holds only as far as the times are normal: lost heartbeats are a tail that the detector does not
+//! expect.
 
 use std::collections::VecDeque;
 
@@ -16,8 +18,14 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "phi-accrual",
     source: "Hayashibara, Défago, Yared and Katayama 2004",
     file: file!(),
-    claim: "once it has learnt from 100 heartbeats, suspecting at φ is wrong about one heartbeat in 10^φ, and a crash is noticed",
-    model: Model { failures: Failures::Stop(Tolerated::One), spared: 1, busy: ms(60_000), ..Model::SYNCHRONOUS },
+    claim: "once it has learnt from 100 heartbeats, suspecting at φ is wrong about one heartbeat \
+            in 10^φ, and a crash is noticed",
+    model: Model {
+        failures: Failures::Stop(Tolerated::One),
+        spared: 1,
+        busy: ms(60_000),
+        ..Model::SYNCHRONOUS
+    },
     params: &[Param { name: "phi", about: "the threshold; 2", values: Values::Numbers(1..=12) }],
     roles: &["monitor"],
     nodes: 2,
@@ -58,7 +66,8 @@ struct Node {
 struct Heartbeat;
 
 enum Fact {
-    /// A heartbeat has come that the monitor was waiting for, and whether it had suspected the sender by then.
+    /// A heartbeat has come that the monitor was waiting for, and whether it had suspected the
+    /// sender by then.
     Heard {
         was_suspected: bool,
     },
@@ -86,11 +95,15 @@ impl Process for Node {
         if cx.me == MONITOR {
             self.is_suspecting = true;
             let silence = span(cx.now.since(self.last_heard.unwrap_or(Time::ZERO)));
-            cx.say(format!("has heard nothing for {silence}: φ reaches {}, and it suspects p1", threshold(cx.setup)));
+            cx.say(format!(
+                "has heard nothing for {silence}: φ reaches {}, and it suspects p1",
+                threshold(cx.setup)
+            ));
             return cx.report(Fact::Suspects);
         }
         cx.send(MONITOR, Heartbeat);
-        // A busy sender: 100 ms, give or take 10, and nearly normal as a sum of twelve random times.
+        // A busy sender: 100 ms, give or take 10, and nearly normal as a sum of twelve random
+        // times.
         let pause = ms(40) + (0..12).map(|_| cx.up_to(ms(10))).sum::<Duration>();
         cx.set((), pause);
     }
@@ -112,7 +125,10 @@ impl Process for Node {
             // Equations 2 and 3, solved for the time.
             let usual = Normal::new(self.intervals.iter().mean(), self.intervals.iter().std_dev())
                 .expect("the intervals differ");
-            cx.set((), Duration::from_secs_f64(usual.inverse_cdf(1.0 - 0.1_f64.powi(threshold(cx.setup)))));
+            cx.set(
+                (),
+                Duration::from_secs_f64(usual.inverse_cdf(1.0 - 0.1_f64.powi(threshold(cx.setup)))),
+            );
         }
     }
 
@@ -122,22 +138,28 @@ impl Process for Node {
                 if let Fact::Heard { was_suspected } = fact { Some(*was_suspected) } else { None }
             })
         };
-        let (heartbeats, false_alarms) = (heard().count(), heard().filter(|was_suspected| *was_suspected).count());
+        let (heartbeats, false_alarms) =
+            (heard().count(), heard().filter(|was_suspected| *was_suspected).count());
         let Some((last_at, _, last)) = run.facts.last().filter(|_| heartbeats > 0) else {
             return Ok(Seen::idle("the monitor is still learning"));
         };
         let expected = heartbeats as f64 * 0.1_f64.powi(threshold(&run.setup));
         let mut seen = Seen::new(format!(
-            "{} in {heartbeats} heartbeats after 100 to learn from, where {expected:.1} are expected",
+            "{} in {heartbeats} heartbeats after 100 to learn from, where {expected:.1} are \
+             expected",
             count(false_alarms, "false alarm")
         ));
         if let Some((crashed, _)) = run.crashes().first() {
             ensure(matches!(last, Fact::Suspects), || "the crash is not noticed".into())?;
-            seen.text += &format!("; the crash is noticed {} after it happens", span(last_at.since(*crashed)));
+            seen.text += &format!(
+                "; the crash is noticed {} after it happens",
+                span(last_at.since(*crashed))
+            );
             seen = seen.with("ms to notice a crash", last_at.since(*crashed).as_secs_f64() * 1e3);
         }
         // A count of rare events is almost never five standard deviations and three above its mean.
         let is_plausible = false_alarms as f64 <= expected + 5.0 * expected.sqrt() + 3.0;
-        seen.with(CLASSIC.costs[0].figure, 1e3 * false_alarms as f64 / heartbeats as f64).if_only(is_plausible)
+        seen.with(CLASSIC.costs[0].figure, 1e3 * false_alarms as f64 / heartbeats as f64)
+            .if_only(is_plausible)
     }
 }

@@ -1,12 +1,14 @@
-//! SWIM (Das, Gupta and Motivala, "SWIM: Scalable Weakly-consistent Infection-style Process Group Membership Protocol", 2002, sections 3.1 and
-//! 4.1).
+//! SWIM (Das, Gupta and Motivala, "SWIM: Scalable Weakly-consistent Infection-style Process Group
+//! Membership Protocol", 2002, sections 3.1 and 4.1).
 //!
-//! In each period, a member pings one other at random. If no answer comes, it asks three others to ping for it, so that one bad link accuses
-//! nobody. If the period ends without an answer, the member is declared failed, and the news rides on later pings and answers like an infection.
-//! Neither a member's load nor the time until somebody notices grows with the group. The paper's suspicion (section 4.2), which lets a live
-//! member refute, is left out.
+//! In each period, a member pings one other at random. If no answer comes, it asks three others to
+//! ping for it, so that one bad link accuses nobody. If the period ends without an answer, the
+//! member is declared failed, and the news rides on later pings and answers like an infection.
+//! Neither a member's load nor the time until somebody notices grows with the group. The paper's
+//! suspicion (section 4.2), which lets a live member refute, is left out.
 //!
-//! Here each message has all known failures, where the paper repeats each of them only λ log n times.
+//! Here each message has all known failures, where the paper repeats each of them only λ log n
+//! times.
 
 use crate::prelude::*;
 
@@ -14,7 +16,8 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "swim",
     source: "Das, Gupta and Motivala 2002",
     file: file!(),
-    claim: "all learn of each crash and accuse no live member, with a load and a time to notice that do not grow with the group",
+    claim: "all learn of each crash and accuse no live member, with a load and a time to notice \
+            that do not grow with the group",
     model: Model { failures: Failures::Stop(Tolerated::Minority), ..Model::SYNCHRONOUS },
     nodes: 5,
     sizes: 3..=256,
@@ -89,14 +92,19 @@ impl Process for Member {
     }
 
     fn on_timer(&mut self, timer: Timer, cx: &mut Context<'_, Self>) {
-        let mut members: Vec<Id> =
-            cx.others().filter(|it| !self.failed.contains(it) && Some(*it) != self.target).collect();
+        let mut members: Vec<Id> = cx
+            .others()
+            .filter(|it| !self.failed.contains(it) && Some(*it) != self.target)
+            .collect();
         match (timer, self.target) {
             (Timer::NoAnswer, None) => {}
             (Timer::NoAnswer, Some(target)) => {
                 cx.say(format!("gets no answer from {}, and asks others", cx.name(target)));
                 cx.rng.shuffle(&mut members);
-                members.into_iter().take(HELPERS).for_each(|helper| self.send(helper, Probe::PingReq(target), cx));
+                members
+                    .into_iter()
+                    .take(HELPERS)
+                    .for_each(|helper| self.send(helper, Probe::PingReq(target), cx));
             }
             (Timer::Period, silent) => {
                 if let Some(silent) = silent.filter(|silent| self.failed.insert(*silent)) {
@@ -111,7 +119,12 @@ impl Process for Member {
         }
     }
 
-    fn on_message(&mut self, from: Id, Message(probe, failed): Message, cx: &mut Context<'_, Self>) {
+    fn on_message(
+        &mut self,
+        from: Id,
+        Message(probe, failed): Message,
+        cx: &mut Context<'_, Self>,
+    ) {
         for news in failed.into_iter().filter(|member| self.failed.insert(*member)) {
             cx.say(format!("hears from {} that {} has failed", cx.name(from), cx.name(news)));
         }
@@ -126,17 +139,34 @@ impl Process for Member {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        let is_down = |member: Id, at: Time| run.crashes().iter().any(|crash| crash.1 == member && crash.0 <= at);
-        if let Some((_, by, accused)) = run.facts.iter().find(|(at, _, accused)| !is_down(*accused, *at)) {
-            return Err(format!("{} declares {} failed, which is alive", run.name(*by), run.name(*accused)));
+        let is_down = |member: Id, at: Time| {
+            run.crashes().iter().any(|crash| crash.1 == member && crash.0 <= at)
+        };
+        if let Some((_, by, accused)) =
+            run.facts.iter().find(|(at, _, accused)| !is_down(*accused, *at))
+        {
+            return Err(format!(
+                "{} declares {} failed, which is alive",
+                run.name(*by),
+                run.name(*accused)
+            ));
         }
-        if let Some((id, _)) = run.correct().find(|(_, member)| member.failed.len() < run.crashes().len()) {
-            return Err(format!("{} has not heard of a crash after {}", run.name(id), span(CLASSIC.until)));
+        if let Some((id, _)) =
+            run.correct().find(|(_, member)| member.failed.len() < run.crashes().len())
+        {
+            return Err(format!(
+                "{} has not heard of a crash after {}",
+                run.name(id),
+                span(CLASSIC.until)
+            ));
         }
         let load = run.messages() as f64 / run.n as f64 / CLASSIC.until.div_duration_f64(PERIOD);
-        let Some(((noticed, ..), (crashed, _))) = run.facts.first().zip(run.crashes().first()) else {
-            return Ok(Seen::new(format!("nobody is accused, for {load:.1} messages a member and period"))
-                .with(CLASSIC.costs[1].figure, load));
+        let Some(((noticed, ..), (crashed, _))) = run.facts.first().zip(run.crashes().first())
+        else {
+            return Ok(Seen::new(format!(
+                "nobody is accused, for {load:.1} messages a member and period"
+            ))
+            .with(CLASSIC.costs[1].figure, load));
         };
         let periods = noticed.since(*crashed).div_duration_f64(PERIOD).round();
         let text = format!(
@@ -155,6 +185,10 @@ impl Member {
 
 impl std::fmt::Debug for Message {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        if self.1.is_empty() { self.0.fmt(f) } else { write!(f, "{:?}, failed {:?}", self.0, self.1) }
+        if self.1.is_empty() {
+            self.0.fmt(f)
+        } else {
+            write!(f, "{:?}, failed {:?}", self.0, self.1)
+        }
     }
 }

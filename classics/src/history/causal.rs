@@ -1,8 +1,9 @@
-//! Causal consistency, by the bad patterns of Bouajjani, Enea, Guerraoui and Hamza ("On Verifying Causal Consistency", 2017, where
-//! it is CC, the weakest of three kinds).
+//! Causal consistency, by the bad patterns of Bouajjani, Enea, Guerraoui and Hamza ("On Verifying
+//! Causal Consistency", 2017, where it is CC, the weakest of three kinds).
 //!
-//! The causal order is that of each process, and from a write to its reads. It must have no cycle, and no write to a key may lie
-//! between a read and the write that this read sees. Vector clocks hold the order.
+//! The causal order is that of each process, and from a write to its reads. It must have no cycle,
+//! and no write to a key may lie between a read and the write that this read sees. Vector clocks
+//! hold the order.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +21,9 @@ impl History {
         let places = self.places(&chains);
         let pasts = match self.pasts(chains.len(), &places) {
             Ok(pasts) => pasts,
-            Err(index) => return Some(format!("{}, which depends on a cycle of causes", operations[index])),
+            Err(index) => {
+                return Some(format!("{}, which depends on a cycle of causes", operations[index]));
+            }
         };
         let is_before = |one: usize, other: usize| places[one].1 < pasts[other][places[one].0];
         let mut writes: BTreeMap<(&String, usize), Vec<usize>> = BTreeMap::new();
@@ -31,23 +34,35 @@ impl History {
             let source = self.sources[index].flatten();
             for (_, own) in writes.range((&read.key, 0)..=(&read.key, usize::MAX)) {
                 // If any write of this chain lies in between, its last one in the read's past does.
-                let Some(&last) = own[..own.partition_point(|write| is_before(*write, index))].last() else { continue };
+                let Some(&last) =
+                    own[..own.partition_point(|write| is_before(*write, index))].last()
+                else {
+                    continue;
+                };
                 if source.is_none_or(|seen| seen != last && is_before(seen, last)) {
-                    return Some(format!("{read}, although before that, by cause and effect, {}", operations[last]));
+                    return Some(format!(
+                        "{read}, although before that, by cause and effect, {}",
+                        operations[last]
+                    ));
                 }
             }
         }
         None
     }
 
-    /// For each operation, how many of each chain are in its causal past. The error is an operation after a cycle.
+    /// For each operation, how many of each chain are in its causal past. The error is an operation
+    /// after a cycle.
     fn pasts(&self, chains: usize, places: &[(usize, usize)]) -> Result<Vec<Vec<usize>>, usize> {
         let (count, predecessors) = (self.operations.len(), self.predecessors());
         let causes = |index: usize| {
-            predecessors[index].into_iter().chain(self.sources[index].flatten().filter(move |it| *it != index))
+            predecessors[index]
+                .into_iter()
+                .chain(self.sources[index].flatten().filter(move |it| *it != index))
         };
         let (mut waiting, mut effects) = (vec![0; count], vec![Vec::new(); count]);
-        for (index, cause) in (0..count).flat_map(|index| causes(index).map(move |cause| (index, cause))) {
+        for (index, cause) in
+            (0..count).flat_map(|index| causes(index).map(move |cause| (index, cause)))
+        {
             waiting[index] += 1;
             effects[cause].push(index);
         }
@@ -57,7 +72,10 @@ impl History {
             pasts[index][places[index].0] = places[index].1 + 1;
             let past = pasts[index].clone();
             for &effect in &effects[index] {
-                pasts[effect].iter_mut().zip(&past).for_each(|(own, inherited)| *own = *inherited.max(own));
+                pasts[effect]
+                    .iter_mut()
+                    .zip(&past)
+                    .for_each(|(own, inherited)| *own = *inherited.max(own));
                 waiting[effect] -= 1;
                 ready.extend((waiting[effect] == 0).then_some(effect));
             }

@@ -14,8 +14,13 @@ pub const PROCESSES_MAX: usize = 256;
 const COLUMNS: [&str; 6] = ["process", "operation", "key", "value", "begin", "end"];
 const USUAL_COLUMNS: [usize; 6] = [0, 1, 2, 3, 4, 5];
 /// Other names of the columns.
-const SYNONYMS: [(&str, &str); 5] =
-    [("client", "process"), ("op", "operation"), ("type", "operation"), ("start", "begin"), ("finish", "end")];
+const SYNONYMS: [(&str, &str); 5] = [
+    ("client", "process"),
+    ("op", "operation"),
+    ("type", "operation"),
+    ("start", "begin"),
+    ("finish", "end"),
+];
 /// The cells that stand for no value, or no end.
 const NOTHING: [&str; 6] = ["", "-", "nil", "none", "nothing", "null"];
 
@@ -28,24 +33,30 @@ pub struct HistoryError {
 }
 
 impl History {
-    /// Reads a table whose cells are separated by commas, semicolons, tabs or spaces. A heading may give the columns in another order,
-    /// and titles above it are skipped, as are lines that begin with `# `.
+    /// Reads a table whose cells are separated by commas, semicolons, tabs or spaces. A heading may
+    /// give the columns in another order, and titles above it are skipped, as are lines that begin
+    /// with `# `.
     pub fn parse(text: &str) -> Result<Self, HistoryError> {
         let mut rows = rows(text)?;
         let titles = rows.iter().take_while(|(_, cells)| operation(cells, USUAL_COLUMNS).is_err());
-        let heading = titles.enumerate().find_map(|(index, (_, cells))| Some((index, columns(cells)?)));
+        let heading =
+            titles.enumerate().find_map(|(index, (_, cells))| Some((index, columns(cells)?)));
         let columns = heading.map_or(USUAL_COLUMNS, |(index, columns)| {
             rows.drain(..=index);
             columns
         });
-        let (mut operations, mut written, mut processes) = (Vec::new(), BTreeMap::new(), BTreeSet::new());
+        let (mut operations, mut written, mut processes) =
+            (Vec::new(), BTreeMap::new(), BTreeSet::new());
         for (line, cells) in rows {
             let error = |reason| HistoryError { line, reason };
             let operation = operation(&cells, columns).map_err(error)?;
             if operation.is_write
-                && let Some(first) = written.insert((operation.key.clone(), operation.value.clone()), line)
+                && let Some(first) =
+                    written.insert((operation.key.clone(), operation.value.clone()), line)
             {
-                return Err(error(format!("line {first} writes this value, too; each value must be written once")));
+                return Err(error(format!(
+                    "line {first} writes this value, too; each value must be written once"
+                )));
             }
             processes.insert((
                 operation.process.clone(),
@@ -53,11 +64,14 @@ impl History {
             ));
             if operations.len() == OPERATIONS_MAX || processes.len() > PROCESSES_MAX {
                 return Err(error(format!(
-                    "a history has at most {OPERATIONS_MAX} operations and {PROCESSES_MAX} processes and writes without an end"
+                    "a history has at most {OPERATIONS_MAX} operations and {PROCESSES_MAX} \
+                     processes and writes without an end"
                 )));
             }
             // A read without an answer says nothing.
-            operations.extend((operation.is_write || operation.end.is_finite()).then_some((line, operation)));
+            operations.extend(
+                (operation.is_write || operation.end.is_finite()).then_some((line, operation)),
+            );
         }
         check_overlaps(&mut operations)?;
         Ok(Self::new(operations.into_iter().map(|(_, operation)| operation).collect()))
@@ -67,10 +81,16 @@ impl History {
 /// The cells of the lines that have any.
 fn rows(text: &str) -> Result<Vec<(u64, Vec<String>)>, HistoryError> {
     let is_comment = |line: &&str| line.trim() == "#" || line.trim_start().starts_with("# ");
-    let text = text.lines().map(|line| if is_comment(&line) { "" } else { line }).collect::<Vec<_>>().join("\n");
+    let text = text
+        .lines()
+        .map(|line| if is_comment(&line) { "" } else { line })
+        .collect::<Vec<_>>()
+        .join("\n");
     let lines = || text.lines();
-    let separator =
-        [',', ';', '\t'].map(|it| (lines().filter(|line| line.matches(it).count() >= 4).count(), it)).into_iter().max();
+    let separator = [',', ';', '\t']
+        .map(|it| (lines().filter(|line| line.matches(it).count() >= 4).count(), it))
+        .into_iter()
+        .max();
     let separator = separator.filter(|(lines, _)| *lines > 0).map_or(b' ', |(_, it)| it as u8);
     let mut reader = csv::ReaderBuilder::new();
     reader.delimiter(separator).has_headers(false).flexible(true).trim(csv::Trim::All);
@@ -84,9 +104,13 @@ fn rows(text: &str) -> Result<Vec<(u64, Vec<String>)>, HistoryError> {
         let cells: Vec<String> = cells.map(|cell| cell.replace(char::is_control, " ")).collect();
         if cells.iter().any(|cell| !cell.is_empty()) {
             // The reader counts the empty lines before a record as part of it.
-            let (line, at) = record.position().map_or((1, 0), |position| (position.line(), position.byte() as usize));
-            let skipped =
-                text.as_bytes()[at..].iter().take_while(|byte| b"\r\n".contains(byte)).filter(|byte| **byte == b'\n');
+            let (line, at) = record
+                .position()
+                .map_or((1, 0), |position| (position.line(), position.byte() as usize));
+            let skipped = text.as_bytes()[at..]
+                .iter()
+                .take_while(|byte| b"\r\n".contains(byte))
+                .filter(|byte| **byte == b'\n');
             rows.push((line + skipped.count() as u64, cells));
         }
     }
@@ -106,7 +130,10 @@ fn columns(cells: &[String]) -> Option<[usize; 6]> {
 
 fn operation(cells: &[String], columns: [usize; 6]) -> Result<Operation, String> {
     if columns.iter().any(|column| *column >= cells.len()) {
-        return Err(format!("too few cells for the columns {}; write - for an empty one", COLUMNS.join(", ")));
+        return Err(format!(
+            "too few cells for the columns {}; write - for an empty one",
+            COLUMNS.join(", ")
+        ));
     }
     let [process, kind, key, value, begin, end] = columns.map(|column| cells[column].as_str());
     let is_write = match kind.to_lowercase().as_str() {
@@ -123,12 +150,17 @@ fn operation(cells: &[String], columns: [usize; 6]) -> Result<Operation, String>
     let time = |cell: &str| {
         if cell.split_once(',').is_some_and(|(whole, rest)| rest.len() == 3 && whole != "0") {
             return Err(format!(
-                "the comma in `{cell:.40}` may separate thousands or decimals; leave it out, or write a point"
+                "the comma in `{cell:.40}` may separate thousands or decimals; leave it out, or \
+                 write a point"
             ));
         }
         // Beyond that, whole numbers would be rounded.
-        let number = Decimal::parse(&cell.replace(',', ".")).and_then(Decimal::to_f64).filter(|time| *time < 9e15);
-        number.ok_or(format!("the time is `{cell:.40}`; expected a number from 0 to 9e15, in any one unit"))
+        let number = Decimal::parse(&cell.replace(',', "."))
+            .and_then(Decimal::to_f64)
+            .filter(|time| *time < 9e15);
+        number.ok_or(format!(
+            "the time is `{cell:.40}`; expected a number from 0 to 9e15, in any one unit"
+        ))
     };
     let (begin, end) = (time(begin)?, if is_nothing(end) { f64::INFINITY } else { time(end)? });
     match (end < begin, is_write && is_nothing(value)) {
@@ -155,11 +187,13 @@ fn check_overlaps(operations: &mut [(u64, Operation)]) -> Result<(), HistoryErro
     operations.sort_by(|(_, one), (_, other)| one.order(other));
     let mut last = BTreeMap::new();
     for (line, operation) in operations.iter().filter(|(_, it)| it.end.is_finite()) {
-        if let Some((earlier, _)) =
-            last.insert(&operation.process, (line, operation.end)).filter(|(_, end)| *end > operation.begin)
+        if let Some((earlier, _)) = last
+            .insert(&operation.process, (line, operation.end))
+            .filter(|(_, end)| *end > operation.begin)
         {
             let reason = format!(
-                "{} begins this before its operation of line {earlier} has ended; a process does one at a time",
+                "{} begins this before its operation of line {earlier} has ended; a process does \
+                 one at a time",
                 operation.process
             );
             return Err(HistoryError { line: *line, reason });

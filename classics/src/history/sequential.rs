@@ -1,7 +1,8 @@
 //! Sequential consistency (Lamport 1979), by a search over the interleavings of the processes.
 //!
-//! A write may come only when all reads of the value that it replaces have come. So the set of operations that have come determines
-//! all else, and the search visits each such set once. A read that can come does so at once, which loses nothing.
+//! A write may come only when all reads of the value that it replaces have come. So the set of
+//! operations that have come determines all else, and the search visits each such set once. A read
+//! that can come does so at once, which loses nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,15 +29,19 @@ struct Search<'a> {
 }
 
 impl History {
-    /// Whether one order of all operations keeps the order of each process, and has each read see the last write before it.
+    /// Whether one order of all operations keeps the order of each process, and has each read see
+    /// the last write before it.
     pub fn sequential(&self) -> Answer {
-        // Operations of a process that touch in time are concurrent for linearizability, which then does not imply this.
+        // Operations of a process that touch in time are concurrent for linearizability, which then
+        // does not imply this.
         let touches = |(index, earlier): (usize, &Option<usize>)| {
             earlier.is_some_and(|it| self.operations[it].end >= self.operations[index].begin)
         };
         match self.causal() {
             no @ Answer::No(_) => no,
-            _ if self.linearizable() == Answer::Yes && !self.predecessors().iter().enumerate().any(touches) => {
+            _ if self.linearizable() == Answer::Yes
+                && !self.predecessors().iter().enumerate().any(touches) =>
+            {
                 Answer::Yes
             }
             _ => self.search_order(),
@@ -47,7 +52,9 @@ impl History {
         let (search, start) = Search::new(self);
         let (mut stack, mut seen, mut steps) = (vec![start], BTreeSet::new(), 0);
         while let Some(mut prefix) = stack.pop() {
-            while let Some(read) = search.enabled(&prefix).find(|index| !self.operations[*index].is_write) {
+            while let Some(read) =
+                search.enabled(&prefix).find(|index| !self.operations[*index].is_write)
+            {
                 search.take(&mut prefix, read);
                 steps += search.chains.len();
             }
@@ -75,9 +82,14 @@ impl<'a> Search<'a> {
     fn new(history: &'a History) -> (Self, Prefix<'a>) {
         let operations = &history.operations;
         let chains = history.chains();
-        let (places, mut readers, mut awaited) = (history.places(&chains), vec![0; operations.len()], BTreeMap::new());
-        for (read, source) in operations.iter().zip(&history.sources).filter(|(it, _)| !it.is_write) {
-            *source.flatten().map_or_else(|| awaited.entry(&read.key).or_default(), |write| &mut readers[write]) += 1;
+        let (places, mut readers, mut awaited) =
+            (history.places(&chains), vec![0; operations.len()], BTreeMap::new());
+        for (read, source) in operations.iter().zip(&history.sources).filter(|(it, _)| !it.is_write)
+        {
+            *source.flatten().map_or_else(
+                || awaited.entry(&read.key).or_default(),
+                |write| &mut readers[write],
+            ) += 1;
         }
         let start = Prefix { taken: vec![0; chains.len()], awaited };
         (Self { history, chains, places, predecessors: history.predecessors(), readers }, start)
@@ -93,7 +105,11 @@ impl<'a> Search<'a> {
             self.predecessors[index].is_none_or(has_come)
                 && if operation.is_write { is_free() } else { sees_its_write() }
         };
-        let next = self.chains.iter().zip(&prefix.taken).filter_map(|(chain, taken)| chain.get(*taken).copied());
+        let next = self
+            .chains
+            .iter()
+            .zip(&prefix.taken)
+            .filter_map(|(chain, taken)| chain.get(*taken).copied());
         next.filter(can_come).collect::<Vec<_>>().into_iter()
     }
 

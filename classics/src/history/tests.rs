@@ -20,7 +20,10 @@ fn each_property_is_weaker_than_the_one_before() {
         // Dekker's: each misses the other's write.
         ("a w x 1 0 1; b w y 1 0 1; a r y - 2 3; b r x - 2 3", ["no", "no", "yes", "undecided"]),
         // The answer is seen, but not its question.
-        ("a w x 1 0 1; b r x 1 2 3; b w y 1 4 5; c r y 1 6 7; c r x - 8 9", ["no", "no", "no", "no"]),
+        (
+            "a w x 1 0 1; b r x 1 2 3; b w y 1 4 5; c r y 1 6 7; c r x - 8 9",
+            ["no", "no", "no", "no"],
+        ),
         ("a w x 1 0 1; b w x 2 0 1; a r x 1 2 3; b r x 2 2 3", ["no", "yes", "yes", "no"]),
         // A write without an answer may take effect late.
         ("a w x 1 0 -; a r x - 1 2; b r x 1 8 9", ["yes", "yes", "yes", "undecided"]),
@@ -42,7 +45,8 @@ fn has_order(
 ) -> bool {
     let can_be_next = |index: usize| {
         let (next, mut memory) = (rest[index], memory.clone());
-        memory.extend(next.value.as_ref().filter(|_| next.is_write).map(|value| (&next.key, value)));
+        memory
+            .extend(next.value.as_ref().filter(|_| next.is_write).map(|value| (&next.key, value)));
         !rest.iter().any(|other| must_precede(other, next))
             && memory.get(&next.key).copied() == next.value.as_ref()
             && has_order(&[&rest[..index], &rest[index + 1..]].concat(), &memory, must_precede)
@@ -54,25 +58,54 @@ fn has_order(
 fn the_checkers_agree_with_a_search_of_all_orders() {
     let mut kinds = std::collections::BTreeSet::new();
     for seed in 0..5_000 {
-        let (rng, mut clocks, mut operations) = (&mut Rng::new(seed, 0, "history"), [0; 3], Vec::<Operation>::new());
+        let (rng, mut clocks, mut operations) =
+            (&mut Rng::new(seed, 0, "history"), [0; 3], Vec::<Operation>::new());
         for number in 0..7 {
-            let (process, is_write, key) =
-                (rng.below(3) as usize, rng.below(2) == 0, ["x", "y"][rng.below(2) as usize].to_owned());
+            let (process, is_write, key) = (
+                rng.below(3) as usize,
+                rng.below(2) == 0,
+                ["x", "y"][rng.below(2) as usize].to_owned(),
+            );
             let begin = clocks[process] + 1 + rng.below(3);
             clocks[process] = begin + rng.below(4);
-            let known: Vec<_> =
-                operations.iter().filter(|it| it.key == key).map(|it| it.value.clone()).chain([None]).collect();
-            let value = if is_write { Some(number.to_string()) } else { rng.pick(&known).cloned().flatten() };
-            let end = if is_write && rng.below(6) == 0 { f64::INFINITY } else { clocks[process] as f64 };
-            operations.push(Operation { process: process.to_string(), is_write, key, value, begin: begin as f64, end });
+            let known: Vec<_> = operations
+                .iter()
+                .filter(|it| it.key == key)
+                .map(|it| it.value.clone())
+                .chain([None])
+                .collect();
+            let value = if is_write {
+                Some(number.to_string())
+            } else {
+                rng.pick(&known).cloned().flatten()
+            };
+            let end =
+                if is_write && rng.below(6) == 0 { f64::INFINITY } else { clocks[process] as f64 };
+            operations.push(Operation {
+                process: process.to_string(),
+                is_write,
+                key,
+                value,
+                begin: begin as f64,
+                end,
+            });
         }
         let all: Vec<&Operation> = operations.iter().collect();
         let is_linearizable = has_order(&all, &BTreeMap::new(), |one, other| one.end < other.begin);
-        let is_sequential =
-            has_order(&all, &BTreeMap::new(), |one, other| one.process == other.process && one.end < other.begin);
+        let is_sequential = has_order(&all, &BTreeMap::new(), |one, other| {
+            one.process == other.process && one.end < other.begin
+        });
         let history = History::new(operations.clone());
-        assert_eq!(history.linearizable() == Answer::Yes, is_linearizable, "seed {seed}: {operations:?}");
-        assert_eq!(history.search_order() == Answer::Yes, is_sequential, "seed {seed}: {operations:?}");
+        assert_eq!(
+            history.linearizable() == Answer::Yes,
+            is_linearizable,
+            "seed {seed}: {operations:?}"
+        );
+        assert_eq!(
+            history.search_order() == Answer::Yes,
+            is_sequential,
+            "seed {seed}: {operations:?}"
+        );
         assert!(!is_sequential || history.causal() == Answer::Yes, "seed {seed}: {operations:?}");
         kinds.insert((is_linearizable, is_sequential, history.causal() == Answer::Yes));
     }
@@ -83,7 +116,10 @@ fn the_checkers_agree_with_a_search_of_all_orders() {
 fn a_search_that_is_too_large_is_undecided() {
     let free = (0..40).map(|process| format!("p{process} w k{process} 1 0 1; "));
     assert_eq!(
-        answers(&format!("{}a w x 1 0 1; b w y 1 0 1; a r y - 2 3; b r x - 2 3", free.collect::<String>()))[1],
+        answers(&format!(
+            "{}a w x 1 0 1; b w y 1 0 1; a r y - 2 3; b r x - 2 3",
+            free.collect::<String>()
+        ))[1],
         "undecided"
     );
 }
@@ -114,9 +150,14 @@ fn errors_name_the_line_and_the_cause() {
         ("a;w;x;1;900;1,200", "line 1: the comma in `1,200`"),
         ("a w x 1 2 1", "line 1: it ends at 1, before"),
         ("a w x - 0 1", "line 1: a write needs a value"),
-        ("a w x 1 0 5\na r x 1 2 3", "line 2: a begins this before its operation of line 1 has ended"),
         (
-            &(0..=PROCESSES_MAX).map(|process| format!("p{process} r x - 0 1\n")).collect::<String>(),
+            "a w x 1 0 5\na r x 1 2 3",
+            "line 2: a begins this before its operation of line 1 has ended",
+        ),
+        (
+            &(0..=PROCESSES_MAX)
+                .map(|process| format!("p{process} r x - 0 1\n"))
+                .collect::<String>(),
             "line 257: a history has at most",
         ),
     ] {

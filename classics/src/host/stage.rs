@@ -1,4 +1,5 @@
-//! The outside world of a classic: it injects the faults of a [`Setup`], and collects facts and the story.
+//! The outside world of a classic: it injects the faults of a [`Setup`], and collects facts and the
+//! story.
 
 use std::any::Any;
 use std::rc::Rc;
@@ -6,7 +7,9 @@ use std::time::Duration;
 
 use synod_machine::{PeerId, Rng, Time};
 use synod_sim::model::{Distribution, Graph, Links, Span};
-use synod_sim::{CutId, Direction, Experiment, NetOf, RunStatus, TraceEvent, TraceFilter, UnsyncedWrites, World};
+use synod_sim::{
+    CutId, Direction, Experiment, NetOf, RunStatus, TraceEvent, TraceFilter, UnsyncedWrites, World,
+};
 
 use super::{Command, Erased, Event, Host, Node};
 use crate::diagram::{Diagram, LANES_MAX, Line};
@@ -43,7 +46,8 @@ pub(super) enum Alarm {
     Resume(Id),
 }
 
-/// Ends a run in which a fault makes messages multiply. The largest run that a classic means to make has a fifth of it.
+/// Ends a run in which a fault makes messages multiply. The largest run that a classic means to
+/// make has a fifth of it.
 const EVENTS_MAX: u64 = 20_000_000;
 /// The most by which clocks differ at the start, if the model lets them.
 const OFFSET_MAX_NS: u64 = 500_000_000;
@@ -52,11 +56,22 @@ impl Stage {
     /// Also returns whether the run was cut off.
     pub(super) fn run(setup: &Setup, create: fn() -> Box<dyn Erased>) -> (World<Self>, bool) {
         let Faults { crashes, pauses, partitions, omitters, drift, .. } = &setup.faults;
-        let kinds = [(Fault::Crash, crashes), (Fault::Pause, pauses), (Fault::Partition, partitions)];
-        let waiting: Vec<_> = kinds.iter().flat_map(|(fault, all)| all.iter().map(|it| (*fault, it.clone()))).collect();
+        let kinds =
+            [(Fault::Crash, crashes), (Fault::Pause, pauses), (Fault::Partition, partitions)];
+        let waiting: Vec<_> = kinds
+            .iter()
+            .flat_map(|(fault, all)| all.iter().map(|it| (*fault, it.clone())))
+            .collect();
         let (paused, story, facts, crashes) = Default::default();
-        let stage =
-            Self { setup: Rc::new(setup.clone()), create, waiting: waiting.clone(), paused, story, facts, crashes };
+        let stage = Self {
+            setup: Rc::new(setup.clone()),
+            create,
+            waiting: waiting.clone(),
+            paused,
+            story,
+            facts,
+            crashes,
+        };
         let mut world = World::new(network(setup), stage);
         if setup.is_traced {
             world.record(TraceFilter {
@@ -89,10 +104,18 @@ impl Stage {
         let Some(recorder) = world.recorder() else { return Default::default() };
         let Self { setup, story, .. } = world.experiment();
         let names = (0..setup.nodes).map(|node| setup.name(node)).collect();
-        (Diagram::new(names, recorder.events(), story, setup.classic.quiet), recorder.events().to_vec())
+        (
+            Diagram::new(names, recorder.events(), story, setup.classic.quiet),
+            recorder.events().to_vec(),
+        )
     }
 
-    fn begin(&mut self, net: &mut NetOf<Self>, fault: Fault, Episode { mut nodes, lasts, .. }: Episode) {
+    fn begin(
+        &mut self,
+        net: &mut NetOf<Self>,
+        fault: Fault,
+        Episode { mut nodes, lasts, .. }: Episode,
+    ) {
         let (now, end) = (net.now(), lasts.map(|lasts| net.now() + lasts));
         let noticed = now + self.setup.faults.delay.1 + Duration::from_nanos(1);
         let others: Vec<Id> = (0..self.setup.nodes).filter(|node| !nodes.contains(node)).collect();
@@ -111,8 +134,16 @@ impl Stage {
                 net.alarm(noticed, Alarm::Notice(others, nodes));
             }
             Fault::Partition => {
-                let cut = net.cut(&nodes.iter().copied().map(peer).collect::<Vec<_>>(), Direction::Both, None);
-                self.tell(net, None, format!("a partition cuts off {}", self.setup.names(nodes.clone(), ", ")));
+                let cut = net.cut(
+                    &nodes.iter().copied().map(peer).collect::<Vec<_>>(),
+                    Direction::Both,
+                    None,
+                );
+                self.tell(
+                    net,
+                    None,
+                    format!("a partition cuts off {}", self.setup.names(nodes.clone(), ", ")),
+                );
                 end.into_iter().for_each(|end| net.alarm(end, Alarm::Heal(cut)));
                 net.alarm(noticed, Alarm::Notice(others.clone(), nodes.clone()));
                 net.alarm(noticed, Alarm::Notice(nodes, others));
@@ -129,7 +160,12 @@ impl Stage {
     }
 
     fn tell(&mut self, net: &NetOf<Self>, node: Option<Id>, text: String) {
-        self.story.extend(net.recorder().map(|trace| Line { after: trace.events().len(), at: net.now(), node, text }));
+        self.story.extend(net.recorder().map(|trace| Line {
+            after: trace.events().len(),
+            at: net.now(),
+            node,
+            text,
+        }));
     }
 }
 
@@ -155,11 +191,16 @@ impl Experiment for Stage {
             }
             Alarm::Notice(watchers, gone) => {
                 for watcher in watchers {
-                    gone.iter().for_each(|node| net.command(net.now(), peer(watcher), Command::Down(*node)));
+                    gone.iter().for_each(|node| {
+                        net.command(net.now(), peer(watcher), Command::Down(*node))
+                    });
                 }
             }
             Alarm::Resume(node) => {
-                self.paused.iter().position(|it| *it == node).map(|index| self.paused.swap_remove(index));
+                self.paused
+                    .iter()
+                    .position(|it| *it == node)
+                    .map(|index| self.paused.swap_remove(index));
                 if !self.paused.contains(&node) {
                     net.resume(peer(node));
                     self.tell(net, Some(node), "goes on".to_owned());
@@ -185,15 +226,25 @@ impl Experiment for Stage {
     }
 }
 
-/// The simulator keeps the order of messages on links, and lets peers without a link send datagrams.
+/// The simulator keeps the order of messages on links, and lets peers without a link send
+/// datagrams.
 fn network(setup: &Setup) -> synod_sim::Setup {
-    let (Faults { delay: (least, most), loss, reorder, .. }, nodes) = (&setup.faults, setup.nodes as u32);
+    let (Faults { delay: (least, most), loss, reorder, .. }, nodes) =
+        (&setup.faults, setup.nodes as u32);
     let span = |time: Duration| Span::from_nanos(time.as_nanos() as u64);
-    let jitter =
-        (most > least).then(|| Distribution::Uniform { least: Span::from_nanos(0), most: span(*most - *least) });
-    let links = Links { delay: Some(Distribution::constant(span(*least))), jitter, loss: *loss, ..Links::default() };
-    let links = links.compile(setup.seed, |_| unreachable!("no file is named")).expect("the options were checked");
-    let pairs = (0..if *reorder { 0 } else { nodes }).flat_map(|one| (0..one).map(move |other| (one, other)));
+    let jitter = (most > least)
+        .then(|| Distribution::Uniform { least: Span::from_nanos(0), most: span(*most - *least) });
+    let links = Links {
+        delay: Some(Distribution::constant(span(*least))),
+        jitter,
+        loss: *loss,
+        ..Links::default()
+    };
+    let links = links
+        .compile(setup.seed, |_| unreachable!("no file is named"))
+        .expect("the options were checked");
+    let pairs = (0..if *reorder { 0 } else { nodes })
+        .flat_map(|one| (0..one).map(move |other| (one, other)));
     let graph = Graph::empty(nodes).with_links(pairs).expect("the nodes exist");
     synod_sim::Setup { seed: setup.seed, graph, links, disk_sync: Duration::ZERO, codec: false }
 }

@@ -1,10 +1,11 @@
-//! The Berkeley algorithm (Gusella and Zatti, "The Accuracy of the Clock Synchronization Achieved by TEMPO in Berkeley UNIX
-//! 4.3BSD", 1989).
+//! The Berkeley algorithm (Gusella and Zatti, "The Accuracy of the Clock Synchronization Achieved
+//! by TEMPO in Berkeley UNIX 4.3BSD", 1989).
 //!
-//! No clock is trusted to be right. A master reads all clocks as Cristian does, averages the largest group that lies close together,
-//! and tells each node by how much to move. A difference stays true on its way, where a time would grow old. So the clocks end up
-//! as close as the master could read them: two of them differ by at most the sum of two errors of reading. They agree with each
-//! other, and not with the true time.
+//! No clock is trusted to be right. A master reads all clocks as Cristian does, averages the
+//! largest group that lies close together, and tells each node by how much to move. A difference
+//! stays true on its way, where a time would grow old. So the clocks end up as close as the master
+//! could read them: two of them differ by at most the sum of two errors of reading. They agree with
+//! each other, and not with the true time.
 
 use super::readings::{Reading, SERVER, SYNCHRONISATION, error_bound};
 use crate::model::DRIFT_MAX;
@@ -14,7 +15,8 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "berkeley",
     source: "Gusella and Zatti 1989",
     file: file!(),
-    claim: "after one round, any two clocks differ by at most twice the master's largest error of reading",
+    claim: "after one round, any two clocks differ by at most twice the master's largest error of \
+            reading",
     roles: &["master"],
     nodes: 4,
     run: simulate::<Node>,
@@ -38,7 +40,8 @@ enum Message {
     MoveBy(Reading),
 }
 
-/// What the node's clock shows after it has moved, and the largest error of reading that the node knows of.
+/// What the node's clock shows after it has moved, and the largest error of reading that the node
+/// knows of.
 struct Moved(f64, f64);
 
 impl Process for Node {
@@ -77,7 +80,8 @@ impl Process for Node {
         let Some((end, ..)) = run.facts.last().filter(|_| run.facts.len() == run.n) else {
             return Ok(Seen::idle("the round has not ended"));
         };
-        let offsets = || run.facts.iter().map(|(at, _, Moved(time, _))| time - Reading::from(*at).0);
+        let offsets =
+            || run.facts.iter().map(|(at, _, Moved(time, _))| time - Reading::from(*at).0);
         let spread = offsets().fold(f64::MIN, f64::max) - offsets().fold(f64::MAX, f64::min);
         let bound = 2.0 * (run.facts[0].2.1 + DRIFT_MAX * Reading::from(*end).0);
         ensure(spread <= bound + 1e-5, || {
@@ -85,7 +89,8 @@ impl Process for Node {
         })?;
         let common = offsets().sum::<f64>() / run.n as f64;
         Ok(Seen::new(format!(
-            "the clocks differ by {spread:.2} ms, where {bound:.2} ms are promised; all are {common:.0} ms ahead of the true time"
+            "the clocks differ by {spread:.2} ms, where {bound:.2} ms are promised; all are \
+             {common:.0} ms ahead of the true time"
         )))
     }
 }
@@ -94,12 +99,22 @@ impl Node {
     /// The fault-tolerant average.
     fn average(&mut self, cx: &mut Context<'_, Self>) {
         let from = |least: &f64| {
-            self.ahead.values().filter(|it| (*least..=least + SPREAD_MAX).contains(it)).copied().collect()
+            self.ahead
+                .values()
+                .filter(|it| (*least..=least + SPREAD_MAX).contains(it))
+                .copied()
+                .collect()
         };
-        let group: Vec<f64> = self.ahead.values().map(from).max_by_key(Vec::len).unwrap_or_default();
+        let group: Vec<f64> =
+            self.ahead.values().map(from).max_by_key(Vec::len).unwrap_or_default();
         let average = group.iter().sum::<f64>() / group.len() as f64;
-        cx.say(format!("averages {} of {} clocks: {average:.1} ms ahead of its own", group.len(), cx.n));
+        cx.say(format!(
+            "averages {} of {} clocks: {average:.1} ms ahead of its own",
+            group.len(),
+            cx.n
+        ));
         self.on_message(cx.me, Message::MoveBy(Reading(average)), cx);
-        cx.others().for_each(|node| cx.send(node, Message::MoveBy(Reading(average - self.ahead[&node]))));
+        cx.others()
+            .for_each(|node| cx.send(node, Message::MoveBy(Reading(average - self.ahead[&node]))));
     }
 }

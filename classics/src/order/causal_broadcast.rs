@@ -1,8 +1,9 @@
-//! Causal broadcast, CBCAST (Birman, Schiper and Stephenson, "Lightweight Causal and Atomic Group Multicast", 1991, section 5.1).
+//! Causal broadcast, CBCAST (Birman, Schiper and Stephenson, "Lightweight Causal and Atomic Group
+//! Multicast", 1991, section 5.1).
 //!
-//! A message carries a vector: how many messages of each node its sender had delivered. A receiver holds it back until it has
-//! delivered those, too. So an answer is never delivered before its question. Concurrent messages may be delivered in different
-//! orders, and nothing is acknowledged.
+//! A message carries a vector: how many messages of each node its sender had delivered. A receiver
+//! holds it back until it has delivered those, too. So an answer is never delivered before its
+//! question. Concurrent messages may be delivered in different orders, and nothing is acknowledged.
 
 use crate::prelude::*;
 
@@ -15,7 +16,12 @@ pub(crate) const CLASSIC: Classic = Classic {
     shown: "--delay 1ms..80ms",
     broken: "--loss 20%",
     broken_by: "a lost message holds back all that follow it",
-    costs: &[Cost { figure: "messages a broadcast", formula: "n − 1", theory: |n| n - 1.0, ..Cost::EXACT }],
+    costs: &[Cost {
+        figure: "messages a broadcast",
+        formula: "n − 1",
+        theory: |n| n - 1.0,
+        ..Cost::EXACT
+    }],
     run: simulate::<Node>,
     ..Classic::USUAL
 };
@@ -36,7 +42,8 @@ struct Post(Vec<usize>);
 impl Process for Node {
     type Message = Post;
     type Timer = usize;
-    /// The node delivers a message, which is known by its sender and its number there. A sender does so when it sends.
+    /// The node delivers a message, which is known by its sender and its number there. A sender
+    /// does so when it sends.
     type Fact = (Id, usize);
 
     fn start(cx: &mut Context<'_, Self>) -> Self {
@@ -57,7 +64,8 @@ impl Process for Node {
             self.ever_held += 1;
         }
         self.held.push((from, post));
-        while let Some(index) = self.held.iter().position(|(from, post)| self.is_next(*from, post)) {
+        while let Some(index) = self.held.iter().position(|(from, post)| self.is_next(*from, post))
+        {
             let (from, Post(vector)) = self.held.remove(index);
             self.delivered[from] += 1;
             cx.say(format!("delivers {vector:?}"));
@@ -71,7 +79,11 @@ impl Process for Node {
         for &(_, by, post) in &run.facts {
             let needed: &BTreeSet<_> = causes.entry(post).or_insert_with(|| has[by].clone());
             ensure(needed.is_subset(&has[by]), || {
-                format!("{} delivers a message of {} before its causes", run.name(by), run.name(post.0))
+                format!(
+                    "{} delivers a message of {} before its causes",
+                    run.name(by),
+                    run.name(post.0)
+                )
             })?;
             has[by].insert(post);
         }
@@ -85,16 +97,21 @@ impl Process for Node {
             ));
         }
         let held = count(run.correct().map(|(_, node)| node.ever_held).sum(), "arrival");
-        let seen =
-            Seen::new(format!("all deliver {} in causal order; {held} had to wait", count(causes.len(), "message")));
+        let seen = Seen::new(format!(
+            "all deliver {} in causal order; {held} had to wait",
+            count(causes.len(), "message")
+        ));
         Ok(seen.with("messages a broadcast", run.messages() as f64 / causes.len() as f64))
     }
 }
 
 impl Node {
-    /// Whether it is the sender's next message, and all else that the sender had delivered is delivered here.
+    /// Whether it is the sender's next message, and all else that the sender had delivered is
+    /// delivered here.
     fn is_next(&self, from: Id, Post(vector): &Post) -> bool {
         let mut counts = vector.iter().zip(&self.delivered).enumerate();
-        counts.all(|(node, (theirs, own))| if node == from { *theirs == own + 1 } else { theirs <= own })
+        counts.all(
+            |(node, (theirs, own))| if node == from { *theirs == own + 1 } else { theirs <= own },
+        )
     }
 }

@@ -1,5 +1,6 @@
-//! What the logical clocks share. They stamp the simulator's trace of any run, as if each message had carried the clock of
-//! its sender. Their claims are checked against the happened-before relation, which is computed from the trace without clocks.
+//! What the logical clocks share. They stamp the simulator's trace of any run, as if each message
+//! had carried the clock of its sender. Their claims are checked against the happened-before
+//! relation, which is computed from the trace without clocks.
 
 use std::fmt::Display;
 
@@ -59,8 +60,11 @@ pub(super) struct Stamped<C> {
     pub(super) past: Vec<bool>,
 }
 
-/// All pairs of events, the earlier in the trace first, and whether it happened before the other. If not, they are concurrent.
-pub(super) fn pairs<C>(events: &[Stamped<C>]) -> impl Iterator<Item = (&Stamped<C>, &Stamped<C>, bool)> {
+/// All pairs of events, the earlier in the trace first, and whether it happened before the other.
+/// If not, they are concurrent.
+pub(super) fn pairs<C>(
+    events: &[Stamped<C>],
+) -> impl Iterator<Item = (&Stamped<C>, &Stamped<C>, bool)> {
     events.iter().flat_map(move |later| {
         events.iter().zip(&later.past).map(move |(earlier, is_before)| (earlier, later, *is_before))
     })
@@ -70,35 +74,51 @@ pub(super) fn stamp<C: Clock>(setup: &Setup) -> Outcome {
     let (names, mut trace) = match &setup.subject {
         Some(subject) => (subject.names.clone(), subject.trace.clone()),
         None => {
-            let Outcome { diagram, trace, .. } = simulate::<Chatter>(&Setup { is_traced: true, ..setup.clone() });
+            let Outcome { diagram, trace, .. } =
+                simulate::<Chatter>(&Setup { is_traced: true, ..setup.clone() });
             (diagram.names, trace)
         }
     };
-    trace.retain(|event| matches!(event.what, TraceEventKind::Message { .. } | TraceEventKind::Sent { .. }));
+    trace.retain(|event| {
+        matches!(event.what, TraceEventKind::Message { .. } | TraceEventKind::Sent { .. })
+    });
     trace.truncate(EVENTS_MAX);
     let (mut events, mut story) = (Vec::<Stamped<C>>::new(), Vec::new());
     for (index, event) in trace.iter().enumerate() {
-        let (me, is_receipt) = (event.peer.0 as Id, matches!(event.what, TraceEventKind::Message { .. }));
+        let (me, is_receipt) =
+            (event.peer.0 as Id, matches!(event.what, TraceEventKind::Message { .. }));
         let previous = events.iter().rposition(|earlier| earlier.node == me);
-        let sending =
-            event.cause.filter(|_| is_receipt).and_then(|step| trace.binary_search_by_key(&step, |it| it.step).ok());
-        // Lamport's definition: the order within a process, messages, and what follows from these by transitivity.
+        let sending = event
+            .cause
+            .filter(|_| is_receipt)
+            .and_then(|step| trace.binary_search_by_key(&step, |it| it.step).ok());
+        // Lamport's definition: the order within a process, messages, and what follows from these
+        // by transitivity.
         let mut past = vec![false; index];
         for cause in previous.into_iter().chain(sending) {
             past.iter_mut().zip(&events[cause].past).for_each(|(own, inherited)| *own |= inherited);
             past[cause] = true;
         }
-        let mut clock = previous.map_or_else(|| C::new(names.len().min(LANES_MAX)), |it| events[it].clock.clone());
+        let mut clock = previous
+            .map_or_else(|| C::new(names.len().min(LANES_MAX)), |it| events[it].clock.clone());
         if let Some(sending) = sending.filter(|_| event.text != "Telephone") {
             clock.merge(me, events[sending].node, &events[sending].clock);
         }
         clock.tick(me);
         let text = format!("{} at {clock}", if is_receipt { "receives it" } else { "sends" });
-        let name = format!("{} {} at {clock}", names[me], if is_receipt { "receiving" } else { "sending" });
+        let name = format!(
+            "{} {} at {clock}",
+            names[me],
+            if is_receipt { "receiving" } else { "sending" }
+        );
         story.push(Line { after: index + 1, at: event.at, node: Some(me), text });
         events.push(Stamped { node: me, clock, name, past });
     }
-    let finding = if events.is_empty() { Ok(Seen::idle("the run has no messages")) } else { C::judge(&events) };
+    let finding = if events.is_empty() {
+        Ok(Seen::idle("the run has no messages"))
+    } else {
+        C::judge(&events)
+    };
     Outcome { finding, diagram: Diagram::new(names, &trace, &story, &[]), trace }
 }
 
@@ -125,7 +145,14 @@ impl Process for Chatter {
 
     fn on_timer(&mut self, timer: usize, cx: &mut Context<'_, Self>) {
         let to = cx.any_other();
-        cx.send(to, if timer == 0 && cx.setup.is("telephone", "on") { Message::Telephone } else { Message::Letter });
+        cx.send(
+            to,
+            if timer == 0 && cx.setup.is("telephone", "on") {
+                Message::Telephone
+            } else {
+                Message::Letter
+            },
+        );
     }
 
     /// The clock is the judge.

@@ -1,8 +1,9 @@
 //! Cristian's reading of a remote clock ("Probabilistic Clock Synchronization", 1989).
 //!
-//! A client asks the server for the time, and measures the round trip. It cannot know how the round trip was split between the
-//! two ways, so it adds half. If each way takes at least *min*, it is wrong by at most half the round trip less *min*. A quick
-//! round trip therefore proves a good reading, however slow others may be.
+//! A client asks the server for the time, and measures the round trip. It cannot know how the round
+//! trip was split between the two ways, so it adds half. If each way takes at least *min*, it is
+//! wrong by at most half the round trip less *min*. A quick round trip therefore proves a good
+//! reading, however slow others may be.
 
 use super::readings::{self, Estimate, Reading, SERVER, SYNCHRONISATION, error_bound};
 use crate::prelude::*;
@@ -11,7 +12,8 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "cristian",
     source: "Cristian 1989",
     file: file!(),
-    claim: "a clock that is set to the server's time plus half the round trip is off by at most half the round trip less the least delay",
+    claim: "a clock that is set to the server's time plus half the round trip is off by at most \
+            half the round trip less the least delay",
     run: simulate::<Node>,
     ..SYNCHRONISATION
 };
@@ -46,7 +48,8 @@ impl Process for Node {
                 let round_trip = Reading::from(cx.now).0 - self.asked_at.0;
                 let (time, bound) = (time + round_trip / 2.0, error_bound(round_trip));
                 cx.say(format!(
-                    "measures a round trip of {round_trip:.1} ms, and sets its clock to {time:.1} ± {bound:.1}"
+                    "measures a round trip of {round_trip:.1} ms, and sets its clock to {time:.1} \
+                     ± {bound:.1}"
                 ));
                 cx.report(Estimate { time, bound });
             }

@@ -1,7 +1,9 @@
-//! Lamport's logical clocks ("Time, Clocks, and the Ordering of Events in a Distributed System", 1978).
+//! Lamport's logical clocks ("Time, Clocks, and the Ordering of Events in a Distributed System",
+//! 1978).
 //!
-//! A process counts its events, and a message moves the receiver's count past the sender's. So a cause always has a lower
-//! time than its effect. The converse does not hold: a lower time says nothing, since concurrent events get times, too.
+//! A process counts its events, and a message moves the receiver's count past the sender's. So a
+//! cause always has a lower time than its effect. The converse does not hold: a lower time says
+//! nothing, since concurrent events get times, too.
 
 use std::fmt;
 
@@ -46,7 +48,8 @@ impl Clock for Counter {
         }
         let events = count(events.len(), "event");
         Ok(Seen::new(format!(
-            "{events}: the times rise in all {ordered} causal pairs, but also differ in {misleading} concurrent ones"
+            "{events}: the times rise in all {ordered} causal pairs, but also differ in \
+             {misleading} concurrent ones"
         )))
     }
 }

@@ -1,9 +1,9 @@
-//! Matrix clocks (Wuu and Bernstein, "Efficient Solutions to the Replicated Log and Dictionary Problems", 1984, where they are
-//! a two-dimensional time table).
+//! Matrix clocks (Wuu and Bernstein, "Efficient Solutions to the Replicated Log and Dictionary
+//! Problems", 1984, where they are a two-dimensional time table).
 //!
-//! A process keeps a vector clock for each process: the latest one of that process that it has heard of. Its own row is its own
-//! vector clock. The least count in column k says how many events of k everybody is known to know of, so that they need not be
-//! kept or sent any longer.
+//! A process keeps a vector clock for each process: the latest one of that process that it has
+//! heard of. Its own row is its own vector clock. The least count in column k says how many events
+//! of k everybody is known to know of, so that they need not be kept or sent any longer.
 
 use std::fmt;
 
@@ -48,11 +48,15 @@ impl Clock for Matrix {
         let known: Vec<Vector> = events.iter().map(knows).collect();
         for event in events {
             let mut rows = vec![Vector::new(nodes); nodes];
-            past_of(event, events).for_each(|(index, earlier)| rows[earlier.node] = known[index].clone());
-            ensure(rows == event.clock.0, || format!("{} should have {}", event.name, Self(rows.clone())))?;
+            past_of(event, events)
+                .for_each(|(index, earlier)| rows[earlier.node] = known[index].clone());
+            ensure(rows == event.clock.0, || {
+                format!("{} should have {}", event.name, Self(rows.clone()))
+            })?;
         }
         let Self(last) = &events[events.len() - 1].clock;
-        let stable: usize = (0..nodes).filter_map(|column| last.iter().map(|row| row.0[column]).min()).sum();
+        let stable: usize =
+            (0..nodes).filter_map(|column| last.iter().map(|row| row.0[column]).min()).sum();
         Ok(Seen::new(format!(
             "all {} matrices are right; the last shows {} that everybody knows of",
             events.len(),
@@ -66,7 +70,12 @@ fn past_of<'a>(
     event: &'a Stamped<Matrix>,
     events: &'a [Stamped<Matrix>],
 ) -> impl Iterator<Item = (usize, &'a Stamped<Matrix>)> {
-    events.iter().enumerate().zip(event.past.iter().chain([&true])).filter(|(_, is_past)| **is_past).map(|(it, _)| it)
+    events
+        .iter()
+        .enumerate()
+        .zip(event.past.iter().chain([&true]))
+        .filter(|(_, is_past)| **is_past)
+        .map(|(it, _)| it)
 }
 
 impl fmt::Display for Matrix {

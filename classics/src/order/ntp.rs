@@ -1,9 +1,10 @@
-//! NTP's offset and delay from four times (Mills, "Internet Time Synchronization: the Network Time Protocol", 1991; RFC 5905,
-//! sections 8 and 10).
+//! NTP's offset and delay from four times (Mills, "Internet Time Synchronization: the Network Time
+//! Protocol", 1991; RFC 5905, sections 8 and 10).
 //!
-//! The client sends at T1, the server receives at T2 and answers at T3, and the client receives at T4. The delay
-//! δ = (T4 − T1) − (T3 − T2) leaves out how long the server has taken. The offset θ = ((T2 − T1) + (T3 − T4)) / 2 is exact if both ways
-//! take equally long, and wrong by at most δ / 2 in any case. So of several samples, the client takes the one with the least delay.
+//! The client sends at T1, the server receives at T2 and answers at T3, and the client receives at
+//! T4. The delay δ = (T4 − T1) − (T3 − T2) leaves out how long the server has taken. The offset
+//! θ = ((T2 − T1) + (T3 − T4)) / 2 is exact if both ways take equally long, and wrong by at most
+//! δ / 2 in any case. So of several samples, the client takes the one with the least delay.
 
 use super::readings::{self, Estimate, Reading, SERVER, SYNCHRONISATION};
 use crate::model::DRIFT_MAX;
@@ -13,7 +14,8 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "ntp",
     source: "Mills 1991; RFC 5905, section 8",
     file: file!(),
-    claim: "the true offset is within half the delay of the measured one, plus the drift since, however long the server takes",
+    claim: "the true offset is within half the delay of the measured one, plus the drift since, \
+            however long the server takes",
     nodes: 2,
     run: simulate::<Node>,
     ..SYNCHRONISATION
@@ -68,10 +70,16 @@ impl Process for Node {
                     return cx.send(SERVER, Message::Request { t1: cx.now.into() });
                 }
                 // Section 10: the clock filter.
-                let [delay, offset, since] =
-                    *self.samples.iter().min_by(|a, b| a[0].total_cmp(&b[0])).expect("it has samples");
+                let [delay, offset, since] = *self
+                    .samples
+                    .iter()
+                    .min_by(|a, b| a[0].total_cmp(&b[0]))
+                    .expect("it has samples");
                 let bound = delay / 2.0 + DRIFT_MAX * (t4 - since);
-                cx.say(format!("takes the sample of least delay, and moves its clock by {offset:.1} ± {bound:.1} ms"));
+                cx.say(format!(
+                    "takes the sample of least delay, and moves its clock by {offset:.1} ± \
+                     {bound:.1} ms"
+                ));
                 cx.report(Estimate { time: t4 + offset, bound });
             }
         }

@@ -1,4 +1,5 @@
-//! What the protocols that set clocks share: times in milliseconds, and the check of an estimate against its error bound.
+//! What the protocols that set clocks share: times in milliseconds, and the check of an estimate
+//! against its error bound.
 
 use crate::model::{DELAY_MIN, DRIFT_MAX};
 use crate::prelude::*;
@@ -32,8 +33,8 @@ impl std::fmt::Debug for Reading {
     }
 }
 
-/// The error of a remote clock's reading that is taken to be half a round trip old: D(1 + 2ρ) − min, where the round trip is 2D
-/// (Cristian 1989).
+/// The error of a remote clock's reading that is taken to be half a round trip old:
+/// D(1 + 2ρ) − min, where the round trip is 2D (Cristian 1989).
 pub(super) fn error_bound(round_trip: f64) -> f64 {
     round_trip / 2.0 * (1.0 + 2.0 * DRIFT_MAX) - DELAY_MIN.as_secs_f64() * 1e3
 }

@@ -1,9 +1,10 @@
-//! Total-order broadcast by Lamport's times ("Time, Clocks, and the Ordering of Events in a Distributed System", 1978, "Ordering
-//! the Events Totally").
+//! Total-order broadcast by Lamport's times ("Time, Clocks, and the Ordering of Events in a
+//! Distributed System", 1978, "Ordering the Events Totally").
 //!
-//! Every node queues messages by their Lamport time, with the sender's number to break ties, and acknowledges each to all. The
-//! head of the queue is delivered when every other node has been heard with a time that is not lower. Links keep order, so
-//! nothing earlier can be under way any more.
+//! Every node queues messages by their Lamport time, with the sender's number to break ties, and
+//! acknowledges each to all. The head of the queue is delivered when every other node has been
+//! heard with a time that is not lower. Links keep order, so nothing earlier can be under way any
+//! more.
 
 use crate::prelude::*;
 
@@ -17,7 +18,12 @@ pub(crate) const CLASSIC: Classic = Classic {
     sizes: 2..=50,
     broken: "--reorder --delay 1ms..60ms",
     broken_by: "an acknowledgement overtakes an earlier message",
-    costs: &[Cost { figure: "messages a broadcast", formula: "n(n − 1)", theory: |n| n * (n - 1.0), ..Cost::EXACT }],
+    costs: &[Cost {
+        figure: "messages a broadcast",
+        formula: "n(n − 1)",
+        theory: |n| n * (n - 1.0),
+        ..Cost::EXACT
+    }],
     run: simulate::<Node>,
     ..Classic::USUAL
 };
@@ -74,8 +80,11 @@ impl Process for Node {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        let order = |node: &Self| run.setup.names(node.delivered.iter().map(|(_, sender)| *sender), ", ");
-        let Some((first, model)) = run.correct().next() else { return Ok(Seen::idle("all have crashed")) };
+        let order =
+            |node: &Self| run.setup.names(node.delivered.iter().map(|(_, sender)| *sender), ", ");
+        let Some((first, model)) = run.correct().next() else {
+            return Ok(Seen::idle("all have crashed"));
+        };
         for (id, node) in run.correct() {
             ensure(node.delivered.len() == run.n, || {
                 format!("{} delivers only {} of {}", run.name(id), node.delivered.len(), run.n)

@@ -1,7 +1,9 @@
-//! Vector clocks (Fidge 1988; Mattern, "Virtual Time and Global States of Distributed Systems", 1989).
+//! Vector clocks (Fidge 1988; Mattern, "Virtual Time and Global States of Distributed Systems",
+//! 1989).
 //!
-//! A process keeps one count for each process: how many events of that one it has heard of. One vector is below another if no
-//! count of it is higher. Unlike Lamport's times, vectors tell exactly which events are concurrent: neither is below the other.
+//! A process keeps one count for each process: how many events of that one it has heard of. One
+//! vector is below another if no count of it is higher. Unlike Lamport's times, vectors tell
+//! exactly which events are concurrent: neither is below the other.
 
 use std::fmt;
 
@@ -50,7 +52,8 @@ impl Clock for Vector {
         }
         let events = count(events.len(), "event");
         Ok(Seen::new(format!(
-            "{events}: the vectors are right about all {ordered} causal and {concurrent} concurrent pairs"
+            "{events}: the vectors are right about all {ordered} causal and {concurrent} \
+             concurrent pairs"
         )))
     }
 }

@@ -1,9 +1,12 @@
-//! CAN (Ratnasamy et al., "A Scalable Content-Addressable Network", 2001, section 2). `zones.rs` has its geometry.
+//! CAN (Ratnasamy et al., "A Scalable Content-Addressable Network", 2001, section 2). `zones.rs`
+//! has its geometry.
 //!
-//! The nodes share a torus of d dimensions, and a key is a point. A node knows only the owners of the zones that touch its own, about 2d, and passes
-//! a message to the one nearest the point. A new node picks a random point, and gets half of the zone there. If a node fails, a neighbour takes its
-//! zones over. The paper assumes a first node; here the nodes flood their lowest id for three seconds, and that one begins.
-//! Joins at the same time can hide a neighbour, so a node that finds a gap in its border searches for the owner.
+//! The nodes share a torus of d dimensions, and a key is a point. A node knows only the owners of
+//! the zones that touch its own, about 2d, and passes a message to the one nearest the point. A new
+//! node picks a random point, and gets half of the zone there. If a node fails, a neighbour takes
+//! its zones over. The paper assumes a first node; here the nodes flood their lowest id for three
+//! seconds, and that one begins. Joins at the same time can hide a neighbour, so a node that finds
+//! a gap in its border searches for the owner.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,10 +23,16 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "can",
     source: "Ratnasamy et al. 2001, section 2",
     file: file!(),
-    claim: "every look-up finds its item, in (d/4) n^(1/d) hops on average if zones are equal, and somewhat fewer if not",
+    claim: "every look-up finds its item, in (d/4) n^(1/d) hops on average if zones are equal, \
+            and somewhat fewer if not",
     params: &[Param { name: "d", about: "the dimensions; 2", values: Values::Numbers(2..=8) }],
     costs: &[
-        Cost { formula: "at most (d/4) n^(1/d), with d = 2", theory: |n| n.sqrt() / 2.0, bound: Bound::AtMost, ..HOPS },
+        Cost {
+            formula: "at most (d/4) n^(1/d), with d = 2",
+            theory: |n| n.sqrt() / 2.0,
+            bound: Bound::AtMost,
+            ..HOPS
+        },
         Cost {
             formula: "at most (d/4) n^(1/d), with d = 4",
             theory: |n| n.powf(0.25),
@@ -47,7 +56,8 @@ pub struct CanRouting {
     zones: Vec<Zone>,
     /// Each neighbour's last update, and when it came.
     neighbours: BTreeMap<Id, (Update, Time)>,
-    /// The updates of neighbours that have failed, and when this node takes over unless another has.
+    /// The updates of neighbours that have failed, and when this node takes over unless another
+    /// has.
     orphans: Vec<(Update, Time)>,
     /// The nodes that have been asked for an update in this tick.
     asked: BTreeSet<Id>,
@@ -126,7 +136,10 @@ impl Routing for CanRouting {
                 }
             }
             Upkeep::Message(from, Call::Update(update, wants_reply)) => {
-                let is_outdated = update.1.iter().any(|(node, zone)| *node == cx.own && !self.zones.contains(zone));
+                let is_outdated = update
+                    .1
+                    .iter()
+                    .any(|(node, zone)| *node == cx.own && !self.zones.contains(zone));
                 self.on_update(from, update, cx);
                 if !self.zones.is_empty() && (wants_reply || is_outdated) {
                     send([from], Call::Update(self.update(), false), cx);
@@ -148,9 +161,13 @@ impl CanRouting {
     /// Section 2.1: the neighbour that is nearest to the point, if it is nearer than this node.
     fn towards(&self, point: u64) -> Option<Id> {
         let distance = |zones: &[Zone]| {
-            zones.iter().map(|zone| zone.distance(Zone::point(point), self.dimensions.unwrap_or(4))).min()
+            zones
+                .iter()
+                .map(|zone| zone.distance(Zone::point(point), self.dimensions.unwrap_or(4)))
+                .min()
         };
-        let nearest = self.neighbours.iter().map(|(node, (update, _))| (distance(&update.0), *node)).min()?;
+        let nearest =
+            self.neighbours.iter().map(|(node, (update, _))| (distance(&update.0), *node)).min()?;
         (nearest.0 < distance(&self.zones)).then_some(nearest.1)
     }
 
@@ -160,8 +177,9 @@ impl CanRouting {
             self.zones = zone.halves().map_or(vec![zone], Vec::from);
         }
         if self.zones.len() > 1 && joiner != cx.own {
-            let given =
-                self.zones.remove(self.zones.iter().position(|zone| zone.overlaps(Zone::point(point))).unwrap_or(1));
+            let given = self.zones.remove(
+                self.zones.iter().position(|zone| zone.overlaps(Zone::point(point))).unwrap_or(1),
+            );
             send([joiner], Call::Welcome(given, self.update()), cx);
             self.neighbours.insert(joiner, (Update(vec![given], Vec::new()), cx.now));
             self.tell_neighbours(cx);
@@ -172,8 +190,12 @@ impl CanRouting {
         update.0.truncate(TABLE_MAX);
         update.1.truncate(TABLE_MAX);
         // If two nodes have taken over, the smaller zone stays, or else the lower id's.
-        let yields = |own: &Zone, theirs: &Zone| own.overlaps(*theirs) && (theirs.depth, cx.own) > (own.depth, from);
-        while let Some(index) = self.zones.iter().position(|own| update.0.iter().any(|theirs| yields(own, theirs))) {
+        let yields = |own: &Zone, theirs: &Zone| {
+            own.overlaps(*theirs) && (theirs.depth, cx.own) > (own.depth, from)
+        };
+        while let Some(index) =
+            self.zones.iter().position(|own| update.0.iter().any(|theirs| yields(own, theirs)))
+        {
             let zone = self.zones.swap_remove(index);
             self.zones.extend(
                 zone.halves()
@@ -182,12 +204,18 @@ impl CanRouting {
                     .flatten(),
             );
         }
-        self.orphans
-            .retain(|(orphan, _)| !orphan.0.iter().any(|zone| update.0.iter().any(|taken| taken.overlaps(*zone))));
+        self.orphans.retain(|(orphan, _)| {
+            !orphan.0.iter().any(|zone| update.0.iter().any(|taken| taken.overlaps(*zone)))
+        });
         // Nodes that split at the same time find each other's new neighbours this way.
-        let is_new = |node: &Id| ![cx.own, from].contains(node) && !self.neighbours.contains_key(node);
-        let mut strangers: Vec<Id> =
-            update.1.iter().filter(|(node, zone)| is_new(node) && self.is_near(*zone)).map(|it| it.0).collect();
+        let is_new =
+            |node: &Id| ![cx.own, from].contains(node) && !self.neighbours.contains_key(node);
+        let mut strangers: Vec<Id> = update
+            .1
+            .iter()
+            .filter(|(node, zone)| is_new(node) && self.is_near(*zone))
+            .map(|it| it.0)
+            .collect();
         strangers.retain(|node| self.asked.len() < TABLE_MAX && self.asked.insert(*node));
         send(strangers, Call::Update(self.update(), true), cx);
         self.neighbours.remove(&from);
@@ -196,7 +224,8 @@ impl CanRouting {
         }
     }
 
-    /// Section 2.3. The neighbours try in the order of their ids, where the paper has that of their volumes.
+    /// Section 2.3. The neighbours try in the order of their ids, where the paper has that of their
+    /// volumes.
     fn on_failure(&mut self, node: Id, cx: &Cx<'_, Self>) {
         self.contacts.remove(&node);
         if let Some((update, _)) = self.neighbours.remove(&node) {
@@ -210,8 +239,12 @@ impl CanRouting {
         // A node that has joined names an id below all, so that no newcomer begins a second torus.
         let known = if self.zones.is_empty() { self.founder.unwrap_or(cx.own) } else { Id::ZERO };
         self.founder = Some(known.min(founder));
-        let told: Vec<Id> =
-            self.contacts.iter().copied().filter(|it| founder < known || (is_new && *it == node)).collect();
+        let told: Vec<Id> = self
+            .contacts
+            .iter()
+            .copied()
+            .filter(|it| founder < known || (is_new && *it == node))
+            .collect();
         send(told, Call::Founder(known.min(founder)), cx);
     }
 
@@ -235,7 +268,9 @@ impl CanRouting {
             .filter(|(_, (_, at))| cx.now.since(*at) > 3 * UPDATE_TICKS * CALM_TICK)
             .map(|(node, _)| *node);
         silent.collect::<Vec<_>>().into_iter().for_each(|node| self.on_failure(node, cx));
-        for (Update(zones, theirs), _) in self.orphans.extract_if(.., |(_, at)| *at <= cx.now).collect::<Vec<_>>() {
+        for (Update(zones, theirs), _) in
+            self.orphans.extract_if(.., |(_, at)| *at <= cx.now).collect::<Vec<_>>()
+        {
             self.zones.extend(zones.into_iter().take(TABLE_MAX.saturating_sub(self.zones.len())));
             let others: BTreeSet<Id> =
                 theirs.into_iter().map(|(node, _)| node).filter(|node| *node != cx.own).collect();
@@ -246,11 +281,17 @@ impl CanRouting {
         }
     }
 
-    /// A point just outside this node's zones whose owner it does not know, if some random tries find one.
+    /// A point just outside this node's zones whose owner it does not know, if some random tries
+    /// find one.
     fn unknown_border(&self, cx: &mut Cx<'_, Self>) -> Option<u64> {
-        let known = || self.zones.iter().chain(self.neighbours.values().flat_map(|(update, _)| &update.0));
-        let mut tries =
-            self.zones.iter().cycle().take(16).map(|zone| zone.beyond(self.dimensions.unwrap_or(4), cx.rng));
+        let known =
+            || self.zones.iter().chain(self.neighbours.values().flat_map(|(update, _)| &update.0));
+        let mut tries = self
+            .zones
+            .iter()
+            .cycle()
+            .take(16)
+            .map(|zone| zone.beyond(self.dimensions.unwrap_or(4), cx.rng));
         tries.find(|point| !known().any(|zone| zone.overlaps(Zone::point(*point))))
     }
 
@@ -263,12 +304,16 @@ impl CanRouting {
     }
 
     fn is_near(&self, zone: Zone) -> bool {
-        self.zones.iter().any(|own| own.adjoins(zone, self.dimensions.unwrap_or(4)) || own.overlaps(zone))
+        self.zones
+            .iter()
+            .any(|own| own.adjoins(zone, self.dimensions.unwrap_or(4)) || own.overlaps(zone))
     }
 
     fn update(&self) -> Update {
-        let neighbours =
-            self.neighbours.iter().flat_map(|(node, (update, _))| update.0.iter().map(|zone| (*node, *zone)));
+        let neighbours = self
+            .neighbours
+            .iter()
+            .flat_map(|(node, (update, _))| update.0.iter().map(|zone| (*node, *zone)));
         Update(self.zones.clone(), neighbours.take(TABLE_MAX).collect())
     }
 }

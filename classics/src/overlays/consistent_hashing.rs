@@ -1,8 +1,11 @@
-//! Consistent hashing (Karger et al., "Consistent Hashing and Random Trees", 1997, section 4), with the virtual nodes of Dynamo.
+//! Consistent hashing (Karger et al., "Consistent Hashing and Random Trees", 1997, section 4), with
+//! the virtual nodes of Dynamo.
 //!
-//! Servers and keys are hashed onto one circle, and a key belongs to the next server on it. A new server takes some keys from others, its fair share
-//! on average, and no key moves between old servers. With the hash modulo the number of servers, nearly all would. One point for each server gives
-//! very uneven arcs, so each has v points: the loads then deviate by about 1/√v of their mean.
+//! Servers and keys are hashed onto one circle, and a key belongs to the next server on it. A new
+//! server takes some keys from others, its fair share on average, and no key moves between old
+//! servers. With the hash modulo the number of servers, nearly all would. One point for each server
+//! gives very uneven arcs, so each has v points: the loads then deviate by about 1/√v of their
+//! mean.
 
 use crate::prelude::*;
 
@@ -13,8 +16,16 @@ pub(crate) const CLASSIC: Classic = Classic {
     claim: "when a server joins, keys move only to it, and virtual nodes even out the load",
     excluded: |setup| setup.is("placement", "modulo").then_some("other placements"),
     params: &[
-        Param { name: "v", about: "the points of each server on the circle; 16", values: Values::Numbers(1..=1_000) },
-        Param { name: "placement", about: "circle, or modulo", values: Values::Words(&["circle", "modulo"]) },
+        Param {
+            name: "v",
+            about: "the points of each server on the circle; 16",
+            values: Values::Numbers(1..=1_000),
+        },
+        Param {
+            name: "placement",
+            about: "circle, or modulo",
+            values: Values::Words(&["circle", "modulo"]),
+        },
     ],
     roles: &["newcomer"],
     nodes: 5,
@@ -74,18 +85,26 @@ const fn hash(value: u64) -> u64 {
 
 impl Placement {
     fn new(first: Id, setup: &Setup) -> Self {
-        let point = |server: Id, point: usize| (hash(hash(hash(!setup.seed) ^ server as u64) ^ point as u64), server);
-        let points = (first..setup.nodes)
-            .flat_map(|server| (0..setup.number("v").unwrap_or(16)).map(move |it| point(server, it)));
+        let point = |server: Id, point: usize| {
+            (hash(hash(hash(!setup.seed) ^ server as u64) ^ point as u64), server)
+        };
+        let points = (first..setup.nodes).flat_map(|server| {
+            (0..setup.number("v").unwrap_or(16)).map(move |it| point(server, it))
+        });
         let mut circle: Vec<_> = points.filter(|_| !setup.is("placement", "modulo")).collect();
         circle.sort_unstable();
         Self { first, circle }
     }
 
     fn owner(&self, key: u64, nodes: usize) -> Id {
-        let next =
-            self.circle.get(self.circle.partition_point(|(point, _)| *point < hash(key))).or(self.circle.first());
-        next.map_or(self.first + (hash(key) % (nodes - self.first) as u64) as usize, |(_, server)| *server)
+        let next = self
+            .circle
+            .get(self.circle.partition_point(|(point, _)| *point < hash(key)))
+            .or(self.circle.first());
+        next.map_or(
+            self.first + (hash(key) % (nodes - self.first) as u64) as usize,
+            |(_, server)| *server,
+        )
     }
 }
 
@@ -108,8 +127,11 @@ impl Process for Server {
     fn on_message(&mut self, _: Id, message: Message, cx: &mut Context<'_, Self>) {
         match message {
             Message::Join => {
-                let (after, mut shares) = (Placement::new(NEWCOMER, cx.setup), BTreeMap::<Id, Vec<u64>>::new());
-                self.keys.drain(..).for_each(|key| shares.entry(after.owner(key, cx.n)).or_default().push(key));
+                let (after, mut shares) =
+                    (Placement::new(NEWCOMER, cx.setup), BTreeMap::<Id, Vec<u64>>::new());
+                self.keys
+                    .drain(..)
+                    .for_each(|key| shares.entry(after.owner(key, cx.n)).or_default().push(key));
                 self.keys = shares.remove(&cx.me).unwrap_or_default();
                 shares.into_iter().for_each(|(owner, keys)| cx.send(owner, Message::Take(keys)));
             }
@@ -122,22 +144,33 @@ impl Process for Server {
 
     fn judge(run: &Run<Self>) -> Finding {
         let moved: usize = run.facts.iter().map(|(.., keys)| keys).sum();
-        let needless: usize = run.facts.iter().filter(|(_, to, _)| *to != NEWCOMER).map(|(.., keys)| keys).sum();
-        ensure(needless == 0, || format!("{moved} of {KEYS} keys move, {needless} of them between old servers"))?;
+        let needless: usize =
+            run.facts.iter().filter(|(_, to, _)| *to != NEWCOMER).map(|(.., keys)| keys).sum();
+        ensure(needless == 0, || {
+            format!("{moved} of {KEYS} keys move, {needless} of them between old servers")
+        })?;
         let loads: Vec<f64> = run.correct().map(|(_, server)| server.keys.len() as f64).collect();
         ensure(loads.iter().sum::<f64>() == KEYS as f64, || "keys are lost".into())?;
         let mean = KEYS as f64 / run.n as f64;
-        let deviation = (loads.iter().map(|load| (load - mean).powi(2)).sum::<f64>() / run.n as f64).sqrt() / mean;
+        let deviation =
+            (loads.iter().map(|load| (load - mean).powi(2)).sum::<f64>() / run.n as f64).sqrt()
+                / mean;
         let seen = Seen::new(format!(
             "{moved} of {KEYS} keys move, all to the newcomer; the loads deviate by {:.0} %",
             100.0 * deviation
         ));
-        Ok(seen.with(CLASSIC.costs[0].figure, moved as f64 / KEYS as f64).with(CLASSIC.costs[1].figure, deviation))
+        Ok(seen
+            .with(CLASSIC.costs[0].figure, moved as f64 / KEYS as f64)
+            .with(CLASSIC.costs[1].figure, deviation))
     }
 }
 
 impl std::fmt::Debug for Message {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        if let Self::Take(keys) = self { write!(f, "take({})", count(keys.len(), "key")) } else { f.write_str("join") }
+        if let Self::Take(keys) = self {
+            write!(f, "take({})", count(keys.len(), "key"))
+        } else {
+            f.write_str("join")
+        }
     }
 }

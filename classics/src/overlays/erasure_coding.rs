@@ -1,8 +1,10 @@
-//! A block stored as six shares, of which any four suffice (Reed and Solomon 1960; Weatherspoon and Kubiatowicz, "Erasure Coding vs. Replication",
-//! 2002).
+//! A block stored as six shares, of which any four suffice (Reed and Solomon 1960; Weatherspoon and
+//! Kubiatowicz, "Erasure Coding vs. Replication", 2002).
 //!
-//! The client cuts the block into four pieces and computes two more. Any four of the six determine the others, as four points determine a polynomial of
-//! degree three. So it bears two crashes for one and a half times the space, where copies would need three times. The code comes from a library.
+//! The client cuts the block into four pieces and computes two more. Any four of the six determine
+//! the others, as four points determine a polynomial of degree three. So it bears two crashes for
+//! one and a half times the space, where copies would need three times. The code comes from a
+//! library.
 
 use synod_machine::Rng;
 
@@ -55,8 +57,12 @@ impl Process for Node {
     fn start(cx: &mut Context<'_, Self>) -> Self {
         if cx.me == CLIENT {
             let pieces: Vec<Vec<u8>> = block(cx.setup).chunks(SHARE_BYTES).map(Vec::from).collect();
-            let extra = reed_solomon_simd::encode(PIECES, EXTRA, &pieces).expect("the pieces have one even length");
-            cx.say(format!("makes six shares of {SHARE_BYTES} bytes from a block of {}", PIECES * SHARE_BYTES));
+            let extra = reed_solomon_simd::encode(PIECES, EXTRA, &pieces)
+                .expect("the pieces have one even length");
+            cx.say(format!(
+                "makes six shares of {SHARE_BYTES} bytes from a block of {}",
+                PIECES * SHARE_BYTES
+            ));
             pieces
                 .into_iter()
                 .chain(extra)
@@ -73,19 +79,29 @@ impl Process for Node {
 
     fn on_message(&mut self, from: Id, message: Message, cx: &mut Context<'_, Self>) {
         match message {
-            Message::Fetch => {
-                self.0.iter().for_each(|(index, share)| cx.send(from, Message::Share(*index, share.clone())))
+            Message::Fetch => self
+                .0
+                .iter()
+                .for_each(|(index, share)| cx.send(from, Message::Share(*index, share.clone()))),
+            Message::Store(index, share) | Message::Share(index, share) => {
+                _ = self.0.insert(index, share)
             }
-            Message::Store(index, share) | Message::Share(index, share) => _ = self.0.insert(index, share),
         }
         if cx.me == CLIENT && self.0.len() == PIECES {
             let extra = self.0.range(PIECES..).map(|(index, share)| (index - PIECES, share));
             let pieces = || self.0.range(..PIECES).map(|(index, share)| (*index, share));
-            let computed = reed_solomon_simd::decode(PIECES, EXTRA, pieces(), extra).expect("four shares suffice");
-            cx.say(format!("has four shares, and computes {}", count(computed.len(), "missing piece")));
+            let computed = reed_solomon_simd::decode(PIECES, EXTRA, pieces(), extra)
+                .expect("four shares suffice");
+            cx.say(format!(
+                "has four shares, and computes {}",
+                count(computed.len(), "missing piece")
+            ));
             let all: BTreeMap<usize, &Vec<u8>> =
                 pieces().chain(computed.iter().map(|(index, piece)| (*index, piece))).collect();
-            cx.report((all.into_values().flatten().copied().collect(), self.0.keys().map(|index| index + 1).collect()));
+            cx.report((
+                all.into_values().flatten().copied().collect(),
+                self.0.keys().map(|index| index + 1).collect(),
+            ));
         }
     }
 

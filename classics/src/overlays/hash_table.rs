@@ -1,5 +1,6 @@
-//! A distributed hash table on any [`Routing`]: the holder of an item publishes a record at the root of each of its keys, and a search
-//! goes to that root. Records have one copy, are not signed, and expire unless they are published again.
+//! A distributed hash table on any [`Routing`]: the holder of an item publishes a record at the
+//! root of each of its keys, and a search goes to that root. Records have one copy, are not signed,
+//! and expire unless they are published again.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -8,7 +9,8 @@ use std::time::Duration;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use synod_dht::added::{
-    About, Bytes, Context, Event, Id, Item, Overlay, Question, SearchId, Time, provider_keys, search_key,
+    About, Bytes, Context, Event, Id, Item, Overlay, Question, SearchId, Time, provider_keys,
+    search_key,
 };
 
 /// How an overlay finds the root of a key, and keeps its tables.
@@ -60,7 +62,8 @@ pub enum Timer {
     Upkeep,
 }
 
-/// A node publishes its items again after the first interval while tables may still be forming, and slows down to the second.
+/// A node publishes its items again after the first interval while tables may still be forming, and
+/// slows down to the second.
 const PUBLISH_INTERVALS: [Duration; 2] = [Duration::from_secs(30), Duration::from_secs(600)];
 /// Further records are not stored.
 const RECORDS_MAX: usize = 100_000;
@@ -68,16 +71,19 @@ const RECORDS_MAX: usize = 100_000;
 const HITS_MAX: usize = 32;
 
 impl<R: Routing> Overlay for HashTable<R> {
-    const ABOUT: About = About { summary: R::SUMMARY, search_messages: &["find", "found"], ..About::named(R::NAME) };
+    const ABOUT: About =
+        About { summary: R::SUMMARY, search_messages: &["find", "found"], ..About::named(R::NAME) };
 
     type Message = Message<R::Upkeep>;
     type Timer = Timer;
 
     fn on_event(&mut self, event: Event<Self>, cx: &mut Cx<'_, R>) {
         match event {
-            Event::Find(search, question) => {
-                self.on_message(cx.own, Message::Find { search, asker: cx.own, question, hops: 0 }, cx)
-            }
+            Event::Find(search, question) => self.on_message(
+                cx.own,
+                Message::Find { search, asker: cx.own, question, hops: 0 },
+                cx,
+            ),
             Event::Lost(peer) => self.routing.on_event(Upkeep::Lost(peer), cx),
             Event::Message(from, message) => self.on_message(from, message, cx),
             Event::Met(peer) => self.routing.on_event(Upkeep::Met(peer), cx),
@@ -90,7 +96,8 @@ impl<R: Routing> Overlay for HashTable<R> {
             Event::Timer(Timer::Publish) => {
                 self.records.retain(|_, (_, expires)| *expires > cx.now);
                 cx.items().iter().for_each(|item| self.publish(item, cx));
-                self.interval = (2 * self.interval).clamp(PUBLISH_INTERVALS[0], PUBLISH_INTERVALS[1]);
+                self.interval =
+                    (2 * self.interval).clamp(PUBLISH_INTERVALS[0], PUBLISH_INTERVALS[1]);
                 cx.set_timer(Timer::Publish, cx.now + self.interval);
             }
             Event::Timer(Timer::Upkeep) => self.routing.on_event(Upkeep::Tick, cx),
@@ -102,7 +109,11 @@ impl<R: Routing> Overlay for HashTable<R> {
 impl<R: Routing> HashTable<R> {
     fn publish(&mut self, item: &Item, cx: &mut Cx<'_, R>) {
         provider_keys(item).for_each(|key| {
-            self.on_message(cx.own, Message::Publish { key, holder: cx.own, item: item.clone(), hops: 0 }, cx)
+            self.on_message(
+                cx.own,
+                Message::Publish { key, holder: cx.own, item: item.clone(), hops: 0 },
+                cx,
+            )
         });
     }
 
@@ -112,29 +123,43 @@ impl<R: Routing> HashTable<R> {
         match message {
             Message::Find { search, asker, question, hops } => {
                 let key = search_key(&question);
-                let records =
-                    self.records.range((key, Id::ZERO, Bytes([0; 32]))..).take_while(|((of, ..), _)| *of == key);
+                let records = self
+                    .records
+                    .range((key, Id::ZERO, Bytes([0; 32]))..)
+                    .take_while(|((of, ..), _)| *of == key);
                 let hits = records
                     .filter(|(_, (item, _))| question.is_answered_by(item))
                     .map(|((_, holder, _), (item, _))| (*holder, item.clone()));
-                let hits: Vec<(Id, Item)> = hits.filter(|(holder, _)| *holder != asker).take(HITS_MAX).collect();
+                let hits: Vec<(Id, Item)> =
+                    hits.filter(|(holder, _)| *holder != asker).take(HITS_MAX).collect();
                 match next_hop(key, hops).filter(|_| hits.is_empty() || !R::LEAVES_POINTERS) {
-                    Some(next) => cx.send([next], Message::Find { search, asker, question, hops: hops + 1 }),
-                    None if asker == cx.own => self.on_message(asker, Message::Found { search, hits, hops }, cx),
+                    Some(next) => {
+                        cx.send([next], Message::Find { search, asker, question, hops: hops + 1 })
+                    }
+                    None if asker == cx.own => {
+                        self.on_message(asker, Message::Found { search, hits, hops }, cx)
+                    }
                     None => cx.send([asker], Message::Found { search, hits, hops }),
                 }
             }
             Message::Found { search, hits, hops } => {
-                hits.into_iter().for_each(|(holder, item)| cx.found(search, holder, item, hops.into()));
+                hits.into_iter()
+                    .for_each(|(holder, item)| cx.found(search, holder, item, hops.into()));
                 cx.end(search);
             }
             Message::Publish { key, holder, item, hops } => {
                 let next = next_hop(key, hops);
                 if (next.is_none() || R::LEAVES_POINTERS) && self.records.len() < RECORDS_MAX {
-                    self.records.insert((key, holder, item.hash), (item.clone(), cx.now + 3 * PUBLISH_INTERVALS[1]));
+                    self.records.insert(
+                        (key, holder, item.hash),
+                        (item.clone(), cx.now + 3 * PUBLISH_INTERVALS[1]),
+                    );
                 }
                 next.into_iter().for_each(|next| {
-                    cx.send([next], Message::Publish { key, holder, item: item.clone(), hops: hops + 1 })
+                    cx.send(
+                        [next],
+                        Message::Publish { key, holder, item: item.clone(), hops: hops + 1 },
+                    )
                 });
             }
             Message::Upkeep(message) => self.routing.on_event(Upkeep::Message(from, message), cx),

@@ -1,4 +1,5 @@
-//! What the classics of hash tables share: nodes that build the overlay, share an item each, and then look items up.
+//! What the classics of hash tables share: nodes that build the overlay, share an item each, and
+//! then look items up.
 
 use synod_dht::added::{self, Bytes, Event, Item, Output, Overlay, Question, SearchId};
 
@@ -17,7 +18,8 @@ pub(super) const LOOKUPS: Classic = Classic {
     ..Classic::USUAL
 };
 
-pub(super) const HOPS: Cost = Cost { figure: "hops", values: &[64, 256, 1_024], seeds: 3, ..Cost::EXACT };
+pub(super) const HOPS: Cost =
+    Cost { figure: "hops", values: &[64, 256, 1_024], seeds: 3, ..Cost::EXACT };
 
 /// By then the tables are complete, and all records have been published through them.
 const SETTLED: Duration = ms(70_000);
@@ -49,7 +51,8 @@ pub(super) enum Fact {
 
 /// A node's id is random, but ends with its number.
 pub(super) fn id_of(node: Id, setup: &Setup) -> added::Id {
-    let Bytes(mut bytes) = added::Id::of(&[setup.seed, node as u64].map(u64::to_be_bytes).concat()).into();
+    let Bytes(mut bytes) =
+        added::Id::of(&[setup.seed, node as u64].map(u64::to_be_bytes).concat()).into();
     bytes[24..].copy_from_slice(&(node as u64).to_be_bytes());
     Bytes(bytes).into()
 }
@@ -59,7 +62,8 @@ pub(super) fn node_of(id: added::Id) -> Id {
 }
 
 fn item_of(node: Id) -> Item {
-    Item::new(added::Id::of(&node.to_be_bytes()).into(), &format!("p{node}"), "", 1).expect("the name is plain")
+    Item::new(added::Id::of(&node.to_be_bytes()).into(), &format!("p{node}"), "", 1)
+        .expect("the name is plain")
 }
 
 impl<R: Configured> Process for Node<R> {
@@ -95,12 +99,15 @@ impl<R: Configured> Process for Node<R> {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        let hops: Vec<f64> = run
-            .facts
-            .iter()
-            .filter_map(|(.., fact)| if let Fact::Found { hops } = fact { Some(f64::from(*hops)) } else { None })
-            .collect();
-        let (asked, mean) = (run.facts.len() - hops.len(), hops.iter().sum::<f64>() / hops.len().max(1) as f64);
+        let hops: Vec<f64> =
+            run.facts
+                .iter()
+                .filter_map(|(.., fact)| {
+                    if let Fact::Found { hops } = fact { Some(f64::from(*hops)) } else { None }
+                })
+                .collect();
+        let (asked, mean) =
+            (run.facts.len() - hops.len(), hops.iter().sum::<f64>() / hops.len().max(1) as f64);
         let seen = Seen::new(format!(
             "{} of {} find their item, in {mean:.1} hops on average",
             hops.len(),
@@ -122,7 +129,9 @@ impl<R: Configured> Node<R> {
                     cx.say(format!("has found it, in {}", count(hops.into(), "hop")));
                     cx.report(Fact::Found { hops });
                 }
-                Output::Send(to, message) => cx.send_to(to.into_iter().map(node_of), Shown::<R>(message)),
+                Output::Send(to, message) => {
+                    cx.send_to(to.into_iter().map(node_of), Shown::<R>(message))
+                }
                 Output::Timer(timer, Some(at)) => cx.set(Timer::Overlay(timer), at.since(cx.now)),
                 Output::Timer(timer, None) => cx.cancel(Timer::Overlay(timer)),
             }

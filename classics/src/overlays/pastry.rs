@@ -1,8 +1,9 @@
-//! Pastry (Rowstron and Druschel, "Pastry: Scalable, Decentralized Object Location, and Routing for Large-Scale Peer-to-Peer Systems", 2001,
-//! section 2.2), with b = 4. `prefixes.rs` has its tables.
+//! Pastry (Rowstron and Druschel, "Pastry: Scalable, Decentralized Object Location, and Routing for
+//! Large-Scale Peer-to-Peer Systems", 2001, section 2.2), with b = 4. `prefixes.rs` has its tables.
 //!
-//! The root of a key is the node with the nearest id. Each hop goes to a node that shares one more digit with the key, so it leaves a sixteenth
-//! of the candidates. As soon as the key lies among a node's leaves, the last hop goes straight to the root.
+//! The root of a key is the node with the nearest id. Each hop goes to a node that shares one more
+//! digit with the key, so it leaves a sixteenth of the candidates. As soon as the key lies among a
+//! node's leaves, the last hop goes straight to the root.
 
 use synod_dht::added::Id;
 
@@ -16,7 +17,12 @@ pub(crate) const CLASSIC: Classic = Classic {
     source: "Rowstron and Druschel 2001, section 2",
     file: file!(),
     claim: "every look-up finds its item, in about log n hops to the base 2^b = 16",
-    costs: &[Cost { formula: "log₁₆ n", theory: |n| n.log(16.0), bound: Bound::About(0.1), ..HOPS }],
+    costs: &[Cost {
+        formula: "log₁₆ n",
+        theory: |n| n.log(16.0),
+        bound: Bound::About(0.1),
+        ..HOPS
+    }],
     run: simulate::<Node<PastryRouting>>,
     ..LOOKUPS
 };
@@ -46,7 +52,8 @@ impl Routing for PastryRouting {
 
 /// Table 1 of the paper.
 pub(super) fn route(table: &Table, own: Id, key: Id) -> Option<Id> {
-    let distance = |node: &Id| top(*node).wrapping_sub(top(key)).min(top(key).wrapping_sub(top(*node)));
+    let distance =
+        |node: &Id| top(*node).wrapping_sub(top(key)).min(top(key).wrapping_sub(top(*node)));
     let is_nearer = |node: &Id| distance(node) < distance(&own);
     // Lines 1 to 3.
     if table.leaves_cover(own, key) {
@@ -54,7 +61,11 @@ pub(super) fn route(table: &Table, own: Id, key: Id) -> Option<Id> {
     }
     // Lines 5 to 9, and then the rare case of lines 11 to 14.
     let row = shared_digits(own, key);
-    let any_nearer =
-        || table.nodes().filter(|node| shared_digits(*node, key) >= row && is_nearer(node)).min_by_key(distance);
+    let any_nearer = || {
+        table
+            .nodes()
+            .filter(|node| shared_digits(*node, key) >= row && is_nearer(node))
+            .min_by_key(distance)
+    };
     table.slots.get(&(row, digit(key, row))).copied().or_else(any_nearer)
 }

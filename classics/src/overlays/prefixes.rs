@@ -1,8 +1,10 @@
 //! The tables of Pastry and Tapestry, in which ids are numbers with digits of base 16.
 //!
-//! Row r of the table has, for each digit, a node that shares r digits with this one and then has that digit. The leaf set has the nodes with the
-//! nearest ids. In the papers, nodes join one by one, and prefer near ones. Here all may start at once, so they gossip their tables instead
-//! (Jelasity, Montresor and Babaoglu, "The Bootstrapping Service", 2006). A node enters a table only when it has been heard itself.
+//! Row r of the table has, for each digit, a node that shares r digits with this one and then has
+//! that digit. The leaf set has the nodes with the nearest ids. In the papers, nodes join one by
+//! one, and prefer near ones. Here all may start at once, so they gossip their tables instead
+//! (Jelasity, Montresor and Babaoglu, "The Bootstrapping Service", 2006). A node enters a table
+//! only when it has been heard itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -62,15 +64,19 @@ impl Table {
         let slots = self.slots.len();
         self.slots.entry((row, digit(node, row))).or_insert(node);
         let is_new = self.leaves.insert(distance, node).is_none();
-        let farthest = self.leaves.keys().nth(SIDE).copied().filter(|_| self.leaves.len() > 2 * SIDE);
+        let farthest =
+            self.leaves.keys().nth(SIDE).copied().filter(|_| self.leaves.len() > 2 * SIDE);
         farthest.inspect(|farthest| _ = self.leaves.remove(farthest));
         self.slots.len() > slots || (is_new && farthest != Some(distance))
     }
 
     /// Whether a key lies between the farthest leaves.
     pub(super) fn leaves_cover(&self, own: Id, key: Id) -> bool {
-        let (mut ends, distance) = (self.leaves.keys().skip(SIDE - 1), top(key).wrapping_sub(top(own)));
-        self.leaves.len() < 2 * SIDE || ends.next() >= Some(&distance) || ends.next() <= Some(&distance)
+        let (mut ends, distance) =
+            (self.leaves.keys().skip(SIDE - 1), top(key).wrapping_sub(top(own)));
+        self.leaves.len() < 2 * SIDE
+            || ends.next() >= Some(&distance)
+            || ends.next() <= Some(&distance)
     }
 
     pub(super) fn nodes(&self) -> impl Iterator<Item = Id> + '_ {
@@ -84,7 +90,11 @@ impl Table {
 }
 
 impl Gossiper {
-    pub(super) fn on_event<R: Routing<Upkeep = Gossip>>(&mut self, event: Upkeep<Gossip>, cx: &mut Cx<'_, R>) {
+    pub(super) fn on_event<R: Routing<Upkeep = Gossip>>(
+        &mut self,
+        event: Upkeep<Gossip>,
+        cx: &mut Cx<'_, R>,
+    ) {
         match event {
             Upkeep::Lost(node) => self.table.remove(node),
             Upkeep::Message(from, gossip) => {
@@ -98,8 +108,11 @@ impl Gossiper {
                     && !nodes.is_empty()
                 {
                     let mut trial = self.table.clone();
-                    let useful: Vec<Id> =
-                        nodes.into_iter().take(NODES_MAX).filter(|node| trial.insert(cx.own, *node)).collect();
+                    let useful: Vec<Id> = nodes
+                        .into_iter()
+                        .take(NODES_MAX)
+                        .filter(|node| trial.insert(cx.own, *node))
+                        .collect();
                     cx.send(useful, Message::Upkeep(Gossip::Ping));
                 }
             }
@@ -120,7 +133,12 @@ impl Gossiper {
         std::mem::take(&mut self.pinged).into_iter().for_each(|node| self.table.remove(node));
         let known: BTreeSet<Id> = self.table.nodes().collect();
         self.heard.retain(|node, _| known.contains(node));
-        self.pinged = self.heard.iter().filter(|(_, at)| cx.now.since(**at) > SILENCE).map(|(node, _)| *node).collect();
+        self.pinged = self
+            .heard
+            .iter()
+            .filter(|(_, at)| cx.now.since(**at) > SILENCE)
+            .map(|(node, _)| *node)
+            .collect();
         cx.send(self.pinged.iter().copied(), Message::Upkeep(Gossip::Ping));
         let (leaves, known): (Vec<Id>, Vec<Id>) =
             (self.table.leaves.values().copied().collect(), known.into_iter().collect());

@@ -1,9 +1,12 @@
-//! Publish and subscribe over an overlay: Scribe (Castro, Druschel, Kermarrec and Rowstron, "Scribe: A Large-Scale and Decentralized
-//! Application-Level Multicast Infrastructure", 2002, section III-A), on the routes of `pastry.rs`.
+//! Publish and subscribe over an overlay: Scribe (Castro, Druschel, Kermarrec and Rowstron,
+//! "Scribe: A Large-Scale and Decentralized Application-Level Multicast Infrastructure", 2002,
+//! section III-A), on the routes of `pastry.rs`.
 //!
-//! A topic is a key, and its root is the meeting point. A subscription is routed towards the root. Each node on the way notes whom it came from, and
-//! passes it on only if it is not in the tree yet. An event goes to the root, and from there down the tree. Nobody knows all subscribers, and each
-//! gets each event once. Here the routing tables are complete from the start, and the tree is not repaired.
+//! A topic is a key, and its root is the meeting point. A subscription is routed towards the root.
+//! Each node on the way notes whom it came from, and passes it on only if it is not in the tree
+//! yet. An event goes to the root, and from there down the tree. Nobody knows all subscribers, and
+//! each gets each event once. Here the routing tables are complete from the start, and the tree is
+//! not repaired.
 
 use synod_dht::added;
 
@@ -63,7 +66,8 @@ impl Process for Node {
     type Fact = ();
 
     fn start(cx: &mut Context<'_, Self>) -> Self {
-        let (own, mut table, mut others) = (id_of(cx.me, cx.setup), Table::default(), Vec::from_iter(cx.others()));
+        let (own, mut table, mut others) =
+            (id_of(cx.me, cx.setup), Table::default(), Vec::from_iter(cx.others()));
         cx.rng.shuffle(&mut others);
         others.into_iter().for_each(|other| _ = table.insert(own, id_of(other, cx.setup)));
         let parent = route(&table, own, added::Id::of(b"news")).map(node_of);
@@ -105,8 +109,14 @@ impl Process for Node {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        if let Some((id, node)) = run.correct().find(|(id, node)| is_subscriber(*id) && node.events != 1) {
-            return Err(format!("the subscriber {} gets the event {}", run.name(id), count(node.events, "time")));
+        if let Some((id, node)) =
+            run.correct().find(|(id, node)| is_subscriber(*id) && node.events != 1)
+        {
+            return Err(format!(
+                "the subscriber {} gets the event {}",
+                run.name(id),
+                count(node.events, "time")
+            ));
         }
         let busiest = run.correct().map(|(_, node)| node.children.len()).max().unwrap_or_default();
         let text = format!(

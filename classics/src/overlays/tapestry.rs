@@ -1,9 +1,10 @@
-//! Tapestry (Zhao et al., "Tapestry: A Resilient Global-Scale Overlay for Service Deployment", 2004, section III-B), with digits of base 16.
-//! `prefixes.rs` has its tables.
+//! Tapestry (Zhao et al., "Tapestry: A Resilient Global-Scale Overlay for Service Deployment",
+//! 2004, section III-B), with digits of base 16. `prefixes.rs` has its tables.
 //!
-//! Like Pastry, it fixes one digit with each hop, but it routes by no leaf set. If no node has the wanted digit, it takes the next higher one that
-//! some node has: *surrogate routing*. All nodes with one prefix have the same holes in that row, so all come to the same root. A record is left at
-//! each node on the way to the root, and a search ends where it meets that trail.
+//! Like Pastry, it fixes one digit with each hop, but it routes by no leaf set. If no node has the
+//! wanted digit, it takes the next higher one that some node has: *surrogate routing*. All nodes
+//! with one prefix have the same holes in that row, so all come to the same root. A record is left
+//! at each node on the way to the root, and a search ends where it meets that trail.
 
 use synod_dht::added::Id;
 
@@ -17,7 +18,12 @@ pub(crate) const CLASSIC: Classic = Classic {
     source: "Zhao et al. 2004, section III-B",
     file: file!(),
     claim: "every look-up finds its item, in about log n hops to the base 2^b = 16",
-    costs: &[Cost { formula: "log₁₆ n", theory: |n| n.log(16.0), bound: Bound::About(0.15), ..HOPS }],
+    costs: &[Cost {
+        formula: "log₁₆ n",
+        theory: |n| n.log(16.0),
+        bound: Bound::About(0.15),
+        ..HOPS
+    }],
     run: simulate::<Node<TapestryRouting>>,
     ..LOOKUPS
 };

@@ -1,5 +1,6 @@
-//! The geometry of CAN: a torus that is halved along each dimension in turn. A point is a number whose bits say, for each halving, on which side
-//! it lies. A zone is the points that begin with the same bits.
+//! The geometry of CAN: a torus that is halved along each dimension in turn. A point is a number
+//! whose bits say, for each halving, on which side it lies. A zone is the points that begin with
+//! the same bits.
 
 use serde::{Deserialize, Serialize};
 use synod_machine::Rng;
@@ -41,7 +42,10 @@ impl Zone {
         let free = u64::MAX.checked_shr(self.depth.into()).unwrap_or(0);
         let inside = self.bits & !free | rng.next_u64() & free;
         // The bits of one coordinate. A carry passes over the others.
-        let own: u64 = (rng.below(dimensions.into())..64).step_by(dimensions.into()).map(|bit| 1 << (63 - bit)).sum();
+        let own: u64 = (rng.below(dimensions.into())..64)
+            .step_by(dimensions.into())
+            .map(|bit| 1 << (63 - bit))
+            .sum();
         let moved = if rng.below(2) == 0 {
             (inside | free | !own).wrapping_add(1)
         } else {
@@ -67,7 +71,8 @@ impl Zone {
     /// The first coordinate and the length along one of two or more dimensions.
     fn span(self, dimension: u8, dimensions: u8) -> (u64, u64) {
         let halvings = (dimension..self.depth.min(64)).step_by(dimensions.into());
-        halvings
-            .fold((0, SIDE), |(first, length), bit| (first + (self.bits >> (63 - bit) & 1) * length / 2, length / 2))
+        halvings.fold((0, SIDE), |(first, length), bit| {
+            (first + (self.bits >> (63 - bit) & 1) * length / 2, length / 2)
+        })
     }
 }

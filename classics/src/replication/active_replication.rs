@@ -1,8 +1,11 @@
-//! Active replication (Schneider, "Implementing Fault-Tolerant Services Using the State Machine Approach", 1990).
+//! Active replication (Schneider, "Implementing Fault-Tolerant Services Using the State Machine
+//! Approach", 1990).
 //!
-//! Every replica carries out every request, in the same order, and answers. Replicas that begin alike and are deterministic stay alike.
-//! There is no failover, because nothing has to be taken over. With 2t + 1 replicas, a client that waits for t + 1 equal answers bears t
-//! liars (section 2). That is fewer than the 3t + 1 of pBFT only because the order is given: here by a sequencer that never fails.
+//! Every replica carries out every request, in the same order, and answers. Replicas that begin
+//! alike and are deterministic stay alike. There is no failover, because nothing has to be taken
+//! over. With 2t + 1 replicas, a client that waits for t + 1 equal answers bears t liars (section
+//! 2). That is fewer than the 3t + 1 of pBFT only because the order is given: here by a sequencer
+//! that never fails.
 
 use super::service::{CLIENTS, Cx, Replica, Request, SERVICE, Service, Store, replicas};
 use crate::prelude::*;
@@ -11,8 +14,13 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "active-replication",
     source: "Schneider 1990, sections 2 and 3",
     file: file!(),
-    claim: "2t + 1 replicas that get the same requests in the same order are one linearizable store, though t of them lie",
-    model: Model { failures: Failures::Lie(Tolerated::Minority), spared: CLIENTS + 1, ..Model::ORDERED },
+    claim: "2t + 1 replicas that get the same requests in the same order are one linearizable \
+            store, though t of them lie",
+    model: Model {
+        failures: Failures::Lie(Tolerated::Minority),
+        spared: CLIENTS + 1,
+        ..Model::ORDERED
+    },
     has_traitors: true,
     roles: &["alice", "bob", "carol", "sequencer"],
     nodes: 7,

@@ -1,8 +1,11 @@
-//! Chain replication (van Renesse and Schneider, "Chain Replication for Supporting High Throughput and Availability", 2004, section 3).
+//! Chain replication (van Renesse and Schneider, "Chain Replication for Supporting High Throughput
+//! and Availability", 2004, section 3).
 //!
-//! The replicas form a line. A write enters at the head, is passed down, and is answered by the tail. Reads go to the tail, which has
-//! exactly the writes that all have. Each replica keeps what it has passed on until the tail's acknowledgement comes back up, so that it
-//! can send it again if its successor crashes. The paper's master, which tells all who has crashed, is the failure detector here.
+//! The replicas form a line. A write enters at the head, is passed down, and is answered by the
+//! tail. Reads go to the tail, which has exactly the writes that all have. Each replica keeps what
+//! it has passed on until the tail's acknowledgement comes back up, so that it can send it again if
+//! its successor crashes. The paper's master, which tells all who has crashed, is the failure
+//! detector here.
 
 use super::service::{Cx, Replica, Request, SERVICE, Service, Store, replicas};
 use crate::prelude::*;
@@ -48,7 +51,11 @@ impl Replica for Link {
     }
 
     fn on_request(&mut self, request: Request, cx: &mut Cx<'_, Self>) {
-        if request.write.is_some() { self.write(request, cx) } else { self.read(request, self.history.len(), cx) }
+        if request.write.is_some() {
+            self.write(request, cx)
+        } else {
+            self.read(request, self.history.len(), cx)
+        }
     }
 
     fn on_message(&mut self, _: Id, message: Message, cx: &mut Cx<'_, Self>) {
@@ -68,18 +75,30 @@ impl Link {
 
     /// Answers a read from the first so many writes.
     pub(super) fn read<R: Replica>(&self, request: Request, version: usize, cx: &mut Cx<'_, R>) {
-        let store: Store =
-            self.history.iter().take(version).filter_map(|write| Some((write.key, write.write?))).collect();
+        let store: Store = self
+            .history
+            .iter()
+            .take(version)
+            .filter_map(|write| Some((write.key, write.write?)))
+            .collect();
         request.reply(store.get(&request.key).copied(), cx);
     }
 
-    pub(super) fn write<R: Replica<Message: From<Message>>>(&mut self, request: Request, cx: &mut Cx<'_, R>) {
+    pub(super) fn write<R: Replica<Message: From<Message>>>(
+        &mut self,
+        request: Request,
+        cx: &mut Cx<'_, R>,
+    ) {
         if self.chain[0] == cx.me {
             self.pass(Message::Update(self.history.len() + 1, request), cx);
         }
     }
 
-    pub(super) fn pass<R: Replica<Message: From<Message>>>(&mut self, message: Message, cx: &mut Cx<'_, R>) {
+    pub(super) fn pass<R: Replica<Message: From<Message>>>(
+        &mut self,
+        message: Message,
+        cx: &mut Cx<'_, R>,
+    ) {
         match message {
             Message::Update(version, request) if version == self.history.len() + 1 => {
                 self.history.push(request);
@@ -90,13 +109,20 @@ impl Link {
             Message::Update(..) => {}
             Message::Ack(version) => {
                 self.acknowledged = self.acknowledged.max(version).min(self.history.len());
-                cx.send_to(self.chain.iter().copied().rfind(|node| *node < cx.me), R::Message::from(message));
+                cx.send_to(
+                    self.chain.iter().copied().rfind(|node| *node < cx.me),
+                    R::Message::from(message),
+                );
             }
         }
     }
 
     /// Section 3, "Coping with Server Failures".
-    pub(super) fn mend<R: Replica<Message: From<Message>>>(&mut self, alive: &[Id], cx: &mut Cx<'_, R>) {
+    pub(super) fn mend<R: Replica<Message: From<Message>>>(
+        &mut self,
+        alive: &[Id],
+        cx: &mut Cx<'_, R>,
+    ) {
         let successor = |chain: &[Id]| chain.iter().copied().find(|node| *node > cx.me);
         let (old, new) = (successor(&self.chain), successor(alive));
         self.chain = alive.to_vec();
@@ -110,7 +136,11 @@ impl Link {
     }
 
     /// Passes on the writes after this version. The tail answers them instead.
-    fn send_down<R: Replica<Message: From<Message>>>(&mut self, version: usize, cx: &mut Cx<'_, R>) {
+    fn send_down<R: Replica<Message: From<Message>>>(
+        &mut self,
+        version: usize,
+        cx: &mut Cx<'_, R>,
+    ) {
         let successor = self.chain.iter().copied().find(|node| *node > cx.me);
         for (index, request) in self.history.iter().enumerate().skip(version) {
             match successor {

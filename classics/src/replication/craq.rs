@@ -1,9 +1,10 @@
-//! CRAQ: chain replication with apportioned queries (Terrace and Freedman, "Object Storage on CRAQ", 2009, section 2.3). Writes and
-//! crashes are those of `chain_replication.rs`.
+//! CRAQ: chain replication with apportioned queries (Terrace and Freedman, "Object Storage on
+//! CRAQ", 2009, section 2.3). Writes and crashes are those of `chain_replication.rs`.
 //!
-//! Any replica answers reads. If the tail has acknowledged its latest version of the key, that version is *clean*: no newer one can be
-//! committed, because it would have passed through here. If it is *dirty*, the replica asks the tail which version is committed, and
-//! answers with that one. So reads spread over all replicas, and are still linearizable.
+//! Any replica answers reads. If the tail has acknowledged its latest version of the key, that
+//! version is *clean*: no newer one can be committed, because it would have passed through here. If
+//! it is *dirty*, the replica asks the tail which version is committed, and answers with that one.
+//! So reads spread over all replicas, and are still linearizable.
 
 use super::chain_replication::{self, Link};
 use super::service::{Cx, Replica, Request, SERVICE, Service, linearizable};
@@ -14,7 +15,8 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "craq",
     source: "Terrace and Freedman 2009, section 2.3",
     file: file!(),
-    claim: "reads from any replica of a chain are linearizable, if it asks the tail about dirty keys",
+    claim: "reads from any replica of a chain are linearizable, if it asks the tail about dirty \
+            keys",
     excluded: |setup| setup.is("dirty", "answer").then_some("answers from dirty keys"),
     params: &[Param {
         name: "dirty",
@@ -70,7 +72,9 @@ impl Replica for Node {
     fn on_message(&mut self, from: Id, message: Message, cx: &mut Cx<'_, Self>) {
         match message {
             Message::Chain(message) => self.link.pass(message, cx),
-            Message::WhichVersion(request) => cx.send(from, Message::Committed(self.link.history.len(), request)),
+            Message::WhichVersion(request) => {
+                cx.send(from, Message::Committed(self.link.history.len(), request))
+            }
             Message::Committed(version, request) => self.link.read(request, version, cx),
         }
     }
@@ -80,11 +84,17 @@ impl Replica for Node {
     }
 
     fn judge(history: &History, run: &Run<Service<Self>>) -> Finding {
-        let sum = |of: fn(&Self) -> usize| run.correct().flat_map(|(_, node)| &node.replica).map(of).sum();
+        let sum = |of: fn(&Self) -> usize| {
+            run.correct().flat_map(|(_, node)| &node.replica).map(of).sum()
+        };
         let (seen, clean, dirty): (_, _, usize) =
             (linearizable(history)?, sum(|it| it.clean_reads), sum(|it| it.dirty_reads));
         Ok(Seen {
-            text: format!("{}; {} were clean, and {dirty} needed the tail", seen.text, count(clean, "read")),
+            text: format!(
+                "{}; {} were clean, and {dirty} needed the tail",
+                seen.text,
+                count(clean, "read")
+            ),
             ..seen
         })
     }

@@ -1,8 +1,9 @@
-//! What the conflict-free replicated data types share (Shapiro, Preguiça, Baquero and Zawirski, "A comprehensive study of Convergent and
-//! Commutative Replicated Data Types", 2011, section 2.3.1): replicas that update without asking anybody, and gossip their states.
+//! What the conflict-free replicated data types share (Shapiro, Preguiça, Baquero and Zawirski, "A
+//! comprehensive study of Convergent and Commutative Replicated Data Types", 2011, section 2.3.1):
+//! replicas that update without asking anybody, and gossip their states.
 //!
-//! The judge does not look at states. It knows which updates each update had seen, and computes from the type's definition what all
-//! replicas must show in the end.
+//! The judge does not look at states. It knows which updates each update had seen, and computes
+//! from the type's definition what all replicas must show in the end.
 
 use std::fmt::Debug;
 
@@ -36,7 +37,8 @@ pub(super) trait Crdt: Clone + Debug + Default + 'static {
 
     fn value(&self) -> Self::Value;
 
-    /// The value after these updates, by definition. Each comes with the later ones that had seen it.
+    /// The value after these updates, by definition. Each comes with the later ones that had seen
+    /// it.
     fn defined(updates: &[(Self::Update, Vec<Self::Update>)]) -> Self::Value;
 }
 
@@ -104,7 +106,11 @@ impl<C: Crdt> Process for Replica<C> {
         self.state.apply(cx.me, update);
         self.seen.insert(number);
         cx.save(self.clone());
-        cx.say(format!("does {}, and has {:?}", crate::words::message(&format!("{update:?}")), self.state.value()));
+        cx.say(format!(
+            "does {}, and has {:?}",
+            crate::words::message(&format!("{update:?}")),
+            self.state.value()
+        ));
     }
 
     fn on_message(&mut self, from: Id, other: Self, cx: &mut Context<'_, Self>) {
@@ -113,28 +119,46 @@ impl<C: Crdt> Process for Replica<C> {
         self.seen.extend(other.seen);
         cx.save(self.clone());
         if self.state.value() != before {
-            cx.say(format!("merges the state of {}, and has {:?}", cx.name(from), self.state.value()));
+            cx.say(format!(
+                "merges the state of {}, and has {:?}",
+                cx.name(from),
+                self.state.value()
+            ));
         }
     }
 
     fn judge(run: &Run<Self>) -> Finding {
         let mut values = Vec::new();
         for (id, replica) in run.correct() {
-            let known =
-                || run.facts.iter().map(|(.., fact)| fact).filter(|(_, number, _)| replica.seen.contains(number));
-            let later =
-                |number| known().filter(|(.., seen)| seen.contains(number)).map(|(update, ..)| *update).collect();
-            let (has, due) =
-                (replica.state.value(), C::defined(&known().map(|it| (it.0, later(&it.1))).collect::<Vec<_>>()));
+            let known = || {
+                run.facts
+                    .iter()
+                    .map(|(.., fact)| fact)
+                    .filter(|(_, number, _)| replica.seen.contains(number))
+            };
+            let later = |number| {
+                known()
+                    .filter(|(.., seen)| seen.contains(number))
+                    .map(|(update, ..)| *update)
+                    .collect()
+            };
+            let (has, due) = (
+                replica.state.value(),
+                C::defined(&known().map(|it| (it.0, later(&it.1))).collect::<Vec<_>>()),
+            );
             ensure(has == due, || {
-                format!("{} has {has:?}, but the updates that it has seen make {due:?}", run.name(id))
+                format!(
+                    "{} has {has:?}, but the updates that it has seen make {due:?}",
+                    run.name(id)
+                )
             })?;
             values.push((has, replica.seen.len()));
         }
         Ok(match values.first().filter(|first| values.iter().all(|value| value == *first)) {
-            Some((value, updates)) => {
-                Seen::new(format!("all have {value:?}, which is what their {} make", count(*updates, "update")))
-            }
+            Some((value, updates)) => Seen::new(format!(
+                "all have {value:?}, which is what their {} make",
+                count(*updates, "update")
+            )),
             None => Seen::idle("some updates have not reached everybody yet"),
         })
     }

@@ -1,7 +1,9 @@
-//! A conflict-free counter, the PN-Counter (Shapiro, Preguiça, Baquero and Zawirski 2011, section 3.1.3). `crdt.rs` has the replicas.
+//! A conflict-free counter, the PN-Counter (Shapiro, Preguiça, Baquero and Zawirski 2011, section
+//! 3.1.3). `crdt.rs` has the replicas.
 //!
-//! One number could not be merged: neither the sum nor the maximum of two copies is right. So each replica counts its own increments and its
-//! own decrements. These counts only grow, and of two copies of a count, the higher is the newer.
+//! One number could not be merged: neither the sum nor the maximum of two copies is right. So each
+//! replica counts its own increments and its own decrements. These counts only grow, and of two
+//! copies of a count, the higher is the newer.
 
 use synod_machine::Rng;
 
@@ -12,7 +14,8 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "crdt-counter",
     source: "Shapiro, Preguiça, Baquero and Zawirski 2011, section 3.1",
     file: file!(),
-    claim: "replicas that have seen the same updates have the same count, and each update counts once",
+    claim: "replicas that have seen the same updates have the same count, and each update counts \
+            once",
     run: simulate::<Replica<Counter>>,
     ..CRDT
 };

@@ -1,8 +1,9 @@
-//! A conflict-free register, the multi-value register (Shapiro, Preguiça, Baquero and Zawirski 2011, section 3.2.2), as in Dynamo's shopping
-//! cart. `crdt.rs` has the replicas.
+//! A conflict-free register, the multi-value register (Shapiro, Preguiça, Baquero and Zawirski
+//! 2011, section 3.2.2), as in Dynamo's shopping cart. `crdt.rs` has the replicas.
 //!
-//! A register in which the last writer wins drops one of two concurrent writes without a word. This one keeps both, until a write that has
-//! seen them replaces them. It is the set of `crdt_set.rs`, where a write removes all and adds one.
+//! A register in which the last writer wins drops one of two concurrent writes without a word. This
+//! one keeps both, until a write that has seen them replaces them. It is the set of `crdt_set.rs`,
+//! where a write removes all and adds one.
 
 use synod_machine::Rng;
 
@@ -47,6 +48,10 @@ impl Crdt for Register {
     }
 
     fn defined(writes: &[(Write, Vec<Write>)]) -> BTreeSet<u8> {
-        writes.iter().filter(|(_, later)| later.is_empty()).map(|(Write(value), _)| *value).collect()
+        writes
+            .iter()
+            .filter(|(_, later)| later.is_empty())
+            .map(|(Write(value), _)| *value)
+            .collect()
     }
 }

@@ -1,9 +1,10 @@
-//! A conflict-free set, the observed-remove set without tombstones (Bieniusa et al., "An Optimized Conflict-free Replicated Set", 2012).
-//! `crdt.rs` has the replicas.
+//! A conflict-free set, the observed-remove set without tombstones (Bieniusa et al., "An Optimized
+//! Conflict-free Replicated Set", 2012). `crdt.rs` has the replicas.
 //!
-//! Each addition has a unique tag, and a removal takes away only the tags that it has seen. So if one replica adds an element while another
-//! removes it, the addition wins. A version vector tells, in a merge, whether the other replica lacks a tag because it has removed it, or
-//! because it has not seen it yet.
+//! Each addition has a unique tag, and a removal takes away only the tags that it has seen. So if
+//! one replica adds an element while another removes it, the addition wins. A version vector tells,
+//! in a merge, whether the other replica lacks a tag because it has removed it, or because it has
+//! not seen it yet.
 
 use synod_machine::Rng;
 

@@ -1,10 +1,12 @@
-//! Local reads (Attiya and Welch, "Sequential Consistency versus Linearizability", 1994, section 3.2), before all four checkers of
-//! `history.rs`.
+//! Local reads (Attiya and Welch, "Sequential Consistency versus Linearizability", 1994, section
+//! 3.2), before all four checkers of `history.rs`.
 //!
-//! Each client has its own replica, which answers reads at once. Writes go through one replica, which puts them in order, and return when
-//! the client's own replica has applied them. A read can miss a write that has returned elsewhere, so this is not linearizable. But all see
-//! the writes in one order, and their own in time, so it is sequentially consistent. The paper proves that no linearizable store can read so
-//! fast. `synod classic --check FILE` gives any other history to the same checkers.
+//! Each client has its own replica, which answers reads at once. Writes go through one replica,
+//! which puts them in order, and return when the client's own replica has applied them. A read can
+//! miss a write that has returned elsewhere, so this is not linearizable. But all see the writes in
+//! one order, and their own in time, so it is sequentially consistent. The paper proves that no
+//! linearizable store can read so fast. `synod classic --check FILE` gives any other history to the
+//! same checkers.
 
 use super::service::{CLIENTS, Cx, Replica, Request, SERVICE, Service, Store, replicas};
 use crate::history::{Answer, History};
@@ -14,7 +16,8 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "local-reads",
     source: "Attiya and Welch 1994, section 3.2",
     file: file!(),
-    claim: "reads from the nearest replica are sequentially and causally consistent, but need not be linearizable",
+    claim: "reads from the nearest replica are sequentially and causally consistent, but need not \
+            be linearizable",
     model: Model::ORDERED,
     shown: "--delay 2ms..200ms",
     broken: "--reorder --delay 1ms..100ms",
@@ -70,8 +73,15 @@ impl Replica for Node {
 
     fn judge(history: &History, _: &Run<Service<Self>>) -> Finding {
         let answers = history.check();
-        let text =
-            answers.iter().map(|(property, answer)| format!("{property}? {answer}")).collect::<Vec<_>>().join("; ");
-        if answers[1].1 == Answer::Yes && answers[2].1 == Answer::Yes { Ok(Seen::new(text)) } else { Err(text) }
+        let text = answers
+            .iter()
+            .map(|(property, answer)| format!("{property}? {answer}"))
+            .collect::<Vec<_>>()
+            .join("; ");
+        if answers[1].1 == Answer::Yes && answers[2].1 == Answer::Yes {
+            Ok(Seen::new(text))
+        } else {
+            Err(text)
+        }
     }
 }

@@ -1,8 +1,10 @@
-//! Primary and backup (Alsberg and Day 1976; Budhiraja, Marzullo, Schneider and Toueg, "The Primary-Backup Approach", 1993).
+//! Primary and backup (Alsberg and Day 1976; Budhiraja, Marzullo, Schneider and Toueg, "The
+//! Primary-Backup Approach", 1993).
 //!
-//! Clients ask one replica, the primary. It sends its state to the backups after each write, and answers only when all that are alive
-//! have acknowledged it. So whichever backup takes over has every write that a client knows of. It first sends its own state to the
-//! others, because the last update may have reached only some. All rests on there being one primary at a time, which takes a
+//! Clients ask one replica, the primary. It sends its state to the backups after each write, and
+//! answers only when all that are alive have acknowledged it. So whichever backup takes over has
+//! every write that a client knows of. It first sends its own state to the others, because the last
+//! update may have reached only some. All rests on there being one primary at a time, which takes a
 //! failure detector that is never wrong.
 
 use std::collections::VecDeque;
@@ -28,7 +30,8 @@ struct Server {
     store: Store,
     /// The first is the primary.
     alive: Vec<Id>,
-    /// As the primary: the number of its last update, and of the last that each backup has acknowledged.
+    /// As the primary: the number of its last update, and of the last that each backup has
+    /// acknowledged.
     updates: usize,
     acknowledged: BTreeMap<Id, usize>,
     /// The replies that wait for an update to be everywhere.
@@ -90,12 +93,18 @@ impl Replica for Server {
 impl Server {
     fn update_backups(&mut self, cx: &mut Cx<'_, Self>) {
         self.updates += 1;
-        cx.send_to(self.alive[1..].iter().copied(), Message::Update(self.updates, self.store.clone()));
+        cx.send_to(
+            self.alive[1..].iter().copied(),
+            Message::Update(self.updates, self.store.clone()),
+        );
         cx.moment("after-update");
     }
 
     fn reply(&mut self, cx: &mut Cx<'_, Self>) {
-        let everywhere = self.alive[1..].iter().map(|backup| self.acknowledged.get(backup).copied().unwrap_or(0)).min();
+        let everywhere = self.alive[1..]
+            .iter()
+            .map(|backup| self.acknowledged.get(backup).copied().unwrap_or(0))
+            .min();
         while let Some((_, request, value)) =
             self.waiting.front().copied().filter(|it| everywhere.is_none_or(|all| it.0 <= all))
         {

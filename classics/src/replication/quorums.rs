@@ -1,11 +1,14 @@
-//! Quorums of N, R and W (Gifford, "Weighted Voting for Replicated Data", 1979; the letters are Dynamo's).
+//! Quorums of N, R and W (Gifford, "Weighted Voting for Replicated Data", 1979; the letters are
+//! Dynamo's).
 //!
-//! Any replica coordinates a request. It asks all N replicas for their versions, and waits for R. A read returns the newest. A write
-//! takes the next version, sends it to all, and waits for W. If R + W > N, every read meets a replica that has the last finished write,
-//! so no read is stale. Lore calls that strong consistency, but it is not linearizable: while a write is under way, one read can see
-//! it and a later read miss it. `read_repair.rs` mends that.
+//! Any replica coordinates a request. It asks all N replicas for their versions, and waits for R. A
+//! read returns the newest. A write takes the next version, sends it to all, and waits for W. If
+//! R + W > N, every read meets a replica that has the last finished write, so no read is stale.
+//! Lore calls that strong consistency, but it is not linearizable: while a write is under way, one
+//! read can see it and a later read miss it. `read_repair.rs` mends that.
 //!
-//! Gifford's votes are cast within transactions that hold locks. This is the variant without locks, which today's stores use.
+//! Gifford's votes are cast within transactions that hold locks. This is the variant without locks,
+//! which today's stores use.
 
 use super::service::{CLIENTS, Cx, Key, Replica, Request, SERVICE, Service, Value, replicas};
 use crate::history::{Answer, History, Operation};
@@ -17,7 +20,9 @@ pub(crate) const CLASSIC: Classic = Classic {
     file: file!(),
     claim: "if R + W > N, no read returns a value that a finished write has replaced",
     model: Model { spared: CLIENTS, ..Model::HARSH },
-    excluded: |setup| (size("r", setup) + size("w", setup) <= replicas(setup).len()).then_some("R + W ≤ N"),
+    excluded: |setup| {
+        (size("r", setup) + size("w", setup) <= replicas(setup).len()).then_some("R + W ≤ N")
+    },
     params: &[R, W],
     quiet: &["query", "version", "store", "stored"],
     broken: "--set r=1 --set w=1 --partition p5@1ms+1s",
@@ -26,10 +31,16 @@ pub(crate) const CLASSIC: Classic = Classic {
     ..SERVICE
 };
 
-pub(super) const R: Param =
-    Param { name: "r", about: "the replicas that a read waits for; a majority", values: Values::Numbers(1..=50) };
-pub(super) const W: Param =
-    Param { name: "w", about: "the replicas that a write waits for; a majority", values: Values::Numbers(1..=50) };
+pub(super) const R: Param = Param {
+    name: "r",
+    about: "the replicas that a read waits for; a majority",
+    values: Values::Numbers(1..=50),
+};
+pub(super) const W: Param = Param {
+    name: "w",
+    about: "the replicas that a write waits for; a majority",
+    values: Values::Numbers(1..=50),
+};
 
 /// A count, and the value, which breaks ties.
 type Version = Option<(usize, Value)>;
@@ -74,7 +85,8 @@ impl Replica for Node {
 
     fn on_request(&mut self, request: Request, cx: &mut Cx<'_, Self>) {
         let ticket = (request.client, request.number);
-        self.coordinated.insert(ticket, Coordinated { request, newest: None, answers: 0, stored: 0 });
+        self.coordinated
+            .insert(ticket, Coordinated { request, newest: None, answers: 0, stored: 0 });
         cx.send_to(replicas(cx.setup), Message::Query(ticket, request.key));
     }
 
@@ -84,7 +96,9 @@ impl Replica for Node {
                 cx.send(from, Message::Version(ticket, self.versions.get(&key).copied().flatten()))
             }
             Message::Version(ticket, version) => {
-                let Some(open) = self.coordinated.get_mut(&ticket).filter(|it| it.answers < size("r", cx.setup)) else {
+                let Some(open) =
+                    self.coordinated.get_mut(&ticket).filter(|it| it.answers < size("r", cx.setup))
+                else {
                     return;
                 };
                 (open.newest, open.answers) = (open.newest.max(version), open.answers + 1);
@@ -114,18 +128,34 @@ impl Replica for Node {
     }
 
     fn judge(history: &History, run: &Run<Service<Self>>) -> Finding {
-        let writes: Vec<&Operation> = history.operations().iter().filter(|it| it.is_write).collect();
-        let reads: Vec<&Operation> = history.operations().iter().filter(|it| !it.is_write).collect();
+        let writes: Vec<&Operation> =
+            history.operations().iter().filter(|it| it.is_write).collect();
+        let reads: Vec<&Operation> =
+            history.operations().iter().filter(|it| !it.is_write).collect();
         for read in &reads {
             let of_key = || writes.iter().filter(|write| write.key == read.key);
-            let seen_end = of_key().find(|write| write.value == read.value).map_or(f64::MIN, |write| write.end);
-            if let Some(newer) = of_key().find(|write| seen_end < write.begin && write.end < read.begin) {
-                return Err(format!("a stale read: {read}, although {newer} and has finished at {}", newer.end));
+            let seen_end = of_key()
+                .find(|write| write.value == read.value)
+                .map_or(f64::MIN, |write| write.end);
+            if let Some(newer) =
+                of_key().find(|write| seen_end < write.begin && write.end < read.begin)
+            {
+                return Err(format!(
+                    "a stale read: {read}, although {newer} and has finished at {}",
+                    newer.end
+                ));
             }
         }
         let (n, r, w) = (replicas(&run.setup).len(), size("r", &run.setup), size("w", &run.setup));
-        let but = if history.linearizable() == Answer::Yes { "" } else { "; but the history is not linearizable" };
-        let text = format!("none of {} is stale, with N = {n}, R = {r} and W = {w}{but}", count(reads.len(), "read"));
+        let but = if history.linearizable() == Answer::Yes {
+            ""
+        } else {
+            "; but the history is not linearizable"
+        };
+        let text = format!(
+            "none of {} is stale, with N = {n}, R = {r} and W = {w}{but}",
+            count(reads.len(), "read")
+        );
         Ok(if reads.is_empty() { Seen::idle(text) } else { Seen::new(text) })
     }
 }

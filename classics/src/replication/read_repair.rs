@@ -1,10 +1,14 @@
-//! Read repair. The protocol is that of `quorums.rs`, where a read also writes the newest version back to all replicas.
+//! Read repair. The protocol is that of `quorums.rs`, where a read also writes the newest version
+//! back to all replicas.
 //!
-//! If the read waits until W replicas have it, no later read can miss what this one has returned. That is the register of Attiya, Bar-Noy
-//! and Dolev ("Sharing Memory Robustly in Message-Passing Systems", 1995), and it is linearizable. Dynamo (DeCandia et al. 2007, section 5)
-//! repairs in the background, after it has answered. That heals stale replicas, but a later read can still get there first.
+//! If the read waits until W replicas have it, no later read can miss what this one has returned.
+//! That is the register of Attiya, Bar-Noy and Dolev ("Sharing Memory Robustly in Message-Passing
+//! Systems", 1995), and it is linearizable. Dynamo (DeCandia et al. 2007, section 5) repairs in the
+//! background, after it has answered. That heals stale replicas, but a later read can still get
+//! there first.
 //!
-//! The paper of 1995 has one writer. That writes first ask for the newest version is due to Lynch and Shvartsman (1997).
+//! The paper of 1995 has one writer. That writes first ask for the newest version is due to Lynch
+//! and Shvartsman (1997).
 
 use super::quorums::{self, Node, R, W};
 use super::service::{Service, history, linearizable};
@@ -17,7 +21,8 @@ pub(crate) const CLASSIC: Classic = Classic {
     claim: "quorums are linearizable if a read writes back what it has found before it returns",
     always: "--set repair=blocking",
     excluded: |setup| {
-        (quorums::CLASSIC.excluded)(setup).or(setup.is("repair", "background").then_some("repair in the background"))
+        (quorums::CLASSIC.excluded)(setup)
+            .or(setup.is("repair", "background").then_some("repair in the background"))
     },
     params: &[
         R,

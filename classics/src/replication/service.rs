@@ -1,4 +1,5 @@
-//! What the replicated stores share: three clients that read and write, and the history that they see.
+//! What the replicated stores share: three clients that read and write, and the history that they
+//! see.
 
 use std::fmt::{self, Debug};
 
@@ -7,7 +8,11 @@ use crate::prelude::*;
 
 /// The usual fields of a replicated store. Its nodes are the clients and the replicas.
 pub(super) const SERVICE: Classic = Classic {
-    model: Model { failures: Failures::Stop(Tolerated::AllButOne), spared: CLIENTS, ..Model::ORDERED },
+    model: Model {
+        failures: Failures::Stop(Tolerated::AllButOne),
+        spared: CLIENTS,
+        ..Model::ORDERED
+    },
     roles: &["alice", "bob", "carol"],
     nodes: 6,
     sizes: 5..=50,
@@ -17,7 +22,8 @@ pub(super) const SERVICE: Classic = Classic {
 pub(super) const CLIENTS: usize = 3;
 /// A client's operations. The last is a read, after a long pause.
 const OPERATIONS: usize = 4;
-/// A client gives an operation up after this time. It does not try again, so no write is done twice.
+/// A client gives an operation up after this time. It does not try again, so no write is done
+/// twice.
 const PATIENCE: Duration = ms(2_000);
 
 pub(super) type Key = char;
@@ -92,11 +98,16 @@ pub(super) fn replicas(setup: &Setup) -> Vec<Id> {
 
 pub(super) fn linearizable(history: &History) -> Finding {
     match history.linearizable() {
-        Answer::Yes if history.operations().is_empty() => Ok(Seen::idle("no operation has returned")),
-        Answer::Yes => {
-            Ok(Seen::new(format!("the history of {} is linearizable", count(history.operations().len(), "operation"))))
+        Answer::Yes if history.operations().is_empty() => {
+            Ok(Seen::idle("no operation has returned"))
         }
-        Answer::No(reason) | Answer::Undecided(reason) => Err(format!("not linearizable: {reason}")),
+        Answer::Yes => Ok(Seen::new(format!(
+            "the history of {} is linearizable",
+            count(history.operations().len(), "operation")
+        ))),
+        Answer::No(reason) | Answer::Undecided(reason) => {
+            Err(format!("not linearizable: {reason}"))
+        }
     }
 }
 
@@ -152,8 +163,8 @@ impl<R: Replica> Process for Service<R> {
             (Message::Replica(message), Some(replica)) => replica.on_message(from, message, cx),
             (Message::Reply(number, value), None) if number == self.begun => {
                 self.replies.push(value);
-                let is_sure =
-                    self.replies.iter().filter(|reply| **reply == value).count() >= R::replies_needed(cx.setup);
+                let is_sure = self.replies.iter().filter(|reply| **reply == value).count()
+                    >= R::replies_needed(cx.setup);
                 if let Some(Request { key, write, .. }) = self.open.take_if(|_| is_sure) {
                     cx.say(format!(
                         "has {} {key} = {}",
@@ -161,7 +172,11 @@ impl<R: Replica> Process for Service<R> {
                         shown(write.or(value))
                     ));
                     cx.report(Fact::Returned(value));
-                    if self.begun + 1 == OPERATIONS { cx.set((), PATIENCE) } else { cx.set_within((), ms(1), ms(20)) }
+                    if self.begun + 1 == OPERATIONS {
+                        cx.set((), PATIENCE)
+                    } else {
+                        cx.set_within((), ms(1), ms(20))
+                    }
                 }
             }
             (Message::Request(_) | Message::Reply(..) | Message::Replica(_), _) => {}
@@ -189,7 +204,8 @@ pub(super) fn history<R: Replica>(run: &Run<Service<R>>) -> History {
         match fact {
             Fact::Invoked(Request { key, write, .. }) => {
                 open.insert(by, operations.len());
-                let (process, key, value) = (run.name(*by), key.to_string(), write.map(|it| it.to_string()));
+                let (process, key, value) =
+                    (run.name(*by), key.to_string(), write.map(|it| it.to_string()));
                 operations.push(Operation {
                     process,
                     is_write: write.is_some(),

@@ -1,10 +1,11 @@
-//! Coordinated checkpoints (Tamir and Séquin, "Error Recovery in Multicomputers Using Global Checkpoints", 1984; Elnozahy et al.
-//! 2002, section 3.2).
+//! Coordinated checkpoints (Tamir and Séquin, "Error Recovery in Multicomputers Using Global
+//! Checkpoints", 1984; Elnozahy et al. 2002, section 3.2).
 //!
-//! The coordinator asks all nodes for a tentative checkpoint. A node that has taken one sends no more work until the coordinator has
-//! heard from all and makes it permanent. So no checkpoint can have received what another has not sent, and the latest permanent ones
-//! are always a consistent state. After a crash, everybody returns to them, and no further: there is no domino effect. Work that was under
-//! way at the checkpoint is not sent again; that takes a log, or `snapshot.rs`.
+//! The coordinator asks all nodes for a tentative checkpoint. A node that has taken one sends no
+//! more work until the coordinator has heard from all and makes it permanent. So no checkpoint can
+//! have received what another has not sent, and the latest permanent ones are always a consistent
+//! state. After a crash, everybody returns to them, and no further: there is no domino effect. Work
+//! that was under way at the checkpoint is not sent again; that takes a log, or `snapshot.rs`.
 
 use crate::prelude::*;
 
@@ -12,8 +13,14 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "coordinated-checkpoints",
     source: "Tamir and Séquin 1984; Elnozahy et al. 2002, section 3.2",
     file: file!(),
-    claim: "after a crash, all return to the latest permanent checkpoint, and none has received what was never sent",
-    model: Model { failures: Failures::Recover(Tolerated::One), spared: 1, busy: ms(1_000), ..Model::ASYNCHRONOUS },
+    claim: "after a crash, all return to the latest permanent checkpoint, and none has received \
+            what was never sent",
+    model: Model {
+        failures: Failures::Recover(Tolerated::One),
+        spared: 1,
+        busy: ms(1_000),
+        ..Model::ASYNCHRONOUS
+    },
     roles: &["coordinator"],
     nodes: 3,
     moments: &["after-tentative"],
@@ -22,7 +29,10 @@ pub(crate) const CLASSIC: Classic = Classic {
     broken: "--crash p2@250ms+50ms --amnesia",
     broken_by: "the checkpoints are lost in the crash",
     costs: &[Cost {
-        figure: "messages a checkpoint", formula: "3(n − 1)", theory: |n| 3.0 * (n - 1.0), ..Cost::EXACT
+        figure: "messages a checkpoint",
+        formula: "3(n − 1)",
+        theory: |n| 3.0 * (n - 1.0),
+        ..Cost::EXACT
     }],
     run: simulate::<Node>,
     ..Classic::USUAL
@@ -38,7 +48,8 @@ struct Node {
     checkpoints: BTreeMap<usize, State>,
     /// The number of rollbacks. Messages from before the last one do not count.
     epoch: usize,
-    /// The highest checkpoint that this node knows to be permanent, and the highest that it has taken.
+    /// The highest checkpoint that this node knows to be permanent, and the highest that it has
+    /// taken.
     permanent: usize,
     tentative: usize,
     /// The coordinator's count of those who have taken the tentative one.
@@ -47,7 +58,8 @@ struct Node {
     is_lost: bool,
 }
 
-/// By node: the number of the last piece of work that was sent to it, and of the highest that was received from it.
+/// By node: the number of the last piece of work that was sent to it, and of the highest that was
+/// received from it.
 #[derive(Clone, Debug, Default)]
 struct State {
     sent: BTreeMap<Id, usize>,
@@ -99,13 +111,19 @@ impl Process for Node {
         match timer {
             Timer::Checkpoint if self.permanent < CHECKPOINTS => {
                 self.ready = 0;
-                self.tell_all(Message::TakeTentative { epoch: self.epoch, number: self.permanent + 1 }, cx);
+                self.tell_all(
+                    Message::TakeTentative { epoch: self.epoch, number: self.permanent + 1 },
+                    cx,
+                );
             }
             Timer::Work
-                if self.tentative <= self.permanent && self.permanent < CHECKPOINTS && cx.now < Time::from_secs(2) =>
+                if self.tentative <= self.permanent
+                    && self.permanent < CHECKPOINTS
+                    && cx.now < Time::from_secs(2) =>
             {
                 let to = cx.any_other();
-                let number = *self.state.sent.entry(to).and_modify(|number| *number += 1).or_insert(1);
+                let number =
+                    *self.state.sent.entry(to).and_modify(|number| *number += 1).or_insert(1);
                 cx.send(to, Message::Work { epoch: self.epoch, number });
                 cx.report(Fact::Worked);
                 cx.set_within(Timer::Work, ms(5), ms(40));
@@ -118,7 +136,11 @@ impl Process for Node {
         let is_current = |epoch| epoch == self.epoch && !self.is_lost;
         match message {
             Message::Work { epoch, number } if is_current(epoch) => {
-                self.state.received.entry(from).and_modify(|known| *known = number.max(*known)).or_insert(number);
+                self.state
+                    .received
+                    .entry(from)
+                    .and_modify(|known| *known = number.max(*known))
+                    .or_insert(number);
             }
             Message::TakeTentative { epoch, number } if is_current(epoch) => {
                 self.tentative = number;
@@ -171,20 +193,27 @@ impl Process for Node {
         for (_, by, fact) in &run.facts {
             match *fact {
                 Fact::Permanent(number) => permanent = number,
-                Fact::RollsBack { epoch } => (due, restored) = (Some((epoch, permanent)), BTreeMap::new()),
+                Fact::RollsBack { epoch } => {
+                    (due, restored) = (Some((epoch, permanent)), BTreeMap::new())
+                }
                 Fact::Restored { epoch, to, ref state } => {
                     restored.extend((due == Some((epoch, to))).then_some((*by, state)))
                 }
                 Fact::Worked => work += 1,
             }
         }
-        if let Some(((id, _), (_, number))) = run.correct().find(|(id, _)| !restored.contains_key(id)).zip(due) {
+        if let Some(((id, _), (_, number))) =
+            run.correct().find(|(id, _)| !restored.contains_key(id)).zip(due)
+        {
             return Err(format!("{} does not return to checkpoint {number}", run.name(id)));
         }
-        for (receiver, sender, received) in
-            restored.iter().flat_map(|(by, it)| it.received.iter().map(move |(of, last)| (*by, *of, *last)))
+        for (receiver, sender, received) in restored
+            .iter()
+            .flat_map(|(by, it)| it.received.iter().map(move |(of, last)| (*by, *of, *last)))
         {
-            let is_sent = restored.get(&sender).is_none_or(|state| state.sent.get(&receiver) >= Some(&received));
+            let is_sent = restored
+                .get(&sender)
+                .is_none_or(|state| state.sent.get(&receiver) >= Some(&received));
             ensure(is_sent, || {
                 format!(
                     "an orphan: {} has work {received} from {}, which has never sent it",
@@ -195,7 +224,9 @@ impl Process for Node {
         }
         let upkeep = run.messages().saturating_sub(work) as f64 / CHECKPOINTS as f64;
         Ok(match due {
-            Some((_, number)) => Seen::new(format!("all return to checkpoint {number}, and no message is an orphan")),
+            Some((_, number)) => {
+                Seen::new(format!("all return to checkpoint {number}, and no message is an orphan"))
+            }
             None => Seen::idle("nobody has had to recover").with("messages a checkpoint", upkeep),
         })
     }

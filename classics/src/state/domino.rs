@@ -1,10 +1,13 @@
-//! Uncoordinated checkpoints, and the domino effect (Randell, "System Structure for Software Fault Tolerance", 1975; Elnozahy et al.,
-//! "A Survey of Rollback-Recovery Protocols in Message-Passing Systems", 2002, sections 2 and 3.1).
+//! Uncoordinated checkpoints, and the domino effect (Randell, "System Structure for Software Fault
+//! Tolerance", 1975; Elnozahy et al., "A Survey of Rollback-Recovery Protocols in Message-Passing
+//! Systems", 2002, sections 2 and 3.1).
 //!
-//! Work goes round a ring, and each node takes a checkpoint when it likes: here, between receiving and sending. A node that returns
-//! to a checkpoint unsends what it has sent since. The receiver then has an *orphan*, a message that was never sent, so it must go
-//! back to before that. But this unsends one of its own messages. With this pattern every checkpoint is useless, and one crash takes
-//! everybody back to the start. It need not be so: a checkpoint after each send stops the fall at once.
+//! Work goes round a ring, and each node takes a checkpoint when it likes: here, between receiving
+//! and sending. A node that returns to a checkpoint unsends what it has sent since. The receiver
+//! then has an *orphan*, a message that was never sent, so it must go back to before that. But this
+//! unsends one of its own messages. With this pattern every checkpoint is useless, and one crash
+//! takes everybody back to the start. It need not be so: a checkpoint after each send stops the
+//! fall at once.
 
 use crate::prelude::*;
 
@@ -12,13 +15,16 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "domino",
     source: "Randell 1975; Elnozahy et al. 2002, section 3.1",
     file: file!(),
-    claim: "with uncoordinated checkpoints at the wrong places, one crash rolls everybody back to the start",
+    claim: "with uncoordinated checkpoints at the wrong places, one crash rolls everybody back to \
+            the start",
     model: Model { failures: Failures::Recover(Tolerated::One), busy: ms(1_000), ..Model::ORDERED },
     excluded: |setup| {
-        setup
-            .is("checkpoint", "after-send")
-            .then_some("checkpoints at other places")
-            .or((setup.faults.crashes.len() > 1).then_some("a second crash"))
+        setup.is("checkpoint", "after-send").then_some("checkpoints at other places").or((setup
+            .faults
+            .crashes
+            .len()
+            > 1)
+        .then_some("a second crash"))
     },
     params: &[Param {
         name: "checkpoint",
@@ -85,7 +91,8 @@ impl Process for Node {
                 self.now.received = number;
                 let is_late = cx.setup.is("checkpoint", "after-send");
                 // To save after the send is to save the state after it: both happen in one step.
-                self.checkpoints.push(Counts { sent: self.now.sent + usize::from(is_late), ..self.now });
+                self.checkpoints
+                    .push(Counts { sent: self.now.sent + usize::from(is_late), ..self.now });
                 cx.save(self.checkpoints.clone());
                 cx.say(format!("takes checkpoint {}", self.checkpoints.len() - 1));
                 self.send_work(cx);
@@ -99,7 +106,8 @@ impl Process for Node {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        let (nodes, lost): (Vec<_>, usize) = (run.correct().collect(), run.facts.iter().map(|(.., lost)| lost).sum());
+        let (nodes, lost): (Vec<_>, usize) =
+            (run.correct().collect(), run.facts.iter().map(|(.., lost)| lost).sum());
         // Only a node that has a checkpoint, and whose work has arrived since, can start the fall.
         let Some(&(_, crashed)) = run.crashes().first().filter(|_| nodes.len() == run.n) else {
             return Ok(Seen::idle("no node has crashed and returned"));
@@ -117,7 +125,10 @@ impl Process for Node {
                 node.checkpoints.len() - 1
             ));
         }
-        Ok(Seen::new(format!("one crash, and all are back at the start; {} were useless", count(lost, "checkpoint"))))
+        Ok(Seen::new(format!(
+            "one crash, and all are back at the start; {} were useless",
+            count(lost, "checkpoint")
+        )))
     }
 }
 
@@ -136,7 +147,11 @@ impl Node {
         let last = self.checkpoints.len() - 1;
         (self.now, self.is_recovering) = (self.checkpoints[last], true);
         cx.save(self.checkpoints.clone());
-        cx.say(if last == 0 { "rolls back to the start".into() } else { format!("rolls back to checkpoint {last}") });
+        cx.say(if last == 0 {
+            "rolls back to the start".into()
+        } else {
+            format!("rolls back to checkpoint {last}")
+        });
         cx.report(before - self.checkpoints.len());
         cx.send(cx.next(), Message::RolledBack { sent: self.now.sent });
     }

@@ -1,14 +1,16 @@
-//! Chandy and Lamport's snapshot of the ledger's own payments. The protocol is that of `snapshot.rs`.
+//! Chandy and Lamport's snapshot of the ledger's own payments. The protocol is that of
+//! `snapshot.rs`.
 //!
-//! Each bank is a wallet. It spends its coins with signed payments, as the wallets of a network do, and hands each payment straight
-//! to its receiver. The ledger audits the snapshot: it validates all payments that the wallets had made when they recorded, and the
-//! coins that are then unspent must be exactly those in the recorded wallets and on the recorded links.
+//! Each bank is a wallet. It spends its coins with signed payments, as the wallets of a network do,
+//! and hands each payment straight to its receiver. The ledger audits the snapshot: it validates
+//! all payments that the wallets had made when they recorded, and the coins that are then unspent
+//! must be exactly those in the recorded wallets and on the recorded links.
 
 use std::fmt;
 
 use synod_ledger::{
-    Amount, Balance, Coin, CompactTarget, Engine, Genesis, Height, LedgerParams, Mempool, MempoolLimits, OutPoint,
-    PaymentBuilder, PowParams, Retarget, SecretKey, State, Tx,
+    Amount, Balance, Coin, CompactTarget, Engine, Genesis, Height, LedgerParams, Mempool,
+    MempoolLimits, OutPoint, PaymentBuilder, PowParams, Retarget, SecretKey, State, Tx,
 };
 use synod_machine::Rng;
 
@@ -41,7 +43,8 @@ impl Money for Wallet {
 
     fn new(me: Id, wallets: usize) -> Self {
         let genesis = genesis(wallets);
-        let coins = State::genesis(&genesis).coins_of(&genesis.balances[me].address).into_iter().collect();
+        let coins =
+            State::genesis(&genesis).coins_of(&genesis.balances[me].address).into_iter().collect();
         Self { me, genesis, coins, paid: Vec::new() }
     }
 
@@ -49,7 +52,11 @@ impl Money for Wallet {
         let (&outpoint, &coin) = self.coins.iter().max_by_key(|(_, coin)| coin.output.amount)?;
         let (key, amount) = (key(self.me), Amount(1 + rng.below(20)));
         let builder = PaymentBuilder::new(self.genesis.chain_id()).spend(outpoint, coin, &key);
-        let tx = builder.pay(self.genesis.balances[to].address, amount).fee(Amount(1)).build(key.address()).ok()?;
+        let tx = builder
+            .pay(self.genesis.balances[to].address, amount)
+            .fee(Amount(1))
+            .build(key.address())
+            .ok()?;
         self.coins.remove(&outpoint);
         self.coins.extend(coins_of(&tx).skip(1));
         self.paid.push(tx.clone());
@@ -62,28 +69,44 @@ impl Money for Wallet {
 
     fn audit(wallets: &[&Self], under_way: &[&Payment]) -> Result<String, String> {
         let (state, rules) = (State::genesis(&wallets[0].genesis), wallets[0].genesis.rules());
-        let mut ledger = Mempool::new(MempoolLimits { ancestors_max: usize::MAX, ..MempoolLimits::default() });
+        let mut ledger =
+            Mempool::new(MempoolLimits { ancestors_max: usize::MAX, ..MempoolLimits::default() });
         let mut payments: Vec<&Tx> = wallets.iter().flat_map(|wallet| &wallet.paid).collect();
         // A payment is valid only after those whose coins it spends.
-        while let Some(valid) =
-            payments.iter().position(|tx| ledger.insert(&state, &rules, (*tx).clone(), false).is_ok())
+        while let Some(valid) = payments
+            .iter()
+            .position(|tx| ledger.insert(&state, &rules, (*tx).clone(), false).is_ok())
         {
             payments.remove(valid);
         }
-        ensure(payments.is_empty(), || "a recorded payment spends a coin that no recorded payment has made".into())?;
-        let made = state.coins().into_iter().chain(ledger.iter().flat_map(coins_of)).map(|(outpoint, _)| outpoint);
-        let unspent: BTreeSet<OutPoint> = made.filter(|coin| ledger.spender(coin).is_none()).collect();
-        let moving = under_way.iter().flat_map(|Payment(tx)| coins_of(tx).take(1)).map(|(outpoint, _)| outpoint);
+        ensure(payments.is_empty(), || {
+            "a recorded payment spends a coin that no recorded payment has made".into()
+        })?;
+        let made = state
+            .coins()
+            .into_iter()
+            .chain(ledger.iter().flat_map(coins_of))
+            .map(|(outpoint, _)| outpoint);
+        let unspent: BTreeSet<OutPoint> =
+            made.filter(|coin| ledger.spender(coin).is_none()).collect();
+        let moving = under_way
+            .iter()
+            .flat_map(|Payment(tx)| coins_of(tx).take(1))
+            .map(|(outpoint, _)| outpoint);
         let recorded: Vec<OutPoint> =
             wallets.iter().flat_map(|wallet| wallet.coins.keys().copied()).chain(moving).collect();
         let lost = unspent.iter().filter(|coin| !recorded.contains(coin)).count();
         let surplus = recorded.len() + lost - unspent.len();
         ensure(lost + surplus == 0, || {
-            format!("the snapshot lacks {}, and has {surplus} that the ledger has not", count(lost, "coin"))
+            format!(
+                "the snapshot lacks {}, and has {surplus} that the ledger has not",
+                count(lost, "coin")
+            )
         })?;
         let payments = count(ledger.len(), "payment");
         Ok(format!(
-            "after {payments}, the ledger's {} coins are those of the snapshot, {} of them under way",
+            "after {payments}, the ledger's {} coins are those of the snapshot, {} of them under \
+             way",
             unspent.len(),
             under_way.len()
         ))
@@ -95,7 +118,8 @@ fn key(wallet: Id) -> SecretKey {
 }
 
 fn coins_of(tx: &Tx) -> impl Iterator<Item = (OutPoint, Coin)> + '_ {
-    tx.created_outputs().map(|(outpoint, output)| (outpoint, Coin { output, height: Height(1), coinbase: false }))
+    tx.created_outputs()
+        .map(|(outpoint, output)| (outpoint, Coin { output, height: Height(1), coinbase: false }))
 }
 
 /// Each wallet has one coin of 100 units. No block is ever made.
@@ -104,7 +128,12 @@ fn genesis(wallets: usize) -> Genesis {
         let (name, address) = (format!("p{wallet}"), key(wallet).address());
         Balance { name, address, amount: Amount(100), coins: 1, stake: Amount::ZERO }
     };
-    let work = PowParams { target: CompactTarget::MAX, block_time_ms: 1_000, retarget: Retarget::Off, declared: true };
+    let work = PowParams {
+        target: CompactTarget::MAX,
+        block_time_ms: 1_000,
+        retarget: Retarget::Off,
+        declared: true,
+    };
     let ledger = LedgerParams {
         subsidy: Amount(50),
         halving_interval: 1_000,
@@ -113,7 +142,13 @@ fn genesis(wallets: usize) -> Genesis {
         fee_min: Amount(1),
     };
     let balances = (0..wallets).map(balance).collect();
-    Genesis { name: "snapshot".into(), time_unix_ms: 0, engine: Engine::Pow(work), ledger, balances }
+    Genesis {
+        name: "snapshot".into(),
+        time_unix_ms: 0,
+        engine: Engine::Pow(work),
+        ledger,
+        balances,
+    }
 }
 
 impl fmt::Debug for Wallet {

@@ -1,9 +1,11 @@
-//! Pessimistic message logging (Borg, Baumbach and Glazer, "A Message System Supporting Fault Tolerance", 1983; Elnozahy et al. 2002,
-//! section 4.2).
+//! Pessimistic message logging (Borg, Baumbach and Glazer, "A Message System Supporting Fault
+//! Tolerance", 1983; Elnozahy et al. 2002, section 4.2).
 //!
-//! A node writes each message to its disk before it handles it. After a crash, it takes its last checkpoint and handles the logged
-//! messages again, in their order. It then has exactly the state that it has lost, so nobody else goes back, and checkpoints need no
-//! coordination. This assumes that the messages are all that is not determined: a node that looks at the clock ends up elsewhere.
+//! A node writes each message to its disk before it handles it. After a crash, it takes its last
+//! checkpoint and handles the logged messages again, in their order. It then has exactly the state
+//! that it has lost, so nobody else goes back, and checkpoints need no coordination. This assumes
+//! that the messages are all that is not determined: a node that looks at the clock ends up
+//! elsewhere.
 
 use crate::prelude::*;
 
@@ -11,7 +13,8 @@ pub(crate) const CLASSIC: Classic = Classic {
     name: "message-logging",
     source: "Borg, Baumbach and Glazer 1983; Elnozahy et al. 2002, section 4.2",
     file: file!(),
-    claim: "a node that logs its messages recovers exactly the state that it had, and nobody else rolls back",
+    claim: "a node that logs its messages recovers exactly the state that it had, and nobody else \
+            rolls back",
     model: Model { busy: ms(100), ..Model::HARSH },
     excluded: |setup| setup.is("steps", "timed").then_some("steps that are not deterministic"),
     params: &[Param {
@@ -62,7 +65,10 @@ impl Process for Node {
         let state = stable.log.iter().fold(stable.checkpoint, |state, work| step(state, *work, cx));
         if cx.now > Time::ZERO {
             let log = count(stable.log.len(), "logged message");
-            cx.say(format!("goes from its checkpoint {} through {log} to state {state}", stable.checkpoint));
+            cx.say(format!(
+                "goes from its checkpoint {} through {log} to state {state}",
+                stable.checkpoint
+            ));
             cx.report(Fact::Recovered(state));
         }
         Self { state, stable }
@@ -94,7 +100,9 @@ impl Process for Node {
                 Fact::Reached(state) => states[*by] = state,
                 Fact::Recovered(state) => {
                     let text = format!("{} recovers state {state}", run.name(*by));
-                    ensure(state == states[*by], || format!("{text}, but was in state {}", states[*by]))?;
+                    ensure(state == states[*by], || {
+                        format!("{text}, but was in state {}", states[*by])
+                    })?;
                     recovered.push(text);
                 }
             }

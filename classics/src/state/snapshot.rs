@@ -1,9 +1,12 @@
-//! Chandy and Lamport's snapshot ("Distributed Snapshots: Determining Global States of Distributed Systems", 1985, section 3.2).
+//! Chandy and Lamport's snapshot ("Distributed Snapshots: Determining Global States of Distributed
+//! Systems", 1985, section 3.2).
 //!
-//! Banks send each other money, and nobody stops them. One bank records its balance and sends a marker on each of its links. The
-//! first marker that a bank gets makes it do the same. Money that arrives after a bank has recorded, but before the marker on that
-//! link, was under way, and is recorded as the link's state. Links keep order, so the marker separates the money that its sender has
-//! counted from the money that it has not. The recorded state may never have existed at any one time, but it could have.
+//! Banks send each other money, and nobody stops them. One bank records its balance and sends a
+//! marker on each of its links. The first marker that a bank gets makes it do the same. Money that
+//! arrives after a bank has recorded, but before the marker on that link, was under way, and is
+//! recorded as the link's state. Links keep order, so the marker separates the money that its
+//! sender has counted from the money that it has not. The recorded state may never have existed at
+//! any one time, but it could have.
 
 use std::fmt::Debug;
 
@@ -77,13 +80,20 @@ impl<M: Money> Process for Bank<M> {
         if cx.me == 0 {
             cx.set(Timer::Snapshot, ms(15));
         }
-        Self { money: M::new(cx.me, cx.n), recorded: None, open: cx.others().collect(), under_way: Vec::new() }
+        Self {
+            money: M::new(cx.me, cx.n),
+            recorded: None,
+            open: cx.others().collect(),
+            under_way: Vec::new(),
+        }
     }
 
     fn on_timer(&mut self, timer: Timer, cx: &mut Context<'_, Self>) {
         let to = cx.any_other();
         match timer {
-            Timer::Pay(_) => self.money.pay(to, cx.rng).into_iter().for_each(|it| cx.send(to, Message::Pay(it))),
+            Timer::Pay(_) => {
+                self.money.pay(to, cx.rng).into_iter().for_each(|it| cx.send(to, Message::Pay(it)))
+            }
             Timer::Snapshot => self.record(cx),
         }
     }
@@ -109,8 +119,10 @@ impl<M: Money> Process for Bank<M> {
     fn judge(run: &Run<Self>) -> Finding {
         let done = || run.correct().map(|(_, bank)| bank).filter(|bank| bank.open.is_empty());
         ensure(done().count() == run.n, || "the snapshot never ends".into())?;
-        let (banks, under_way): (Vec<_>, Vec<_>) =
-            (done().flat_map(|bank| &bank.recorded).collect(), done().flat_map(|bank| &bank.under_way).collect());
+        let (banks, under_way): (Vec<_>, Vec<_>) = (
+            done().flat_map(|bank| &bank.recorded).collect(),
+            done().flat_map(|bank| &bank.under_way).collect(),
+        );
         Ok(Seen::new(M::audit(&banks, &under_way)?).with("markers", run.facts.len() as f64))
     }
 }
@@ -149,8 +161,12 @@ impl Money for Balance {
     }
 
     fn audit(banks: &[&Self], under_way: &[&u64]) -> Result<String, String> {
-        let (held, moving): (u64, u64) = (banks.iter().map(|bank| bank.0).sum(), under_way.iter().copied().sum());
-        let (text, total) = (format!("{held} in banks and {moving} under way"), OPENING_BALANCE * banks.len() as u64);
+        let (held, moving): (u64, u64) =
+            (banks.iter().map(|bank| bank.0).sum(), under_way.iter().copied().sum());
+        let (text, total) = (
+            format!("{held} in banks and {moving} under way"),
+            OPENING_BALANCE * banks.len() as u64,
+        );
         if held + moving == total {
             Ok(format!("{text} are all {total}"))
         } else {

@@ -20,7 +20,8 @@ impl Equivocable for Block {
     }
 }
 
-/// Lets the replica of a validator misbehave. The host passes it the replica's inputs, and gets the changed effects.
+/// Lets the replica of a validator misbehave. The host passes it the replica's inputs, and gets the
+/// changed effects.
 #[derive(Debug)]
 pub struct FaultyValidator {
     rewriter: MessageRewriter<Block>,
@@ -45,16 +46,31 @@ impl FaultyValidator {
     }
 
     /// Lets the replica handle an input.
-    pub fn handle(&mut self, replica: &mut Replica, now: Time, input: Input<Replica>, out: &mut Out<Replica>) {
+    pub fn handle(
+        &mut self,
+        replica: &mut Replica,
+        now: Time,
+        input: Input<Replica>,
+        out: &mut Out<Replica>,
+    ) {
         self.on_input(replica, now, &input, out);
         let mut honest_effects = Out::new();
         replica.handle(now, input, &mut honest_effects);
         self.change_messages(replica, now, &mut honest_effects, out);
     }
 
-    /// Sends the messages with which this validator reacts to an input before the honest replica does.
-    fn on_input(&mut self, replica: &Replica, now: Time, input: &Input<Replica>, out: &mut Out<Replica>) {
-        let Some(agreement) = replica.agreement().filter(|_| replica.violation().is_none()) else { return };
+    /// Sends the messages with which this validator reacts to an input before the honest replica
+    /// does.
+    fn on_input(
+        &mut self,
+        replica: &Replica,
+        now: Time,
+        input: &Input<Replica>,
+        out: &mut Out<Replica>,
+    ) {
+        let Some(agreement) = replica.agreement().filter(|_| replica.violation().is_none()) else {
+            return;
+        };
         let is_neighbour = |peer: &PeerId| replica.peers().contains(peer);
         let messages = match input {
             Input::Command(Command::Authenticated { peer, key }) if is_neighbour(peer) => {
@@ -68,7 +84,9 @@ impl FaultyValidator {
             }
             Input::Timer(Timer::Agreement(ValidatorTimer::Late)) => self.rewriter.take_due(now),
             Input::PeerDown(peer) => return self.rewriter.remove(*peer),
-            Input::Command(_) | Input::Message { .. } | Input::PeerUp(_) | Input::Timer(_) => return,
+            Input::Command(_) | Input::Message { .. } | Input::PeerUp(_) | Input::Timer(_) => {
+                return;
+            }
         };
         for (to, message) in messages {
             out.broadcast(to, Message::Agreement(message));
@@ -85,33 +103,48 @@ impl FaultyValidator {
         for effect in honest_effects.drain() {
             match effect {
                 Effect::Broadcast { to, message } => self.send(replica, now, to, message, out),
-                Effect::Send { to, message } => self.send(replica, now, Vec::from([to]), message, out),
+                Effect::Send { to, message } => {
+                    self.send(replica, now, Vec::from([to]), message, out)
+                }
                 other => out.add(other),
             }
         }
-        // After a safety violation, nobody would take the delayed messages, and the timer would be due for ever.
+        // After a safety violation, nobody would take the delayed messages, and the timer would be
+        // due for ever.
         if let Some(at) = self.rewriter.next_due().filter(|_| replica.violation().is_none()) {
             out.set(Timer::Agreement(ValidatorTimer::Late), at);
         }
     }
 
-    fn send(&mut self, replica: &Replica, now: Time, to: Vec<PeerId>, message: Message, out: &mut Out<Replica>) {
+    fn send(
+        &mut self,
+        replica: &Replica,
+        now: Time,
+        to: Vec<PeerId>,
+        message: Message,
+        out: &mut Out<Replica>,
+    ) {
         match (message, replica.agreement()) {
             (Message::Agreement(message), Some(agreement)) => {
                 for (to, message) in self.rewriter.rewrite(now, agreement, to, message) {
                     out.broadcast(to, Message::Agreement(message));
                 }
             }
-            (Message::Block(block), _) if self.is_lying_donor => out.broadcast(to, corrupt_block(&block)),
-            (Message::Headers(headers), _) if self.is_lying_donor => out.broadcast(to, corrupt_headers(headers)),
+            (Message::Block(block), _) if self.is_lying_donor => {
+                out.broadcast(to, corrupt_block(&block))
+            }
+            (Message::Headers(headers), _) if self.is_lying_donor => {
+                out.broadcast(to, corrupt_headers(headers))
+            }
             (message, _) => out.broadcast(to, message),
         }
     }
 }
 
-/// The answer of a lying donor instead of a block. The block's id selects one of three faults: the certificate has an
-/// invalid vote, the body does not belong to the header, or the validator claims not to have the block. None of them
-/// misleads the receiver: it checks certificates and Merkle roots, and asks another peer for what it still needs.
+/// The answer of a lying donor instead of a block. The block's id selects one of three faults: the
+/// certificate has an invalid vote, the body does not belong to the header, or the validator claims
+/// not to have the block. None of them misleads the receiver: it checks certificates and Merkle
+/// roots, and asks another peer for what it still needs.
 fn corrupt_block(block: &Block) -> Message {
     let (mut header, mut coinbase) = (block.header().clone(), block.coinbase().clone());
     match block.id().0.0[31] % 3 {
@@ -119,10 +152,16 @@ fn corrupt_block(block: &Block) -> Message {
         1 => coinbase.extra ^= 1,
         _ => return Message::Missing(Vec::from([block.id()])),
     }
-    Message::Block(Block::with_evidence(header, coinbase, block.payments().to_vec(), block.evidence().to_vec()))
+    Message::Block(Block::with_evidence(
+        header,
+        coinbase,
+        block.payments().to_vec(),
+        block.evidence().to_vec(),
+    ))
 }
 
-/// The answer of a lying donor instead of headers. In half of the cases, the last header has an invalid vote.
+/// The answer of a lying donor instead of headers. In half of the cases, the last header has an
+/// invalid vote.
 fn corrupt_headers(mut headers: Vec<SharedHeader>) -> Message {
     if let Some(last) = headers.last_mut()
         && last.id().0.0[30].is_multiple_of(2)

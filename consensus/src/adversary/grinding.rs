@@ -6,11 +6,13 @@ use synod_machine::{Bytes, Time};
 use super::proof_of_stake::empty_block;
 use crate::{LastSigned, Replica};
 
-/// A wallet that grinds the lottery: it makes many variants of each block, and publishes the one after which it wins
-/// again first. With [`Lottery::Epoch`], it can only choose one bit of the seed for the epoch after the next. It does so
-/// with the last block of an epoch, because the other bits are known then.
+/// A wallet that grinds the lottery: it makes many variants of each block, and publishes the one
+/// after which it wins again first. With [`Lottery::Epoch`], it can only choose one bit of the seed
+/// for the epoch after the next. It does so with the last block of an epoch, because the other bits
+/// are known then.
 ///
-/// It signs only one of the blocks for a height or a second that it publishes, so there is no evidence against it.
+/// It signs only one of the blocks for a height or a second that it publishes, so there is no
+/// evidence against it.
 #[derive(Clone, Debug, Default)]
 pub struct GrindingMinter {
     last_signed: LastSigned,
@@ -18,7 +20,8 @@ pub struct GrindingMinter {
 
 /// The number of variants that a [`GrindingMinter`] tries.
 const VARIANTS: u64 = 1_000;
-/// The number of variants that it tries for the last block of an epoch. One of them has the other bit, almost certainly.
+/// The number of variants that it tries for the last block of an epoch. One of them has the other
+/// bit, almost certainly.
 const EPOCH_VARIANTS: u64 = 16;
 /// The number of seconds after a variant in which a [`GrindingMinter`] looks for its next win.
 const SEARCH_SECS: u64 = 600;
@@ -29,16 +32,21 @@ impl GrindingMinter {
         let (pos, tree) = (replica.chain().pos()?, replica.tree());
         let (tip, address, second) = (tree.get(&replica.tip())?, secret.address(), now.as_secs());
         let height = tip.height().next();
-        if !replica.is_settled() || second <= tip.header().time.as_secs() || !self.last_signed.allows(height, second) {
+        if !replica.is_settled()
+            || second <= tip.header().time.as_secs()
+            || !self.last_signed.allows(height, second)
+        {
             return None;
         }
-        let (difficulty, stake) = (pos.difficulty_after(tree, &tip.id()), replica.state().eligible_stake(&address));
+        let (difficulty, stake) =
+            (pos.difficulty_after(tree, &tip.id()), replica.state().eligible_stake(&address));
         let next_win = |seed: &Bytes<32>, from: u64, seconds: u64| {
             pos.next_win(seed, &address, stake, difficulty, from..from + seconds)
         };
         next_win(&pos.seed_after(tree, &tip.id()), second, 1)?;
         self.last_signed = LastSigned { height, second };
-        let variant = |extra| empty_block(replica, tip.header(), secret, (difficulty, second), extra);
+        let variant =
+            |extra| empty_block(replica, tip.header(), secret, (difficulty, second), extra);
         if pos.lottery() == Lottery::Epoch {
             let epoch_blocks = pos.epoch_blocks();
             if !height.0.is_multiple_of(epoch_blocks) {

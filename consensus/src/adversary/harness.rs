@@ -34,10 +34,17 @@ impl<P: Equivocable> ValidatorHarness<P> {
     }
 
     /// Passes on the effects of the honest validator, with its messages changed.
-    fn forward_effects(&mut self, now: Time, honest_effects: &mut Out<Agreement<P>>, out: &mut Out<Self>) {
+    fn forward_effects(
+        &mut self,
+        now: Time,
+        honest_effects: &mut Out<Agreement<P>>,
+        out: &mut Out<Self>,
+    ) {
         for effect in honest_effects.drain() {
             match effect {
-                Effect::Broadcast { to, message } => send(self.rewriter.rewrite(now, &self.inner, to, message), out),
+                Effect::Broadcast { to, message } => {
+                    send(self.rewriter.rewrite(now, &self.inner, to, message), out)
+                }
                 Effect::Cancel(timer) => out.cancel(ValidatorTimer::Agreement(timer)),
                 Effect::Emit(event) => out.emit(event),
                 Effect::Forget(key) => out.forget(key),
@@ -67,9 +74,17 @@ impl<P: Equivocable> Protocol for ValidatorHarness<P> {
     type Event = Event<P>;
     type Record = Record<P>;
 
-    fn restore(params: ValidatorHarnessParams, disk: impl Iterator<Item = (Key, Record<P>)>) -> Self {
+    fn restore(
+        params: ValidatorHarnessParams,
+        disk: impl Iterator<Item = (Key, Record<P>)>,
+    ) -> Self {
         let ValidatorHarnessParams { agreement, behaviour, seed } = params;
-        let rewriter = MessageRewriter::new(behaviour, agreement.rules.clone(), agreement.secret.as_ref(), seed);
+        let rewriter = MessageRewriter::new(
+            behaviour,
+            agreement.rules.clone(),
+            agreement.secret.as_ref(),
+            seed,
+        );
         Self { inner: Agreement::restore(agreement, disk), rewriter }
     }
 

@@ -9,13 +9,15 @@ use synod_machine::{PeerId, Rng, Time};
 
 use super::{Behaviour, Equivocable};
 use crate::pbft::{
-    Agreement, Commit, Message, NewView, Order, PrePrepare, Prepare, Signed, Statement, ValidatorId, ValidatorIdentity,
-    ViewChange, VotingRules, choose_orders,
+    Agreement, Commit, Message, NewView, Order, PrePrepare, Prepare, Signed, Statement,
+    ValidatorId, ValidatorIdentity, ViewChange, VotingRules, choose_orders,
 };
 
-/// The maximum number of messages that a replayer remembers, and of votes that a colluder remembers.
+/// The maximum number of messages that a replayer remembers, and of votes that a colluder
+/// remembers.
 const ARCHIVE_MAX: usize = 64;
-/// The maximum number of proposals that a slow primary holds back. An honest validator never has that many in flight.
+/// The maximum number of proposals that a slow primary holds back. An honest validator never has
+/// that many in flight.
 const DELAYED_MAX: usize = 256;
 
 /// Messages to send, each with its receivers.
@@ -40,10 +42,16 @@ pub(super) struct MessageRewriter<P> {
 
 impl<P: Equivocable> MessageRewriter<P> {
     /// `seed` determines random choices, such as which messages to repeat.
-    pub(super) fn new(behaviour: Behaviour, rules: VotingRules, secret: Option<&SecretKey>, seed: u64) -> Self {
+    pub(super) fn new(
+        behaviour: Behaviour,
+        rules: VotingRules,
+        secret: Option<&SecretKey>,
+        seed: u64,
+    ) -> Self {
         Self {
             behaviour,
-            identity: secret.and_then(|secret| ValidatorIdentity::from_secret(secret, &rules.validators)),
+            identity: secret
+                .and_then(|secret| ValidatorIdentity::from_secret(secret, &rules.validators)),
             rules,
             rng: Rng::new(seed, 0, "adversary"),
             archive: VecDeque::new(),
@@ -92,7 +100,8 @@ impl<P: Equivocable> MessageRewriter<P> {
             Behaviour::Silent => Vec::new(),
             Behaviour::Selective => {
                 let middle = self.peers.iter().nth(self.peers.len() / 2).copied();
-                let first_half = to.into_iter().filter(|peer| middle.is_none_or(|middle| *peer < middle));
+                let first_half =
+                    to.into_iter().filter(|peer| middle.is_none_or(|middle| *peer < middle));
                 vec![(first_half.collect(), message)]
             }
             Behaviour::Replayer => {
@@ -108,16 +117,28 @@ impl<P: Equivocable> MessageRewriter<P> {
                 outgoing
             }
             Behaviour::Equivocator if is_proposal => self.equivocate_proposal(to, message),
-            Behaviour::EquivocatingVoter | Behaviour::Equivocator => self.equivocate_vote(to, message),
-            Behaviour::Colluder if matches!(message, Message::Prepare(_) | Message::Commit(_)) => Vec::new(),
-            Behaviour::EquivocatingPrimary | Behaviour::Colluder => self.equivocate_proposal(to, message),
+            Behaviour::EquivocatingVoter | Behaviour::Equivocator => {
+                self.equivocate_vote(to, message)
+            }
+            Behaviour::Colluder if matches!(message, Message::Prepare(_) | Message::Commit(_)) => {
+                Vec::new()
+            }
+            Behaviour::EquivocatingPrimary | Behaviour::Colluder => {
+                self.equivocate_proposal(to, message)
+            }
             Behaviour::LyingChanger => self.equivocate_view_change(honest, to, message),
             Behaviour::LyingDonor => vec![(to, corrupt_transfer(message))],
         }
     }
 
-    /// Returns the messages to send in response to `message`, besides the honest validator's response.
-    pub(super) fn on_message(&mut self, honest: &Agreement<P>, from: PeerId, message: &Message<P>) -> Outgoing<P> {
+    /// Returns the messages to send in response to `message`, besides the honest validator's
+    /// response.
+    pub(super) fn on_message(
+        &mut self,
+        honest: &Agreement<P>,
+        from: PeerId,
+        message: &Message<P>,
+    ) -> Outgoing<P> {
         if let (Behaviour::Colluder, Message::Prepare(prepare)) = (self.behaviour, message) {
             return self.vote_with(from, prepare.body().0);
         }
@@ -159,9 +180,10 @@ impl<P: Equivocable> MessageRewriter<P> {
             Message::PrePrepare { order, proposal } if kind == 2 => {
                 Message::PrePrepare { order: order.clone(), proposal: proposal.conflicting() }
             }
-            Message::PrePrepare { order, proposal } => {
-                Message::PrePrepare { order: corrupt(order, kind, other), proposal: proposal.clone() }
-            }
+            Message::PrePrepare { order, proposal } => Message::PrePrepare {
+                order: corrupt(order, kind, other),
+                proposal: proposal.clone(),
+            },
             Message::Prepare(signed) => Message::Prepare(corrupt(signed, kind, other)),
             Message::ViewChange(signed) => Message::ViewChange(corrupt(signed, kind, other)),
             Message::Decided { base, proposal } => {
@@ -179,13 +201,15 @@ impl<P: Equivocable> MessageRewriter<P> {
         })
     }
 
-    /// Sends a vote to half of the receivers, and a vote for a block that does not exist to the others.
+    /// Sends a vote to half of the receivers, and a vote for a block that does not exist to the
+    /// others.
     fn equivocate_vote(&self, to: Vec<PeerId>, message: Message<P>) -> Outgoing<P> {
         let conflicting = if let Message::Prepare(prepare) = &message {
             let order = prepare.body().0;
             self.sign(Prepare(Order { id: fake_id(order.id), ..order })).map(Message::Prepare)
         } else if let Message::Commit(commit) = &message {
-            self.sign(Commit { id: fake_id(commit.body().id), ..*commit.body() }).map(Message::Commit)
+            self.sign(Commit { id: fake_id(commit.body().id), ..*commit.body() })
+                .map(Message::Commit)
         } else {
             None
         };
@@ -198,7 +222,8 @@ impl<P: Equivocable> MessageRewriter<P> {
         let conflicting = proposal.conflicting();
         let order = Order { id: conflicting.id(), ..order.body().0 };
         let Some(pre_prepare) = self.sign(PrePrepare(order)) else { return Vec::new() };
-        // The halves change with each height. Otherwise all other faulty validators might always be in the same half.
+        // The halves change with each height. Otherwise all other faulty validators might always be
+        // in the same half.
         let offset = order.height.0 % to.len().max(1) as u64;
         to.rotate_left(offset as usize);
         let conflicting = Message::PrePrepare { order: pre_prepare, proposal: conflicting };
@@ -220,15 +245,21 @@ impl<P: Equivocable> MessageRewriter<P> {
             return Vec::new();
         }
         let Order { view, height, id, .. } = order;
-        let is_primary = self.identity.as_ref().is_some_and(|own| own.id == self.rules.validators.primary(view));
+        let is_primary =
+            self.identity.as_ref().is_some_and(|own| own.id == self.rules.validators.primary(view));
         let prepare = self.sign(Prepare(order)).filter(|_| !is_primary).map(Message::Prepare);
         let commit = self.sign(Commit { view, height, id }).map(Message::Commit);
         prepare.into_iter().chain(commit).map(|vote| (vec![peer], vote)).collect()
     }
 
-    /// Removes the prepared certificates from view changes for half of the receivers. Also starts view changes without
-    /// need.
-    fn equivocate_view_change(&self, honest: &Agreement<P>, to: Vec<PeerId>, message: Message<P>) -> Outgoing<P> {
+    /// Removes the prepared certificates from view changes for half of the receivers. Also starts
+    /// view changes without need.
+    fn equivocate_view_change(
+        &self,
+        honest: &Agreement<P>,
+        to: Vec<PeerId>,
+        message: Message<P>,
+    ) -> Outgoing<P> {
         if let Message::ViewChange(change) = &message {
             let empty = ViewChange { prepared: Vec::new(), ..change.body().clone() };
             return send_alternating(to, message, self.sign(empty).map(Message::ViewChange));
@@ -239,32 +270,42 @@ impl<P: Equivocable> MessageRewriter<P> {
         let Message::Commit(commit) = &message else { return vec![(to, message)] };
         // A view change is most harmful just after a proposal was prepared.
         let (view, base) = (commit.body().view.next(), honest.decided().clone());
-        let early = self.sign(ViewChange { view, base, prepared: Vec::new() }).map(Message::ViewChange);
+        let early =
+            self.sign(ViewChange { view, base, prepared: Vec::new() }).map(Message::ViewChange);
         let mut outgoing = vec![(to.clone(), message)];
         outgoing.extend(early.map(|change| (to, change)));
         outgoing
     }
 
-    /// Sends two new-view messages if this validator has started the view of `received` as its primary. In the second
-    /// message, its own view change has no prepared certificates, which is valid, too.
+    /// Sends two new-view messages if this validator has started the view of `received` as its
+    /// primary. In the second message, its own view change has no prepared certificates, which is
+    /// valid, too.
     fn equivocate_new_view(&mut self, honest: &Agreement<P>, received: &ViewChange) -> Outgoing<P> {
         let Some(own_id) = self.identity.as_ref().map(|own| own.id) else { return Vec::new() };
         if self.rules.validators.primary(received.view) != own_id || honest.view() < received.view {
             return Vec::new();
         }
-        let Some(first) = honest.new_view().filter(|new_view| new_view.body().view == received.view) else {
+        let Some(first) =
+            honest.new_view().filter(|new_view| new_view.body().view == received.view)
+        else {
             return Vec::new();
         };
         let NewView { view, changes, orders: first_orders } = first.body().clone();
         let own = ViewChange { view, base: honest.decided().clone(), prepared: Vec::new() };
-        let replace_own =
-            |change: Signed<ViewChange>| if change.by() == own_id { self.sign(own.clone()) } else { Some(change) };
-        let changes: Option<Vec<Signed<ViewChange>>> = changes.into_iter().map(replace_own).collect();
+        let replace_own = |change: Signed<ViewChange>| {
+            if change.by() == own_id { self.sign(own.clone()) } else { Some(change) }
+        };
+        let changes: Option<Vec<Signed<ViewChange>>> =
+            changes.into_iter().map(replace_own).collect();
         let Some(changes) = changes else { return Vec::new() };
-        let orders = choose_orders(view, &changes).into_iter().map(|order| self.sign(PrePrepare(order)));
+        let orders =
+            choose_orders(view, &changes).into_iter().map(|order| self.sign(PrePrepare(order)));
         let Some(orders) = orders.collect::<Option<Vec<_>>>() else { return Vec::new() };
         let is_different = orders != first_orders;
-        let second = self.sign(NewView { view, changes, orders }).filter(|_| is_different).map(Message::NewView);
+        let second = self
+            .sign(NewView { view, changes, orders })
+            .filter(|_| is_different)
+            .map(Message::NewView);
         send_alternating(self.all_peers(), Message::NewView(first.clone()), second)
     }
 
@@ -284,8 +325,13 @@ fn corrupt_transfer<P: Equivocable>(message: Message<P>) -> Message<P> {
     Message::Decided { base, proposal }
 }
 
-/// Sends `message` and `conflicting` to the receivers in turn. Without `conflicting`, all receivers get `message`.
-fn send_alternating<P>(to: Vec<PeerId>, message: Message<P>, conflicting: Option<Message<P>>) -> Outgoing<P> {
+/// Sends `message` and `conflicting` to the receivers in turn. Without `conflicting`, all receivers
+/// get `message`.
+fn send_alternating<P>(
+    to: Vec<PeerId>,
+    message: Message<P>,
+    conflicting: Option<Message<P>>,
+) -> Outgoing<P> {
     let Some(conflicting) = conflicting else { return vec![(to, message)] };
     let half = |first: usize| to.iter().skip(first).step_by(2).copied().collect();
     vec![(half(0), message), (half(1), conflicting)]

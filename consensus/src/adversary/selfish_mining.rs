@@ -1,9 +1,11 @@
-//! Selfish mining: a pool withholds its blocks, and publishes them when that costs the other miners most (Eyal and
-//! Sirer, "Majority Is Not Enough: Bitcoin Mining Is Vulnerable", 2014, Algorithm 1).
+//! Selfish mining: a pool withholds its blocks, and publishes them when that costs the other miners
+//! most (Eyal and Sirer, "Majority Is Not Enough: Bitcoin Mining Is Vulnerable", 2014, Algorithm
+//! 1).
 //!
-//! This module only decides what to publish. The pool's replica mines on the longest chain that it knows, and in a tie
-//! on its own branch, because it saw that first. Branches are compared by their numbers of blocks. This is correct only
-//! while all blocks have the same work, that is, without a retarget.
+//! This module only decides what to publish. The pool's replica mines on the longest chain that it
+//! knows, and in a tie on its own branch, because it saw that first. Branches are compared by their
+//! numbers of blocks. This is correct only while all blocks have the same work, that is, without a
+//! retarget.
 
 /// What a selfish pool does after a block was found.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -18,8 +20,8 @@ pub enum SelfishAction {
     PublishFirst,
 }
 
-/// The state of a selfish pool: the lengths of its own branch and of the branch of the others, both counted from their
-/// last common block.
+/// The state of a selfish pool: the lengths of its own branch and of the branch of the others, both
+/// counted from their last common block.
 ///
 /// | own, others' | the pool finds a block | others find a block |
 /// |---|---|---|
@@ -37,8 +39,9 @@ pub struct SelfishMining {
 }
 
 impl SelfishMining {
-    /// The state in which the pool's branch has `private` blocks and the others' branch has `public` blocks. Panics if
-    /// `private` is less than `public`, because the pool gives up a branch that is behind.
+    /// The state in which the pool's branch has `private` blocks and the others' branch has
+    /// `public` blocks. Panics if `private` is less than `public`, because the pool gives up a
+    /// branch that is behind.
     pub const fn with_branches(private: u64, public: u64) -> Self {
         assert!(public <= private, "the pool's branch is shorter than the public one");
         Self { private, public }
@@ -70,7 +73,8 @@ impl SelfishMining {
         SelfishAction::Hold
     }
 
-    /// Handles a new block of another miner, on any public branch (Algorithm 1, "on Others found a block").
+    /// Handles a new block of another miner, on any public branch (Algorithm 1, "on Others found a
+    /// block").
     pub const fn on_others_block(&mut self) -> SelfishAction {
         match self.lead() {
             0 => {
@@ -81,7 +85,8 @@ impl SelfishMining {
                 *self = Self { private: 0, public: 0 };
                 SelfishAction::PublishAll
             }
-            // With a lead of 1, the published block is the last private one, and the pool hopes to win the tie.
+            // With a lead of 1, the published block is the last private one, and the pool hopes to
+            // win the tie.
             _ => {
                 self.public += 1;
                 SelfishAction::PublishFirst
@@ -103,7 +108,8 @@ mod tests {
     #[test]
     fn each_case_of_algorithm_1_has_the_action_of_the_paper() {
         use SelfishAction::{Adopt, Hold, PublishAll, PublishFirst};
-        // The state before, then state and action after a block of the pool, then the same after a block of others.
+        // The state before, then state and action after a block of the pool, then the same after a
+        // block of others.
         let table = [
             (NO_BRANCH, (branches(1, 0), Hold), (NO_BRANCH, Adopt)),
             (branches(1, 0), (branches(2, 0), Hold), (branches(1, 1), PublishFirst)),
@@ -116,15 +122,24 @@ mod tests {
         ];
         for (before, own, others) in table {
             let mut pool = before;
-            assert_eq!((pool.on_own_block(), pool), (own.1, own.0), "{before:?}, a block of the pool");
+            assert_eq!(
+                (pool.on_own_block(), pool),
+                (own.1, own.0),
+                "{before:?}, a block of the pool"
+            );
             let mut pool = before;
-            assert_eq!((pool.on_others_block(), pool), (others.1, others.0), "{before:?}, a block of others");
+            assert_eq!(
+                (pool.on_others_block(), pool),
+                (others.1, others.0),
+                "{before:?}, a block of others"
+            );
         }
     }
 
     #[test]
     fn the_lead_is_always_the_number_of_unpublished_blocks() {
-        // Tries all sequences of 14 blocks. Each bit of `sequence` says whether the pool found that block.
+        // Tries all sequences of 14 blocks. Each bit of `sequence` says whether the pool found that
+        // block.
         for sequence in 0_u32..1 << 14 {
             let (mut pool, mut unpublished) = (SelfishMining::default(), 0_u64);
             for position in 0..14 {
@@ -134,7 +149,9 @@ mod tests {
                 unpublished = match action {
                     SelfishAction::Adopt | SelfishAction::PublishAll => 0,
                     SelfishAction::Hold => unpublished,
-                    SelfishAction::PublishFirst => unpublished.checked_sub(1).expect("a block is unpublished"),
+                    SelfishAction::PublishFirst => {
+                        unpublished.checked_sub(1).expect("a block is unpublished")
+                    }
                 };
                 assert_eq!(unpublished, pool.lead());
                 assert_eq!(pool.has_no_branch(), unpublished == 0 && !pool.is_tie());

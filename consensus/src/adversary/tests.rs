@@ -1,4 +1,5 @@
-//! Tests of the behaviours: f faulty validators of any kind do no harm, and more than f colluders cause a fork.
+//! Tests of the behaviours: f faulty validators of any kind do no harm, and more than f colluders
+//! cause a fork.
 
 use core::time::Duration;
 use std::vec;
@@ -11,8 +12,8 @@ use super::{Behaviour, Equivocable};
 use crate::pbft::testing::{Cluster, FaultCounts, settings};
 use crate::pbft::{Proposal, View};
 
-/// Runs a cluster in which the first validators have these behaviours. Checks that it executes 20 requests and does not
-/// fork.
+/// Runs a cluster in which the first validators have these behaviours. Checks that it executes 20
+/// requests and does not fork.
 fn run(count: usize, behaviours: &[Behaviour], seed: u64) -> Cluster {
     let mut cluster = Cluster::with_behaviours(count, behaviours, seed);
     cluster.conditions.delay_ms_min = 1;
@@ -29,7 +30,9 @@ fn run(count: usize, behaviours: &[Behaviour], seed: u64) -> Cluster {
 
 #[test]
 fn f_validators_of_each_behaviour_neither_cause_a_fork_nor_stop_the_others() {
-    let all = Behaviour::NAMES.into_iter().filter_map(|name| Behaviour::named(name, settings().view_timeout));
+    let all = Behaviour::NAMES
+        .into_iter()
+        .filter_map(|name| Behaviour::named(name, settings().view_timeout));
     for behaviour in all.filter(|behaviour| *behaviour != Behaviour::Honest) {
         for (count, faulty) in [(4, 1), (7, 2), (8, 2)] {
             run(count, &vec![behaviour; faulty], 3);
@@ -41,7 +44,11 @@ fn f_validators_of_each_behaviour_neither_cause_a_fork_nor_stop_the_others() {
 fn forged_messages_are_rejected_for_their_signature_or_author() {
     let cluster = run(4, &[Behaviour::Honest, Behaviour::Forger], 1);
     for reason in [Reject::VoteSignature, Reject::VoteStranger] {
-        assert!(cluster.rejects.get(&reason).is_some_and(|count| *count > 0), "{:?}", cluster.rejects);
+        assert!(
+            cluster.rejects.get(&reason).is_some_and(|count| *count > 0),
+            "{:?}",
+            cluster.rejects
+        );
     }
     assert_eq!(cluster.view(), View(0));
 }
@@ -61,8 +68,8 @@ fn replayed_messages_have_no_effect() {
     assert_eq!(cluster.counts, FaultCounts::default());
 }
 
-/// The bound on faulty validators is tight. 2q − n colluders make the honest validators decide two blocks at one
-/// height. If n = 3f + 1, these are f + 1 colluders.
+/// The bound on faulty validators is tight. 2q − n colluders make the honest validators decide two
+/// blocks at one height. If n = 3f + 1, these are f + 1 colluders.
 #[test]
 fn more_than_f_colluders_cause_a_fork_with_two_valid_certificates() {
     for (count, colluders) in [(4, 2), (7, 3), (8, 4)] {
@@ -89,13 +96,20 @@ fn the_conflicting_version_of_a_block_has_the_same_parent_and_valid_content() {
         root: Bytes([5; 32]),
         seal: Seal::Agreed { certificate: Certificate::none() },
     };
-    let coinbase = Coinbase { chain: header.chain, height: header.height, extra: 6, outputs: vec![] };
+    let coinbase =
+        Coinbase { chain: header.chain, height: header.height, extra: 6, outputs: vec![] };
     let block = Block::new(header, coinbase, vec![]);
     let conflicting = block.conflicting();
-    assert_eq!((Proposal::parent(&conflicting), Proposal::height(&conflicting)), (BlockId(Bytes([2; 32])), Height(3)));
+    assert_eq!(
+        (Proposal::parent(&conflicting), Proposal::height(&conflicting)),
+        (BlockId(Bytes([2; 32])), Height(3))
+    );
     assert_ne!(Proposal::id(&conflicting), Proposal::id(&block));
     assert!(conflicting.matches_id());
-    assert!(!block.matches_id(), "the original block has an arbitrary root, which must not match its content");
+    assert!(
+        !block.matches_id(),
+        "the original block has an arbitrary root, which must not match its content"
+    );
 }
 
 #[test]

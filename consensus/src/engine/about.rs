@@ -1,4 +1,5 @@
-//! What commands, reports and tests know about an engine. They read it here, and list no engines themselves.
+//! What commands, reports and tests know about an engine. They read it here, and list no engines
+//! themselves.
 
 use super::{Engine, added};
 use crate::pbft::PbftEngine;
@@ -20,16 +21,19 @@ pub struct About {
     pub votes: &'static [&'static str],
     /// The formula of [`Engine::votes_per_block`] and its source, in words.
     pub votes_formula: &'static str,
-    /// If blocks are final: the number of message delays from a payment's submission until its peer has the block.
+    /// If blocks are final: the number of message delays from a payment's submission until its peer
+    /// has the block.
     pub message_delays: Option<u32>,
 }
 
 /// What a valid header proves without its block. It determines how peers catch up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HeaderProof {
-    /// Its block is final. Two valid headers of one height are a safety violation, and blocks are made for payments only.
+    /// Its block is final. Two valid headers of one height are a safety violation, and blocks are
+    /// made for payments only.
     Finality,
-    /// Nothing that costs its maker anything. Blocks come at a pace, and a heavier branch can replace them.
+    /// Nothing that costs its maker anything. Blocks come at a pace, and a heavier branch can
+    /// replace them.
     Nothing,
     /// The work that its weight stands for.
     Work,
@@ -42,7 +46,8 @@ pub enum Faults {
     Byzantine,
     /// Fewer than half of the validators may crash, be slow or lose messages. None may lie.
     Crashes,
-    /// Fewer than half of those who make blocks may do anything, by their hash rate, stake or number.
+    /// Fewer than half of those who make blocks may do anything, by their hash rate, stake or
+    /// number.
     Minority,
 }
 
@@ -78,7 +83,9 @@ impl Faults {
 
 /// The engines of this program: the built-in ones, and then the added ones.
 pub fn all() -> impl Iterator<Item = &'static About> {
-    [&PowEngine::ABOUT, &PosEngine::ABOUT, &PbftEngine::ABOUT].into_iter().chain(added().map(|engine| engine.about()))
+    [&PowEngine::ABOUT, &PosEngine::ABOUT, &PbftEngine::ABOUT]
+        .into_iter()
+        .chain(added().map(|engine| engine.about()))
 }
 
 /// The engine of this program that has this name.

@@ -21,8 +21,9 @@ pub struct Context<'a> {
     pub now: Time,
     /// A random number, different for each peer. It is part of the blocks that the peer makes.
     pub extra: u64,
-    /// The effects of the replica. Built-in engines write theirs here, because their encodings are fixed. Added engines
-    /// use [`send`](Self::send), [`set_timer`](Self::set_timer) and [`save`](Self::save).
+    /// The effects of the replica. Built-in engines write theirs here, because their encodings are
+    /// fixed. Added engines use [`send`](Self::send), [`set_timer`](Self::set_timer) and
+    /// [`save`](Self::save).
     pub out: &'a mut Out<Replica>,
     pub(crate) store: &'a ChainStore,
     pub(crate) pool: &'a PaymentPool,
@@ -64,7 +65,8 @@ impl<'a> Context<'a> {
         self.store.state()
     }
 
-    /// Whether the tip is the best block that could be connected. Only then may the engine build on it.
+    /// Whether the tip is the best block that could be connected. Only then may the engine build on
+    /// it.
     pub fn is_settled(&self) -> bool {
         self.store.is_settled()
     }
@@ -84,8 +86,9 @@ impl<'a> Context<'a> {
         Cow::Owned(state)
     }
 
-    /// Whether memory has the coins that `block` spends, which is a child of `state`. Requests those that are on disk.
-    /// [`StepDone`](super::ChainEvent::StepDone) follows when they have arrived.
+    /// Whether memory has the coins that `block` spends, which is a child of `state`. Requests
+    /// those that are on disk. [`StepDone`](super::ChainEvent::StepDone) follows when they have
+    /// arrived.
     pub(crate) fn load_coins_of(&mut self, state: &State, block: &Block) -> bool {
         if !self.store.has_coins_on_disk() {
             return true;
@@ -113,18 +116,20 @@ impl<'a> Context<'a> {
         self.pool.mempool()
     }
 
-    /// The payments of the mempool, the oldest first, if payments are not gossiped ([`request_interval`](super::Engine::request_interval)).
+    /// The payments of the mempool, the oldest first, if payments are not gossiped
+    /// ([`request_interval`](super::Engine::request_interval)).
     pub fn oldest_payments(&self) -> impl Iterator<Item = &'a Tx> + use<'a> {
         self.pool.oldest_first()
     }
 
-    /// The number of [`oldest_payments`](Self::oldest_payments). Those that have left the mempool count until all older
-    /// ones have left it, too.
+    /// The number of [`oldest_payments`](Self::oldest_payments). Those that have left the mempool
+    /// count until all older ones have left it, too.
     pub fn arrivals_count(&self) -> usize {
         self.pool.arrivals_count()
     }
 
-    /// Those `payments` that are still in the mempool, each after the unconfirmed payments that it depends on.
+    /// Those `payments` that are still in the mempool, each after the unconfirmed payments that it
+    /// depends on.
     pub fn with_parents<'b>(&self, payments: impl Iterator<Item = &'b Tx>) -> Vec<Tx> {
         self.pool
             .with_parents(payments, INVENTORY_MAX)
@@ -143,13 +148,14 @@ impl<'a> Context<'a> {
         self.pool.local().status(id)
     }
 
-    /// Adds a block that this peer has made or decided on. [`ChainEvent::Added`](super::ChainEvent::Added) has the result.
+    /// Adds a block that this peer has made or decided on.
+    /// [`ChainEvent::Added`](super::ChainEvent::Added) has the result.
     pub fn add_block(&mut self, block: Block) {
         self.requests.push(Request::AddBlock(block));
     }
 
-    /// Adds a payment that a neighbour sent to the mempool. [`Pooled`](super::ChainEvent::Pooled) follows if it is valid, and otherwise
-    /// the neighbour is rejected.
+    /// Adds a payment that a neighbour sent to the mempool. [`Pooled`](super::ChainEvent::Pooled)
+    /// follows if it is valid, and otherwise the neighbour is rejected.
     pub fn add_payment(&mut self, from: PeerId, tx: Tx) {
         self.requests.push(Request::AddPayment(from, tx));
     }
@@ -164,7 +170,8 @@ impl<'a> Context<'a> {
         self.requests.push(Request::Headers);
     }
 
-    /// Refuses a message of another engine. Votes are ignored, because earlier releases send some to all peers.
+    /// Refuses a message of another engine. Votes are ignored, because earlier releases send some
+    /// to all peers.
     pub(crate) fn refuse(&mut self, from: PeerId, message: &Message) {
         match message {
             Message::Agreement(_) => {}

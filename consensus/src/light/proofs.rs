@@ -1,5 +1,5 @@
-//! Checking whether a block or payment is in the best chain, by its header and a Merkle proof (Nakamoto 2008, section
-//! 8).
+//! Checking whether a block or payment is in the best chain, by its header and a Merkle proof
+//! (Nakamoto 2008, section 8).
 
 use synod_ledger::{Block, BlockId, Height, SharedHeader, Tx, merkle};
 use synod_machine::Bytes;
@@ -11,7 +11,8 @@ use super::Light;
 pub struct HeaderInfo<'a> {
     /// The header.
     pub header: &'a SharedHeader,
-    /// The number of blocks from this header's block up to the tip; zero if the block is not on the best chain.
+    /// The number of blocks from this header's block up to the tip; zero if the block is not on the
+    /// best chain.
     pub confirmations: u64,
 }
 
@@ -36,7 +37,10 @@ pub enum LightError {
         height: Height,
     },
     /// The validators decided on two blocks of one height, and the block is not below that height.
-    #[error("the validators decided on two blocks of height {expected}, so the block at height {got} is not final")]
+    #[error(
+        "the validators decided on two blocks of height {expected}, so the block at height {got} \
+         is not final"
+    )]
     Halted {
         /// The height of the two blocks.
         expected: Height,
@@ -76,7 +80,8 @@ impl Light {
         let header = self.tree().get(id)?.shared_header();
         let best = self.tree().best_header();
         let is_on_best_chain = self.tree().is_on_chain(id, &best.id());
-        let confirmations = if is_on_best_chain { best.height().0 - header.height.0 + 1 } else { 0 };
+        let confirmations =
+            if is_on_best_chain { best.height().0 - header.height.0 + 1 } else { 0 };
         Some(HeaderInfo { header, confirmations })
     }
 
@@ -86,8 +91,9 @@ impl Light {
         self.tree().ancestor(&best, height).map(|node| node.shared_header())
     }
 
-    /// Checks that a block is on the best chain, and that its transactions match the Merkle root in its header. The
-    /// block's own certificate is not checked: the known header with the same id has a valid one.
+    /// Checks that a block is on the best chain, and that its transactions match the Merkle root in
+    /// its header. The block's own certificate is not checked: the known header with the same id
+    /// has a valid one.
     pub fn check_block(&self, block: &Block) -> Result<Inclusion, LightError> {
         let (header, inclusion) = self.locate(&block.id())?;
         let (expected, got) = (header.root, block.merkle_root());
@@ -95,15 +101,25 @@ impl Light {
     }
 
     /// Checks that a payment with exactly these signatures is in a block of the best chain.
-    pub fn check_payment(&self, block: &BlockId, tx: &Tx, proof: &merkle::Proof) -> Result<Inclusion, LightError> {
+    pub fn check_payment(
+        &self,
+        block: &BlockId,
+        tx: &Tx,
+        proof: &merkle::Proof,
+    ) -> Result<Inclusion, LightError> {
         let (header, inclusion) = self.locate(block)?;
         let expected = header.root;
-        if proof.verify(&tx.leaf(), &expected) { Ok(inclusion) } else { Err(LightError::Proof { expected }) }
+        if proof.verify(&tx.leaf(), &expected) {
+            Ok(inclusion)
+        } else {
+            Err(LightError::Proof { expected })
+        }
     }
 
     /// The header and position of a block of the best chain.
     fn locate(&self, id: &BlockId) -> Result<(&SharedHeader, Inclusion), LightError> {
-        let HeaderInfo { header, confirmations } = self.header(id).ok_or(LightError::Unknown { id: *id })?;
+        let HeaderInfo { header, confirmations } =
+            self.header(id).ok_or(LightError::Unknown { id: *id })?;
         let height = header.height;
         if confirmations == 0 {
             return Err(LightError::Branch { id: *id, height });

@@ -1,11 +1,12 @@
 //! Sending the payments of a light peer's user to full peers, which relay them.
 //!
-//! With proof of work, the full peers receive an inventory and request the payments, as replicas do from each other.
-//! With PBFT, the payments are sent as requests of a client (Castro and Liskov 1999, section 4.1).
+//! With proof of work, the full peers receive an inventory and request the payments, as replicas do
+//! from each other. With PBFT, the payments are sent as requests of a client (Castro and Liskov
+//! 1999, section 4.1).
 //!
-//! Without coins, a light peer can check only the form and the signatures of a payment. It also does not see whether
-//! the payment is confirmed. So it sends each payment several times, to different peers in turn, and then forgets the
-//! payment.
+//! Without coins, a light peer can check only the form and the signatures of a payment. It also
+//! does not see whether the payment is confirmed. So it sends each payment several times, to
+//! different peers in turn, and then forgets the payment.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -17,13 +18,13 @@ use synod_machine::{Out, PeerId, Time};
 use super::{Light, Limits, Timer};
 use crate::{Chain, Message, SubmitError, pbft};
 
-/// For this long after it was first sent, a payment is sent again and again. A full peer may lose the payment, or may
-/// not know yet the payment whose output it spends.
+/// For this long after it was first sent, a payment is sent again and again. A full peer may lose
+/// the payment, or may not know yet the payment whose output it spends.
 const RELAY_TIME: Duration = Duration::from_secs(300);
 /// The time after which the payments are sent again.
 const OFFER_INTERVAL: Duration = Duration::from_secs(15);
-/// The minimum time between two inventories. A neighbour remembers only the last inventory, so payments that are
-/// submitted shortly after each other go into the same one.
+/// The minimum time between two inventories. A neighbour remembers only the last inventory, so
+/// payments that are submitted shortly after each other go into the same one.
 const INVENTORY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A payment that is being sent to full peers.
@@ -74,12 +75,16 @@ impl TxRelay {
 
     pub(super) fn check(&self) {
         assert!(self.txs.len() <= self.limits.payments_max, "too many payments are relayed");
-        assert!(self.due.is_some() || self.txs.is_empty(), "the timer that sends the payments again must be set");
+        assert!(
+            self.due.is_some() || self.txs.is_empty(),
+            "the timer that sends the payments again must be set"
+        );
     }
 
     /// Chooses the next receivers in turn.
     fn choose_receivers(&mut self, full_peers: &[PeerId]) -> Vec<PeerId> {
-        let count_min = self.voting_rules.as_ref().map_or(0, |rules| rules.validators.weak_quorum());
+        let count_min =
+            self.voting_rules.as_ref().map_or(0, |rules| rules.validators.weak_quorum());
         let count = self.limits.helpers.max(count_min).min(full_peers.len());
         let first = self.next_receiver % full_peers.len().max(1);
         self.next_receiver = self.next_receiver.wrapping_add(count);
@@ -88,7 +93,12 @@ impl TxRelay {
 }
 
 impl Light {
-    pub(super) fn submit(&mut self, now: Time, tx: Tx, out: &mut Out<Self>) -> Result<TxId, SubmitError> {
+    pub(super) fn submit(
+        &mut self,
+        now: Time,
+        tx: Tx,
+        out: &mut Out<Self>,
+    ) -> Result<TxId, SubmitError> {
         let id = tx.id();
         if let Some(violation) = self.violation() {
             return Err(SubmitError::Halted { height: violation.height });
@@ -114,7 +124,9 @@ impl Light {
     pub(super) fn on_offer(&mut self, now: Time, out: &mut Out<Self>) {
         self.tx_relay.due = None;
         let is_halted = self.headers.is_halted();
-        self.tx_relay.txs.retain(|_, relayed| !is_halted && relayed.until.is_none_or(|until| now < until));
+        self.tx_relay
+            .txs
+            .retain(|_, relayed| !is_halted && relayed.until.is_none_or(|until| now < until));
         self.send_all_payments(now, out);
         if !self.tx_relay.txs.is_empty() {
             self.set_offer_timer(now + OFFER_INTERVAL, out);
@@ -148,14 +160,17 @@ impl Light {
         }
     }
 
-    /// The neighbours that can relay payments: with PBFT the validators, and otherwise all neighbours that claim a tip,
-    /// because only full peers do.
+    /// The neighbours that can relay payments: with PBFT the validators, and otherwise all
+    /// neighbours that claim a tip, because only full peers do.
     fn full_peers(&self) -> Vec<PeerId> {
         match &self.tx_relay.voting_rules {
             Some(_) => self.tx_relay.validators.iter().copied().collect(),
             None => {
-                let claimants =
-                    self.downloader.neighbours.iter().filter(|neighbour| neighbour.best_tip(self.tree()).is_some());
+                let claimants = self
+                    .downloader
+                    .neighbours
+                    .iter()
+                    .filter(|neighbour| neighbour.best_tip(self.tree()).is_some());
                 claimants.map(|neighbour| neighbour.peer).collect()
             }
         }
@@ -172,7 +187,8 @@ impl Light {
     /// Remembers which neighbours are validators.
     pub(super) fn on_authenticated(&mut self, peer: PeerId, key: &PublicKey) {
         let rules = self.tx_relay.voting_rules.as_ref();
-        if self.downloader.neighbours.contains(peer) && rules.is_some_and(|rules| rules.validators.find(key).is_some())
+        if self.downloader.neighbours.contains(peer)
+            && rules.is_some_and(|rules| rules.validators.find(key).is_some())
         {
             self.tx_relay.validators.insert(peer);
         }

@@ -18,18 +18,25 @@ pub trait Adversary<E: Engine>: Debug + Send + Sync {
     }
 
     /// The messages that `to` gets instead of `message`.
-    fn rewrite(&mut self, _to: ValidatorId, message: E::Message, _: &mut Context<'_>) -> Vec<E::Message> {
+    fn rewrite(
+        &mut self,
+        _to: ValidatorId,
+        message: E::Message,
+        _: &mut Context<'_>,
+    ) -> Vec<E::Message> {
         Vec::from([message])
     }
 
-    /// How long messages wait before they leave, and blocks before they are added unless they are final.
+    /// How long messages wait before they leave, and blocks before they are added unless they are
+    /// final.
     fn delay(&mut self, _: &Context<'_>) -> Duration {
         Duration::ZERO
     }
 }
 
-/// Runs the engine twice with one key. Each twin hears and reaches half of the validators, so that the pair equivocates
-/// (Bano et al., "Twins: BFT Systems Made Robust", OPODIS 2021). The [host](super::host) does that.
+/// Runs the engine twice with one key. Each twin hears and reaches half of the validators, so that
+/// the pair equivocates (Bano et al., "Twins: BFT Systems Made Robust", OPODIS 2021). The
+/// [host](super::host) does that.
 pub(super) const TWINS: &str = "twins";
 /// The adversaries that never lie.
 pub(super) const BENIGN: [&str; 3] = ["replayer", "silent", "slow"];
@@ -54,10 +61,16 @@ struct Replayer<M>(BTreeMap<ValidatorId, VecDeque<M>>);
 const REPLAY_DISTANCE: usize = 11;
 
 impl<E: Addable> Adversary<E> for Replayer<E::Message> {
-    fn rewrite(&mut self, to: ValidatorId, message: E::Message, _: &mut Context<'_>) -> Vec<E::Message> {
+    fn rewrite(
+        &mut self,
+        to: ValidatorId,
+        message: E::Message,
+        _: &mut Context<'_>,
+    ) -> Vec<E::Message> {
         let sent = self.0.entry(to).or_default();
         sent.push_back(message.clone());
-        let old = if sent.len() > REPLAY_DISTANCE { sent.pop_front() } else { sent.front().cloned() };
+        let old =
+            if sent.len() > REPLAY_DISTANCE { sent.pop_front() } else { sent.front().cloned() };
         [message].into_iter().chain(old).collect()
     }
 }

@@ -14,11 +14,13 @@ use synod_machine::Rng;
 
 use crate::pbft::ValidatorId;
 
-/// The parameters of an added engine: a struct whose fields a genesis, a scenario or `synod up --param` can set. A field
-/// that nobody sets has its default.
-pub trait Parameters: Serialize + DeserializeOwned + Clone + Debug + Default + Send + Sync + 'static {
-    /// Checks the values for a chain with this many validators. The error says which value is wrong, and what would be
-    /// right.
+/// The parameters of an added engine: a struct whose fields a genesis, a scenario or
+/// `synod up --param` can set. A field that nobody sets has its default.
+pub trait Parameters:
+    Serialize + DeserializeOwned + Clone + Debug + Default + Send + Sync + 'static
+{
+    /// Checks the values for a chain with this many validators. The error says which value is
+    /// wrong, and what would be right.
     fn check(&self, _validators: usize) -> Result<(), String> {
         Ok(())
     }
@@ -40,7 +42,8 @@ pub struct SwarmSetting {
     pub validators: usize,
     /// How many of them may misbehave or stay away for ever.
     pub faulty: usize,
-    /// The chain's block time. Most messages take less than a tenth of it, and most faults last a few times as long.
+    /// The chain's block time. Most messages take less than a tenth of it, and most faults last a
+    /// few times as long.
     pub block_time: Duration,
 }
 
@@ -76,11 +79,12 @@ impl<P: Parameters> Config<P> {
         (0..self.validators.len() as u8).map(ValidatorId)
     }
 
-    /// The validators whose signatures a header has ([`Context::signed`](crate::engine::Context::signed)). `None` unless
-    /// all of these are valid.
+    /// The validators whose signatures a header has
+    /// ([`Context::signed`](crate::engine::Context::signed)). `None` unless all of these are valid.
     pub fn signers(&self, header: &SharedHeader) -> Option<Vec<ValidatorId>> {
         let certificate = header.seal.certificate()?;
-        let is_valid = certificate.verify(&self.validators, 0, header.chain, header.height, header.id());
+        let is_valid =
+            certificate.verify(&self.validators, 0, header.chain, header.height, header.id());
         is_valid.then(|| certificate.votes().iter().map(|(index, _)| ValidatorId(*index)).collect())
     }
 }
@@ -100,15 +104,19 @@ fn all_fields_of<P: Parameters>(params: &P) -> EngineFields {
     }
 }
 
-/// The defaults with the `given` values. Names may have `-` or `_`, because scenarios use one and a genesis the other.
+/// The defaults with the `given` values. Names may have `-` or `_`, because scenarios use one and a
+/// genesis the other.
 pub(super) fn parse<P: Parameters>(given: &EngineFields) -> Result<P, String> {
     let (mut params, mut fields) = (P::default(), all_fields_of(&P::default()));
     for (name, value) in given {
         let is_meant = |known: &&String| known.replace('-', "_") == name.replace('-', "_");
         let Some(known) = fields.keys().find(is_meant).cloned() else {
             let names: Vec<&str> = fields.keys().map(String::as_str).collect();
-            let expected =
-                if names.is_empty() { "it has none".to_string() } else { format!("it has {}", names.join(", ")) };
+            let expected = if names.is_empty() {
+                "it has none".to_string()
+            } else {
+                format!("it has {}", names.join(", "))
+            };
             return Err(format!("unknown parameter `{name}`; {expected}"));
         };
         fields.insert(known, value.clone());

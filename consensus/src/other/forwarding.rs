@@ -1,7 +1,7 @@
 //! Brings payments to the leader of an added engine, if they are not gossiped.
 //!
-//! A payment goes there as soon as it enters the mempool. If the leader changes, or the oldest payment has waited for a
-//! whole interval, the oldest ones go again.
+//! A payment goes there as soon as it enters the mempool. If the leader changes, or the oldest
+//! payment has waited for a whole interval, the oldest ones go again.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -36,7 +36,8 @@ impl Forwarding {
     /// Sends the oldest payments again if it is time to.
     pub(super) fn update(&mut self, cx: &mut Context<'_>) {
         let leader = cx.validator_mut().leader;
-        let has_new_leader = leader.is_some() && core::mem::replace(&mut self.leader, leader) != leader;
+        let has_new_leader =
+            leader.is_some() && core::mem::replace(&mut self.leader, leader) != leader;
         let oldest = cx.oldest_payments().next().map(Tx::id);
         let waited = self.next_look.take_if(|(at, _)| *at <= cx.now).map(|(_, id)| id);
         if has_new_leader || (oldest.is_some() && waited == oldest) {
@@ -52,7 +53,8 @@ impl Forwarding {
         if me.is_some() && *leader == me {
             return;
         }
-        let mut to: Vec<PeerId> = peers.iter().filter(|(_, id)| Some(**id) == *leader).map(|(peer, _)| *peer).collect();
+        let mut to: Vec<PeerId> =
+            peers.iter().filter(|(_, id)| Some(**id) == *leader).map(|(peer, _)| *peer).collect();
         if to.is_empty() {
             to.extend(peers.keys().nth(self.turn % peers.len().max(1)));
         }

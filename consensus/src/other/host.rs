@@ -1,7 +1,8 @@
 //! Stands between a replica and an added engine.
 //!
-//! It decodes messages and records, keeps events back until the best chain is active, keeps the engine's timers, saves before
-//! it sends, gossips the engine's blocks, and lets an [`Adversary`] interfere.
+//! It decodes messages and records, keeps events back until the best chain is active, keeps the
+//! engine's timers, saves before it sends, gossips the engine's blocks, and lets an [`Adversary`]
+//! interfere.
 
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
@@ -16,7 +17,9 @@ use synod_machine::{Key, PeerId, Reject, Time, wire};
 
 use super::forwarding::Forwarding;
 use super::validator::Output;
-use super::{Addable, Adversary, Config, EngineEvent, ErasedEngine, OtherMessage, Validator, adversary};
+use super::{
+    Addable, Adversary, Config, EngineEvent, ErasedEngine, OtherMessage, Validator, adversary,
+};
 use crate::engine::{ChainEvent, Context, EventOf, HeaderProof, Request};
 use crate::pbft::{ValidatorId, ValidatorIdentity};
 use crate::{Event, GossipItem, Message, Params, Record, Timer};
@@ -42,8 +45,9 @@ pub(super) struct Host<E: Addable> {
     late: VecDeque<(Time, Late)>,
     /// The deadline of the replica's timer, which stands for all of these.
     deadline: Option<Time>,
-    /// The time and the size of the mempool when the engine last asked for something at the end of a step. The replica then
-    /// repeats that event, and an engine whose block is refused would add it again without end.
+    /// The time and the size of the mempool when the engine last asked for something at the end of
+    /// a step. The replica then repeats that event, and an engine whose block is refused would add
+    /// it again without end.
     asked_at: Option<(Time, usize)>,
 }
 
@@ -53,7 +57,8 @@ enum Late {
     Message(PeerId, OtherMessage),
 }
 
-/// Further messages displace the oldest ones. Some rounds of 128 validators fit, with a few full blocks.
+/// Further messages displace the oldest ones. Some rounds of 128 validators fit, with a few full
+/// blocks.
 const INBOX_BYTES_MAX: usize = 32 << 20;
 /// What a waiting message takes besides its encoding.
 const MESSAGE_OVERHEAD_BYTES: usize = 128;
@@ -68,10 +73,11 @@ impl<E: Addable> Host<E> {
         let name = params.behaviour.name();
         let mut is_retired = disk.iter().any(|(key, _)| *key == Record::disk_loss_marker().0);
         let mut restore = |twin: u8| {
-            let own = disk.iter().filter(|(key, _)| key.name.0[0] == twin).filter_map(|(key, record)| {
-                let Record::Other(bytes) = record else { return None };
-                Some(wire::decode_value(bytes).map(|record| (*key, record)))
-            });
+            let own =
+                disk.iter().filter(|(key, _)| key.name.0[0] == twin).filter_map(|(key, record)| {
+                    let Record::Other(bytes) = record else { return None };
+                    Some(wire::decode_value(bytes).map(|record| (*key, record)))
+                });
             let records: Result<Vec<_>, _> = own.collect();
             is_retired |= records.is_err();
             let params = Params { extra: params.extra ^ twin_bit(twin), ..params.clone() };
@@ -86,9 +92,15 @@ impl<E: Addable> Host<E> {
             tag: tag_of(E::ABOUT.name),
             config: config.clone(),
             engines,
-            adversary: adversary::all::<E>().into_iter().find(|(known, _)| *known == name).map(|(_, it)| it),
+            adversary: adversary::all::<E>()
+                .into_iter()
+                .find(|(known, _)| *known == name)
+                .map(|(_, it)| it),
             is_retired: is_retired && identity.is_some(),
-            validator: Some(Box::new(Validator { identity: identity.filter(|_| !is_retired), ..Validator::default() })),
+            validator: Some(Box::new(Validator {
+                identity: identity.filter(|_| !is_retired),
+                ..Validator::default()
+            })),
             forwarding: E::request_interval(config).map(Forwarding::new),
             tip: None,
             inbox: Default::default(),
@@ -100,7 +112,11 @@ impl<E: Addable> Host<E> {
     }
 
     /// Runs `act` with a context for an added engine.
-    fn lend<T>(&mut self, cx: &mut Context<'_>, act: impl FnOnce(&mut Self, &mut Context<'_>) -> T) -> T {
+    fn lend<T>(
+        &mut self,
+        cx: &mut Context<'_>,
+        act: impl FnOnce(&mut Self, &mut Context<'_>) -> T,
+    ) -> T {
         cx.validator = self.validator.take();
         let result = act(self, cx);
         self.validator = cx.validator.take();
@@ -109,26 +125,41 @@ impl<E: Addable> Host<E> {
 
     fn handle(&mut self, event: ChainEvent<'_>, cx: &mut Context<'_>) {
         match event {
-            ChainEvent::Added(block, Ok(true)) if block.coinbase().extra | twin_bit(1) == cx.extra | twin_bit(1) => {
+            ChainEvent::Added(block, Ok(true))
+                if block.coinbase().extra | twin_bit(1) == cx.extra | twin_bit(1) =>
+            {
                 cx.out.emit(Event::Publish(GossipItem::Block(block)));
             }
             // The clock was set back behind the chain's time.
             ChainEvent::Added(_, Err(Reject::BlockTimeFuture)) => {}
-            ChainEvent::Added(block, Err(reason)) => cx.out.emit(Event::Stuck { height: block.height(), reason }),
+            ChainEvent::Added(block, Err(reason)) => {
+                cx.out.emit(Event::Stuck { height: block.height(), reason })
+            }
             ChainEvent::Authenticated(peer, key) => {
-                let index = cx.chain().genesis().engine.validators().iter().position(|known| known.key == key);
-                cx.validator_mut().peers.extend(index.map(|index| (peer, ValidatorId(index as u8))));
+                let index = cx
+                    .chain()
+                    .genesis()
+                    .engine
+                    .validators()
+                    .iter()
+                    .position(|known| known.key == key);
+                cx.validator_mut()
+                    .peers
+                    .extend(index.map(|index| (peer, ValidatorId(index as u8))));
             }
             ChainEvent::Message(from, Message::Other(message)) => self.keep(from, message, cx),
             ChainEvent::Message(from, Message::Request(tx)) if self.forwarding.is_some() => {
-                let is_wanted = cx.is_settled() && !cx.is_halted() && !cx.mempool().contains(&tx.id());
+                let is_wanted =
+                    cx.is_settled() && !cx.is_halted() && !cx.mempool().contains(&tx.id());
                 if is_wanted {
                     cx.add_payment(from, tx);
                 }
             }
             ChainEvent::Message(from, message) => cx.refuse(from, &message),
             ChainEvent::PeerDown(peer) => drop(cx.validator_mut().peers.remove(&peer)),
-            ChainEvent::Pooled(tx) => self.forwarding.iter().for_each(|forwarding| forwarding.forward(tx, cx)),
+            ChainEvent::Pooled(tx) => {
+                self.forwarding.iter().for_each(|forwarding| forwarding.forward(tx, cx))
+            }
             ChainEvent::Start if self.is_retired => cx.out.emit(Event::Other(EngineEvent::Retired)),
             ChainEvent::StepDone if cx.is_settled() && !cx.is_halted() => {
                 self.finish_step(cx);
@@ -165,8 +196,10 @@ impl<E: Addable> Host<E> {
         }
         if cx.requests.is_empty() && has_news {
             self.tell_all(cx, || ChainEvent::StepDone);
-            let waits_for_coins = cx.requests.iter().any(|request| matches!(request, Request::LoadCoins(_)));
-            self.asked_at = (!cx.requests.is_empty() && !waits_for_coins).then(|| (cx.now, cx.mempool().len()));
+            let waits_for_coins =
+                cx.requests.iter().any(|request| matches!(request, Request::LoadCoins(_)));
+            self.asked_at =
+                (!cx.requests.is_empty() && !waits_for_coins).then(|| (cx.now, cx.mempool().len()));
         }
         self.forwarding.iter_mut().for_each(|forwarding| forwarding.update(cx));
     }
@@ -177,7 +210,9 @@ impl<E: Addable> Host<E> {
         let known_tip = self.tip.replace(tip);
         if known_tip != Some(tip) {
             cx.validator_mut().validated.clear();
-            self.tell_all(cx, || if known_tip.is_none() { ChainEvent::Start } else { ChainEvent::Tip });
+            self.tell_all(cx, || {
+                if known_tip.is_none() { ChainEvent::Start } else { ChainEvent::Tip }
+            });
         } else if let Some((from, message)) = self.next_message() {
             match (message.decode::<E>(self.tag), cx.validator_at(from)) {
                 (Ok(message), Some(sender)) => {
@@ -189,7 +224,11 @@ impl<E: Addable> Host<E> {
         } else if let Some(due) = self.timers.values().copied().min().filter(|at| *at <= now) {
             // Twins whose timers are due together act on the same tip.
             for twin in 0..self.engines.len() as u8 {
-                let found = self.timers.iter().find(|((of, _), at)| *of == twin && **at == due).map(|(key, _)| *key);
+                let found = self
+                    .timers
+                    .iter()
+                    .find(|((of, _), at)| *of == twin && **at == due)
+                    .map(|(key, _)| *key);
                 if let Some(key) = found {
                     self.timers.remove(&key);
                     self.tell(twin, ChainEvent::Timer(key.1), cx);
@@ -222,7 +261,9 @@ impl<E: Addable> Host<E> {
         if !delay.is_zero() && !E::ABOUT.is_final() {
             for request in cx.requests.split_off(earlier_requests) {
                 match request {
-                    Request::AddBlock(block) => self.late.push_back((cx.now + delay, Late::Block(block))),
+                    Request::AddBlock(block) => {
+                        self.late.push_back((cx.now + delay, Late::Block(block)))
+                    }
                     other => cx.requests.push(other),
                 }
             }
@@ -242,27 +283,43 @@ impl<E: Addable> Host<E> {
                     cx.out.persist(Record::other_key(twin, number), Record::Other(bytes));
                 }
                 Output::Send(to, message) => self.send(twin, to, unbox(message), delay, cx),
-                Output::Timer(timer, Some(at)) => drop(self.timers.insert((twin, unbox(timer)), at)),
+                Output::Timer(timer, Some(at)) => {
+                    drop(self.timers.insert((twin, unbox(timer)), at))
+                }
                 Output::Timer(timer, None) => drop(self.timers.remove(&(twin, unbox(timer)))),
             }
         }
         let Validator { signatures_made, signatures_checked, .. } = cx.validator_mut();
-        let (made, checked) = (core::mem::take(signatures_made), core::mem::take(signatures_checked));
+        let (made, checked) =
+            (core::mem::take(signatures_made), core::mem::take(signatures_checked));
         if made + checked > 0 {
             cx.out.emit(Event::Other(EngineEvent::Signatures { made, checked }));
         }
     }
 
-    fn send(&mut self, twin: u8, to: Option<ValidatorId>, message: E::Message, delay: Duration, cx: &mut Context<'_>) {
-        let mut receivers: Vec<_> = cx.validator_mut().peers.iter().map(|(peer, id)| (*peer, *id)).collect();
+    fn send(
+        &mut self,
+        twin: u8,
+        to: Option<ValidatorId>,
+        message: E::Message,
+        delay: Duration,
+        cx: &mut Context<'_>,
+    ) {
+        let mut receivers: Vec<_> =
+            cx.validator_mut().peers.iter().map(|(peer, id)| (*peer, *id)).collect();
         receivers.retain(|(_, id)| to.is_none_or(|to| to == *id) && self.twin_for(*id, cx) == twin);
         let Some(adversary) = &mut self.adversary else {
             let peers = receivers.into_iter().map(|(peer, _)| peer).collect();
-            return cx.out.broadcast(peers, Message::Other(OtherMessage::new::<E>(self.tag, message)));
+            return cx
+                .out
+                .broadcast(peers, Message::Other(OtherMessage::new::<E>(self.tag, message)));
         };
         for (peer, id) in receivers {
             for message in adversary.rewrite(id, message.clone(), cx) {
-                self.late.push_back((cx.now + delay, Late::Message(peer, OtherMessage::new::<E>(self.tag, message))));
+                self.late.push_back((
+                    cx.now + delay,
+                    Late::Message(peer, OtherMessage::new::<E>(self.tag, message)),
+                ));
             }
         }
     }
@@ -273,7 +330,10 @@ impl<E: Addable> Host<E> {
     }
 
     fn set_deadline(&mut self, cx: &mut Context<'_>) {
-        let others = [self.late.front().map(|(at, _)| *at), self.forwarding.as_ref().and_then(Forwarding::deadline)];
+        let others = [
+            self.late.front().map(|(at, _)| *at),
+            self.forwarding.as_ref().and_then(Forwarding::deadline),
+        ];
         let earliest = self.timers.values().copied().chain(others.into_iter().flatten()).min();
         // A timer that fires too early costs less than one that is moved in every step.
         if let Some(at) = earliest.filter(|at| self.deadline.is_none_or(|set| *at < set)) {
@@ -294,9 +354,12 @@ impl<E: Addable> ErasedEngine for Host<E> {
 
     fn is_worth_taking(&mut self, header: &SharedHeader, cx: &mut Context<'_>) -> bool {
         // Where blocks cost nothing, a validator could fill every disk with blocks that lose.
-        let weight = |parent: &BlockNode| parent.weight().saturating_add(E::weight(&self.config, header));
-        let wins = cx.tree().get(&header.parent).is_some_and(|parent| weight(parent) > cx.tip().weight());
-        // A known header means that the replica has asked for the block, as a part of a better branch.
+        let weight =
+            |parent: &BlockNode| parent.weight().saturating_add(E::weight(&self.config, header));
+        let wins =
+            cx.tree().get(&header.parent).is_some_and(|parent| weight(parent) > cx.tip().weight());
+        // A known header means that the replica has asked for the block, as a part of a better
+        // branch.
         (wins || cx.tree().contains(&header.id()) || E::ABOUT.proof != HeaderProof::Nothing)
             && self.lend(cx, |host, cx| host.engines[0].is_worth_taking(header, cx))
     }
@@ -307,7 +370,8 @@ impl<E: Addable> ErasedEngine for Host<E> {
 
     fn status(&self) -> Option<String> {
         // A peer that only follows does not know why validators are stuck.
-        let is_validator = self.validator.as_ref().is_some_and(|validator| validator.identity.is_some());
+        let is_validator =
+            self.validator.as_ref().is_some_and(|validator| validator.identity.is_some());
         self.engines[0].status().filter(|_| is_validator || !E::ABOUT.is_final())
     }
 }
@@ -318,5 +382,7 @@ const fn twin_bit(twin: u8) -> u64 {
 }
 
 fn unbox<T: Any>(value: Box<dyn Any + Send + Sync>) -> T {
-    *value.downcast().unwrap_or_else(|_| panic!("the engine must use its own type here, `{}`", type_name::<T>()))
+    *value
+        .downcast()
+        .unwrap_or_else(|_| panic!("the engine must use its own type here, `{}`", type_name::<T>()))
 }

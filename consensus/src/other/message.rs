@@ -22,7 +22,8 @@ struct Content {
     tag: Tag,
     #[serde(with = "serde_bytes")]
     bytes: Vec<u8>,
-    /// The message itself, in the process that made it. Simulated receivers share its blocks, and so their verdicts.
+    /// The message itself, in the process that made it. Simulated receivers share its blocks, and
+    /// so their verdicts.
     #[serde(skip)]
     value: Option<Box<dyn Value>>,
 }
@@ -33,12 +34,20 @@ impl<T: Any + Debug + Send + Sync> Value for T {}
 
 impl OtherMessage {
     pub(super) fn new<E: Addable>(tag: Tag, message: E::Message) -> Self {
-        Self(Arc::new(Content { tag, bytes: wire::encode(&message), value: Some(Box::new(message)) }))
+        Self(Arc::new(Content {
+            tag,
+            bytes: wire::encode(&message),
+            value: Some(Box::new(message)),
+        }))
     }
 
     /// The message, if it is one of the engine `E`, which has this tag.
     pub(super) fn decode<E: Addable>(&self, tag: Tag) -> Result<E::Message, Reject> {
-        let shared = self.0.value.as_deref().and_then(|value| (value as &dyn Any).downcast_ref::<E::Message>());
+        let shared = self
+            .0
+            .value
+            .as_deref()
+            .and_then(|value| (value as &dyn Any).downcast_ref::<E::Message>());
         match shared {
             _ if self.0.tag != tag => Err(Reject::Unsolicited),
             Some(message) => Ok(message.clone()),
@@ -53,7 +62,9 @@ impl OtherMessage {
     /// The name of the message's variant, or `engine` if the program does not know it.
     pub fn kind(&self) -> &'static str {
         let engine = ENGINES.tagged(self.0.tag);
-        let kind = engine.zip(self.0.bytes.first()).and_then(|(engine, first)| engine.kinds.get(usize::from(*first)));
+        let kind = engine
+            .zip(self.0.bytes.first())
+            .and_then(|(engine, first)| engine.kinds.get(usize::from(*first)));
         kind.unwrap_or(&"engine")
     }
 }

@@ -14,8 +14,8 @@ pub enum EngineEvent {
     Count(&'static str),
     /// A validator [reports](crate::engine::Context::report) a fact to the [`Oracle`].
     Fact(ValidatorId, Arc<dyn Any + Send + Sync>),
-    /// This validator has lost its records or cannot read them. It follows the chain but signs nothing, because it could
-    /// contradict what it has signed before.
+    /// This validator has lost its records or cannot read them. It follows the chain but signs
+    /// nothing, because it could contradict what it has signed before.
     Retired,
     /// The signatures of this step, which take time on a simulated processor.
     Signatures {
@@ -26,9 +26,11 @@ pub enum EngineEvent {
     },
 }
 
-/// The judge of an engine's own safety properties. One oracle hears all honest validators of a simulated network, through
-/// their crashes and restarts. The swarm checks the properties of every chain itself.
+/// The judge of an engine's own safety properties. One oracle hears all honest validators of a
+/// simulated network, through their crashes and restarts. The swarm checks the properties of every
+/// chain itself.
 pub trait Oracle: Send {
-    /// Takes a fact, which has the type that the engine has reported. The error names the property that is violated.
+    /// Takes a fact, which has the type that the engine has reported. The error names the property
+    /// that is violated.
     fn on_fact(&mut self, by: ValidatorId, fact: &dyn Any) -> Result<(), String>;
 }

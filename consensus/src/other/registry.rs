@@ -98,19 +98,22 @@ impl EngineType {
 
     /// Those [`adversaries`](Self::adversaries) that it claims to tolerate.
     pub fn tolerated_adversaries(&self) -> Vec<&'static str> {
-        let is_tolerated = |name: &&str| self.about.faults != Faults::Crashes || adversary::BENIGN.contains(name);
+        let is_tolerated =
+            |name: &&str| self.about.faults != Faults::Crashes || adversary::BENIGN.contains(name);
         self.adversaries.iter().copied().filter(is_tolerated).collect()
     }
 
-    /// All its parameters: the given ones, and the defaults of the others. A genesis has them all, so that its chain
-    /// stays the same when a default changes.
+    /// All its parameters: the given ones, and the defaults of the others. A genesis has them all,
+    /// so that its chain stays the same when a default changes.
     pub fn complete(&self, given: &EngineFields) -> Result<EngineFields, EngineError> {
-        (self.complete)(given).map_err(|reason| EngineError::Params { engine: self.about.name, reason })
+        (self.complete)(given)
+            .map_err(|reason| EngineError::Params { engine: self.about.name, reason })
     }
 
     /// Checks parameters for a chain with this many validators.
     pub fn check(&self, given: &EngineFields, validators: usize) -> Result<(), EngineError> {
-        (self.check)(given, validators).map_err(|reason| EngineError::Params { engine: self.about.name, reason })
+        (self.check)(given, validators)
+            .map_err(|reason| EngineError::Params { engine: self.about.name, reason })
     }
 
     /// See [`Parameters::for_swarm`].
@@ -124,7 +127,8 @@ impl EngineType {
     }
 
     pub(super) fn rule(&self, genesis: &OtherParams) -> Result<Arc<dyn ErasedRule>, EngineError> {
-        (self.rule)(genesis).map_err(|reason| EngineError::Params { engine: self.about.name, reason })
+        (self.rule)(genesis)
+            .map_err(|reason| EngineError::Params { engine: self.about.name, reason })
     }
 }
 

@@ -1,4 +1,5 @@
-//! One replica with a small added engine. The engines of `engines/` and the swarm test whole networks.
+//! One replica with a small added engine. The engines of `engines/` and the swarm test whole
+//! networks.
 
 use alloc::collections::BTreeMap;
 use alloc::string::ToString;
@@ -14,7 +15,8 @@ use crate::testing::test_peer::{P1, P2, P3, TestPeer};
 use crate::testing::{chain_with, genesis, key, params};
 use crate::{Chain, Message, Replica, adversary::Behaviour};
 
-/// Answers each number with the next one that it has not used yet. A second after its start, it makes a block.
+/// Answers each number with the next one that it has not used yet. A second after its start, it
+/// makes a block.
 #[derive(Debug)]
 struct Counter(u64);
 
@@ -45,8 +47,17 @@ impl Engine for Counter {
     type Timer = ();
     type Record = u64;
 
-    fn check_header(config: &Self::Rule, _: &BlockTree, header: &SharedHeader, _: Time) -> Result<(), HeaderError> {
-        config.signers(header).filter(|signers| !signers.is_empty()).map(drop).ok_or(HeaderError::Seal)
+    fn check_header(
+        config: &Self::Rule,
+        _: &BlockTree,
+        header: &SharedHeader,
+        _: Time,
+    ) -> Result<(), HeaderError> {
+        config
+            .signers(header)
+            .filter(|signers| !signers.is_empty())
+            .map(drop)
+            .ok_or(HeaderError::Seal)
     }
 
     fn restore(config: &Self::Rule, _: &Params, _: &BlockTree, disk: Vec<(Key, u64)>) -> Self {
@@ -77,9 +88,15 @@ impl Engine for Counter {
 
 fn engine(name: &str, validators: u8, params: EngineFields) -> synod_ledger::Engine {
     register::<Counter>();
-    let validator = |user: u8| synod_ledger::Validator { name: format!("v{user}"), key: key(user).public() };
+    let validator =
+        |user: u8| synod_ledger::Validator { name: format!("v{user}"), key: key(user).public() };
     let validators = (1..=validators).map(validator).collect();
-    synod_ledger::Engine::Other(OtherParams { name: name.into(), block_time_ms: 1_000, validators, params })
+    synod_ledger::Engine::Other(OtherParams {
+        name: name.into(),
+        block_time_ms: 1_000,
+        validators,
+        params,
+    })
 }
 
 fn fields(name: &str, value: u64) -> EngineFields {
@@ -88,8 +105,12 @@ fn fields(name: &str, value: u64) -> EngineFields {
 
 /// Validator 0. `P1` and `P2` are the validators 1 and 2, and `P3` is none.
 fn validator(behaviour: Behaviour, disk: BTreeMap<Key, Record>) -> TestPeer<Replica> {
-    let chain = chain_with(|genesis| genesis.engine = engine("counter", 3, fields("first-number", 7)));
-    let mut peer = TestPeer::restored(Params { signer: Some(key(1)), behaviour, ..params(&chain, None) }, disk);
+    let chain =
+        chain_with(|genesis| genesis.engine = engine("counter", 3, fields("first-number", 7)));
+    let mut peer = TestPeer::restored(
+        Params { signer: Some(key(1)), behaviour, ..params(&chain, None) },
+        disk,
+    );
     for (neighbour, user) in [(P1, 2), (P2, 3), (P3, 4)] {
         peer.connect(neighbour);
         peer.authenticate(neighbour, key(user).public());
@@ -109,26 +130,41 @@ fn ask() -> Message {
 }
 
 fn answers(peer: &mut TestPeer<Replica>) -> Vec<(PeerId, String)> {
-    let answer = |(to, message)| if let Message::Other(it) = message { Some((to, format!("{it:?}"))) } else { None };
+    let answer = |(to, message)| {
+        if let Message::Other(it) = message { Some((to, format!("{it:?}"))) } else { None }
+    };
     peer.sent.drain(..).filter_map(answer).collect()
 }
 
 #[test]
 fn wrong_parameters_are_refused_by_name() {
     for (engine, expected) in [
-        (engine("counter", 2, fields("first", 1)), "unknown parameter `first`; it has first_number"),
-        (engine("counter", 2, fields("first_number", 256)), "`first_number`: invalid value: integer `256`"),
+        (
+            engine("counter", 2, fields("first", 1)),
+            "unknown parameter `first`; it has first_number",
+        ),
+        (
+            engine("counter", 2, fields("first_number", 256)),
+            "`first_number`: invalid value: integer `256`",
+        ),
         (engine("counter", 1, EngineFields::new()), "the engine counter: it needs two validators"),
-        (engine("abacus", 2, EngineFields::new()), "unknown engine `abacus`; this program has pow, pos, pbft, counter"),
+        (
+            engine("abacus", 2, EngineFields::new()),
+            "unknown engine `abacus`; this program has pow, pos, pbft, counter",
+        ),
     ] {
-        let error = Chain::simulated(Genesis { engine, ..genesis() }).expect_err(expected).to_string();
+        let error =
+            Chain::simulated(Genesis { engine, ..genesis() }).expect_err(expected).to_string();
         assert!(error.contains(expected), "{error}");
     }
 }
 
 #[test]
 fn parameters_are_part_of_the_chains_id() {
-    let id = |first| chain_with(|genesis| genesis.engine = engine("counter", 2, fields("first_number", first))).id();
+    let id = |first| {
+        chain_with(|genesis| genesis.engine = engine("counter", 2, fields("first_number", first)))
+            .id()
+    };
     assert_eq!(id(1), id(1));
     assert_ne!(id(1), id(2));
 }
@@ -172,7 +208,10 @@ fn a_timer_makes_a_block_that_is_gossiped() {
 fn a_proposal_must_leave_room_for_the_votes_in_its_seal() {
     let mut peer = validator(Behaviour::Honest, BTreeMap::new());
     for (bytes, answer) in [(6_000, "Answer(1)"), (6_350, "Answer(0)")] {
-        peer.receive(P1, from_the_wire("counter", &wire::encode(&Call::IsValid { seal_bytes: bytes })));
+        peer.receive(
+            P1,
+            from_the_wire("counter", &wire::encode(&Call::IsValid { seal_bytes: bytes })),
+        );
         assert_eq!(answers(&mut peer)[0].1, answer);
     }
 }
@@ -204,5 +243,8 @@ fn a_replayer_repeats_a_message_to_its_own_receiver_only() {
 fn each_twin_has_its_own_state_and_half_of_the_validators() {
     let mut peer = validator(Behaviour::Other("twins"), BTreeMap::new());
     [P1, P1, P2].into_iter().for_each(|from| drop(peer.receive(from, ask())));
-    assert_eq!(answers(&mut peer), [(P1, "Answer(7)".into()), (P1, "Answer(8)".into()), (P2, "Answer(7)".into())]);
+    assert_eq!(
+        answers(&mut peer),
+        [(P1, "Answer(7)".into()), (P1, "Answer(8)".into()), (P2, "Answer(7)".into())]
+    );
 }

@@ -8,7 +8,8 @@ use core::any::Any;
 
 use serde::Serialize;
 use synod_ledger::{
-    Amount, Block, Certificate, ConnectedBlock, Seal, SharedHeader, Signature, Signatures, Tx, commit_digest, quorum,
+    Amount, Block, Certificate, ConnectedBlock, Seal, SharedHeader, Signature, Signatures, Tx,
+    commit_digest, quorum,
 };
 use synod_machine::{Bytes, PeerId, Time, wire};
 
@@ -26,13 +27,15 @@ pub(crate) struct Validator {
     pub(super) peers: BTreeMap<PeerId, ValidatorId>,
     pub(super) leader: Option<ValidatorId>,
     pub(super) outputs: Vec<Output>,
-    /// Valid proposals. A block keeps the result of connecting it only as long as somebody else does.
+    /// Valid proposals. A block keeps the result of connecting it only as long as somebody else
+    /// does.
     pub(super) validated: VecDeque<Arc<ConnectedBlock>>,
     pub(super) signatures_made: u32,
     pub(super) signatures_checked: u32,
 }
 
-/// What an engine wants done. A context is not generic over the engine, so messages and timers are boxed.
+/// What an engine wants done. A context is not generic over the engine, so messages and timers are
+/// boxed.
 #[derive(Debug)]
 pub(super) enum Output {
     Emit(EngineEvent),
@@ -47,8 +50,8 @@ const VALIDATED_MAX: usize = 4;
 /// More than a validator's index and signature take.
 const VOTE_BYTES: usize = 66;
 
-/// These methods are for added engines. What an engine saves while it handles an event is on disk before any message or
-/// block of that event leaves.
+/// These methods are for added engines. What an engine saves while it handles an event is on disk
+/// before any message or block of that event leaves.
 impl Context<'_> {
     /// This replica's id, unless it only follows the chain.
     pub fn me(&self) -> Option<ValidatorId> {
@@ -75,7 +78,8 @@ impl Context<'_> {
         self.validator_mut().outputs.push(Output::Send(None, Box::new(message)));
     }
 
-    /// Sets the deadline of an [`Engine::Timer`](crate::engine::Engine::Timer), in place of any earlier one.
+    /// Sets the deadline of an [`Engine::Timer`](crate::engine::Engine::Timer), in place of any
+    /// earlier one.
     pub fn set_timer(&mut self, timer: impl Any + Send + Sync, at: Time) {
         self.validator_mut().outputs.push(Output::Timer(Box::new(timer), Some(at)));
     }
@@ -85,8 +89,8 @@ impl Context<'_> {
         self.validator_mut().outputs.push(Output::Timer(Box::new(timer), None));
     }
 
-    /// Saves an [`Engine::Record`](crate::engine::Engine::Record) under a number, in place of any earlier one. After a
-    /// restart, the engine gets its records in the order of their numbers.
+    /// Saves an [`Engine::Record`](crate::engine::Engine::Record) under a number, in place of any
+    /// earlier one. After a restart, the engine gets its records in the order of their numbers.
     pub fn save(&mut self, number: u64, record: &impl Serialize) {
         self.validator_mut().outputs.push(Output::Record(number, Some(wire::encode(record))));
     }
@@ -107,7 +111,8 @@ impl Context<'_> {
         self.validator_mut().outputs.extend(event);
     }
 
-    /// Names the validator that gets payments, if they are not gossiped. While there is none, others get them in turn.
+    /// Names the validator that gets payments, if they are not gossiped. While there is none,
+    /// others get them in turn.
     pub fn set_leader(&mut self, leader: Option<ValidatorId>) {
         self.validator_mut().leader = leader;
     }
@@ -120,7 +125,12 @@ impl Context<'_> {
     pub fn sign(&mut self, digest: &Bytes<32>) -> Signature {
         let validator = self.validator_mut();
         validator.signatures_made += 1;
-        validator.identity.as_ref().expect("only a validator may sign").secret.sign(digest.as_slice())
+        validator
+            .identity
+            .as_ref()
+            .expect("only a validator may sign")
+            .secret
+            .sign(digest.as_slice())
     }
 
     /// Whether a validator has signed a digest.
@@ -130,27 +140,34 @@ impl Context<'_> {
         validator.is_some_and(|validator| validator.key.verify(digest.as_slice(), signature))
     }
 
-    /// The block with this validator's signature, which [`Config::signers`](super::Config::signers) finds. For the
-    /// signatures of several, see [`Certificate::new`] and [`Block::with_certificate`].
+    /// The block with this validator's signature, which [`Config::signers`](super::Config::signers)
+    /// finds. For the signatures of several, see [`Certificate::new`] and
+    /// [`Block::with_certificate`].
     pub fn signed(&mut self, block: &Block) -> Block {
-        let signature = self.sign(&commit_digest(block.header().chain, 0, block.height(), block.id()));
-        block.with_certificate(Certificate::new(0, self.me().map(|me| (me.0, signature)).into_iter().collect()))
+        let signature =
+            self.sign(&commit_digest(block.header().chain, 0, block.height(), block.id()));
+        block.with_certificate(Certificate::new(
+            0,
+            self.me().map(|me| (me.0, signature)).into_iter().collect(),
+        ))
     }
 
-    /// A block on the tip, with the best payments of the mempool and the reward for this validator. Its header has `seal`
-    /// ([`seal_of`](super::seal_of)), and no signatures yet.
+    /// A block on the tip, with the best payments of the mempool and the reward for this validator.
+    /// Its header has `seal` ([`seal_of`](super::seal_of)), and no signatures yet.
     pub fn propose(&self, seal: &impl Serialize) -> Block {
         let payments = self.mempool().select(self.chain().rules().payload_bytes_max());
         self.block_on(self.tip().shared_header(), payments, seal)
     }
 
-    /// Like [`propose`](Self::propose), without payments. The parent need not be known to the replica.
+    /// Like [`propose`](Self::propose), without payments. The parent need not be known to the
+    /// replica.
     pub fn propose_empty(&self, parent: &SharedHeader, seal: &impl Serialize) -> Block {
         self.block_on(parent, Vec::new(), seal)
     }
 
-    /// Whether a proposal may follow the tip, apart from what its seal says and the clock. Returns `None` while its coins are read
-    /// from disk: ask again at the next [`StepDone`](crate::engine::ChainEvent::StepDone).
+    /// Whether a proposal may follow the tip, apart from what its seal says and the clock. Returns
+    /// `None` while its coins are read from disk: ask again at the next
+    /// [`StepDone`](crate::engine::ChainEvent::StepDone).
     pub fn validate(&mut self, block: &Block) -> Option<bool> {
         let (rule, rules) = (self.chain().other()?, self.chain().rules());
         // A block that is decided must still be valid with the votes that decide it.
@@ -166,7 +183,9 @@ impl Context<'_> {
             return None;
         }
         self.mempool().mark_verified(block.payments());
-        let Ok(connected) = block.connect(self.state(), rules, Signatures::Check) else { return Some(false) };
+        let Ok(connected) = block.connect(self.state(), rules, Signatures::Check) else {
+            return Some(false);
+        };
         let unchecked = block.payments().iter().filter(|tx| !self.mempool().contains(&tx.id()));
         let signatures = unchecked.map(|tx| tx.inputs.len() as u32).sum::<u32>();
         let Validator { validated, signatures_checked, .. } = self.validator_mut();
@@ -178,10 +197,11 @@ impl Context<'_> {
         Some(true)
     }
 
-    /// Whether a proposal's time is at most ten seconds ahead of this clock, or as early as the tip permits. A final block
-    /// from the future would stay in the chain for ever.
+    /// Whether a proposal's time is at most ten seconds ahead of this clock, or as early as the tip
+    /// permits. A final block from the future would stay in the chain for ever.
     pub fn is_timely(&self, block: &Block) -> bool {
-        block.header().time <= (self.now + FUTURE_MIN).max(self.earliest_time_after(self.tip().shared_header()))
+        block.header().time
+            <= (self.now + FUTURE_MIN).max(self.earliest_time_after(self.tip().shared_header()))
     }
 
     fn block_on(&self, parent: &SharedHeader, payments: Vec<Tx>, seal: &impl Serialize) -> Block {

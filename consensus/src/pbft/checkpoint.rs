@@ -10,8 +10,8 @@ use super::signed::{Signed, Statement};
 use super::types::{Proposal, ValidatorId, VotingRules};
 use super::{Agreement, Message, Record};
 
-/// A replica's statement that it has executed all blocks up to a height (section 4.3). The block's id determines the
-/// state after it, and so replaces the paper's state digest.
+/// A replica's statement that it has executed all blocks up to a height (section 4.3). The block's
+/// id determines the state after it, and so replaces the paper's state digest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Checkpoint {
     /// The last executed height: n.
@@ -38,7 +38,10 @@ impl<P: Proposal> Agreement<P> {
         if height <= previously_executed {
             return;
         }
-        let slot = self.log.get(height).expect("the log has all executed heights above the stable checkpoint");
+        let slot = self
+            .log
+            .get(height)
+            .expect("the log has all executed heights above the stable checkpoint");
         let (id, _) = slot.decided.clone().expect("an executed height is decided");
         self.announce_checkpoint(height, id, out);
     }
@@ -51,7 +54,12 @@ impl<P: Proposal> Agreement<P> {
         self.find_stable_checkpoint(out);
     }
 
-    pub(super) fn on_checkpoint(&mut self, from: PeerId, checkpoint: Signed<Checkpoint>, out: &mut Out<Self>) {
+    pub(super) fn on_checkpoint(
+        &mut self,
+        from: PeerId,
+        checkpoint: Signed<Checkpoint>,
+        out: &mut Out<Self>,
+    ) {
         if checkpoint.body().height <= self.stable_checkpoint.0 || self.is_me(checkpoint.by()) {
             return;
         }
@@ -65,7 +73,8 @@ impl<P: Proposal> Agreement<P> {
 
     /// Stores a checkpoint message, and drops the validator's oldest one if there are too many.
     ///
-    /// The limit leaves room for the checkpoints of two windows, because the validator may be a whole window ahead.
+    /// The limit leaves room for the checkpoints of two windows, because the validator may be a
+    /// whole window ahead.
     fn store_checkpoint(&mut self, checkpoint: Signed<Checkpoint>) {
         let stored = self.checkpoints.entry(checkpoint.by()).or_default();
         stored.entry(checkpoint.body().height).or_insert(checkpoint);
@@ -75,13 +84,15 @@ impl<P: Proposal> Agreement<P> {
         }
     }
 
-    /// Moves the watermarks to the highest checkpoint that is executed here and was announced by q validators.
+    /// Moves the watermarks to the highest checkpoint that is executed here and was announced by q
+    /// validators.
     fn find_stable_checkpoint(&mut self, out: &mut Out<Self>) {
         let Some(me) = self.my_id() else { return };
         let Some(own) = self.checkpoints.get(&me) else { return };
         let is_stable = |own: &Checkpoint| {
             let announced = self.checkpoints.values().filter_map(|stored| stored.get(&own.height));
-            announced.filter(|checkpoint| checkpoint.body() == own).count() >= self.rules.validators.quorum()
+            announced.filter(|checkpoint| checkpoint.body() == own).count()
+                >= self.rules.validators.quorum()
         };
         let newest = own.values().rev().map(|checkpoint| *checkpoint.body());
         let found = newest.take_while(|own| own.height > self.stable_checkpoint.0).find(is_stable);
@@ -90,11 +101,13 @@ impl<P: Proposal> Agreement<P> {
         }
     }
 
-    /// Moves the low watermark up to the height that f + 1 validators report as their stable checkpoint.
+    /// Moves the low watermark up to the height that f + 1 validators report as their stable
+    /// checkpoint.
     ///
-    /// After a state transfer, a replica never announces the checkpoints that it skipped. Without this rule, the other
-    /// replicas might wait forever for a quorum of announcements. The reports of f + 1 validators are enough, because
-    /// certificates prove the executed blocks. False reports could only shorten the log.
+    /// After a state transfer, a replica never announces the checkpoints that it skipped. Without
+    /// this rule, the other replicas might wait forever for a quorum of announcements. The reports
+    /// of f + 1 validators are enough, because certificates prove the executed blocks. False
+    /// reports could only shorten the log.
     pub(super) fn follow_watermarks(&mut self, out: &mut Out<Self>) {
         let mut descending: Vec<Height> = self.claimed_checkpoints().into_values().collect();
         descending.sort_unstable_by(|one, next| next.cmp(one));
@@ -102,13 +115,14 @@ impl<P: Proposal> Agreement<P> {
         let height = self.executed.min(*reported);
         if height > self.stable_checkpoint.0 {
             let slot = self.log.get(height).and_then(|slot| slot.decided.clone());
-            let (id, _) = slot.expect("the log has all executed heights above the stable checkpoint");
+            let (id, _) =
+                slot.expect("the log has all executed heights above the stable checkpoint");
             self.set_stable(height, id, out);
         }
     }
 
-    /// Moves the low watermark, and deletes messages, proposals and records up to it. The [`Record::Executed`] record
-    /// keeps the certificate of the last executed block.
+    /// Moves the low watermark, and deletes messages, proposals and records up to it. The
+    /// [`Record::Executed`] record keeps the certificate of the last executed block.
     pub(super) fn set_stable(&mut self, height: Height, id: BlockId, out: &mut Out<Self>) {
         out.persist(Record::<P>::STABLE, Record::Stable(height, id));
         self.stable_checkpoint = (height, id);
@@ -118,7 +132,9 @@ impl<P: Proposal> Agreement<P> {
             }
             out.forget(Record::<P>::voted_key(passed));
             out.forget(Record::<P>::prepared_key(passed));
-            for id in slot.proposals.iter().filter(|(_, logged)| logged.is_stored).map(|(id, _)| *id) {
+            for id in
+                slot.proposals.iter().filter(|(_, logged)| logged.is_stored).map(|(id, _)| *id)
+            {
                 out.forget(Record::<P>::proposal_key(id));
             }
         }

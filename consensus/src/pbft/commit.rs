@@ -1,5 +1,5 @@
-//! Commits (section 4.2): with those of a quorum, a proposal is decided. Decisions are reported to the host in height
-//! order, and the host executes them.
+//! Commits (section 4.2): with those of a quorum, a proposal is decided. Decisions are reported to
+//! the host in height order, and the host executes them.
 
 use serde::{Deserialize, Serialize};
 use synod_ledger::{BlockId, ChainId, Height, commit_digest};
@@ -11,8 +11,8 @@ use super::types::{Decision, Proposal, ValidatorId, View, VotingRules};
 use super::view_change::PIPELINE_DEPTH_MAX;
 use super::{Agreement, Event, Record};
 
-/// A replica's statement that it has prepared a proposal. The signatures of a quorum's commits form a
-/// [`Certificate`](synod_ledger::Certificate).
+/// A replica's statement that it has prepared a proposal. The signatures of a quorum's commits form
+/// a [`Certificate`](synod_ledger::Certificate).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Commit {
     /// The view: v.
@@ -33,8 +33,8 @@ impl Statement for Commit {
     }
 }
 
-/// The number of executed proposals that stay in the log for replicas that lack them. It is twice the maximum number of
-/// heights in flight, and does not depend on the watermarks.
+/// The number of executed proposals that stay in the log for replicas that lack them. It is twice
+/// the maximum number of heights in flight, and does not depend on the watermarks.
 const EXECUTED_PROPOSALS_MAX: u64 = 2 * PIPELINE_DEPTH_MAX;
 
 impl<P: Proposal> Agreement<P> {
@@ -64,8 +64,8 @@ impl<P: Proposal> Agreement<P> {
         }
     }
 
-    /// Reports the next decision to the host. Returns false if the next height is not decided, or its proposal is
-    /// missing.
+    /// Reports the next decision to the host. Returns false if the next height is not decided, or
+    /// its proposal is missing.
     ///
     /// A height is decided by `committed-local`, or by a commit certificate from another replica.
     pub(super) fn deliver_next(&mut self, out: &mut Out<Self>) -> bool {
@@ -76,7 +76,9 @@ impl<P: Proposal> Agreement<P> {
             slot.decided = slot.commit_certificate(quorum);
         }
         let Some((id, certificate)) = slot.decided.clone() else { return false };
-        let Some(proposal) = slot.proposals.get(&id).map(|logged| logged.proposal.clone()) else { return false };
+        let Some(proposal) = slot.proposals.get(&id).map(|logged| logged.proposal.clone()) else {
+            return false;
+        };
         if proposal.parent() != self.decided.id {
             return false; // This requires more than f faulty validators.
         }
@@ -85,8 +87,8 @@ impl<P: Proposal> Agreement<P> {
         slot.commits.clear();
         self.store_proposal(height, &id, out);
         self.decided = Decision { height, id, certificate: certificate.clone() };
-        // A vote for the next height may depend on this decision, so a view change after a crash must be able to show
-        // it.
+        // A vote for the next height may depend on this decision, so a view change after a crash
+        // must be able to show it.
         out.persist(Record::<P>::decided_key(height), Record::Decided(self.decided.clone()));
         out.emit(Event::Committed { proposal, certificate });
         true
@@ -98,8 +100,10 @@ impl<P: Proposal> Agreement<P> {
             if height > self.decided.height {
                 break;
             }
-            let (id, certificate) = slot.decided.clone().expect("the log has the decisions that are not executed");
-            let logged = slot.proposals.get(&id).expect("the log has the proposals that are not executed");
+            let (id, certificate) =
+                slot.decided.clone().expect("the log has the decisions that are not executed");
+            let logged =
+                slot.proposals.get(&id).expect("the log has the proposals that are not executed");
             out.emit(Event::Committed { proposal: logged.proposal.clone(), certificate });
         }
     }
@@ -109,7 +113,8 @@ impl<P: Proposal> Agreement<P> {
             return;
         }
         let decision = self.log.get(height).and_then(|slot| slot.decided.clone());
-        let (decided_id, certificate) = decision.expect("the log has all decisions above the stable checkpoint");
+        let (decided_id, certificate) =
+            decision.expect("the log has all decisions above the stable checkpoint");
         if decided_id != id {
             return; // This requires more than f faulty validators: the host follows another chain.
         }
@@ -120,12 +125,16 @@ impl<P: Proposal> Agreement<P> {
         self.make_checkpoint(previously_executed, out);
     }
 
-    /// Removes executed proposals that are too old. If another replica is further behind, its host fetches the blocks.
+    /// Removes executed proposals that are too old. If another replica is further behind, its host
+    /// fetches the blocks.
     fn drop_old_proposals(&mut self, previously_executed: Height, out: &mut Out<Self>) {
         let last_dropped = |executed: Height| executed.0.saturating_sub(EXECUTED_PROPOSALS_MAX);
         for height in last_dropped(previously_executed) + 1..=last_dropped(self.executed) {
             let Some(slot) = self.log.get_mut(Height(height)) else { continue };
-            for (id, _) in core::mem::take(&mut slot.proposals).into_iter().filter(|(_, logged)| logged.is_stored) {
+            for (id, _) in core::mem::take(&mut slot.proposals)
+                .into_iter()
+                .filter(|(_, logged)| logged.is_stored)
+            {
                 out.forget(Record::<P>::proposal_key(id));
             }
         }

@@ -1,8 +1,9 @@
-//! The engine of a replica whose chain has validators: it hosts [`Agreement`], by which they decide on blocks.
+//! The engine of a replica whose chain has validators: it hosts [`Agreement`], by which they decide
+//! on blocks.
 //!
-//! It builds and validates proposals, queues payments for them ([`request`](super::request)), and gives each decided
-//! block with its certificate to the replica, like any other block. Observers, which do not vote, run the same code
-//! without a validator's key.
+//! It builds and validates proposals, queues payments for them ([`request`](super::request)), and
+//! gives each decided block with its certificate to the replica, like any other block. Observers,
+//! which do not vote, run the same code without a validator's key.
 
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
@@ -12,18 +13,23 @@ use alloc::vec::Vec;
 use core::time::Duration;
 
 use synod_ledger::{
-    Amount, Block, BlockId, BlockTree, Certificate, ConnectedBlock, Height, OutPoint, Seal, SecretKey, SharedHeader,
-    Signatures, State, Tx, TxId,
+    Amount, Block, BlockId, BlockTree, Certificate, ConnectedBlock, Height, OutPoint, Seal,
+    SecretKey, SharedHeader, Signatures, State, Tx, TxId,
 };
 use synod_machine::{Input, Key, Out, Parent, PeerId, Protocol, Time};
 
 use super::reply::{Clients, Replies};
 use super::request::Requests;
 use super::rule::PbftRule;
-use super::{Agreement, Command, Decision, Event as Voted, Proposal, Settings, ValidatorId, ValidatorIdentity, View};
+use super::{
+    Agreement, Command, Decision, Event as Voted, Proposal, Settings, ValidatorId,
+    ValidatorIdentity, View,
+};
 use crate::engine::{About, ChainEvent, Context, Engine, Faults, HeaderProof};
 use crate::store::check_size_and_root;
-use crate::{Event, GossipItem, HeaderError, Message, Params, Record, Replica, Timer, ValidatorTimer, pbft};
+use crate::{
+    Event, GossipItem, HeaderError, Message, Params, Record, Replica, Timer, ValidatorTimer, pbft,
+};
 
 #[derive(Debug)]
 pub(crate) struct PbftEngine {
@@ -33,8 +39,8 @@ pub(crate) struct PbftEngine {
     events: VecDeque<Voted<Block>>,
     /// The valid proposals above the tip that the current view has ordered.
     open_proposals: BTreeMap<BlockId, OpenProposal>,
-    /// The proposal that `agreement` has asked about. The answer waits for the end of a reorganisation, or until the
-    /// proposal's time has come.
+    /// The proposal that `agreement` has asked about. The answer waits for the end of a
+    /// reorganisation, or until the proposal's time has come.
     unvalidated: Option<Block>,
     /// The neighbours that are validators.
     pub(crate) validator_peers: BTreeMap<PeerId, ValidatorId>,
@@ -71,10 +77,11 @@ impl Proposal for Block {
         Self::height(self)
     }
 
-    /// The id covers the Merkle root, and the root covers the body. Neither covers a certificate, so a proposal must
-    /// not have one.
+    /// The id covers the Merkle root, and the root covers the body. Neither covers a certificate,
+    /// so a proposal must not have one.
     fn matches_id(&self) -> bool {
-        let has_no_votes = matches!(&self.header().seal, Seal::Agreed { certificate } if certificate.is_empty());
+        let has_no_votes =
+            matches!(&self.header().seal, Seal::Agreed { certificate } if certificate.is_empty());
         has_no_votes && self.merkle_root() == self.header().root
     }
 }
@@ -98,7 +105,8 @@ impl Parent<Agreement<Block>> for Replica {
 impl Engine for PbftEngine {
     const ABOUT: About = About {
         name: "pbft",
-        summary: "Practical Byzantine fault tolerance: validators vote, and decided blocks are final",
+        summary: "Practical Byzantine fault tolerance: validators vote, and decided blocks are \
+                  final",
         proof: HeaderProof::Finality,
         faults: Faults::Byzantine,
         votes: &["commit", "pre_prepare", "prepare"],
@@ -112,7 +120,12 @@ impl Engine for PbftEngine {
     type Timer = Timer;
     type Record = Record;
 
-    fn check_header(rule: &PbftRule, tree: &BlockTree, header: &SharedHeader, _: Time) -> Result<(), HeaderError> {
+    fn check_header(
+        rule: &PbftRule,
+        tree: &BlockTree,
+        header: &SharedHeader,
+        _: Time,
+    ) -> Result<(), HeaderError> {
         rule.check(tree, header)
     }
 
@@ -122,8 +135,8 @@ impl Engine for PbftEngine {
         Some(2.0 * validators * (validators - 1.0))
     }
 
-    /// Half the view timeout. If a payment is not decided by then, all validators receive it, and they replace the
-    /// primary if it ignores the payment.
+    /// Half the view timeout. If a payment is not decided by then, all validators receive it, and
+    /// they replace the primary if it ignores the payment.
     fn request_interval(rule: &PbftRule) -> Option<Duration> {
         Some(Duration::from_millis(rule.params().view_timeout_ms) / 2)
     }
@@ -140,14 +153,22 @@ impl Engine for PbftEngine {
         };
         let rules = params.chain.voting_rules().expect("the chain has validators");
         let signer = params.signer.clone();
-        let identity = signer.as_ref().and_then(|secret| ValidatorIdentity::from_secret(secret, &rules.validators));
+        let identity = signer
+            .as_ref()
+            .and_then(|secret| ValidatorIdentity::from_secret(secret, &rules.validators));
         let secret = identity.as_ref().map(|identity| identity.secret.clone());
         let own_records = disk.into_iter().filter_map(|(key, record)| {
             let Record::Agreement(record) = record else { return None };
-            Some((Key::new(key.shelf - <Replica as Parent<Agreement<Block>>>::KEYSPACE, key.name), record))
+            Some((
+                Key::new(key.shelf - <Replica as Parent<Agreement<Block>>>::KEYSPACE, key.name),
+                record,
+            ))
         });
         Self {
-            agreement: Agreement::restore(pbft::Params { rules, settings, secret, salt: params.extra }, own_records),
+            agreement: Agreement::restore(
+                pbft::Params { rules, settings, secret, salt: params.extra },
+                own_records,
+            ),
             has_started: false,
             events: VecDeque::new(),
             open_proposals: BTreeMap::new(),
@@ -170,7 +191,9 @@ impl Engine for PbftEngine {
         match event {
             ChainEvent::Added(block, Ok(_)) => self.on_decided(&block, cx),
             // More than f validators are faulty, because they decided on an invalid block.
-            ChainEvent::Added(block, Err(reason)) => cx.out.emit(Event::Stuck { height: block.height(), reason }),
+            ChainEvent::Added(block, Err(reason)) => {
+                cx.out.emit(Event::Stuck { height: block.height(), reason })
+            }
             ChainEvent::Authenticated(peer, key) => {
                 let Some(validator) = self.agreement.rules().validators.find(&key) else { return };
                 self.validator_peers.insert(peer, validator);
@@ -206,9 +229,11 @@ impl Engine for PbftEngine {
 }
 
 impl PbftEngine {
-    /// The current view: the one in which the tip was decided, or a later one that this validator has entered.
+    /// The current view: the one in which the tip was decided, or a later one that this validator
+    /// has entered.
     pub(crate) fn view(&self, tip: &SharedHeader) -> View {
-        let decided_in = tip.seal.certificate().map_or(View::FIRST, |certificate| View(certificate.view()));
+        let decided_in =
+            tip.seal.certificate().map_or(View::FIRST, |certificate| View(certificate.view()));
         self.agreement.view().max(decided_in)
     }
 
@@ -243,9 +268,9 @@ impl PbftEngine {
                 Voted::Validate(block) => self.unvalidated = Some(block),
                 Voted::WantProposal { parent, .. } => {
                     let proposal = self.build_proposal(parent, cx);
-                    // After a proposal, `agreement` waits until the pending requests are reported again. After `None`
-                    // they must not be reported before they change, or it would ask for the same proposal again at
-                    // once.
+                    // After a proposal, `agreement` waits until the pending requests are reported
+                    // again. After `None` they must not be reported before they change, or it would
+                    // ask for the same proposal again at once.
                     if proposal.is_some() {
                         self.requests.reported = None;
                     }
@@ -255,8 +280,8 @@ impl PbftEngine {
         }
     }
 
-    /// Starts a new view: drops all proposals, because `agreement` asks again about those that the view continues, and
-    /// sends the oldest requests to the new primary.
+    /// Starts a new view: drops all proposals, because `agreement` asks again about those that the
+    /// view continues, and sends the oldest requests to the new primary.
     fn on_new_view(&mut self, cx: &mut Context<'_>) {
         // A request that could not be proposed in the old view may be valid in the new one.
         self.requests.reported = None;
@@ -265,8 +290,8 @@ impl PbftEngine {
         self.resend_oldest(cx);
     }
 
-    /// Replies to the clients whose payments are in a decided block. The validator that proposed the block also gossips
-    /// it, for the peers that do not vote.
+    /// Replies to the clients whose payments are in a decided block. The validator that proposed
+    /// the block also gossips it, for the peers that do not vote.
     fn on_decided(&mut self, block: &Block, cx: &mut Context<'_>) {
         if block.coinbase().extra == cx.extra {
             cx.out.emit(Event::Publish(GossipItem::Block(block.clone())));
@@ -274,8 +299,8 @@ impl PbftEngine {
         self.reply_to_clients(block, cx);
     }
 
-    /// Handles the remaining events, and reports to `agreement` what has changed since the last report: the tip,
-    /// validated proposals and pending requests.
+    /// Handles the remaining events, and reports to `agreement` what has changed since the last
+    /// report: the tip, validated proposals and pending requests.
     fn update(&mut self, cx: &mut Context<'_>) {
         if !core::mem::replace(&mut self.has_started, true) && !cx.is_halted() {
             let mut effects = Out::new();
@@ -306,19 +331,23 @@ impl PbftEngine {
         self.validate_proposal(cx).or_else(|| self.requests_report(cx))
     }
 
-    /// Checks whether the proposal that `agreement` has asked about may follow its parent. Returns `None` if there is
-    /// none, if its time has not come yet, or while its coins are read from disk.
+    /// Checks whether the proposal that `agreement` has asked about may follow its parent. Returns
+    /// `None` if there is none, if its time has not come yet, or while its coins are read from
+    /// disk.
     ///
-    /// "Not yet" is not "invalid", because it may be the local clock that is wrong. No timer waits for that time: while
-    /// a proposal waits for votes, the timers of `agreement` fire.
+    /// "Not yet" is not "invalid", because it may be the local clock that is wrong. No timer waits
+    /// for that time: while a proposal waits for votes, the timers of `agreement` fire.
     fn validate_proposal(&mut self, cx: &mut Context<'_>) -> Option<Command<Block>> {
         let block = self.unvalidated.as_ref()?;
         let (parent, now) = (block.header().parent, cx.chain().block_clock(cx.now));
         let is_early = |parent: &SharedHeader| {
-            matches!(PbftRule::check_proposal(parent, block.header(), now), Err(HeaderError::Future { .. }))
+            matches!(
+                PbftRule::check_proposal(parent, block.header(), now),
+                Err(HeaderError::Future { .. })
+            )
         };
-        // The voters that prepared a proposal have compared its time with their clocks. If one more clock could refuse
-        // the proposal now, no view could decide its height.
+        // The voters that prepared a proposal have compared its time with their clocks. If one more
+        // clock could refuse the proposal now, no view could decide its height.
         let is_reordered = self.agreement.is_reordered(&block.id());
         if !is_reordered && self.parent_header(&parent, cx).is_some_and(is_early) {
             return None;
@@ -348,12 +377,14 @@ impl PbftEngine {
         self.open_proposals.get(parent).map(|open| cx.with_loaded_coins(&open.connected.state))
     }
 
-    /// Connects a proposal to its parent. Returns whether the proposal is valid, apart from its distance to the clock.
+    /// Connects a proposal to its parent. Returns whether the proposal is valid, apart from its
+    /// distance to the clock.
     fn connect_proposal(&mut self, block: Block, cx: &Context<'_>) -> bool {
         let rules = cx.chain().rules();
         let (header, parent) = (block.header(), &block.header().parent);
         let is_well_formed = self.parent_header(parent, cx).is_some_and(|parent| {
-            PbftRule::check_proposal(parent, header, header.time).is_ok() && check_size_and_root(&block, rules).is_ok()
+            PbftRule::check_proposal(parent, header, header.time).is_ok()
+                && check_size_and_root(&block, rules).is_ok()
         });
         if !is_well_formed {
             return false;
@@ -364,26 +395,29 @@ impl PbftEngine {
         self.open_proposals.insert(block.id(), OpenProposal { block, connected }).is_none()
     }
 
-    /// Builds a proposal from the oldest requests, on the tip or on an open proposal. Returns `None` if no request can
-    /// be proposed.
+    /// Builds a proposal from the oldest requests, on the tip or on an open proposal. Returns
+    /// `None` if no request can be proposed.
     fn build_proposal(&mut self, parent: BlockId, cx: &Context<'_>) -> Option<Block> {
         if !cx.is_settled() {
             return None;
         }
-        let payments = select_requests(&*self.parent_state(&parent, cx)?, &self.open_branch(&parent), cx);
+        let payments =
+            select_requests(&*self.parent_state(&parent, cx)?, &self.open_branch(&parent), cx);
         let parent = self.parent_header(&parent, cx)?;
         if payments.is_empty() {
             return None;
         }
         let time = cx.time_after(parent).max(PbftRule::earliest_time(parent));
-        let (evidence, reward_address) = ((Vec::new(), Amount::ZERO), self.signer.as_ref().map(SecretKey::address));
+        let (evidence, reward_address) =
+            ((Vec::new(), Amount::ZERO), self.signer.as_ref().map(SecretKey::address));
         let seal = Seal::Agreed { certificate: Certificate::none() };
-        let block = cx.assemble(parent, time, payments, evidence, reward_address, seal).into_block();
+        let block =
+            cx.assemble(parent, time, payments, evidence, reward_address, seal).into_block();
         self.connect_proposal(block.clone(), cx).then_some(block)
     }
 
-    /// The payments in the open proposals of the current view. The payments in proposals of earlier views are pending
-    /// again.
+    /// The payments in the open proposals of the current view. The payments in proposals of earlier
+    /// views are pending again.
     pub(super) fn proposed_txs(&self) -> impl Iterator<Item = &Tx> {
         let branch = self.agreement.last_ordered().map(|last| self.open_branch(&last));
         branch.into_iter().flatten().flat_map(Block::payments)
@@ -396,8 +430,9 @@ impl PbftEngine {
     }
 }
 
-/// The oldest requests whose coins exist in `state`, as many as fit into a block. This leaves out the payments of the
-/// open proposals in `branch` and those that conflict with them, because their coins are spent.
+/// The oldest requests whose coins exist in `state`, as many as fit into a block. This leaves out
+/// the payments of the open proposals in `branch` and those that conflict with them, because their
+/// coins are spent.
 fn select_requests(state: &State, branch: &[&Block], cx: &Context<'_>) -> Vec<Tx> {
     let count_max = cx.chain().pbft().map_or(0, |rule| rule.params().batch_max as usize);
     let mut bytes_left = cx.chain().rules().payload_bytes_max();

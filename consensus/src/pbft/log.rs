@@ -1,5 +1,6 @@
-//! The message log. It has a slot for each height that has messages or proposals. All slots lie between the watermarks.
-//! A slot evaluates the predicates `prepared` and `committed-local` (section 4.2).
+//! The message log. It has a slot for each height that has messages or proposals. All slots lie
+//! between the watermarks. A slot evaluates the predicates `prepared` and `committed-local`
+//! (section 4.2).
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -13,8 +14,8 @@ use super::prepare::{Prepare, PreparedCertificate};
 use super::signed::Signed;
 use super::types::{Proposal, ValidatorId, View};
 
-/// What the host says about the proposal that is ordered at a height. Each view asks again, so that no judgement
-/// outlives the view in which it was made.
+/// What the host says about the proposal that is ordered at a height. Each view asks again, so that
+/// no judgement outlives the view in which it was made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Validity {
     /// The host has been asked and has not answered yet.
@@ -42,7 +43,8 @@ pub(super) struct Slot<P> {
     pub(super) pre_prepare: Option<Signed<PrePrepare>>,
     /// Whether the proposal of `pre_prepare` is valid.
     pub(super) validity: Validity,
-    /// Whether this replica has voted for `pre_prepare`: by a prepare, or, as the primary, by sending it.
+    /// Whether this replica has voted for `pre_prepare`: by a prepare, or, as the primary, by
+    /// sending it.
     pub(super) has_voted: bool,
     /// The prepare with the highest view from each validator.
     pub(super) prepares: BTreeMap<ValidatorId, Signed<Prepare>>,
@@ -80,17 +82,19 @@ impl<P> Slot<P> {
         self.proposals.get(&self.order()?.id)
     }
 
-    /// The proof of `prepared(m, v, n)` for the current view, if it holds: the proposal is valid, this replica has
-    /// voted for it, and there are q − 1 matching prepares of backups.
+    /// The proof of `prepared(m, v, n)` for the current view, if it holds: the proposal is valid,
+    /// this replica has voted for it, and there are q − 1 matching prepares of backups.
     pub(super) fn prepared_certificate(&self, quorum: usize) -> Option<PreparedCertificate> {
         let pre_prepare = self.pre_prepare.as_ref()?;
         if self.validity != Validity::Valid || !self.has_voted {
             return None;
         }
-        let matching = self.prepares.values().filter(|prepare| prepare.body().0 == pre_prepare.body().0);
+        let matching =
+            self.prepares.values().filter(|prepare| prepare.body().0 == pre_prepare.body().0);
         let votes: Vec<(ValidatorId, Signature)> =
             matching.map(|prepare| (prepare.by(), prepare.signature())).take(quorum - 1).collect();
-        (votes.len() == quorum - 1).then(|| PreparedCertificate { order: pre_prepare.clone(), votes: votes.into() })
+        (votes.len() == quorum - 1)
+            .then(|| PreparedCertificate { order: pre_prepare.clone(), votes: votes.into() })
     }
 
     /// Whether this replica has prepared the proposal of the current view.
@@ -99,8 +103,8 @@ impl<P> Slot<P> {
         prepared.is_some_and(|prepared| Some(prepared) == self.order())
     }
 
-    /// The proof of `committed-local(m, v, n)`, if it holds: this replica has prepared the proposal, and there are q
-    /// matching commits.
+    /// The proof of `committed-local(m, v, n)`, if it holds: this replica has prepared the
+    /// proposal, and there are q matching commits.
     pub(super) fn commit_certificate(&self, quorum: usize) -> Option<(BlockId, Certificate)> {
         let order = self.prepared.as_ref()?.order();
         let expected = Commit { view: order.view, height: order.height, id: order.id };
@@ -124,8 +128,9 @@ impl<P> Slot<P> {
 
     /// Removes the proposals that this replica neither needs nor voted for.
     ///
-    /// Those with its vote must stay until the height is decided: a replica that hides now may later show that one of
-    /// them was prepared. The next view must then order it, and perhaps only the honest voters still have it.
+    /// Those with its vote must stay until the height is decided: a replica that hides now may
+    /// later show that one of them was prepared. The next view must then order it, and perhaps only
+    /// the honest voters still have it.
     pub(super) fn drop_unvoted_proposals(&mut self) {
         let chosen = self.chosen();
         self.proposals.retain(|id, logged| logged.is_stored || Some(*id) == chosen);
@@ -157,12 +162,18 @@ impl<P> Log<P> {
     }
 
     /// The slots above a height, in ascending order.
-    pub(super) fn above(&self, height: Height) -> impl DoubleEndedIterator<Item = (Height, &Slot<P>)> {
+    pub(super) fn above(
+        &self,
+        height: Height,
+    ) -> impl DoubleEndedIterator<Item = (Height, &Slot<P>)> {
         self.slots.range(height.next()..).map(|(height, slot)| (*height, slot))
     }
 
     /// The same as [`above`](Self::above), mutable.
-    pub(super) fn above_mut(&mut self, height: Height) -> impl Iterator<Item = (Height, &mut Slot<P>)> {
+    pub(super) fn above_mut(
+        &mut self,
+        height: Height,
+    ) -> impl Iterator<Item = (Height, &mut Slot<P>)> {
         self.slots.range_mut(height.next()..).map(|(height, slot)| (*height, slot))
     }
 
@@ -184,8 +195,9 @@ impl<P> Log<P> {
     }
 }
 
-/// Whether a vote from `view` replaces the stored vote, which is from the view `stored` (`None` if no vote is stored).
-/// The first vote from a view is never replaced by another one from the same view.
+/// Whether a vote from `view` replaces the stored vote, which is from the view `stored` (`None` if
+/// no vote is stored). The first vote from a view is never replaced by another one from the same
+/// view.
 pub(super) fn is_later_view(stored: Option<View>, view: View) -> bool {
     stored.is_none_or(|stored| stored < view)
 }

@@ -15,8 +15,8 @@ use super::status::ReplicaStatus;
 use super::types::{Decision, Proposal, ValidatorId, VotingRules};
 use super::view_change::ViewChange;
 
-/// A validator's introduction on a new connection, as earlier releases send it. It is ignored, because another peer
-/// could repeat it.
+/// A validator's introduction on a new connection, as earlier releases send it. It is ignored,
+/// because another peer could repeat it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hello {
     /// A number that the validator draws at each start.
@@ -35,8 +35,8 @@ impl Statement for Hello {
 
 /// A message between replicas.
 ///
-/// Most contents are signed by their author, so that any replica may forward them. The others need no signature: they
-/// are requests, or can be checked against an id or a certificate.
+/// Most contents are signed by their author, so that any replica may forward them. The others need
+/// no signature: they are requests, or can be checked against an id or a certificate.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Message<P> {
     /// The sender has executed all blocks up to a height.
@@ -64,7 +64,8 @@ pub enum Message<P> {
         /// Whether the receiver should introduce itself, too.
         asks: bool,
     },
-    /// The response to `Recall`: the sender's last decision. The paper's REPLY-STABLE (TOCS 2002, section 4.3.2).
+    /// The response to `Recall`: the sender's last decision. The paper's REPLY-STABLE (TOCS 2002,
+    /// section 4.3.2).
     Mark(Signed<RecoveryReply>),
     /// The primary starts a view.
     NewView(Signed<NewView>),
@@ -79,8 +80,8 @@ pub enum Message<P> {
     Prepare(Signed<Prepare>),
     /// The response to `Fetch`.
     Proposal(P),
-    /// A validator that lost its disk asks for the receiver's last decision. The paper's QUERY-STABLE (TOCS 2002,
-    /// section 4.3.2).
+    /// A validator that lost its disk asks for the receiver's last decision. The paper's
+    /// QUERY-STABLE (TOCS 2002, section 4.3.2).
     Recall {
         /// A random number that the response must repeat.
         salt: u64,
@@ -89,14 +90,15 @@ pub enum Message<P> {
     Status(ReplicaStatus),
     /// The author leaves its view for a later one.
     ViewChange(Signed<ViewChange>),
-    /// The author lost its disk, and votes again from a later height on. Others store this announcement and return it.
+    /// The author lost its disk, and votes again from a later height on. Others store this
+    /// announcement and return it.
     RecoveryPoint(Signed<RecoveryPoint>),
 }
 
 /// The maximum size of a message in bytes, without the proposal that it may contain.
 ///
-/// The largest message is a new view of 128 validators: the view changes of a quorum of 86, each with a decision and 16
-/// prepared certificates of 6 kB.
+/// The largest message is a new view of 128 validators: the view changes of a quorum of 86, each
+/// with a decision and 16 prepared certificates of 6 kB.
 pub const PROOFS_BYTES_MAX: usize = 9 << 20;
 
 impl<P: Proposal> Wire for Message<P> {
@@ -123,8 +125,8 @@ impl<P: Proposal> Wire for Message<P> {
 
     fn encoded_len(&self) -> usize {
         match self {
-            // A proposal may know its length without being encoded. One byte is the variant's tag, another the
-            // `Option`'s.
+            // A proposal may know its length without being encoded. One byte is the variant's tag,
+            // another the `Option`'s.
             Self::PrePrepare { order, proposal } => {
                 1 + synod_machine::wire::encoded_len(order) + proposal.encoded_len()
             }

@@ -1,5 +1,5 @@
-//! New views (section 4.4): the primary starts a view with the proposals that may have been committed in earlier ones.
-//! Every backup checks this choice.
+//! New views (section 4.4): the primary starts a view with the proposals that may have been
+//! committed in earlier ones. Every backup checks this choice.
 
 use alloc::vec::Vec;
 
@@ -27,9 +27,11 @@ pub struct NewView {
 }
 
 impl NewView {
-    /// The highest decision in the view changes, on which the view builds. Its height is the paper's min-s.
+    /// The highest decision in the view changes, on which the view builds. Its height is the
+    /// paper's min-s.
     pub fn base(&self) -> &Decision {
-        let highest = self.changes.iter().map(|change| &change.body().base).max_by_key(|base| base.height);
+        let highest =
+            self.changes.iter().map(|change| &change.body().base).max_by_key(|base| base.height);
         highest.expect("a valid new view contains the view changes of a quorum")
     }
 }
@@ -60,23 +62,28 @@ impl Statement for NewView {
 }
 
 impl<P: Proposal> Agreement<P> {
-    /// The assignments with which the current view must start, and the view changes of a quorum from which they follow.
-    /// `None` unless this replica is the primary that must start the view.
+    /// The assignments with which the current view must start, and the view changes of a quorum
+    /// from which they follow. `None` unless this replica is the primary that must start the view.
     ///
-    /// A view change counts only once its base is decided here. Otherwise a faulty replica could name a base whose
-    /// blocks nobody else has, and no replica could vote in the new view. The bases of honest replicas are decided here
-    /// eventually, because honest replicas send the decisions that they know.
+    /// A view change counts only once its base is decided here. Otherwise a faulty replica could
+    /// name a base whose blocks nobody else has, and no replica could vote in the new view. The
+    /// bases of honest replicas are decided here eventually, because honest replicas send the
+    /// decisions that they know.
     pub(super) fn next_orders(&self) -> Option<(Vec<Order>, Vec<Signed<ViewChange>>)> {
         if self.stage != Stage::Changing || !self.is_primary() {
             return None;
         }
-        let counts = |change: &ViewChange| change.view == self.view && change.base.height <= self.decided.height;
-        let changes: Vec<_> = self.view_changes.values().filter(|change| counts(change.body())).cloned().collect();
+        let counts = |change: &ViewChange| {
+            change.view == self.view && change.base.height <= self.decided.height
+        };
+        let changes: Vec<_> =
+            self.view_changes.values().filter(|change| counts(change.body())).cloned().collect();
         let is_quorum = changes.len() >= self.rules.validators.quorum();
         is_quorum.then(|| (choose_orders(self.view, &changes), changes))
     }
 
-    /// Starts the current view as its primary, once this replica has all proposals that the view must order.
+    /// Starts the current view as its primary, once this replica has all proposals that the view
+    /// must order.
     ///
     /// Its pre-prepares count as votes, so the proposals must be on disk before they are sent.
     pub(super) fn start_new_view(&mut self, out: &mut Out<Self>) {
@@ -94,7 +101,12 @@ impl<P: Proposal> Agreement<P> {
         out.broadcast(self.connected_validators(), Message::NewView(new_view));
     }
 
-    pub(super) fn on_new_view(&mut self, from: PeerId, new_view: Signed<NewView>, out: &mut Out<Self>) {
+    pub(super) fn on_new_view(
+        &mut self,
+        from: PeerId,
+        new_view: Signed<NewView>,
+        out: &mut Out<Self>,
+    ) {
         let view = new_view.body().view;
         let is_late = view < self.view || (view == self.view && self.stage == Stage::Active);
         if is_late || self.is_me(new_view.by()) {
@@ -103,10 +115,12 @@ impl<P: Proposal> Agreement<P> {
         if let Err(reason) = new_view.check(&self.rules) {
             return out.reject(from, reason);
         }
-        // A view in which a block was decided has started with a quorum, whatever its new-view message contains.
+        // A view in which a block was decided has started with a quorum, whatever its new-view
+        // message contains.
         let is_proven = view <= View(self.decided.certificate.view());
         let changes = &new_view.body().changes;
-        let void = changes.iter().find_map(|change| newer_incarnation(&self.recovery_points, change));
+        let void =
+            changes.iter().find_map(|change| newer_incarnation(&self.recovery_points, change));
         if let Some(point) = void.filter(|_| !is_proven) {
             // An honest primary does not know the recovery point yet.
             return out.send(from, Message::RecoveryPoint(point.clone()));
@@ -118,7 +132,8 @@ impl<P: Proposal> Agreement<P> {
     /// Starts the view with the pre-prepares of the new-view message.
     fn enter_view(&mut self, new_view: Signed<NewView>, out: &mut Out<Self>) {
         let view = new_view.body().view;
-        // The pre-prepares must still be valid after a restart, so they go to disk before the first vote.
+        // The pre-prepares must still be valid after a restart, so they go to disk before the first
+        // vote.
         out.persist(Record::<P>::VIEW, Record::Active(new_view.clone()));
         let base = new_view.body().base().clone();
         self.view = view;
@@ -157,7 +172,8 @@ impl<P: Proposal> Agreement<P> {
         }
     }
 
-    /// Sends all decisions above `view_base`, the height on which a new view builds. Other validators may lack them.
+    /// Sends all decisions above `view_base`, the height on which a new view builds. Other
+    /// validators may lack them.
     fn broadcast_decisions(&self, view_base: Height, out: &mut Out<Self>) {
         for (height, slot) in self.log.above(view_base) {
             if height > self.decided.height {
@@ -165,7 +181,10 @@ impl<P: Proposal> Agreement<P> {
             }
             if let Some((id, certificate)) = slot.decided.clone() {
                 let base = super::Decision { height, id, certificate };
-                out.broadcast(self.connected_validators(), Message::Decided { base, proposal: None });
+                out.broadcast(
+                    self.connected_validators(),
+                    Message::Decided { base, proposal: None },
+                );
             }
         }
     }
@@ -173,27 +192,32 @@ impl<P: Proposal> Agreement<P> {
 
 /// Returns the assignments with which a new view starts: the paper's O.
 ///
-/// For each height above min-s, the highest base of the view changes, it takes the assignment that was prepared in the
-/// highest view. It stops at the first assignment whose parent is not the block chosen before.
+/// For each height above min-s, the highest base of the view changes, it takes the assignment that
+/// was prepared in the highest view. It stops at the first assignment whose parent is not the block
+/// chosen before.
 ///
 /// # No committed proposal is lost
 ///
 /// Let proposal d at height n be committed in view v, and let p be its parent.
 ///
-/// 1. At least q − f honest replicas sent a commit for d. Each had d prepared in view v. Each also had p prepared in v
-///    or knew p's commit certificate, because honest replicas vote only on top of such a parent.
+/// 1. At least q − f honest replicas sent a commit for d. Each had d prepared in view v. Each also
+///    had p prepared in v or knew p's commit certificate, because honest replicas vote only on top
+///    of such a parent.
 /// 2. The view changes come from a quorum, which includes one of these replicas, r.
-/// 3. If the base of any view change is at n or above, height n is decided and needs no assignment. Otherwise r shows a
-///    prepared certificate of view v or later for n, and also for n − 1 unless p is r's base.
-/// 4. A certificate of view v for height n is for d, because two quorums share an honest voter. A certificate of a
-///    later view is also for d, by induction over the views: that view started with d at n.
-/// 5. Likewise, a certificate for n − 1 of view v or later is for p, because a later view that started with d at n
-///    started with p at n − 1 or on top of p.
-/// 6. So this function chooses d at n, on top of p. By induction, the same holds for all heights between the base and
-///    n.
+/// 3. If the base of any view change is at n or above, height n is decided and needs no assignment.
+///    Otherwise r shows a prepared certificate of view v or later for n, and also for n − 1 unless
+///    p is r's base.
+/// 4. A certificate of view v for height n is for d, because two quorums share an honest voter. A
+///    certificate of a later view is also for d, by induction over the views: that view started
+///    with d at n.
+/// 5. Likewise, a certificate for n − 1 of view v or later is for p, because a later view that
+///    started with d at n started with p at n − 1 or on top of p.
+/// 6. So this function chooses d at n, on top of p. By induction, the same holds for all heights
+///    between the base and n.
 ///
-/// An assignment that does not continue the block chosen before was therefore not committed, and neither was anything
-/// above it. All of these can be dropped, and no null requests are needed to fill gaps.
+/// An assignment that does not continue the block chosen before was therefore not committed, and
+/// neither was anything above it. All of these can be dropped, and no null requests are needed to
+/// fill gaps.
 pub fn choose_orders(view: View, changes: &[Signed<ViewChange>]) -> Vec<Order> {
     let bases = changes.iter().map(|change| &change.body().base);
     let Some(base) = bases.max_by_key(|base| base.height) else { return Vec::new() };

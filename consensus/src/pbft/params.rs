@@ -10,13 +10,13 @@ use super::view_change::PIPELINE_DEPTH_MAX;
 /// Timing and size limits of a replica. All validators of a chain should use the same values.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// How long a replica waits for the oldest request before it starts a view change. The timeout doubles with each
-    /// view that brings no progress.
+    /// How long a replica waits for the oldest request before it starts a view change. The timeout
+    /// doubles with each view that brings no progress.
     pub view_timeout: Duration,
     /// How long the primary collects requests for a proposal while another proposal is in flight.
     pub batch_delay: Duration,
-    /// The maximum number of requests in a proposal. With this many pending requests, the primary does not wait for
-    /// `batch_delay`.
+    /// The maximum number of requests in a proposal. With this many pending requests, the primary
+    /// does not wait for `batch_delay`.
     pub batch_max: u32,
     /// The number of heights from one checkpoint to the next: K.
     pub checkpoint_interval: u64,
@@ -24,29 +24,31 @@ pub struct Settings {
     pub window: u64,
     /// The maximum number of undecided proposals that the primary has in flight.
     pub in_flight_max: u64,
-    /// Whether this validator voted before and has lost its disk. It then does not vote until everything that it may
-    /// have voted for is decided. The first start records this on the new disk, so that later starts need not set it.
+    /// Whether this validator voted before and has lost its disk. It then does not vote until
+    /// everything that it may have voted for is decided. The first start records this on the new
+    /// disk, so that later starts need not set it.
     pub is_rejoining: bool,
-    /// The shortest time that a waiting replica sees no progress before it sends a status message. It waits longer if
-    /// decisions have taken longer. Further messages follow after twice this time, then four times, up to 32 times.
+    /// The shortest time that a waiting replica sees no progress before it sends a status message.
+    /// It waits longer if decisions have taken longer. Further messages follow after twice this
+    /// time, then four times, up to 32 times.
     pub resend: Duration,
 }
 
 impl Default for Settings {
     fn default() -> Self {
         Self {
-            // PBFT libraries of 1999 waited some seconds on a LAN. Two seconds are enough for four of the longest round
-            // trips between continents, and for the transfer of a full block.
+            // PBFT libraries of 1999 waited some seconds on a LAN. Two seconds are enough for four
+            // of the longest round trips between continents, and for the transfer of a full block.
             view_timeout: Duration::from_secs(2),
-            // Half a round trip between nearby data centres. A longer wait would cost more time than a larger batch
-            // saves.
+            // Half a round trip between nearby data centres. A longer wait would cost more time
+            // than a larger batch saves.
             batch_delay: Duration::from_millis(2),
             batch_max: 1_000,
             // TOCS 2002, section 8: K = 128, and L = 2K.
             checkpoint_interval: 128,
             window: 256,
-            // A height takes three message delays. With three proposals in flight, each can be in a different phase,
-            // and the fourth is ready to follow.
+            // A height takes three message delays. With three proposals in flight, each can be in a
+            // different phase, and the fourth is ready to follow.
             in_flight_max: 4,
             is_rejoining: false,
             // Longer than a round trip around the world, and a quarter of the view timeout.
@@ -56,10 +58,11 @@ impl Default for Settings {
 }
 
 impl Settings {
-    /// Whether checkpoints fit between the watermarks, a view change can carry all proposals in flight, and neither
-    /// `view_timeout` nor `resend` is zero.
+    /// Whether checkpoints fit between the watermarks, a view change can carry all proposals in
+    /// flight, and neither `view_timeout` nor `resend` is zero.
     pub fn is_valid(&self) -> bool {
-        let is_checkpointed = self.checkpoint_interval > 0 && self.window >= self.checkpoint_interval;
+        let is_checkpointed =
+            self.checkpoint_interval > 0 && self.window >= self.checkpoint_interval;
         let is_bounded = (1..=PIPELINE_DEPTH_MAX).contains(&self.in_flight_max);
         is_checkpointed && is_bounded && !self.view_timeout.is_zero() && !self.resend.is_zero()
     }
@@ -72,8 +75,10 @@ pub struct Params {
     pub rules: VotingRules,
     /// Timing and size limits.
     pub settings: Settings,
-    /// The key that the replica signs with. Without a validator's key, it is an observer and does nothing.
+    /// The key that the replica signs with. Without a validator's key, it is an observer and does
+    /// nothing.
     pub secret: Option<SecretKey>,
-    /// A random number, drawn at each start. Replies after a disk loss must repeat it, so that old ones do not count.
+    /// A random number, drawn at each start. Replies after a disk loss must repeat it, so that old
+    /// ones do not count.
     pub salt: u64,
 }

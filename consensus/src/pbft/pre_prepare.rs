@@ -1,7 +1,8 @@
-//! Pre-prepares (section 4.2): the primary assigns a height to each proposal, and a backup accepts at most one
-//! assignment for each height of a view.
+//! Pre-prepares (section 4.2): the primary assigns a height to each proposal, and a backup accepts
+//! at most one assignment for each height of a view.
 //!
-//! The primary collects requests into batches, and proposes several heights at once (TOCS 2002, section 5.1.4).
+//! The primary collects requests into batches, and proposes several heights at once (TOCS 2002,
+//! section 5.1.4).
 
 use serde::{Deserialize, Serialize};
 use synod_ledger::{BlockId, ChainId, Height, digest};
@@ -13,10 +14,11 @@ use super::types::{Proposal, RequestId, ValidatorId, View, VotingRules};
 use super::view_change::PIPELINE_DEPTH_MAX;
 use super::{Agreement, Event, Message, Stage, Timer};
 
-/// A sequence number assignment: in `view`, the primary orders proposal `id` at `height`. The paper's ⟨v, n, d⟩.
+/// A sequence number assignment: in `view`, the primary orders proposal `id` at `height`. The
+/// paper's ⟨v, n, d⟩.
 ///
-/// It includes the parent's id. A replica that lacks the proposal can therefore see from the signed messages alone
-/// which chain the proposal continues.
+/// It includes the parent's id. A replica that lacks the proposal can therefore see from the signed
+/// messages alone which chain the proposal continues.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Order {
     /// The view: v.
@@ -67,10 +69,11 @@ impl Batching {
 }
 
 impl<P: Proposal> Agreement<P> {
-    /// Asks the host for a proposal, if this replica is the primary, requests are waiting, and neither the high
-    /// watermark nor the limit of proposals in flight is reached.
+    /// Asks the host for a proposal, if this replica is the primary, requests are waiting, and
+    /// neither the high watermark nor the limit of proposals in flight is reached.
     ///
-    /// With no proposal in flight, it asks at once. Otherwise it waits for a full batch or for [`Timer::Batch`].
+    /// With no proposal in flight, it asks at once. Otherwise it waits for a full batch or for
+    /// [`Timer::Batch`].
     pub(super) fn propose(&mut self, now: Time, out: &mut Out<Self>) {
         let is_free = self.batching.requested.is_none() && !self.must_not_vote();
         let may_propose = self.stage == Stage::Active && self.is_primary() && is_free;
@@ -82,7 +85,8 @@ impl<P: Proposal> Agreement<P> {
         if top >= self.high_watermark() || in_flight >= self.settings.in_flight_max {
             return;
         }
-        if in_flight > 0 && self.batching.pending < self.settings.batch_max && !self.batching.is_due {
+        if in_flight > 0 && self.batching.pending < self.settings.batch_max && !self.batching.is_due
+        {
             if !self.batching.is_delayed {
                 self.batching.is_delayed = true;
                 out.set(Timer::Batch, now + self.settings.batch_delay);
@@ -97,8 +101,8 @@ impl<P: Proposal> Agreement<P> {
         out.emit(Event::WantProposal { view: self.view, height: top.next(), parent });
     }
 
-    /// The height and id of the last block that is ordered in this view, on which the next proposal builds. `None` if
-    /// the host has not validated all blocks up to it.
+    /// The height and id of the last block that is ordered in this view, on which the next proposal
+    /// builds. `None` if the host has not validated all blocks up to it.
     fn proposal_parent(&self) -> Option<(Height, BlockId)> {
         let mut top = (self.decided.height, self.decided.id);
         for (height, slot) in self.log.above(self.decided.height) {
@@ -111,7 +115,8 @@ impl<P: Proposal> Agreement<P> {
         Some(top)
     }
 
-    /// The last block that is ordered in this view. The requests in it and in its ancestors need no other proposal.
+    /// The last block that is ordered in this view. The requests in it and in its ancestors need no
+    /// other proposal.
     ///
     /// `None` if the host has not validated all blocks up to it.
     pub fn last_ordered(&self) -> Option<BlockId> {
@@ -135,19 +140,27 @@ impl<P: Proposal> Agreement<P> {
             return;
         };
         let (height, id, parent) = (proposal.height(), proposal.id(), proposal.parent());
-        let is_next = self.proposal_parent().is_some_and(|(top, top_id)| (top.next(), top_id) == (height, parent));
+        let is_next = self
+            .proposal_parent()
+            .is_some_and(|(top, top_id)| (top.next(), top_id) == (height, parent));
         if (height, parent) != requested || !is_next {
             return; // The parent has changed since the host was asked. The requests stay pending.
         }
         self.batching.pending = 0;
         let pre_prepare = self.sign(PrePrepare(Order { view: self.view, height, id, parent }));
         let slot = self.log.at(height);
-        assert!(slot.pre_prepare.is_none(), "the primary must not order two proposals at one height in a view");
+        assert!(
+            slot.pre_prepare.is_none(),
+            "the primary must not order two proposals at one height in a view"
+        );
         slot.pre_prepare = Some(pre_prepare.clone());
         slot.proposals.entry(id).or_insert(LoggedProposal::new(proposal.clone()));
         (slot.validity, slot.has_voted) = (Validity::Valid, true);
         self.store_vote(height, out);
-        out.broadcast(self.connected_validators(), Message::PrePrepare { order: pre_prepare, proposal });
+        out.broadcast(
+            self.connected_validators(),
+            Message::PrePrepare { order: pre_prepare, proposal },
+        );
     }
 
     pub(super) fn on_pre_prepare(
@@ -158,14 +171,17 @@ impl<P: Proposal> Agreement<P> {
         out: &mut Out<Self>,
     ) {
         let order = pre_prepare.body().0;
-        if order.view < self.view || order.height <= self.decided.height || self.is_me(pre_prepare.by()) {
+        if order.view < self.view
+            || order.height <= self.decided.height
+            || self.is_me(pre_prepare.by())
+        {
             return;
         }
         if let Err(reason) = pre_prepare.check(&self.rules) {
             return out.reject(from, reason);
         }
-        let is_ordered =
-            (proposal.height(), proposal.id(), proposal.parent()) == (order.height, order.id, order.parent);
+        let is_ordered = (proposal.height(), proposal.id(), proposal.parent())
+            == (order.height, order.id, order.parent);
         if !is_ordered || !proposal.matches_id() {
             return out.reject(from, Reject::VoteProposal);
         }
@@ -177,8 +193,8 @@ impl<P: Proposal> Agreement<P> {
         }
     }
 
-    /// Stores a pre-prepare that arrived before the new-view message of its view. Only those of the next view are
-    /// stored.
+    /// Stores a pre-prepare that arrived before the new-view message of its view. Only those of the
+    /// next view are stored.
     fn store_early_pre_prepare(&mut self, pre_prepare: Signed<PrePrepare>, proposal: P) {
         let order = pre_prepare.body().0;
         let next = if self.stage == Stage::Changing { self.view } else { self.view.next() };
@@ -196,9 +212,14 @@ impl<P: Proposal> Agreement<P> {
         }
     }
 
-    /// Accepts the first pre-prepare of the current view for a height, if that height is undecided and above the view's
-    /// base.
-    fn accept_pre_prepare(&mut self, pre_prepare: Signed<PrePrepare>, proposal: P, out: &mut Out<Self>) {
+    /// Accepts the first pre-prepare of the current view for a height, if that height is undecided
+    /// and above the view's base.
+    fn accept_pre_prepare(
+        &mut self,
+        pre_prepare: Signed<PrePrepare>,
+        proposal: P,
+        out: &mut Out<Self>,
+    ) {
         let order = pre_prepare.body().0;
         let base = self.view_base().max(self.decided.height);
         if order.height <= base || order.height > self.proposal_height_max() {
@@ -218,13 +239,14 @@ impl<P: Proposal> Agreement<P> {
         slot.pre_prepare = Some(pre_prepare);
     }
 
-    /// The highest height whose proposals are stored. Votes take less space, and are stored up to the high watermark.
+    /// The highest height whose proposals are stored. Votes take less space, and are stored up to
+    /// the high watermark.
     pub(super) fn proposal_height_max(&self) -> Height {
         Height(self.decided.height.0 + 2 * PIPELINE_DEPTH_MAX).min(self.high_watermark())
     }
 
-    /// The height of the decision on which the current view builds: the paper's min-s. The view orders only heights
-    /// above it.
+    /// The height of the decision on which the current view builds: the paper's min-s. The view
+    /// orders only heights above it.
     pub(super) fn view_base(&self) -> Height {
         self.new_view.as_ref().map_or(Height::GENESIS, |new_view| new_view.body().base().height)
     }

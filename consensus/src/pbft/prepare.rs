@@ -1,5 +1,5 @@
-//! Prepares (section 4.2): backups vote for the assignment in a pre-prepare. With the votes of a quorum, a proposal is
-//! prepared, and the replica sends a commit.
+//! Prepares (section 4.2): backups vote for the assignment in a pre-prepare. With the votes of a
+//! quorum, a proposal is prepared, and the replica sends a commit.
 
 use alloc::sync::Arc;
 
@@ -25,13 +25,15 @@ impl Statement for Prepare {
         digest("prepare", &(chain, self))
     }
 
-    /// Rejects a prepare by the primary, because its pre-prepare already counts as its vote (section 4.2).
+    /// Rejects a prepare by the primary, because its pre-prepare already counts as its vote
+    /// (section 4.2).
     fn check_content(&self, by: ValidatorId, rules: &VotingRules) -> Result<(), Reject> {
         if rules.validators.primary(self.0.view) == by { Err(Reject::VotePrimary) } else { Ok(()) }
     }
 }
 
-/// A proof of the predicate `prepared(m, v, n)`: a pre-prepare and q − 1 matching prepares of backups.
+/// A proof of the predicate `prepared(m, v, n)`: a pre-prepare and q − 1 matching prepares of
+/// backups.
 ///
 /// Section 4.2 asks for 2f prepares, which is the same number where n = 3f + 1.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -72,8 +74,8 @@ impl PreparedCertificate {
 }
 
 impl<P: Proposal> Agreement<P> {
-    /// Validates the proposals that are ordered above the last decision, and votes for them. Returns false if the
-    /// primary ordered proposals that do not form a chain.
+    /// Validates the proposals that are ordered above the last decision, and votes for them.
+    /// Returns false if the primary ordered proposals that do not form a chain.
     pub(super) fn vote_along_chain(&mut self, out: &mut Out<Self>) -> bool {
         let (mut height, mut parent) = (self.decided.height.next(), self.decided.id);
         let mut may_vote = true;
@@ -98,7 +100,8 @@ impl<P: Proposal> Agreement<P> {
         true
     }
 
-    /// Asks the host whether the proposal that is ordered at a height is valid, if the proposal has arrived.
+    /// Asks the host whether the proposal that is ordered at a height is valid, if the proposal has
+    /// arrived.
     fn request_validation(&mut self, height: Height, out: &mut Out<Self>) {
         let slot = self.log.at(height);
         if let Some(proposal) = slot.ordered_proposal().map(|logged| logged.proposal.clone()) {
@@ -108,13 +111,15 @@ impl<P: Proposal> Agreement<P> {
     }
 
     pub(super) fn on_validated(&mut self, id: BlockId, is_valid: bool, out: &mut Out<Self>) {
-        let is_requested =
-            |slot: &Slot<P>| slot.validity == Validity::Requested && slot.order().is_some_and(|order| order.id == id);
+        let is_requested = |slot: &Slot<P>| {
+            slot.validity == Validity::Requested && slot.order().is_some_and(|order| order.id == id)
+        };
         let requested = self.log.above(self.decided.height).find(|(_, slot)| is_requested(slot));
         let Some(height) = requested.map(|(height, _)| height) else { return };
         self.log.at(height).validity = if is_valid { Validity::Valid } else { Validity::Invalid };
         if !is_valid {
-            // An honest primary never proposes an invalid block, so it is replaced without waiting for the timeout.
+            // An honest primary never proposes an invalid block, so it is replaced without waiting
+            // for the timeout.
             let primary = self.rules.validators.primary(self.view);
             for peer in self.connections_to(primary) {
                 out.reject(peer, Reject::VoteProposal);
@@ -123,8 +128,8 @@ impl<P: Proposal> Agreement<P> {
         }
     }
 
-    /// Sends the prepare and the commit for a height, each as soon as it is allowed. Returns whether the height is
-    /// prepared.
+    /// Sends the prepare and the commit for a height, each as soon as it is allowed. Returns
+    /// whether the height is prepared.
     fn vote(&mut self, height: Height, out: &mut Out<Self>) -> bool {
         if height.0 > self.decided.height.0 + PIPELINE_DEPTH_MAX {
             return false;
@@ -140,7 +145,8 @@ impl<P: Proposal> Agreement<P> {
         let slot = self.log.at(height);
         let Some(certificate) = slot.prepared_certificate(quorum) else { return false };
         let order = *certificate.order();
-        // A commit promises that this replica remembers the certificate, so the certificate must be on disk first.
+        // A commit promises that this replica remembers the certificate, so the certificate must be
+        // on disk first.
         out.persist(Record::<P>::prepared_key(height), Record::Prepared(certificate.clone()));
         slot.prepared = Some(certificate);
         let commit = self.sign(Commit { view: order.view, height, id: order.id });
@@ -159,8 +165,9 @@ impl<P: Proposal> Agreement<P> {
         out.broadcast(self.connected_validators(), Message::Prepare(prepare));
     }
 
-    /// Writes the pre-prepare that this replica votes for, and its proposal, to disk. At least f + 1 honest replicas
-    /// therefore still have a prepared proposal after a crash of all replicas.
+    /// Writes the pre-prepare that this replica votes for, and its proposal, to disk. At least
+    /// f + 1 honest replicas therefore still have a prepared proposal after a crash of all
+    /// replicas.
     pub(super) fn store_vote(&mut self, height: Height, out: &mut Out<Self>) {
         let slot = self.log.at(height);
         let pre_prepare = slot.pre_prepare.clone().expect("the caller found the pre-prepare");
@@ -170,13 +177,19 @@ impl<P: Proposal> Agreement<P> {
 
     /// Writes a proposal of the log to disk, if it is not there yet.
     pub(super) fn store_proposal(&mut self, height: Height, id: &BlockId, out: &mut Out<Self>) {
-        let logged = self.log.at(height).proposals.get_mut(id).expect("the caller found the proposal");
+        let logged =
+            self.log.at(height).proposals.get_mut(id).expect("the caller found the proposal");
         if !core::mem::replace(&mut logged.is_stored, true) {
             out.persist(Record::<P>::proposal_key(*id), Record::Proposal(logged.proposal.clone()));
         }
     }
 
-    pub(super) fn on_prepare(&mut self, from: PeerId, prepare: Signed<Prepare>, out: &mut Out<Self>) {
+    pub(super) fn on_prepare(
+        &mut self,
+        from: PeerId,
+        prepare: Signed<Prepare>,
+        out: &mut Out<Self>,
+    ) {
         let order = prepare.body().0;
         if !self.is_relevant(prepare.by(), order.view, order.height) {
             return;

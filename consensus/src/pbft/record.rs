@@ -1,5 +1,5 @@
-//! The records that a replica stores on disk. With them, a restarted replica never votes for two proposals at the same
-//! height in one view, and never loses a prepared certificate.
+//! The records that a replica stores on disk. With them, a restarted replica never votes for two
+//! proposals at the same height in one view, and never loses a prepared certificate.
 
 use serde::{Deserialize, Serialize};
 use synod_ledger::{BlockId, Height};
@@ -23,7 +23,8 @@ const KEYSPACE_VOTED: u8 = 5;
 const KEYSPACE_PREPARED: u8 = 6;
 const KEYSPACE_REJOINING: u8 = 7;
 
-/// The number of keyspaces that the replica uses, starting from 0. The host stores its own records in higher keyspaces.
+/// The number of keyspaces that the replica uses, starting from 0. The host stores its own records
+/// in higher keyspaces.
 pub const KEYSPACES: u8 = 8;
 
 /// A record of a replica.
@@ -31,7 +32,8 @@ pub const KEYSPACES: u8 = 8;
 pub enum Record<P> {
     /// The message that started the current view. Stored under [`VIEW`](Self::VIEW).
     Active(Signed<NewView>),
-    /// The replica's own view change, while it waits for the new view. Stored under [`VIEW`](Self::VIEW).
+    /// The replica's own view change, while it waits for the new view. Stored under
+    /// [`VIEW`](Self::VIEW).
     Changing(Signed<ViewChange>),
     /// The decision at a height.
     Decided(Decision),
@@ -41,11 +43,13 @@ pub enum Record<P> {
     Prepared(PreparedCertificate),
     /// A proposal that the replica voted for, or that is decided.
     Proposal(P),
-    /// The replica lost its disk, and does not vote until this height is decided. `None` while the height is unknown.
+    /// The replica lost its disk, and does not vote until this height is decided. `None` while the
+    /// height is unknown.
     Rejoining(Option<Height>),
     /// The height and block id of the last stable checkpoint.
     Stable(Height, BlockId),
-    /// For one height: the last pre-prepare that the replica voted for, or that it sent as the primary.
+    /// For one height: the last pre-prepare that the replica voted for, or that it sent as the
+    /// primary.
     Voted(Signed<PrePrepare>),
     /// The highest recovery point of a validator that has lost its disk.
     RecoveryPoint(Signed<RecoveryPoint>),
@@ -88,7 +92,8 @@ impl<P> Record<P> {
     }
 }
 
-/// The name of a height's record. It starts with the height in big-endian form, so that records sort by height.
+/// The name of a height's record. It starts with the height in big-endian form, so that records
+/// sort by height.
 fn height_name(height: Height) -> Bytes<32> {
     let mut name = Bytes::ZERO;
     name.0[..8].copy_from_slice(&height.0.to_be_bytes());

@@ -1,11 +1,12 @@
 //! Replies of validators to their clients (Castro and Liskov 1999, section 4.1).
 //!
-//! A client is a peer that does not vote and whose user has submitted a payment. It accepts a result when f + 1
-//! validators report the same one, because at least one of them is honest and has executed the payment.
+//! A client is a peer that does not vote and whose user has submitted a payment. It accepts a
+//! result when f + 1 validators report the same one, because at least one of them is honest and has
+//! executed the payment.
 //!
-//! The paper names the client in each request. Here a payment belongs to a client by the keys that sign it: the client
-//! registers these keys once on each connection ([`Message::Client`]). A validator sends one signed reply for all
-//! payments of a client in a block.
+//! The paper names the client in each request. Here a payment belongs to a client by the keys that
+//! sign it: the client registers these keys once on each connection ([`Message::Client`]). A
+//! validator sends one signed reply for all payments of a client in a block.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -20,9 +21,11 @@ use crate::engine::Context;
 use crate::message::INVENTORY_MAX;
 use crate::{Event, Message, TxStatus};
 
-/// The maximum number of registered keys per connection. When there are more, both ends forget the oldest key.
+/// The maximum number of registered keys per connection. When there are more, both ends forget the
+/// oldest key.
 const KEYS_MAX: usize = 256;
-/// The maximum number of executed payments whose replies can be sent again. This is enough for a few full blocks.
+/// The maximum number of executed payments whose replies can be sent again. This is enough for a
+/// few full blocks.
 const REPLIED_MAX: usize = 4_096;
 
 /// A validator's report that it executed payments of a client.
@@ -144,8 +147,9 @@ impl Replies {
 }
 
 impl PbftEngine {
-    /// Registers the keys that signed these payments with all validators, so that the validators reply to this peer. If
-    /// this peer is a validator, it needs no replies, because it executes the payments itself.
+    /// Registers the keys that signed these payments with all validators, so that the validators
+    /// reply to this peer. If this peer is a validator, it needs no replies, because it executes
+    /// the payments itself.
     pub(super) fn register_keys(&mut self, payments: &[Tx], cx: &mut Context<'_>) {
         if self.identity.is_some() {
             return;
@@ -167,17 +171,20 @@ impl PbftEngine {
         self.clients.keys.insert(from, key);
     }
 
-    /// Replies to the clients whose payments are in a decided block, once this validator has connected it.
+    /// Replies to the clients whose payments are in a decided block, once this validator has
+    /// connected it.
     pub(super) fn reply_to_clients(&mut self, block: &Block, cx: &mut Context<'_>) {
         let (height, id) = (block.height(), block.id());
-        let is_connected = cx.tree().get(&id).is_some_and(|node| node.status() == BlockStatus::Valid);
+        let is_connected =
+            cx.tree().get(&id).is_some_and(|node| node.status() == BlockStatus::Valid);
         if !is_connected || self.identity.is_none() || self.clients.keys.by_key.is_empty() {
             return;
         }
         let mut replies: BTreeMap<PeerId, Vec<TxId>> = BTreeMap::new();
         for tx in block.payments() {
             let keys: BTreeSet<PublicKey> = tx.inputs.iter().map(|input| input.key).collect();
-            let peers: BTreeSet<PeerId> = keys.into_iter().flat_map(|key| self.clients.keys.peers(key)).collect();
+            let peers: BTreeSet<PeerId> =
+                keys.into_iter().flat_map(|key| self.clients.keys.peers(key)).collect();
             if !peers.is_empty() {
                 self.clients.add_executed(tx.id(), (height, id));
             }
@@ -192,15 +199,21 @@ impl PbftEngine {
         }
     }
 
-    /// Sends the reply about an executed payment again, because its client requested the payment again. Returns whether
-    /// the payment was executed.
+    /// Sends the reply about an executed payment again, because its client requested the payment
+    /// again. Returns whether the payment was executed.
     pub(super) fn resend_reply(&self, to: PeerId, id: TxId, cx: &mut Context<'_>) -> bool {
         let Some(block) = self.clients.executed.get(&id) else { return false };
         self.send_reply(to, *block, Vec::from([id]), cx);
         true
     }
 
-    fn send_reply(&self, to: PeerId, (height, block): (Height, BlockId), payments: Vec<TxId>, cx: &mut Context<'_>) {
+    fn send_reply(
+        &self,
+        to: PeerId,
+        (height, block): (Height, BlockId),
+        payments: Vec<TxId>,
+        cx: &mut Context<'_>,
+    ) {
         let Some(identity) = &self.identity else { return };
         let reply = Reply { view: self.view(cx.tip().shared_header()), height, block, payments };
         cx.out.send(to, Message::Reply(Signed::new(self.agreement.rules(), identity, reply)));
@@ -211,7 +224,8 @@ impl PbftEngine {
         let (replies, rules) = (&mut self.replies, self.agreement.rules());
         let is_open = |id: &TxId| cx.tx_status(id) == Some(TxStatus::Open);
         let is_awaited = |id: &&TxId| is_open(id) && !replies.accepted.contains_key(id);
-        let awaited: Vec<TxId> = reply.body().payments.iter().take(INVENTORY_MAX).filter(is_awaited).copied().collect();
+        let awaited: Vec<TxId> =
+            reply.body().payments.iter().take(INVENTORY_MAX).filter(is_awaited).copied().collect();
         if awaited.is_empty() {
             return; // Usually f + 1 other validators have replied already.
         }
@@ -222,7 +236,10 @@ impl PbftEngine {
         for id in awaited {
             let reported = replies.reported.entry(id).or_default();
             reported.insert(reply.by(), result);
-            let matching = reported.iter().filter(|(_, other)| **other == result).map(|(validator, _)| *validator);
+            let matching = reported
+                .iter()
+                .filter(|(_, other)| **other == result)
+                .map(|(validator, _)| *validator);
             let validators: Vec<ValidatorId> = matching.collect();
             if validators.len() >= rules.validators.weak_quorum() {
                 let (height, block) = result;

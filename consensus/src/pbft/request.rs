@@ -1,8 +1,8 @@
 //! Requests (section 4.1): payments that clients send to the primary.
 //!
-//! A peer sends the payments of its user to the primary. If they are not decided in time, it sends them to all
-//! validators. Payments are never gossiped. The primary proposes them in the order of their arrival, so that none waits
-//! for ever.
+//! A peer sends the payments of its user to the primary. If they are not decided in time, it sends
+//! them to all validators. Payments are never gossiped. The primary proposes them in the order of
+//! their arrival, so that none waits for ever.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -15,7 +15,8 @@ use super::{Command, RequestId};
 use crate::Message;
 use crate::engine::Context;
 
-/// How many of the oldest requests each validator sends to a new primary. The primary has most of them already.
+/// How many of the oldest requests each validator sends to a new primary. The primary has most of
+/// them already.
 const RESENT_MAX: usize = 16;
 /// The maximum of [`Resend::interval`], in offers.
 const INTERVAL_MAX: u32 = 32;
@@ -23,15 +24,15 @@ const INTERVAL_MAX: u32 = 32;
 /// What was last said about requests, to the agreement protocol and to other validators.
 #[derive(Debug, Default)]
 pub(super) struct Requests {
-    /// The last report: the number of requests that are in no proposal, and the oldest request. `None` if the next
-    /// report must be made even if nothing has changed.
+    /// The last report: the number of requests that are in no proposal, and the oldest request.
+    /// `None` if the next report must be made even if nothing has changed.
     pub(super) reported: Option<(u32, Option<RequestId>)>,
     /// When the payments of this peer's user are sent to all validators again.
     resends: BTreeMap<TxId, Resend>,
 }
 
-/// The intervals double, so that payments that wait for long do not congest the connections over which the validators
-/// vote.
+/// The intervals double, so that payments that wait for long do not congest the connections over
+/// which the validators vote.
 #[derive(Debug, Default)]
 struct Resend {
     /// The number of offers until the payment is sent again.
@@ -41,7 +42,8 @@ struct Resend {
 }
 
 impl Requests {
-    /// Makes the next offer send all open payments that an offer has seen. Called when another validator has connected.
+    /// Makes the next offer send all open payments that an offer has seen. Called when another
+    /// validator has connected.
     pub(super) fn resend_all(&mut self) {
         self.resends.values_mut().for_each(|resend| resend.offers_left = 0);
     }
@@ -58,13 +60,14 @@ impl PbftEngine {
             .then_some(Command::Requests { pending, oldest })
     }
 
-    /// Sends a payment to the primary. Without a connection to it, sends the payment to any other validator, which
-    /// forwards it.
+    /// Sends a payment to the primary. Without a connection to it, sends the payment to any other
+    /// validator, which forwards it.
     pub(super) fn send_to_primary(&self, tx: &Tx, cx: &mut Context<'_>) {
         if self.agreement.is_primary() {
             return;
         }
-        let primary = self.agreement.rules().validators.primary(self.view(cx.tip().shared_header()));
+        let primary =
+            self.agreement.rules().validators.primary(self.view(cx.tip().shared_header()));
         let primary_peers = self.validator_peers.iter().filter(|(_, id)| **id == primary);
         let mut receivers: Vec<PeerId> = primary_peers.map(|(peer, _)| *peer).collect();
         if receivers.is_empty() {
@@ -76,7 +79,10 @@ impl PbftEngine {
     /// Sends payments to all validators, because the primary may be faulty.
     fn send_to_validators(&self, payments: &[Tx], cx: &mut Context<'_>) {
         for tx in payments {
-            cx.out.broadcast(self.validator_peers.keys().copied().collect(), Message::Request(tx.clone()));
+            cx.out.broadcast(
+                self.validator_peers.keys().copied().collect(),
+                Message::Request(tx.clone()),
+            );
         }
     }
 
@@ -84,17 +90,17 @@ impl PbftEngine {
         cx.oldest_payments().take(RESENT_MAX).for_each(|tx| self.send_to_primary(tx, cx));
     }
 
-    /// Sends a payment that has been pending for long, and those that it depends on, to all validators. Does nothing if
-    /// the payment is in a proposal, because the validators then know it. The agreement protocol reports an overdue
-    /// request again and again, at growing intervals.
+    /// Sends a payment that has been pending for long, and those that it depends on, to all
+    /// validators. Does nothing if the payment is in a proposal, because the validators then know
+    /// it. The agreement protocol reports an overdue request again and again, at growing intervals.
     pub(super) fn send_overdue(&self, id: TxId, cx: &mut Context<'_>) {
         if !self.proposed_txs().any(|tx| tx.id() == id) {
             self.send_to_validators(&cx.with_parents(cx.mempool().get(&id).into_iter()), cx);
         }
     }
 
-    /// Sends the open payments of this peer's user that are due to all validators again. Those that are in a proposal
-    /// have arrived, and only wait for votes.
+    /// Sends the open payments of this peer's user that are due to all validators again. Those that
+    /// are in a proposal have arrived, and only wait for votes.
     pub(super) fn resend_payments(&mut self, cx: &mut Context<'_>) {
         self.replies.retain(|id| cx.tx_status(id));
         self.requests.resends.retain(|id, _| cx.tx_status(id).is_some());
@@ -103,10 +109,12 @@ impl PbftEngine {
         }
         let proposed: BTreeSet<TxId> = self.proposed_txs().map(Tx::id).collect();
         let resends = &mut self.requests.resends;
-        // The primary's own payments cannot be lost on the way to it. They get a whole interval to leave its queue.
+        // The primary's own payments cannot be lost on the way to it. They get a whole interval to
+        // leave its queue.
         let first_offer = if self.agreement.is_primary() { 2 } else { 1 };
         let due = cx.open_payments().filter(|tx| !proposed.contains(&tx.id())).filter(|tx| {
-            let resend = resends.entry(tx.id()).or_insert(Resend { offers_left: first_offer, interval: 0 });
+            let resend =
+                resends.entry(tx.id()).or_insert(Resend { offers_left: first_offer, interval: 0 });
             resend.offers_left = resend.offers_left.saturating_sub(1);
             resend.offers_left == 0
         });
@@ -124,7 +132,8 @@ impl PbftEngine {
         self.send_to_validators(&payments, cx);
     }
 
-    /// Queues a payment that another peer sent. Once it is in the mempool, it is forwarded to the primary.
+    /// Queues a payment that another peer sent. Once it is in the mempool, it is forwarded to the
+    /// primary.
     pub(super) fn on_request(&self, from: PeerId, tx: Tx, cx: &mut Context<'_>) {
         if self.identity.is_none() {
             return cx.out.reject(from, Reject::Unsolicited);

@@ -23,7 +23,8 @@ impl<P: Proposal> Agreement<P> {
         assert!(settings.is_valid(), "invalid settings: {settings:?}");
         let genesis = Decision::genesis(rules.genesis);
         let mut replica = Self {
-            identity: secret.and_then(|secret| ValidatorIdentity::from_secret(&secret, &rules.validators)),
+            identity: secret
+                .and_then(|secret| ValidatorIdentity::from_secret(&secret, &rules.validators)),
             view: View::FIRST,
             stage: Stage::Active,
             new_view: None,
@@ -53,8 +54,8 @@ impl<P: Proposal> Agreement<P> {
         replica
     }
 
-    /// Reads the records, which come in the order of their keyspaces: the view, the stable checkpoint and the last
-    /// executed height, then decisions, proposals and votes.
+    /// Reads the records, which come in the order of their keyspaces: the view, the stable
+    /// checkpoint and the last executed height, then decisions, proposals and votes.
     fn read_records(&mut self, disk: impl Iterator<Item = (Key, Record<P>)>) {
         let mut votes: Vec<Signed<PrePrepare>> = Vec::new();
         let mut keys: Vec<(Height, Key)> = Vec::new();
@@ -71,7 +72,8 @@ impl<P: Proposal> Agreement<P> {
                 }
                 Record::Decided(decision) => {
                     keys.push((decision.height, key));
-                    self.log.at(decision.height).decided = Some((decision.id, decision.certificate));
+                    self.log.at(decision.height).decided =
+                        Some((decision.id, decision.certificate));
                 }
                 Record::Executed(decision) => self.decided = decision,
                 Record::Prepared(certificate) => {
@@ -85,7 +87,9 @@ impl<P: Proposal> Agreement<P> {
                     let logged = LoggedProposal { proposal, is_stored: true };
                     self.log.at(height).proposals.insert(id, logged);
                 }
-                Record::RecoveryPoint(point) => drop(self.recovery_points.insert(point.by(), point)),
+                Record::RecoveryPoint(point) => {
+                    drop(self.recovery_points.insert(point.by(), point))
+                }
                 Record::Rejoining(until) => self.rejoining = Some(Rejoining::new(until)),
                 Record::Stable(height, id) => self.stable_checkpoint = (height, id),
                 Record::Voted(pre_prepare) => {
@@ -105,10 +109,12 @@ impl<P: Proposal> Agreement<P> {
         self.timeouts = Timeouts::new(self.view, self.decided.height);
     }
 
-    /// Moves `decided` from the last executed decision to the last one that was reported to the host.
+    /// Moves `decided` from the last executed decision to the last one that was reported to the
+    /// host.
     ///
-    /// If decisions are missing between the stable checkpoint and the last executed height, the host had caught up by
-    /// state transfer. The last executed block then becomes the stable checkpoint.
+    /// If decisions are missing between the stable checkpoint and the last executed height, the
+    /// host had caught up by state transfer. The last executed block then becomes the stable
+    /// checkpoint.
     fn restore_decided(&mut self) {
         self.executed = self.decided.height;
         let executed = (self.decided.height, self.decided.id);
@@ -125,8 +131,8 @@ impl<P: Proposal> Agreement<P> {
         }
     }
 
-    /// Restores the votes of the current view. Signatures are deterministic, so that signing again gives the votes that
-    /// were sent before the restart.
+    /// Restores the votes of the current view. Signatures are deterministic, so that signing again
+    /// gives the votes that were sent before the restart.
     fn restore_votes(&mut self, votes: Vec<Signed<PrePrepare>>) {
         let is_primary = self.is_primary();
         for pre_prepare in votes {
@@ -143,7 +149,8 @@ impl<P: Proposal> Agreement<P> {
                 slot.prepares.insert(prepare.by(), prepare);
             }
         }
-        let certificates = self.log.above(self.decided.height).filter_map(|(_, slot)| slot.prepared.as_ref());
+        let certificates =
+            self.log.above(self.decided.height).filter_map(|(_, slot)| slot.prepared.as_ref());
         let prepared: Vec<Order> = certificates.map(|certificate| *certificate.order()).collect();
         for order in prepared.into_iter().filter(|order| order.view == self.view) {
             let commit = self.sign(Commit { view: order.view, height: order.height, id: order.id });
@@ -155,8 +162,10 @@ impl<P: Proposal> Agreement<P> {
     fn restore_checkpoints(&mut self) {
         let (interval, executed) = (self.settings.checkpoint_interval, self.executed);
         let above = self.log.above(self.stable_checkpoint.0);
-        let announced = above.filter(|(height, _)| *height <= executed && height.0.is_multiple_of(interval));
-        let announced = announced.filter_map(|(height, slot)| slot.decided.as_ref().map(|(id, _)| (height, *id)));
+        let announced =
+            above.filter(|(height, _)| *height <= executed && height.0.is_multiple_of(interval));
+        let announced = announced
+            .filter_map(|(height, slot)| slot.decided.as_ref().map(|(id, _)| (height, *id)));
         let mut announced: Vec<_> = announced.collect();
         if self.stable_checkpoint.0 > Height::GENESIS {
             announced.push(self.stable_checkpoint);

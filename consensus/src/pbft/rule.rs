@@ -1,11 +1,11 @@
-//! The header rule of a chain whose validators vote with PBFT: a header needs the commits of a quorum, and is final
-//! with them.
+//! The header rule of a chain whose validators vote with PBFT: a header needs the commits of a
+//! quorum, and is final with them.
 //!
-//! [`Agreement`](super::Agreement) is the protocol by which the validators vote. A peer that only follows the chain needs nothing
-//! but the validators' keys.
+//! [`Agreement`](super::Agreement) is the protocol by which the validators vote. A peer that only
+//! follows the chain needs nothing but the validators' keys.
 //!
-//! All headers have the same weight. While fewer than 2q − n validators are faulty, there is only one branch, because
-//! any two quorums share an honest validator.
+//! All headers have the same weight. While fewer than 2q − n validators are faulty, there is only
+//! one branch, because any two quorums share an honest validator.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -52,14 +52,21 @@ impl PbftRule {
         let parent = tree.get(&header.parent).expect("the parent is in the tree").header();
         check_child(parent, header)?;
         let Seal::Agreed { certificate } = &header.seal else { return Err(HeaderError::Seal) };
-        let is_signed = certificate.verify(&self.validators, self.quorum(), header.chain, header.height, header.id());
+        let is_signed = certificate.verify(
+            &self.validators,
+            self.quorum(),
+            header.chain,
+            header.height,
+            header.id(),
+        );
         if is_signed { Ok(()) } else { Err(HeaderError::Seal) }
     }
 
     /// Checks the header of a proposal, which has no votes yet, on top of `parent`.
     ///
-    /// Its time may be at most [`FUTURE_MIN`] ahead of `now`, unless its parent permits no earlier time. Otherwise one
-    /// decided block from the future would stop the chain until its time has come.
+    /// Its time may be at most [`FUTURE_MIN`] ahead of `now`, unless its parent permits no earlier
+    /// time. Otherwise one decided block from the future would stop the chain until its time has
+    /// come.
     pub fn check_proposal(parent: &Header, header: &Header, now: Time) -> Result<(), HeaderError> {
         check_child(parent, header)?;
         match &header.seal {

@@ -22,9 +22,11 @@ pub trait Statement: Clone + fmt::Debug + PartialEq {
 
     /// Checks everything but the signature: whether validator `by` may make this statement.
     ///
-    /// The result must depend on the statement and the arguments alone, because [`Signed::check`] caches it.
+    /// The result must depend on the statement and the arguments alone, because [`Signed::check`]
+    /// caches it.
     ///
-    /// Every new statement must implement this method: its default calls the old method, whose default calls this one.
+    /// Every new statement must implement this method: its default calls the old method, whose
+    /// default calls this one.
     fn check_content(&self, by: ValidatorId, rules: &VotingRules) -> Result<(), Reject> {
         #[expect(deprecated, reason = "implementations of the old method still take effect")]
         self.holds(by, rules)
@@ -39,9 +41,9 @@ pub trait Statement: Clone + fmt::Debug + PartialEq {
 
 /// A statement with its author and signature. Cloning it only increments a reference count.
 ///
-/// The result of [`check`](Self::check) is cached with the chain's id, which determines the rules. Clones share the
-/// cached result. Each decoded message is a new value, so that a peer on a real network checks every message that it
-/// receives.
+/// The result of [`check`](Self::check) is cached with the chain's id, which determines the rules.
+/// Clones share the cached result. Each decoded message is a new value, so that a peer on a real
+/// network checks every message that it receives.
 #[derive(Clone)]
 pub struct Signed<T>(Arc<Envelope<T>>);
 
@@ -72,7 +74,8 @@ impl<T: Statement> Signed<T> {
 
     /// Checks the signature and the content.
     pub fn check(&self, rules: &VotingRules) -> Result<(), Reject> {
-        let (chain, verdict) = *self.0.checked.get_or_init(|| Box::new((rules.chain, self.check_now(rules))));
+        let (chain, verdict) =
+            *self.0.checked.get_or_init(|| Box::new((rules.chain, self.check_now(rules))));
         if chain == rules.chain { verdict } else { self.check_now(rules) }
     }
 
@@ -92,7 +95,8 @@ impl<T> Signed<T> {
         &self.0.parts.body
     }
 
-    /// The validator that the message names as its author. Only a successful [`check`](Self::check) proves that it is.
+    /// The validator that the message names as its author. Only a successful [`check`](Self::check)
+    /// proves that it is.
     pub fn by(&self) -> ValidatorId {
         self.0.parts.by
     }
@@ -152,7 +156,12 @@ impl Equivocation {
 
 impl<P: Proposal> Agreement<P> {
     /// Reports an equivocation, unless the same validator was already reported at this height.
-    pub(super) fn report_equivocation(&mut self, height: Height, evidence: Equivocation, out: &mut Out<Self>) {
+    pub(super) fn report_equivocation(
+        &mut self,
+        height: Height,
+        evidence: Equivocation,
+        out: &mut Out<Self>,
+    ) {
         if self.reported.insert((height, evidence.by())) {
             out.emit(Event::Evidence(evidence));
         }

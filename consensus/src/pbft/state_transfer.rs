@@ -1,5 +1,5 @@
-//! State transfer (TOCS 2002, section 5.3.2): a replica that is behind learns decisions from others. If too many are
-//! missing, its host fetches the blocks.
+//! State transfer (TOCS 2002, section 5.3.2): a replica that is behind learns decisions from
+//! others. If too many are missing, its host fetches the blocks.
 
 use synod_machine::{Out, PeerId, Reject};
 
@@ -9,7 +9,13 @@ use super::view_change::PIPELINE_DEPTH_MAX;
 use super::{Agreement, Event, Message, Record};
 
 impl<P: Proposal> Agreement<P> {
-    pub(super) fn on_decided(&mut self, from: PeerId, decision: Decision, proposal: Option<P>, out: &mut Out<Self>) {
+    pub(super) fn on_decided(
+        &mut self,
+        from: PeerId,
+        decision: Decision,
+        proposal: Option<P>,
+        out: &mut Out<Self>,
+    ) {
         let Decision { height, id, .. } = decision;
         if height <= self.decided.height {
             return;
@@ -17,7 +23,9 @@ impl<P: Proposal> Agreement<P> {
         if !decision.verify(&self.rules) {
             return out.reject(from, Reject::VoteCertificate);
         }
-        let is_decided = |proposal: &P| (proposal.height(), proposal.id()) == (height, id) && proposal.matches_id();
+        let is_decided = |proposal: &P| {
+            (proposal.height(), proposal.id()) == (height, id) && proposal.matches_id()
+        };
         if proposal.as_ref().is_some_and(|proposal| !is_decided(proposal)) {
             return out.reject(from, Reject::VoteProposal);
         }
@@ -33,8 +41,8 @@ impl<P: Proposal> Agreement<P> {
         self.request_more_decisions(from, out);
     }
 
-    /// Continues from the block that the host reached by state transfer. This block counts as a stable checkpoint,
-    /// because its certificate proves all blocks below it.
+    /// Continues from the block that the host reached by state transfer. This block counts as a
+    /// stable checkpoint, because its certificate proves all blocks below it.
     pub(super) fn on_synced(&mut self, decision: Decision, out: &mut Out<Self>) {
         let Decision { height, id, .. } = decision;
         if height <= self.decided.height {
@@ -49,11 +57,13 @@ impl<P: Proposal> Agreement<P> {
         }
     }
 
-    /// Remembers the highest decision of other replicas. Asks the host for state transfer if it is too high for the
-    /// log.
+    /// Remembers the highest decision of other replicas. Asks the host for state transfer if it is
+    /// too high for the log.
     pub(super) fn note_decided_elsewhere(&mut self, decision: Decision, out: &mut Out<Self>) {
         let height = decision.height;
-        if height <= self.decided_elsewhere.as_ref().map_or(self.decided.height, |highest| highest.height) {
+        if height
+            <= self.decided_elsewhere.as_ref().map_or(self.decided.height, |highest| highest.height)
+        {
             return;
         }
         self.decided_elsewhere = Some(decision);
@@ -69,11 +79,12 @@ impl<P: Proposal> Agreement<P> {
 
     /// Whether honest replicas must have decisions that are missing here.
     ///
-    /// When an honest replica votes for a block, it knows a decision at most [`PIPELINE_DEPTH_MAX`] heights below that
-    /// block, and it sends this decision on request. A higher decision may be known only to a faulty replica, which may
-    /// never send it.
+    /// When an honest replica votes for a block, it knows a decision at most [`PIPELINE_DEPTH_MAX`]
+    /// heights below that block, and it sends this decision on request. A higher decision may be
+    /// known only to a faulty replica, which may never send it.
     pub(super) fn is_far_behind(&self) -> bool {
-        let is_far = |highest: &Decision| highest.height.0 > self.decided.height.0 + PIPELINE_DEPTH_MAX;
+        let is_far =
+            |highest: &Decision| highest.height.0 > self.decided.height.0 + PIPELINE_DEPTH_MAX;
         self.decided_elsewhere.as_ref().is_some_and(is_far)
     }
 
@@ -85,7 +96,8 @@ impl<P: Proposal> Agreement<P> {
         }
     }
 
-    /// Asks the peer for more decisions once the host has those of the last response. A response contains only a few.
+    /// Asks the peer for more decisions once the host has those of the last response. A response
+    /// contains only a few.
     fn request_more_decisions(&mut self, from: PeerId, out: &mut Out<Self>) {
         if self.is_behind() && self.decided.height > self.timeouts.more_requested_above {
             self.timeouts.more_requested_above = self.decided.height;

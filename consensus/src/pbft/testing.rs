@@ -1,7 +1,9 @@
-//! A simulated cluster of replicas for tests. It can delay, lose and duplicate messages, cut links, crash a replica in
-//! the middle of a step, destroy its disk, and run two replicas with one key. The replicas execute numbered requests.
+//! A simulated cluster of replicas for tests. It can delay, lose and duplicate messages, cut links,
+//! crash a replica in the middle of a step, destroy its disk, and run two replicas with one key.
+//! The replicas execute numbered requests.
 //!
-//! If the environment variable `SYNOD_PBFT_TRACE` is set, the cluster prints all broadcasts and events.
+//! If the environment variable `SYNOD_PBFT_TRACE` is set, the cluster prints all broadcasts and
+//! events.
 
 mod chain;
 mod observe;
@@ -14,12 +16,15 @@ use core::time::Duration;
 use std::vec;
 
 use synod_ledger::{BlockId, Certificate, Height};
-use synod_machine::{Counters, Effect, Host, Input, Key, Out, PeerId, Protocol, Reject, Rng, Time, wire};
+use synod_machine::{
+    Counters, Effect, Host, Input, Key, Out, PeerId, Protocol, Reject, Rng, Time, wire,
+};
 
 pub(crate) use self::chain::{GENESIS, TestProposal, rules, secret, settings};
 use self::service::TestService;
 use super::{
-    Agreement, Command, Equivocation, Event, Message, Params, Proposal, Record, Settings, ValidatorId, VotingRules,
+    Agreement, Command, Equivocation, Event, Message, Params, Proposal, Record, Settings,
+    ValidatorId, VotingRules,
 };
 use crate::adversary::{Behaviour, ValidatorHarness, ValidatorHarnessParams};
 
@@ -33,8 +38,12 @@ pub(crate) struct NetworkConditions {
 }
 
 /// No message is lost, and each takes 10 ms.
-pub(crate) const RELIABLE: NetworkConditions =
-    NetworkConditions { delay_ms_min: 10, delay_ms_max: 10, lost_per_1000: 0, duplicated_per_1000: 0 };
+pub(crate) const RELIABLE: NetworkConditions = NetworkConditions {
+    delay_ms_min: 10,
+    delay_ms_max: 10,
+    lost_per_1000: 0,
+    duplicated_per_1000: 0,
+};
 
 enum Scheduled {
     Arrive { from: usize, to: usize, message: Message<TestProposal> },
@@ -52,7 +61,8 @@ pub(crate) struct ClusterNode {
     /// The validator whose key the replica has.
     pub(crate) validator: usize,
     pub(crate) behaviour: Behaviour,
-    /// If set, the replica crashes during its next step that has effects, after carrying out this many of the effects.
+    /// If set, the replica crashes during its next step that has effects, after carrying out this
+    /// many of the effects.
     crash_after: Option<usize>,
     /// The time from that crash to the restart.
     down_for: Duration,
@@ -110,16 +120,22 @@ impl Cluster {
         Self::with_behaviours(count, &[], seed)
     }
 
-    /// Like [`new`](Self::new), but the first validators, who lead the first views, have these behaviours.
+    /// Like [`new`](Self::new), but the first validators, who lead the first views, have these
+    /// behaviours.
     pub(crate) fn with_behaviours(count: usize, behaviours: &[Behaviour], seed: u64) -> Self {
         let behaviour = |validator: usize| behaviours.get(validator).copied().unwrap_or_default();
         let nodes = (0..count).map(|validator| (validator, behaviour(validator))).collect();
         Self::with_nodes(count, nodes, settings(), seed)
     }
 
-    /// A cluster of `count` validators, with a replica for each (validator, behaviour) pair. Several replicas may have
-    /// the key of one validator.
-    pub(crate) fn with_nodes(count: usize, nodes: Vec<(usize, Behaviour)>, settings: Settings, seed: u64) -> Self {
+    /// A cluster of `count` validators, with a replica for each (validator, behaviour) pair.
+    /// Several replicas may have the key of one validator.
+    pub(crate) fn with_nodes(
+        count: usize,
+        nodes: Vec<(usize, Behaviour)>,
+        settings: Settings,
+        seed: u64,
+    ) -> Self {
         synod_ledger::remember_valid_signatures();
         let node = |(validator, behaviour)| ClusterNode {
             host: None,
@@ -177,15 +193,23 @@ impl Cluster {
         let (starts, validator) = (self.nodes[node].starts, self.nodes[node].validator);
         let agreement = Params {
             rules: self.rules.clone(),
-            settings: Settings { is_rejoining: self.nodes[node].has_lost_disk, ..self.settings.clone() },
+            settings: Settings {
+                is_rejoining: self.nodes[node].has_lost_disk,
+                ..self.settings.clone()
+            },
             secret: Some(secret(validator)),
             salt: node as u64 * 1_000 + starts, // Different for each start of each replica.
         };
         self.nodes[node].has_lost_disk = false;
-        let params = ValidatorHarnessParams { agreement, behaviour: self.nodes[node].behaviour, seed: node as u64 };
+        let params = ValidatorHarnessParams {
+            agreement,
+            behaviour: self.nodes[node].behaviour,
+            seed: node as u64,
+        };
         let harness = ValidatorHarness::restore(params, self.nodes[node].disk.clone().into_iter());
         let mut out = Out::new();
-        self.nodes[node].host = Some(Host::start_with_counters(harness, self.now, &mut out, &mut self.counters));
+        self.nodes[node].host =
+            Some(Host::start_with_counters(harness, self.now, &mut out, &mut self.counters));
         let mut commands = self.nodes[node].service.start();
         let height = Height(self.nodes[node].service.chain.len() as u64);
         if let Some((id, certificate)) = self.decided.get(&height).cloned() {
@@ -203,7 +227,8 @@ impl Cluster {
 
     /// Tells a replica that it is connected to another one, and which validator that is.
     fn connect(&mut self, node: usize, other: usize) {
-        let (peer, validator) = (PeerId(other as u32), ValidatorId(self.nodes[other].validator as u8));
+        let (peer, validator) =
+            (PeerId(other as u32), ValidatorId(self.nodes[other].validator as u8));
         self.step(node, Input::PeerUp(peer));
         self.step(node, Input::Command(Command::Authenticated { peer, validator }));
     }
@@ -220,8 +245,8 @@ impl Cluster {
         }
     }
 
-    /// Makes a replica crash during its next step that has effects, after carrying out `effect_count` of them. It
-    /// restarts after `down_for`.
+    /// Makes a replica crash during its next step that has effects, after carrying out
+    /// `effect_count` of them. It restarts after `down_for`.
     pub(crate) fn crash_in_step(&mut self, node: usize, effect_count: usize, down_for: Duration) {
         self.nodes[node].crash_after = Some(effect_count);
         self.nodes[node].down_for = down_for;
@@ -285,7 +310,8 @@ impl Cluster {
         }
     }
 
-    /// Carries out the effects of a step in order, up to a scheduled crash. Returns the service's answers.
+    /// Carries out the effects of a step in order, up to a scheduled crash. Returns the service's
+    /// answers.
     fn apply_effects(
         &mut self,
         node: usize,
@@ -311,7 +337,8 @@ impl Cluster {
                 Effect::Reject { peer, reason } => {
                     assert!(
                         !self.is_honest(node) || !self.is_honest(peer.0 as usize),
-                        "at {}, honest replica {node} rejected a message of honest replica {}: {reason}\n{}",
+                        "at {}, honest replica {node} rejected a message of honest replica {}: \
+                         {reason}\n{}",
                         self.now,
                         peer.0,
                         self.describe()
@@ -319,7 +346,9 @@ impl Cluster {
                     *self.rejects.entry(reason).or_default() += 1;
                 }
                 Effect::Send { to, message } => self.transmit(node, to, message),
-                Effect::Cancel(_) | Effect::Set { .. } => unreachable!("the host handles timers itself"),
+                Effect::Cancel(_) | Effect::Set { .. } => {
+                    unreachable!("the host handles timers itself")
+                }
             }
         }
         if crash_after.is_some() {
@@ -350,13 +379,14 @@ impl Cluster {
             }
             Event::Evidence(evidence) => {
                 let author = usize::from(evidence.by().0);
-                let is_honest =
-                    (0..self.nodes.len()).any(|node| self.nodes[node].validator == author && self.is_honest(node));
+                let is_honest = (0..self.nodes.len())
+                    .any(|node| self.nodes[node].validator == author && self.is_honest(node));
                 assert!(!is_honest, "an honest replica made conflicting statements: {evidence:?}");
                 self.evidence.push(evidence);
                 vec![]
             }
-            Event::Overdue(_) => vec![], // The tests send each request to the replicas that should have it.
+            // The tests send each request to the replicas that should have it.
+            Event::Overdue(_) => vec![],
             Event::Primary { view, .. } => {
                 self.counts.highest_view = self.counts.highest_view.max(view.0);
                 self.nodes[node].service.enter_view()
@@ -369,13 +399,16 @@ impl Cluster {
         }
     }
 
-    /// Checks the certificate of an honest replica's decision. Records a fork if another honest replica has decided a
-    /// different block at this height.
+    /// Checks the certificate of an honest replica's decision. Records a fork if another honest
+    /// replica has decided a different block at this height.
     fn check_decision(&mut self, height: Height, id: BlockId, certificate: Certificate) {
         match self.decided.get(&height) {
             Some((first, _)) if *first == id => {}
             first => {
-                assert!(self.rules.is_certified(height, id, &certificate), "a decision has an invalid certificate");
+                assert!(
+                    self.rules.is_certified(height, id, &certificate),
+                    "a decision has an invalid certificate"
+                );
                 match first.cloned() {
                     None => drop(self.decided.insert(height, (id, certificate))),
                     Some(first) => self.forks.push((height, first, (id, certificate))),
@@ -386,7 +419,8 @@ impl Cluster {
 
     fn transmit(&mut self, from: usize, to: PeerId, message: Message<TestProposal>) {
         let to = to.0 as usize;
-        let is_blocked = self.cut.contains(&(from, to)) || self.filter.is_some_and(|filter| filter(from, to, &message));
+        let is_blocked = self.cut.contains(&(from, to))
+            || self.filter.is_some_and(|filter| filter(from, to, &message));
         if is_blocked || self.rng.below(1_000) < self.conditions.lost_per_1000 {
             return;
         }
@@ -395,7 +429,8 @@ impl Cluster {
         } else {
             message
         };
-        let copies = if self.rng.below(1_000) < self.conditions.duplicated_per_1000 { 2 } else { 1 };
+        let copies =
+            if self.rng.below(1_000) < self.conditions.duplicated_per_1000 { 2 } else { 1 };
         for _ in 0..copies {
             let delay = self.conditions.delay_ms_min
                 + self.rng.below(self.conditions.delay_ms_max - self.conditions.delay_ms_min + 1);
@@ -421,10 +456,12 @@ impl Cluster {
         }
     }
 
-    /// Copies to `node` the blocks of the honest replica with the longest chain, if that chain reaches `height`.
+    /// Copies to `node` the blocks of the honest replica with the longest chain, if that chain
+    /// reaches `height`.
     fn transfer_state(&mut self, node: usize, height: Height) {
-        let sources = (0..self.nodes.len())
-            .filter(|source| self.is_up(*source) && !self.cut.contains(&(*source, node)) && self.is_honest(*source));
+        let sources = (0..self.nodes.len()).filter(|source| {
+            self.is_up(*source) && !self.cut.contains(&(*source, node)) && self.is_honest(*source)
+        });
         let source = sources.max_by_key(|source| self.nodes[*source].service.chain.len());
         let Some(source) = source.filter(|_| self.is_up(node)) else { return };
         let executed = self.agreement(source).executed();
@@ -435,11 +472,15 @@ impl Cluster {
         }
         self.counts.state_transfers += 1;
         let requests = self.nodes[node].service.adopt_chain(&chain[..executed.0 as usize]);
-        self.command(node, vec![Command::Synced(super::Decision { height: executed, id, certificate })]);
+        self.command(
+            node,
+            vec![Command::Synced(super::Decision { height: executed, id, certificate })],
+        );
         self.command(node, requests);
     }
 
-    /// Runs until `is_done` returns true, but at most until `end`. Returns whether `is_done` returned true.
+    /// Runs until `is_done` returns true, but at most until `end`. Returns whether `is_done`
+    /// returned true.
     pub(crate) fn run_until(&mut self, end: Time, mut is_done: impl FnMut(&Self) -> bool) -> bool {
         while !is_done(self) {
             let Some((&(at, sequence), _)) = self.queue.first_key_value() else { return false };

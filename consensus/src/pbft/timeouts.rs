@@ -1,14 +1,16 @@
 //! The view timer and the timer for status messages (sections 4.4 and 4.5.2).
 //!
-//! The view timer runs while the replica waits for its oldest request, or for a height that others are working on. It
-//! starts again only when that wait is over. A primary that serves all requests but the oldest is therefore replaced.
+//! The view timer runs while the replica waits for its oldest request, or for a height that others
+//! are working on. It starts again only when that wait is over. A primary that serves all requests
+//! but the oldest is therefore replaced.
 //!
-//! The view timeout doubles with each view. Progress in a view undoes most of the doublings, and enough progress undoes
-//! all. The doublings are counted from a view that is the same at all replicas with the same history, so that their
-//! timeouts match.
+//! The view timeout doubles with each view. Progress in a view undoes most of the doublings, and
+//! enough progress undoes all. The doublings are counted from a view that is the same at all
+//! replicas with the same history, so that their timeouts match.
 //!
-//! A replica that sees no progress sends a status message. How long it waits first follows from how long progress has
-//! taken lately, as TCP's timeout follows from round trips (RFC 6298), so that long links cause no needless messages.
+//! A replica that sees no progress sends a status message. How long it waits first follows from how
+//! long progress has taken lately, as TCP's timeout follows from round trips (RFC 6298), so that
+//! long links cause no needless messages.
 
 use core::time::Duration;
 
@@ -18,18 +20,19 @@ use synod_machine::{Out, Time};
 use super::types::{Proposal, RequestId, ValidatorId, View};
 use super::{Agreement, Stage, Timer};
 
-/// The maximum number of doublings of the view timeout. They increase a timeout of two seconds to nine hours.
+/// The maximum number of doublings of the view timeout. They increase a timeout of two seconds to
+/// nine hours.
 const DOUBLINGS_MAX: u64 = 14;
 /// The maximum number of doublings of the interval between status messages.
 const RESEND_DOUBLINGS_MAX: u32 = 5;
 /// With each decision, the longest recent wait shrinks by one part in this many.
 const WAIT_DECAY: u32 = 64;
 
-/// The number of doublings that remain after progress in a view. If none remained, a network that is a little too slow
-/// for the initial timeout would change its view at every other decision.
+/// The number of doublings that remain after progress in a view. If none remained, a network that
+/// is a little too slow for the initial timeout would change its view at every other decision.
 const DOUBLINGS_AFTER_PROGRESS: u64 = 2;
-/// The number of completed waits in one view after which no doublings remain. If some always remained, a faulty primary
-/// could delay each request by almost the longer timeout.
+/// The number of completed waits in one view after which no doublings remain. If some always
+/// remained, a faulty primary could delay each request by almost the longer timeout.
 const RESET_AFTER: u32 = 16;
 
 /// What the view timer runs for.
@@ -49,7 +52,8 @@ pub(super) struct Timeouts {
     doubling_start: View,
     /// The number of waits that ended with a decision of the current view.
     completed_in_view: u32,
-    /// The height that other replicas had decided when the view timeout was first extended for `awaited`.
+    /// The height that other replicas had decided when the view timeout was first extended for
+    /// `awaited`.
     catch_up_goal: Option<Height>,
     /// Whether the view timer must start again for the same `awaited`.
     is_extended: bool,
@@ -99,7 +103,10 @@ impl Timeouts {
 
     /// Starts a new wait in a new view.
     pub(super) const fn enter_view(&mut self, view: View) {
-        assert!(view.0 >= self.doubling_start.0, "a new view must not be below the start of the doublings");
+        assert!(
+            view.0 >= self.doubling_start.0,
+            "a new view must not be below the start of the doublings"
+        );
         self.awaited = None;
         self.completed_in_view = 0;
         self.is_new_view_timer_set = false;
@@ -110,7 +117,8 @@ impl Timeouts {
     /// Counts a completed wait, and undoes doublings of the view timeout.
     fn note_completion(&mut self, view: View) {
         self.completed_in_view = self.completed_in_view.saturating_add(1);
-        let doublings = if self.completed_in_view >= RESET_AFTER { 0 } else { DOUBLINGS_AFTER_PROGRESS };
+        let doublings =
+            if self.completed_in_view >= RESET_AFTER { 0 } else { DOUBLINGS_AFTER_PROGRESS };
         self.doubling_start = self.doubling_start.max(View(view.0.saturating_sub(doublings)));
     }
 
@@ -120,8 +128,9 @@ impl Timeouts {
         self.has_progress = false;
     }
 
-    /// Whether a height was decided since the view timer started, but the goal is not reached yet. The goal is the
-    /// height that others had decided (`highest`) in the first call during the current wait.
+    /// Whether a height was decided since the view timer started, but the goal is not reached yet.
+    /// The goal is the height that others had decided (`highest`) in the first call during the
+    /// current wait.
     pub(super) fn is_catching_up(&mut self, decided: Height, highest: Height) -> bool {
         self.has_progress && decided < *self.catch_up_goal.get_or_insert(highest)
     }
@@ -148,7 +157,9 @@ impl<P: Proposal> Agreement<P> {
             if !is_extended {
                 self.timeouts.catch_up_goal = None;
             }
-            if core::mem::take(&mut self.timeouts.has_progress) && self.decided.certificate.view() == self.view.0 {
+            if core::mem::take(&mut self.timeouts.has_progress)
+                && self.decided.certificate.view() == self.view.0
+            {
                 self.timeouts.note_completion(self.view);
             }
             match awaited {
@@ -168,8 +179,12 @@ impl<P: Proposal> Agreement<P> {
         if has_progress {
             timeouts.resend_doublings = 0;
             // A wait that outlasts the view timeout shows a fault, and not how long the links are.
-            let wait = timeouts.waiting_since.map(|since| now.since(since)).filter(|wait| *wait < view_timeout);
-            timeouts.wait_max = (timeouts.wait_max - timeouts.wait_max / WAIT_DECAY).max(wait.unwrap_or_default());
+            let wait = timeouts
+                .waiting_since
+                .map(|since| now.since(since))
+                .filter(|wait| *wait < view_timeout);
+            timeouts.wait_max =
+                (timeouts.wait_max - timeouts.wait_max / WAIT_DECAY).max(wait.unwrap_or_default());
         }
         if is_waiting && (has_progress || !was_waiting) {
             timeouts.waiting_since = Some(now);
@@ -180,18 +195,26 @@ impl<P: Proposal> Agreement<P> {
         }
     }
 
-    /// What this replica waits for: the oldest request, or else the next height if there is work on it.
+    /// What this replica waits for: the oldest request, or else the next height if there is work on
+    /// it.
     fn awaited(&self) -> Option<Awaited> {
         if let Some(request) = self.batching.oldest {
             return Some(Awaited::Request(request));
         }
         let next = self.decided.height.next();
-        let is_ordered = self.log.above(self.decided.height).any(|(_, slot)| slot.pre_prepare.is_some());
-        let is_ahead = |(view, height): &&(View, Height)| *view > self.view || (*view == self.view && *height >= next);
-        let are_others_ahead = self.last_votes.values().filter(is_ahead).count() >= self.rules.validators.weak_quorum();
+        let is_ordered =
+            self.log.above(self.decided.height).any(|(_, slot)| slot.pre_prepare.is_some());
+        let is_ahead = |(view, height): &&(View, Height)| {
+            *view > self.view || (*view == self.view && *height >= next)
+        };
+        let are_others_ahead = self.last_votes.values().filter(is_ahead).count()
+            >= self.rules.validators.weak_quorum();
         let is_view_incomplete = self.next_orders().is_some();
-        let has_work =
-            is_view_incomplete || is_ordered || are_others_ahead || self.is_waiting_for_replies() || self.is_behind();
+        let has_work = is_view_incomplete
+            || is_ordered
+            || are_others_ahead
+            || self.is_waiting_for_replies()
+            || self.is_behind();
         has_work.then_some(Awaited::Height(next))
     }
 
@@ -201,16 +224,20 @@ impl<P: Proposal> Agreement<P> {
         self.settings.view_timeout * (1 << doublings)
     }
 
-    /// The time until the first status message of a wait: half as much again as the longest recent wait.
+    /// The time until the first status message of a wait: half as much again as the longest recent
+    /// wait.
     ///
-    /// Lost messages lengthen waits as long links do. So the initial view timeout bounds this time, and further
-    /// status messages do not depend on it. Otherwise a doubled view timeout would allow no more attempts than before.
+    /// Lost messages lengthen waits as long links do. So the initial view timeout bounds this time,
+    /// and further status messages do not depend on it. Otherwise a doubled view timeout would
+    /// allow no more attempts than before.
     fn first_resend_interval(&self) -> Duration {
-        (self.timeouts.wait_max * 3 / 2).min(self.settings.view_timeout * 3 / 4).max(self.settings.resend)
+        (self.timeouts.wait_max * 3 / 2)
+            .min(self.settings.view_timeout * 3 / 4)
+            .max(self.settings.resend)
     }
 
-    /// Starts the view timer for the new view once a quorum is changing to it. An earlier start could end the view
-    /// before slow replicas reach it (section 4.5.2, first rule).
+    /// Starts the view timer for the new view once a quorum is changing to it. An earlier start
+    /// could end the view before slow replicas reach it (section 4.5.2, first rule).
     fn start_new_view_timer(&mut self, now: Time, out: &mut Out<Self>) {
         let is_quorum = self.count_in_view_or_later() >= self.rules.validators.quorum();
         if self.stage == Stage::Changing && is_quorum && !self.timeouts.is_new_view_timer_set {
@@ -219,9 +246,11 @@ impl<P: Proposal> Agreement<P> {
         }
     }
 
-    /// Sets the timer for another status message. These intervals double, starting from the shortest one.
+    /// Sets the timer for another status message. These intervals double, starting from the
+    /// shortest one.
     pub(super) fn back_off_resending(&mut self, now: Time, out: &mut Out<Self>) {
-        self.timeouts.resend_doublings = (self.timeouts.resend_doublings + 1).min(RESEND_DOUBLINGS_MAX);
+        self.timeouts.resend_doublings =
+            (self.timeouts.resend_doublings + 1).min(RESEND_DOUBLINGS_MAX);
         out.set(Timer::Resend, now + self.settings.resend * (1 << self.timeouts.resend_doublings));
     }
 }

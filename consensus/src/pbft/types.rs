@@ -4,7 +4,9 @@ use alloc::sync::Arc;
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
-use synod_ledger::{BlockId, Certificate, ChainId, Height, PublicKey, SecretKey, VOTES_MAX, faulty_max, quorum};
+use synod_ledger::{
+    BlockId, Certificate, ChainId, Height, PublicKey, SecretKey, VOTES_MAX, faulty_max, quorum,
+};
 use synod_machine::{Bytes, Wire};
 
 /// A value that the validators agree on. It names its parent, so that proposals form a chain.
@@ -20,8 +22,8 @@ pub trait Proposal: Wire + PartialEq {
     /// The proposal's sequence number: the parent's height plus one. The genesis has height 0.
     fn height(&self) -> Height;
 
-    /// Whether the content matches [`id`](Self::id). Without this check, a relay could attach other content to a valid
-    /// id.
+    /// Whether the content matches [`id`](Self::id). Without this check, a relay could attach other
+    /// content to a valid id.
     fn matches_id(&self) -> bool {
         #[expect(deprecated, reason = "implementations of the old method still take effect")]
         self.is_whole()
@@ -35,7 +37,9 @@ pub trait Proposal: Wire + PartialEq {
 }
 
 /// A view number. Each view has one primary (section 4).
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 #[serde(transparent)]
 pub struct View(pub u64);
 
@@ -55,8 +59,11 @@ impl fmt::Display for View {
     }
 }
 
-/// A validator's position in the genesis's list of validators. It identifies a validator, not a connection.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+/// A validator's position in the genesis's list of validators. It identifies a validator, not a
+/// connection.
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
+)]
 #[serde(transparent)]
 pub struct ValidatorId(pub u8);
 
@@ -89,7 +96,8 @@ pub enum ValidatorsError {
 }
 
 impl Validators {
-    /// The set of validators with these keys. Fails if the number of keys is out of range, or if a key appears twice.
+    /// The set of validators with these keys. Fails if the number of keys is out of range, or if a
+    /// key appears twice.
     pub fn new(keys: &[PublicKey]) -> Result<Self, ValidatorsError> {
         if !(VALIDATORS_MIN..=VALIDATORS_MAX).contains(&keys.len()) {
             return Err(ValidatorsError::Count { got: keys.len() });
@@ -143,7 +151,8 @@ impl Validators {
     }
 }
 
-/// What signatures and certificates are checked against: the chain's id, its genesis block and its validators.
+/// What signatures and certificates are checked against: the chain's id, its genesis block and its
+/// validators.
 ///
 /// Signed digests include the chain's id, so that a signature is valid on one chain only.
 #[derive(Clone, Debug)]
@@ -164,7 +173,8 @@ impl VotingRules {
     }
 }
 
-/// A decided block with its commit certificate: the paper's C. The genesis block needs no certificate.
+/// A decided block with its commit certificate: the paper's C. The genesis block needs no
+/// certificate.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Decision {
     /// The block's height.
@@ -206,5 +216,6 @@ impl ValidatorIdentity {
     }
 }
 
-/// The host's id for a request. The replica only compares it, to see whether the same request is still waiting.
+/// The host's id for a request. The replica only compares it, to see whether the same request is
+/// still waiting.
 pub type RequestId = Bytes<32>;

@@ -1,5 +1,5 @@
-//! View changes (section 4.4): a replica leaves the view of a primary that is too slow or faulty. Section 4.5.2 defines
-//! when it joins the view change of others, and how long it waits.
+//! View changes (section 4.4): a replica leaves the view of a primary that is too slow or faulty.
+//! Section 4.5.2 defines when it joins the view change of others, and how long it waits.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
@@ -16,18 +16,20 @@ use super::{Agreement, Event, Message, Record, Stage, Timer};
 
 /// The maximum number of heights above its last decision for which a replica votes.
 ///
-/// This bounds the number of prepared certificates in a view change. With 128 validators, those in a new-view message
-/// take up to 8 MB.
+/// This bounds the number of prepared certificates in a view change. With 128 validators, those in
+/// a new-view message take up to 8 MB.
 pub const PIPELINE_DEPTH_MAX: u64 = 16;
 
-/// A replica's message that it leaves all views below `view`: the paper's ⟨VIEW-CHANGE, v, n, C, P, i⟩.
+/// A replica's message that it leaves all views below `view`: the paper's ⟨VIEW-CHANGE, v, n, C, P,
+/// i⟩.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ViewChange {
     /// The view that the replica changes to: v.
     pub view: View,
     /// The replica's last decision with its commit certificate: n and C.
     pub base: Decision,
-    /// For each height above `base`, the prepared certificate with the highest view: P. Heights ascend without a gap.
+    /// For each height above `base`, the prepared certificate with the highest view: P. Heights
+    /// ascend without a gap.
     pub prepared: Vec<PreparedCertificate>,
 }
 
@@ -38,11 +40,15 @@ impl Statement for ViewChange {
 
     fn check_content(&self, _: ValidatorId, rules: &VotingRules) -> Result<(), Reject> {
         let mut height = self.base.height;
-        let mut is_valid = self.prepared.len() as u64 <= PIPELINE_DEPTH_MAX && self.base.verify(rules);
+        let mut is_valid =
+            self.prepared.len() as u64 <= PIPELINE_DEPTH_MAX && self.base.verify(rules);
         for prepared in &self.prepared {
             height = height.next();
             let order = prepared.order();
-            is_valid = is_valid && order.height == height && order.view < self.view && prepared.verify(rules);
+            is_valid = is_valid
+                && order.height == height
+                && order.view < self.view
+                && prepared.verify(rules);
         }
         if is_valid { Ok(()) } else { Err(Reject::VoteChange) }
     }
@@ -65,32 +71,46 @@ impl<P: Proposal> Agreement<P> {
         for (_, slot) in self.log.above_mut(Height::GENESIS) {
             slot.leave_view();
         }
-        let prepared = self.log.above(self.decided.height).map_while(|(_, slot)| slot.prepared.clone());
-        let change = self.sign(ViewChange { view, base: self.decided.clone(), prepared: prepared.collect() });
-        // The view change promises not to vote in earlier views, so it must be on disk before it is sent.
+        let prepared =
+            self.log.above(self.decided.height).map_while(|(_, slot)| slot.prepared.clone());
+        let change = self.sign(ViewChange {
+            view,
+            base: self.decided.clone(),
+            prepared: prepared.collect(),
+        });
+        // The view change promises not to vote in earlier views, so it must be on disk before it is
+        // sent.
         out.persist(Record::<P>::VIEW, Record::Changing(change.clone()));
         self.view_changes.insert(change.by(), change.clone());
         out.broadcast(self.connected_validators(), Message::ViewChange(change));
         self.start_new_view(out);
     }
 
-    pub(super) fn on_view_change(&mut self, from: PeerId, change: Signed<ViewChange>, out: &mut Out<Self>) {
+    pub(super) fn on_view_change(
+        &mut self,
+        from: PeerId,
+        change: Signed<ViewChange>,
+        out: &mut Out<Self>,
+    ) {
         let view = change.body().view;
         let is_late = view < self.view || (view == self.view && self.stage == Stage::Active);
-        let is_known = self.view_changes.get(&change.by()).is_some_and(|earlier| earlier.body().view >= view);
+        let is_known =
+            self.view_changes.get(&change.by()).is_some_and(|earlier| earlier.body().view >= view);
         if is_late || is_known || self.is_me(change.by()) {
             return;
         }
         if newer_incarnation(&self.recovery_points, &change).is_some() {
             return; // A faulty replica repeats it.
         }
-        // An invalid view change must not replace a valid one, so it is checked before it is stored.
+        // An invalid view change must not replace a valid one, so it is checked before it is
+        // stored.
         if let Err(reason) = change.check(&self.rules) {
             return out.reject(from, reason);
         }
         self.note_decided_elsewhere(change.body().base.clone(), out);
         if change.body().base.height > self.decided.height {
-            // The view change counts once its base is decided here, so ask for the missing decisions.
+            // The view change counts once its base is decided here, so ask for the missing
+            // decisions.
             for peer in self.connections_to(change.by()) {
                 out.send(peer, Message::Status(self.status(true)));
             }
@@ -109,8 +129,9 @@ impl<P: Proposal> Agreement<P> {
 
     /// The number of validators that have left all views below the current one.
     ///
-    /// This includes validators that are in a later view. Their view changes to the current view may have been lost.
-    /// If they did not count, the remaining replicas could wait for a quorum forever.
+    /// This includes validators that are in a later view. Their view changes to the current view
+    /// may have been lost. If they did not count, the remaining replicas could wait for a quorum
+    /// forever.
     pub(super) fn count_in_view_or_later(&self) -> usize {
         self.view_changes.values().filter(|change| change.body().view >= self.view).count()
     }
@@ -118,7 +139,8 @@ impl<P: Proposal> Agreement<P> {
     /// Handles the end of the view timeout: the primary of the current view was too slow.
     pub(super) fn on_view_timeout(&mut self, out: &mut Out<Self>) {
         if self.stage == Stage::Active && self.is_catching_up() {
-            return self.timeouts.extend(); // The others make progress, so the primary is not at fault.
+            // The others make progress, so the primary is not at fault.
+            return self.timeouts.extend();
         }
         self.emit_overdue(out);
         self.start_view_change(self.view.next(), out);
@@ -126,9 +148,10 @@ impl<P: Proposal> Agreement<P> {
 
     /// Whether this replica waits because it is behind, and not because the primary is slow.
     ///
-    /// This is the case if honest replicas must have decisions that are missing here, or if this replica is still
-    /// approaching the height that the others had decided at the first timeout of the current wait. If that height were
-    /// not fixed, a faulty primary could reveal old decisions one by one, and delay a request forever.
+    /// This is the case if honest replicas must have decisions that are missing here, or if this
+    /// replica is still approaching the height that the others had decided at the first timeout of
+    /// the current wait. If that height were not fixed, a faulty primary could reveal old decisions
+    /// one by one, and delay a request forever.
     fn is_catching_up(&mut self) -> bool {
         let highest = self.decided_elsewhere.as_ref().map(|highest| highest.height);
         let Some(highest) = highest.filter(|_| self.is_behind()) else {
@@ -137,7 +160,8 @@ impl<P: Proposal> Agreement<P> {
         self.timeouts.is_catching_up(self.decided.height, highest) || self.is_far_behind()
     }
 
-    /// Reports the oldest request to the host, because its sender may have sent it to no other validator.
+    /// Reports the oldest request to the host, because its sender may have sent it to no other
+    /// validator.
     pub(super) fn emit_overdue(&self, out: &mut Out<Self>) {
         if let Some(request) = self.batching.oldest {
             out.emit(Event::Overdue(request));
@@ -145,9 +169,12 @@ impl<P: Proposal> Agreement<P> {
     }
 }
 
-/// The smallest view in `later`, which lists the validators that have moved to later views. `None` unless they are more
-/// than f validators, so that at least one of them is honest (section 4.5.2).
-fn view_to_join(rules: &VotingRules, later: impl Iterator<Item = (ValidatorId, View)>) -> Option<View> {
+/// The smallest view in `later`, which lists the validators that have moved to later views. `None`
+/// unless they are more than f validators, so that at least one of them is honest (section 4.5.2).
+fn view_to_join(
+    rules: &VotingRules,
+    later: impl Iterator<Item = (ValidatorId, View)>,
+) -> Option<View> {
     let later: Vec<(ValidatorId, View)> = later.collect();
     let validators: BTreeSet<ValidatorId> = later.iter().map(|(by, _)| *by).collect();
     let smallest = later.iter().map(|(_, view)| *view).min();

@@ -34,16 +34,16 @@ struct LocalTx {
     status: TxStatus,
 }
 
-/// The accepted payments of this peer's user. A payment stays until the block that confirms it, or conflicts with it,
-/// lies deep below the tip.
+/// The accepted payments of this peer's user. A payment stays until the block that confirms it, or
+/// conflicts with it, lies deep below the tip.
 #[derive(Debug, Default)]
 pub(crate) struct LocalTxs {
     txs: BTreeMap<TxId, LocalTx>,
-    /// The coins that the payments spend. Two payments may spend the same coin, if the first was not in the mempool
-    /// when the second was accepted.
+    /// The coins that the payments spend. Two payments may spend the same coin, if the first was
+    /// not in the mempool when the second was accepted.
     spends: BTreeSet<(OutPoint, TxId)>,
-    /// The payments that are not open, with the height that decided them. So a block takes time for its own payments
-    /// only.
+    /// The payments that are not open, with the height that decided them. So a block takes time for
+    /// its own payments only.
     by_height: BTreeSet<(Height, TxId)>,
 }
 
@@ -57,7 +57,8 @@ impl LocalTxs {
     /// Removes and returns the payments that were confirmed or conflicted at `height` or below.
     pub(crate) fn remove_decided(&mut self, height: Height) -> Vec<TxId> {
         let later = self.by_height.split_off(&(height.next(), TxId(Bytes::ZERO)));
-        let ids: Vec<TxId> = core::mem::replace(&mut self.by_height, later).into_iter().map(|(_, id)| id).collect();
+        let ids: Vec<TxId> =
+            core::mem::replace(&mut self.by_height, later).into_iter().map(|(_, id)| id).collect();
         for id in &ids {
             let local = self.txs.remove(id).expect("the index contains only stored payments");
             local.tx.inputs.iter().for_each(|input| _ = self.spends.remove(&(input.coin, *id)));
@@ -117,9 +118,10 @@ impl LocalTxs {
         }
     }
 
-    /// Updates the payments that a connected block confirms or conflicts with. `conflicted` are the payments that the
-    /// mempool removed because they conflict with the block. After a restart, a conflicting payment may not be in the
-    /// mempool, so such payments are also found by their coins.
+    /// Updates the payments that a connected block confirms or conflicts with. `conflicted` are the
+    /// payments that the mempool removed because they conflict with the block. After a restart, a
+    /// conflicting payment may not be in the mempool, so such payments are also found by their
+    /// coins.
     pub(crate) fn on_connected(&mut self, block: &Block, conflicted: &[TxId]) {
         if self.txs.is_empty() {
             return;
@@ -134,7 +136,10 @@ impl LocalTxs {
             }
         }
         while let Some(id) = conflicted.pop() {
-            let Some(local) = self.txs.get(&id).filter(|local| local.status == TxStatus::Open) else { continue };
+            let Some(local) = self.txs.get(&id).filter(|local| local.status == TxStatus::Open)
+            else {
+                continue;
+            };
             let outputs: Vec<OutPoint> = local.tx.created_outputs().map(|(coin, _)| coin).collect();
             self.set_status(id, TxStatus::Conflicted(height));
             conflicted.extend(outputs.into_iter().flat_map(|coin| self.spenders(coin)));
@@ -144,7 +149,8 @@ impl LocalTxs {
     /// Reopens the payments whose status a disconnected block decided.
     pub(crate) fn on_disconnected(&mut self, block: &Block) {
         let height = block.height();
-        let decided = self.by_height.range((height, TxId(Bytes::ZERO))..(height.next(), TxId(Bytes::ZERO)));
+        let decided =
+            self.by_height.range((height, TxId(Bytes::ZERO))..(height.next(), TxId(Bytes::ZERO)));
         for id in decided.map(|(_, id)| *id).collect::<Vec<_>>() {
             self.set_status(id, TxStatus::Open);
         }

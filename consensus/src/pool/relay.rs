@@ -12,7 +12,8 @@ use crate::store::ChainStore;
 use crate::sync::Neighbours;
 use crate::{Event, GossipItem, GossipVerdict, Message, Replica};
 
-/// Whether payments are exchanged between neighbours now. On some chains they are sent to those who make blocks.
+/// Whether payments are exchanged between neighbours now. On some chains they are sent to those who
+/// make blocks.
 fn is_exchanging(store: &ChainStore) -> bool {
     store.is_settled() && store.headers.chain.rule().request_interval().is_none()
 }
@@ -34,7 +35,8 @@ impl PaymentPool {
         }
     }
 
-    /// Tells a new neighbour about the payments of this peer's user, and then about the best of the mempool.
+    /// Tells a new neighbour about the payments of this peer's user, and then about the best of the
+    /// mempool.
     pub(crate) fn on_peer_up(&self, peer: PeerId, out: &mut Out<Replica>) {
         let mut ids = self.with_parents(self.local.open(), INVENTORY_MAX);
         let local: BTreeSet<TxId> = ids.iter().copied().collect();
@@ -45,7 +47,8 @@ impl PaymentPool {
         }
     }
 
-    /// Offers the payments of this peer's user to the neighbours again, or those that did not fit into the last message.
+    /// Offers the payments of this peer's user to the neighbours again, or those that did not fit
+    /// into the last message.
     pub(crate) fn offer(&mut self, peers: Vec<PeerId>, out: &mut Out<Replica>) {
         if self.unoffered.is_empty() {
             self.unoffered = self.with_parents(self.local.open(), usize::MAX);
@@ -71,7 +74,8 @@ impl PaymentPool {
         if !is_exchanging(store) {
             return;
         }
-        let missing: BTreeSet<TxId> = ids.iter().filter(|id| !self.mempool.contains(id)).copied().collect();
+        let missing: BTreeSet<TxId> =
+            ids.iter().filter(|id| !self.mempool.contains(id)).copied().collect();
         let Some(neighbour) = neighbours.get_mut(from) else { return };
         if !missing.is_empty() {
             out.send(from, Message::GetPayments(missing.iter().copied().collect()));
@@ -92,8 +96,8 @@ impl PaymentPool {
         let mut is_unsolicited = false;
         for tx in payments {
             if !neighbour.rare_mut().requested_payments.remove(&tx.id()) {
-                // The request may have been replaced by a newer one. The other payments of the answer are still
-                // processed.
+                // The request may have been replaced by a newer one. The other payments of the
+                // answer are still processed.
                 is_unsolicited = true;
                 continue;
             }
@@ -110,12 +114,16 @@ impl PaymentPool {
         if is_unsolicited {
             out.reject(from, Reject::Unsolicited);
         }
-        // The rest is requested only if the answer was full. If it had room for one more payment, the peer has no
-        // others; and a peer that sends payments one by one must not cause a new request each time.
+        // The rest is requested only if the answer was full. If it had room for one more payment,
+        // the peer has no others; and a peer that sends payments one by one must not cause a new
+        // request each time.
         if bytes + TX_BYTES_MAX <= PAYMENTS_BYTES_MAX {
             neighbour.set_requested_payments(BTreeSet::new());
         } else if !neighbour.rare().requested_payments.is_empty() {
-            out.send(from, Message::GetPayments(neighbour.rare().requested_payments.iter().copied().collect()));
+            out.send(
+                from,
+                Message::GetPayments(neighbour.rare().requested_payments.iter().copied().collect()),
+            );
         }
     }
 }
@@ -132,5 +140,8 @@ pub(crate) fn send_payments<'a, P: Protocol<Message = Message>>(
         bytes += tx.len();
         bytes <= PAYMENTS_BYTES_MAX
     };
-    out.send(to, Message::Payments(ids.iter().filter_map(find).take_while(fits).cloned().collect()));
+    out.send(
+        to,
+        Message::Payments(ids.iter().filter_map(find).take_while(fits).cloned().collect()),
+    );
 }

@@ -1,4 +1,5 @@
-//! Payments that a replica accepts from its user, by gossip or from a neighbour, and what a restart keeps.
+//! Payments that a replica accepts from its user, by gossip or from a neighbour, and what a restart
+//! keeps.
 
 use std::string::String;
 use std::vec;
@@ -23,9 +24,14 @@ fn a_payment_is_on_disk_before_it_is_accepted() {
     let tx = pay(&branch.chain, 1, coin(&branch.state, 1, 0), 2, 10);
     node.name("t", tx.id().0);
     // Effects take place in this order, so the payment is on disk first.
-    let expected = ["pooled t", "persist payment t", "publish t", "accepted t", "set Offer +15000 ms"];
+    let expected =
+        ["pooled t", "persist payment t", "publish t", "accepted t", "set Offer +15000 ms"];
     assert_eq!(node.submit(&tx), expected);
-    assert_eq!(node.submit(&tx), ["accepted t"], "a known payment must be accepted without other effects");
+    assert_eq!(
+        node.submit(&tx),
+        ["accepted t"],
+        "a known payment must be accepted without other effects"
+    );
     assert_eq!(node.gossip_payment(P1, &tx), ["ignore"]);
 }
 
@@ -39,11 +45,17 @@ fn a_refused_payment_has_a_reason() {
     node.submit(&first);
     let effects = node.submit(&second);
     assert_eq!(effects[0], "conflict: first kept, second refused");
-    assert!(effects[1].starts_with("refused: coin ") && effects[1].contains("which came first"), "{effects:?}");
+    assert!(
+        effects[1].starts_with("refused: coin ") && effects[1].contains("which came first"),
+        "{effects:?}"
+    );
     assert_eq!(node.submit(&second).len(), 1, "a known conflict must not be reported again");
     let mut badly_signed = (*pay(&branch.chain, 2, coin(&branch.state, 2, 0), 3, 10)).clone();
     badly_signed.inputs[0].signature.0.0[3] ^= 1;
-    assert_eq!(node.submit(&Tx::from(badly_signed)), ["refused: the signature of input 0 is not valid"]);
+    assert_eq!(
+        node.submit(&Tx::from(badly_signed)),
+        ["refused: the signature of input 0 is not valid"]
+    );
 }
 
 #[test]
@@ -74,7 +86,8 @@ fn a_gossiped_payment_gets_a_verdict() {
 #[test]
 fn a_new_neighbour_learns_the_mempool_and_requests_the_missing_payments() {
     let (mut sender, branch) = replica_and_branch();
-    let txs: Vec<Tx> = (0..3).map(|index| pay(&branch.chain, 1, coin(&branch.state, 1, index), 2, 10)).collect();
+    let txs: Vec<Tx> =
+        (0..3).map(|index| pay(&branch.chain, 1, coin(&branch.state, 1, index), 2, 10)).collect();
     for tx in &txs {
         sender.submit(tx);
     }
@@ -83,12 +96,19 @@ fn a_new_neighbour_learns_the_mempool_and_requests_the_missing_payments() {
         receiver.name(&std::format!("t{index}"), tx.id().0);
         sender.name(&std::format!("t{index}"), tx.id().0);
     }
-    assert_eq!(sender.connect(P1).len(), 2, "expected one message with the tip and one with the mempool's ids");
+    assert_eq!(
+        sender.connect(P1).len(),
+        2,
+        "expected one message with the tip and one with the mempool's ids"
+    );
     receiver.connect(P2);
     receiver.gossip_payment(P1, &txs[1]);
     let ids: Vec<_> = txs.iter().map(Tx::id).collect();
     let effects = receiver.receive(P2, Message::Pool(ids.clone()));
-    assert!(effects[0].starts_with("to p2: get payments t") && !effects[0].contains("t1"), "{effects:?}");
+    assert!(
+        effects[0].starts_with("to p2: get payments t") && !effects[0].contains("t1"),
+        "{effects:?}"
+    );
     assert_eq!(sender.receive(P1, Message::GetPayments(ids)), ["to p1: payments t0 t1 t2"]);
     let answer = vec![txs[0].clone(), txs[2].clone()];
     let expected = ["pooled t0", "publish t0", "pooled t2", "publish t2"];
@@ -99,7 +119,8 @@ fn a_new_neighbour_learns_the_mempool_and_requests_the_missing_payments() {
 #[test]
 fn a_partial_answer_causes_no_further_request() {
     let (mut node, branch) = replica_and_branch();
-    let txs: Vec<Tx> = (0..3).map(|index| pay(&branch.chain, 1, coin(&branch.state, 1, index), 2, 10)).collect();
+    let txs: Vec<Tx> =
+        (0..3).map(|index| pay(&branch.chain, 1, coin(&branch.state, 1, index), 2, 10)).collect();
     node.connect(P1);
     node.receive(P1, Message::Pool(txs.iter().map(Tx::id).collect()));
     let effects = node.receive(P1, Message::Payments(txs[..1].to_vec()));
@@ -118,7 +139,10 @@ fn a_users_payment_is_offered_until_it_is_confirmed_and_then_kept_for_a_hundred_
     let block = branch.append(core::slice::from_ref(&tx));
     node.gossip_block(P1, &block);
     assert!(node.fire(Timer::Offer).is_empty(), "a confirmed payment must not be offered");
-    assert!(node.peer.tx_status(&tx.id()).is_some(), "the payment must be kept, as its block may be disconnected");
+    assert!(
+        node.peer.tx_status(&tx.id()).is_some(),
+        "the payment must be kept, as its block may be disconnected"
+    );
     node.gossip_blocks(P1, &branch.append_empty(99));
     assert!(node.peer.tx_status(&tx.id()).is_some());
     let effects = node.gossip_block(P1, &branch.append(&[]));
@@ -153,10 +177,14 @@ fn an_offer_of_more_payments_than_fit_into_a_message_continues_after_a_second() 
         node.submit(&pay(&chain, 1, coin, 2, 10));
     }
     node.connect(P1);
-    let offered = |effects: &[String]| effects[0].split(' ').count() - "to [p1]: pool".split(' ').count();
+    let offered =
+        |effects: &[String]| effects[0].split(' ').count() - "to [p1]: pool".split(' ').count();
     for (count, next) in [(INVENTORY_MAX, 1_000), (500, 15_000), (INVENTORY_MAX, 1_000)] {
         let effects = node.fire(Timer::Offer);
-        assert_eq!((offered(&effects), effects[1].as_str()), (count, &*std::format!("set Offer +{next} ms")));
+        assert_eq!(
+            (offered(&effects), effects[1].as_str()),
+            (count, &*std::format!("set Offer +{next} ms"))
+        );
     }
 }
 
@@ -173,12 +201,21 @@ fn after_a_restart_an_accepted_payment_that_conflicts_with_a_block_is_still_remo
     node.name("winner", winner.id().0);
     let effects = node.gossip_block(P1, &branch.append(core::slice::from_ref(&winner)));
     assert!(effects.contains(&"conflict: winner kept, loser refused".into()), "{effects:?}");
-    assert!(node.submit(&loser)[0].starts_with("refused: "), "a payment that conflicts with a block must be refused");
+    assert!(
+        node.submit(&loser)[0].starts_with("refused: "),
+        "a payment that conflicts with a block must be refused"
+    );
     let mut node = node.restarted();
     node.answer_loads();
     node.gossip_blocks(P1, &branch.append_empty(100));
-    assert!(node.peer.tx_status(&loser.id()).is_none(), "the conflicting payment must be removed after 100 blocks");
-    assert!(node.peer.tx_status(&child.id()).is_none(), "the payment that depends on it must be removed too");
+    assert!(
+        node.peer.tx_status(&loser.id()).is_none(),
+        "the conflicting payment must be removed after 100 blocks"
+    );
+    assert!(
+        node.peer.tx_status(&child.id()).is_none(),
+        "the payment that depends on it must be removed too"
+    );
 }
 
 #[test]
@@ -205,23 +242,36 @@ fn a_full_mempool_refuses_new_payments_and_keeps_accepted_ones() {
     assert!(node.peer.mempool().contains(&first.id()));
 }
 
-/// The parent is stored for its child's sake, but nothing keeps it in the mempool once the child is gone.
+/// The parent is stored for its child's sake, but nothing keeps it in the mempool once the child is
+/// gone.
 #[test]
 fn a_stored_payment_that_was_evicted_returns_with_the_next_block() {
     let (chain, first, second) = (chain(), key(1), key(2));
     let mut branch = Branch::new(&chain);
     let mut node = TestReplica::with_limits(&chain, |limits| limits.mempool.payments_max = 2);
-    let (spare, parent) = (coin(chain.state(), 2, 0), pay(&chain, 1, coin(chain.state(), 1, 0), 2, 10));
+    let (spare, parent) =
+        (coin(chain.state(), 2, 0), pay(&chain, 1, coin(chain.state(), 1, 0), 2, 10));
     let (outpoint, output) = output_coin(&parent, 0, chain.state());
-    let child =
-        PaymentBuilder::new(chain.rules().chain).spend(outpoint, output, &second).spend(spare.0, spare.1, &second);
+    let child = PaymentBuilder::new(chain.rules().chain)
+        .spend(outpoint, output, &second)
+        .spend(spare.0, spare.1, &second);
     node.gossip_payment(P1, &parent);
-    node.submit(&child.pay(address(3), Amount(5)).fee(Amount(5)).build(address(2)).expect("the coins suffice"));
+    node.submit(
+        &child
+            .pay(address(3), Amount(5))
+            .fee(Amount(5))
+            .build(address(2))
+            .expect("the coins suffice"),
+    );
     node.gossip_block(P1, &branch.append(&[pay(&chain, 2, spare, 3, 10)]));
     let generous = [1, 2].map(|index| {
         let (outpoint, coin) = coin(chain.state(), 1, index);
         let builder = PaymentBuilder::new(chain.rules().chain).spend(outpoint, coin, &first);
-        builder.pay(address(3), Amount(5)).fee(Amount(50)).build(address(1)).expect("the coin suffices")
+        builder
+            .pay(address(3), Amount(5))
+            .fee(Amount(50))
+            .build(address(1))
+            .expect("the coin suffices")
     });
     generous.iter().for_each(|tx| _ = node.gossip_payment(P1, tx));
     assert!(!node.peer.mempool().contains(&parent.id()), "the parent must have been evicted");
@@ -234,14 +284,18 @@ fn longest_payment(chain: &Chain) -> Tx {
     let owner = key(1);
     let (outpoint, funds) = coin(chain.state(), 1, 0);
     let with_outputs = |count: u64| {
-        let builder = PaymentBuilder::new(chain.rules().chain).spend(outpoint, funds, &owner).fee(Amount(1));
+        let builder =
+            PaymentBuilder::new(chain.rules().chain).spend(outpoint, funds, &owner).fee(Amount(1));
         let builder = (0..count).fold(builder, |builder, _| builder.pay(address(2), Amount(1)));
         builder.build(owner.address()).expect("the coin covers the payment")
     };
     let bytes_max = payment_bytes_max(chain.rules());
     let (shorter, longer) = (with_outputs(300).len(), with_outputs(301).len());
     let longest = with_outputs(300 + ((bytes_max - shorter) / (longer - shorter)) as u64);
-    assert!((bytes_max - (longer - shorter)..=bytes_max).contains(&longest.len()), "another output must not fit");
+    assert!(
+        (bytes_max - (longer - shorter)..=bytes_max).contains(&longest.len()),
+        "another output must not fit"
+    );
     longest
 }
 
@@ -262,11 +316,16 @@ fn the_longest_accepted_payment_is_in_the_next_block() {
 fn the_longest_accepted_payment_is_in_the_next_proposal() {
     let chain = validators::chain();
     let tx = longest_payment(&chain);
-    let mut node = TestReplica::new(Params { signer: Some(validators::validator_key(0)), ..params(&chain, None) });
+    let mut node = TestReplica::new(Params {
+        signer: Some(validators::validator_key(0)),
+        ..params(&chain, None)
+    });
     node.submit(&tx);
     node.fire(Timer::Agreement(ValidatorTimer::Agreement(pbft::Timer::Batch)));
     let agreement = node.peer.agreement().expect("the chain has validators");
-    let block =
-        agreement.last_ordered().and_then(|id| agreement.proposal(Height(1), &id)).expect("there is a proposal");
+    let block = agreement
+        .last_ordered()
+        .and_then(|id| agreement.proposal(Height(1), &id))
+        .expect("there is a proposal");
     assert_eq!(block.payments(), [tx]);
 }

@@ -1,12 +1,13 @@
-//! The engine of a replica on a proof-of-stake chain: it makes blocks ([`minting`](super::minting)), judges the signers
-//! of others by their stakes, and punishes those who sign contradicting blocks ([`slashing`](super::slashing)).
+//! The engine of a replica on a proof-of-stake chain: it makes blocks
+//! ([`minting`](super::minting)), judges the signers of others by their stakes, and punishes those
+//! who sign contradicting blocks ([`slashing`](super::slashing)).
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
 use synod_ledger::{
-    BlockId, BlockStatus, BlockTree, Header, STAKE_HISTORY_BLOCKS, Seal, SharedHeader, StakeHistory,
-    StoredStakeHistory, U256, stake_draw, stake_threshold,
+    BlockId, BlockStatus, BlockTree, Header, STAKE_HISTORY_BLOCKS, Seal, SharedHeader,
+    StakeHistory, StoredStakeHistory, U256, stake_draw, stake_threshold,
 };
 use synod_machine::{Bytes, Key, Reject, Time};
 
@@ -40,7 +41,12 @@ impl Engine for PosEngine {
     type Timer = Timer;
     type Record = Record;
 
-    fn check_header(rule: &PosRule, tree: &BlockTree, header: &SharedHeader, now: Time) -> Result<(), HeaderError> {
+    fn check_header(
+        rule: &PosRule,
+        tree: &BlockTree,
+        header: &SharedHeader,
+        now: Time,
+    ) -> Result<(), HeaderError> {
         rule.check(tree, header, now)
     }
 
@@ -63,8 +69,10 @@ impl Engine for PosEngine {
                 stored_stakes = Some(stored.clone());
             }
         }
-        let minting = params.signer.clone().map(|signer| Minting::restore(signer, &params.chain, tree, disk));
-        let (stakes, slashing) = (StakeHistory::new(params.chain.state()), Slashing::restore(&params.chain, tree));
+        let minting =
+            params.signer.clone().map(|signer| Minting::restore(signer, &params.chain, tree, disk));
+        let (stakes, slashing) =
+            (StakeHistory::new(params.chain.state()), Slashing::restore(&params.chain, tree));
         Self { minting, slashing, stakes, stored_stakes, has_reported_deep_branch: false }
     }
 
@@ -86,7 +94,9 @@ impl Engine for PosEngine {
             ChainEvent::Snapshot => {
                 let stakes = Some(self.stakes.to_stored()).filter(fits).map(Box::new);
                 match stakes {
-                    Some(stakes) => cx.out.persist(Record::stake_history_key(), Record::StakeHistory(stakes)),
+                    Some(stakes) => {
+                        cx.out.persist(Record::stake_history_key(), Record::StakeHistory(stakes))
+                    }
                     None => cx.out.forget(Record::stake_history_key()),
                 }
             }
@@ -112,9 +122,10 @@ impl Engine for PosEngine {
         Ok(())
     }
 
-    /// A block is not taken as long as the stake of its signer is unknown: it may have cost nothing. If its branch is
-    /// the best, the replica requests it. Of the many blocks that a signer can make for one second that it won, on any
-    /// branch, only the first is taken. The second is evidence.
+    /// A block is not taken as long as the stake of its signer is unknown: it may have cost
+    /// nothing. If its branch is the best, the replica requests it. Of the many blocks that a
+    /// signer can make for one second that it won, on any branch, only the first is taken. The
+    /// second is evidence.
     fn is_worth_taking(&mut self, header: &SharedHeader, cx: &mut Context<'_>) -> bool {
         if cx.tree().contains(&header.id()) {
             return true;
@@ -122,7 +133,9 @@ impl Engine for PosEngine {
         if matches!(self.check_stake(header, cx), Ok(false)) {
             return false;
         }
-        let Some(pos) = cx.chain().pos().filter(|pos| pos.has_used_win(cx.tree(), header)) else { return true };
+        let Some(pos) = cx.chain().pos().filter(|pos| pos.has_used_win(cx.tree(), header)) else {
+            return true;
+        };
         if pos.check(cx.tree(), header, cx.chain().block_clock(cx.now)).is_ok() {
             self.detect_offence(header, cx);
         }
@@ -131,8 +144,9 @@ impl Engine for PosEngine {
 }
 
 impl PosEngine {
-    /// Refuses a header whose branch begins so far below the tip that nobody can tell who had a stake there. The user
-    /// is told once, because the header may also come from the other side of a very long partition.
+    /// Refuses a header whose branch begins so far below the tip that nobody can tell who had a
+    /// stake there. The user is told once, because the header may also come from the other side of
+    /// a very long partition.
     fn check_branch_depth(&mut self, header: &Header, cx: &mut Context<'_>) -> Result<(), Reject> {
         // After a restart, the tip is lower than this block until all blocks are connected again.
         let best = cx.tree().best();
@@ -146,28 +160,37 @@ impl PosEngine {
         Err(Reject::BlockParent)
     }
 
-    /// Refuses a header if its signer cannot have had enough stake. Returns whether the stake is known.
+    /// Refuses a header if its signer cannot have had enough stake. Returns whether the stake is
+    /// known.
     ///
-    /// The stakes below a fork apply to the other branch too. So a signer without a stake cannot start a branch on any
-    /// connected block. If the branch is longer than `stake_depth`, its further headers can be checked only when its
-    /// blocks are connected.
+    /// The stakes below a fork apply to the other branch too. So a signer without a stake cannot
+    /// start a branch on any connected block. If the branch is longer than `stake_depth`, its
+    /// further headers can be checked only when its blocks are connected.
     fn check_stake(&self, header: &Header, cx: &Context<'_>) -> Result<bool, Reject> {
         let Seal::Stake { key, difficulty, .. } = header.seal else { return Ok(true) };
         let owner = key.address();
         let fork_height = cx.tree().common_ancestor(&cx.tip().id(), &header.parent).height();
-        let parent = cx.tree().get(&header.parent).expect("the caller checked that the parent is known");
+        let parent =
+            cx.tree().get(&header.parent).expect("the caller checked that the parent is known");
         let stake_max = self.stakes.eligible_stake_max(&owner, fork_height, parent.height());
         let Some(stake_max) = stake_max else { return Ok(false) };
-        let draw = stake_draw(&cx.chain().rule().seed_after(cx.tree(), &header.parent), &owner, header.time.as_secs());
-        let can_win = stake_threshold(stake_max, difficulty).is_some_and(|threshold| draw <= threshold);
+        let draw = stake_draw(
+            &cx.chain().rule().seed_after(cx.tree(), &header.parent),
+            &owner,
+            header.time.as_secs(),
+        );
+        let can_win =
+            stake_threshold(stake_max, difficulty).is_some_and(|threshold| draw <= threshold);
         if can_win { Ok(true) } else { Err(Reject::BlockStake) }
     }
 
-    /// Checks the headers that build on the block that was just connected and whose own blocks are missing. The coins
-    /// now show their signers' stakes.
+    /// Checks the headers that build on the block that was just connected and whose own blocks are
+    /// missing. The coins now show their signers' stakes.
     fn check_stakes_of_children(&self, cx: &mut Context<'_>) {
         for child in cx.tree().children(&cx.tip().id()) {
-            if child.status() == BlockStatus::Header && self.check_stake(child.header(), cx).is_err() {
+            if child.status() == BlockStatus::Header
+                && self.check_stake(child.header(), cx).is_err()
+            {
                 cx.invalidate(child.id());
             }
         }

@@ -1,17 +1,19 @@
 //! Minting on a proof-of-stake chain.
 //!
-//! For each second, a wallet has one try to win the right to make a block. All tries on a parent can be computed in
-//! advance, so the replica sets a timer for the next second that its stake wins.
+//! For each second, a wallet has one try to win the right to make a block. All tries on a parent
+//! can be computed in advance, so the replica sets a timer for the next second that its stake wins.
 //!
-//! A signed block is written to disk before it is sent ([`Record::Signed`]), and no other block of the same or a lower
-//! height is signed. The record contains the whole block. If it contained only the height, a crash before the block
-//! itself was stored would lose the block, and the wallet could not sign another one. A chain with a single active
-//! wallet would stop for ever. After a restart, the replica stores and publishes the block that it signed last, unless
-//! that block was stored before.
+//! A signed block is written to disk before it is sent ([`Record::Signed`]), and no other block of
+//! the same or a lower height is signed. The record contains the whole block. If it contained only
+//! the height, a crash before the block itself was stored would lose the block, and the wallet
+//! could not sign another one. A chain with a single active wallet would stop for ever. After a
+//! restart, the replica stores and publishes the block that it signed last, unless that block was
+//! stored before.
 //!
-//! A wallet that lost its disk does not know what it has signed. It is silent for [`SILENT_BLOCK_TIMES`]. After that time
-//! each second is later than those that it signed, and the chain has usually passed the heights that it signed. The
-//! silence always ends, so that a network whose wallets have all lost their disks goes on.
+//! A wallet that lost its disk does not know what it has signed. It is silent for
+//! [`SILENT_BLOCK_TIMES`]. After that time each second is later than those that it signed, and the
+//! chain has usually passed the heights that it signed. The silence always ends, so that a network
+//! whose wallets have all lost their disks goes on.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -24,16 +26,17 @@ use super::{LastSigned, PosRule};
 use crate::engine::{ChainEvent, Context};
 use crate::{Chain, Event, GossipItem, Record, Timer};
 
-/// How many seconds are tried in advance. The tries for an hour take about a millisecond. If none of them wins, the
-/// search continues an hour later.
+/// How many seconds are tried in advance. The tries for an hour take about a millisecond. If none
+/// of them wins, the search continues an hour later.
 const SEARCH_SECS: u64 = 3_600;
 
-/// How long a wallet that lost its disk signs nothing, in block times. Forks of an undisturbed network are shorter: an
-/// attacker with 30 % of the stake replaces 32 blocks with a probability below 0.1 % (Rosenfeld 2014).
+/// How long a wallet that lost its disk signs nothing, in block times. Forks of an undisturbed
+/// network are shorter: an attacker with 30 % of the stake replaces 32 blocks with a probability
+/// below 0.1 % (Rosenfeld 2014).
 const SILENT_BLOCK_TIMES: u32 = 32;
 
-/// How long a win waits while the coins of another block are read from disk. If that block turns out to be invalid, the
-/// wallet makes its own.
+/// How long a win waits while the coins of another block are read from disk. If that block turns
+/// out to be invalid, the wallet makes its own.
 const COIN_READ_TIME: Duration = Duration::from_millis(10);
 
 /// The wallet's key, its last signature and the next second that its stake wins.
@@ -53,10 +56,15 @@ pub(crate) struct Minting {
 }
 
 impl Minting {
-    /// Restores the last signature from the block that was signed last and from all known headers. If the disk was lost
-    /// at some time, the wallet's earlier headers may since have come back from other peers; the wallet must not
-    /// contradict them.
-    pub(super) fn restore(signer: SecretKey, chain: &Chain, tree: &BlockTree, disk: Vec<(Key, Record)>) -> Self {
+    /// Restores the last signature from the block that was signed last and from all known headers.
+    /// If the disk was lost at some time, the wallet's earlier headers may since have come back
+    /// from other peers; the wallet must not contradict them.
+    pub(super) fn restore(
+        signer: SecretKey,
+        chain: &Chain,
+        tree: &BlockTree,
+        disk: Vec<(Key, Record)>,
+    ) -> Self {
         let (last_signed, next_win) = (LastSigned::default(), None);
         let mut minting = Self {
             signer,
@@ -72,7 +80,8 @@ impl Minting {
             if let Record::Signed(block) = record {
                 minting.note_if_own(block.header());
                 let status = tree.get(&block.id()).map(|node| node.status());
-                minting.unsent = Some(block).filter(|_| matches!(status, None | Some(BlockStatus::Header)));
+                minting.unsent =
+                    Some(block).filter(|_| matches!(status, None | Some(BlockStatus::Header)));
             } else if key == Record::disk_loss_marker().0 {
                 minting.has_lost_disk = true;
             }
@@ -88,15 +97,26 @@ impl Minting {
         }
     }
 
-    pub(super) fn on_event(&mut self, event: ChainEvent<'_>, slashing: &Slashing, cx: &mut Context<'_>) {
+    pub(super) fn on_event(
+        &mut self,
+        event: ChainEvent<'_>,
+        slashing: &Slashing,
+        cx: &mut Context<'_>,
+    ) {
         let Some(pos) = cx.chain().pos() else { return };
         match event {
-            ChainEvent::Added(block, Ok(true)) => cx.out.emit(Event::Publish(GossipItem::Block(block))),
+            ChainEvent::Added(block, Ok(true)) => {
+                cx.out.emit(Event::Publish(GossipItem::Block(block)))
+            }
             // This peer's clock was set back behind the chain's time.
             ChainEvent::Added(_, Ok(false) | Err(Reject::BlockTimeFuture)) => {}
-            // A block from before a restart is lost if its parent is missing on disk. The wallet mints on the next tip.
+            // A block from before a restart is lost if its parent is missing on disk. The wallet
+            // mints on the next tip.
             ChainEvent::Added(block, Err(reason)) => {
-                assert!(self.resent == Some(block.id()), "this replica minted an invalid block: {reason}");
+                assert!(
+                    self.resent == Some(block.id()),
+                    "this replica minted an invalid block: {reason}"
+                );
             }
             ChainEvent::Build => self.schedule(pos, cx),
             ChainEvent::Start if self.has_lost_disk => {
@@ -131,7 +151,8 @@ impl Minting {
         }
     }
 
-    /// Sets the timer for the next second in which this peer's stake wins a block on the current tip.
+    /// Sets the timer for the next second in which this peer's stake wins a block on the current
+    /// tip.
     fn schedule(&mut self, pos: &PosRule, cx: &mut Context<'_>) {
         let (parent, address) = (cx.tip(), self.signer.address());
         let stake = cx.state().eligible_stake(&address);
@@ -139,7 +160,8 @@ impl Minting {
             return; // The next tip starts a new search.
         }
         let difficulty = pos.difficulty_after(cx.tree(), &parent.id());
-        let first = parent.header().time.as_secs().max(cx.now.as_secs()).max(self.last_signed.second) + 1;
+        let first =
+            parent.header().time.as_secs().max(cx.now.as_secs()).max(self.last_signed.second) + 1;
         let seed = pos.seed_after(cx.tree(), &parent.id());
         let win = pos.next_win(&seed, &address, stake, difficulty, first..first + SEARCH_SECS);
         self.next_win = win.map(|second| (parent.id(), second));
@@ -148,7 +170,8 @@ impl Minting {
 
     fn mint(&mut self, pos: &PosRule, second: u64, slashing: &Slashing, cx: &mut Context<'_>) {
         let height = cx.tip().height().next();
-        // A header that this wallet signed before it lost its disk may have arrived since the search.
+        // A header that this wallet signed before it lost its disk may have arrived since the
+        // search.
         if !self.last_signed.allows(height, second) {
             return self.schedule(pos, cx);
         }

@@ -1,35 +1,41 @@
 //! Finding evidence of double signing, and storing it until a block includes it.
 //!
-//! The block tree is enough to find evidence. A header that conflicts with a new one is always on another branch, above
-//! the common ancestor, because heights and times ascend along a branch. Only that part of each branch is searched.
+//! The block tree is enough to find evidence. A header that conflicts with a new one is always on
+//! another branch, above the common ancestor, because heights and times ascend along a branch. Only
+//! that part of each branch is searched.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 
 use synod_ledger::{
-    BlockNode, BlockTree, Evidence, EvidenceError, Header, PublicKey, Rules, Seal, SharedHeader, State,
+    BlockNode, BlockTree, Evidence, EvidenceError, Header, PublicKey, Rules, Seal, SharedHeader,
+    State,
 };
 
 use super::PosRule;
 
 /// The maximum number of branches to search. If there are more, only the heaviest are searched.
 pub const SEARCHED_BRANCHES_MAX: usize = 64;
-/// The maximum number of pieces of evidence that are stored. There is at most one for each key, so an
-/// attacker needs as many stakes to reach this limit.
+/// The maximum number of pieces of evidence that are stored. There is at most one for each key, so
+/// an attacker needs as many stakes to reach this limit.
 pub const PENDING_EVIDENCE_MAX: usize = 256;
 
 impl PosRule {
-    /// Searches the tree for a header that conflicts with `header`. An honest wallet never signs both.
+    /// Searches the tree for a header that conflicts with `header`. An honest wallet never signs
+    /// both.
     ///
     /// `header` must have passed [`check`](Self::check).
     pub fn find_offence(&self, tree: &BlockTree, header: &Header) -> Option<Evidence> {
-        let other = self.find_on_other_branches(tree, header, |other| are_conflicting(other, header))?;
+        let other =
+            self.find_on_other_branches(tree, header, |other| are_conflicting(other, header))?;
         Some(Evidence::new(Header::clone(other), header.clone()))
     }
 
-    /// Whether the signer of `header` has signed another block for the same second. Its parent must be in the tree.
+    /// Whether the signer of `header` has signed another block for the same second. Its parent must
+    /// be in the tree.
     pub(super) fn has_used_win(&self, tree: &BlockTree, header: &Header) -> bool {
-        let is_of_same_win = |other: &Header| other.time == header.time && are_conflicting(other, header);
+        let is_of_same_win =
+            |other: &Header| other.time == header.time && are_conflicting(other, header);
         self.find_on_other_branches(tree, header, is_of_same_win).is_some()
     }
 
@@ -39,7 +45,9 @@ impl PosRule {
         header: &Header,
         is_wanted: impl Fn(&Header) -> bool,
     ) -> Option<&'a SharedHeader> {
-        let is_recent = |tip: &&BlockNode| tip.height().0.saturating_add(self.params.unbonding) >= header.height.0;
+        let is_recent = |tip: &&BlockNode| {
+            tip.height().0.saturating_add(self.params.unbonding) >= header.height.0
+        };
         tree.tips().filter(is_recent).take(SEARCHED_BRANCHES_MAX).find_map(|tip| {
             let fork_height = tree.common_ancestor(&tip.id(), &header.parent).height();
             let branch = tree.ancestry(&tip.id()).take(self.params.unbonding as usize);
@@ -47,12 +55,14 @@ impl PosRule {
         })
     }
 
-    /// Searches the whole tree for offences that can still be punished. Returns at most one for each key.
+    /// Searches the whole tree for offences that can still be punished. Returns at most one for
+    /// each key.
     pub fn find_all_offences(&self, tree: &BlockTree) -> Vec<Evidence> {
         let newest = tree.iter().map(BlockNode::height).max().unwrap_or_default();
         let oldest = newest.0.saturating_sub(self.params.unbonding);
         let mut signed: BTreeMap<PublicKey, Vec<&Header>> = BTreeMap::new();
-        for header in tree.iter().map(BlockNode::header).filter(|header| header.height.0 >= oldest) {
+        for header in tree.iter().map(BlockNode::header).filter(|header| header.height.0 >= oldest)
+        {
             if let Seal::Stake { key, .. } = header.seal {
                 signed.entry(key).or_default().push(header);
             }
@@ -63,15 +73,19 @@ impl PosRule {
 
 /// Whether two headers have the same signer, and the same height or time, but different content.
 fn are_conflicting(one: &Header, other: &Header) -> bool {
-    let (Seal::Stake { key, .. }, Seal::Stake { key: other_key, .. }) = (&one.seal, &other.seal) else { return false };
+    let (Seal::Stake { key, .. }, Seal::Stake { key: other_key, .. }) = (&one.seal, &other.seal)
+    else {
+        return false;
+    };
     let have_same_height_or_time = one.height == other.height || one.time == other.time;
     key == other_key && have_same_height_or_time && one.stake_digest() != other.stake_digest()
 }
 
 /// Finds two conflicting headers among those of one signer.
 ///
-/// Conflicting headers of the same height are neighbours after sorting by height, and those of the same time after
-/// sorting by time. The digest is part of the sort keys, so that headers with equal content are neighbours, too.
+/// Conflicting headers of the same height are neighbours after sorting by height, and those of the
+/// same time after sorting by time. The digest is part of the sort keys, so that headers with equal
+/// content are neighbours, too.
 fn find_conflict(headers: &mut [&Header]) -> Option<Evidence> {
     let find_pair = |headers: &[&Header]| {
         let pair = headers.windows(2).find(|pair| are_conflicting(pair[0], pair[1]))?;
@@ -92,11 +106,16 @@ pub struct PendingEvidence {
 }
 
 impl PendingEvidence {
-    /// Checks and stores evidence. Returns false if evidence for the same key is already stored, or if
-    /// [`PENDING_EVIDENCE_MAX`] is reached.
+    /// Checks and stores evidence. Returns false if evidence for the same key is already stored, or
+    /// if [`PENDING_EVIDENCE_MAX`] is reached.
     ///
     /// If this returns true, the caller should send the evidence to other peers.
-    pub fn insert(&mut self, state: &State, rules: &Rules, evidence: Evidence) -> Result<bool, EvidenceError> {
+    pub fn insert(
+        &mut self,
+        state: &State,
+        rules: &Rules,
+        evidence: Evidence,
+    ) -> Result<bool, EvidenceError> {
         let key = evidence.key().ok_or(EvidenceError::Form)?;
         if self.evidence.contains_key(&key) || self.evidence.len() >= PENDING_EVIDENCE_MAX {
             return Ok(false);
@@ -106,8 +125,8 @@ impl PendingEvidence {
         Ok(true)
     }
 
-    /// Removes evidence that no later block of this branch can include. If a reorganisation makes the evidence valid
-    /// again, the caller must insert it again.
+    /// Removes evidence that no later block of this branch can include. If a reorganisation makes
+    /// the evidence valid again, the caller must insert it again.
     pub fn drop_unusable(&mut self, state: &State, rules: &Rules) {
         self.evidence.retain(|_, evidence| match state.check_evidence(rules, evidence) {
             Ok(_) | Err(EvidenceError::Early { .. }) => true,

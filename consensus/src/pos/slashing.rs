@@ -1,12 +1,12 @@
 //! Slashing: detecting offences, spreading the evidence, and putting it into blocks.
 //!
-//! **Spreading.** A replica sends new evidence to all neighbours except the one that sent it, and sends all pending
-//! evidence to each new neighbour. So evidence is flooded with its own message, [`Message::Evidence`], and not gossiped
-//! like blocks and payments. There is only one piece of half a kilobyte for each slashed stake, so a gossip mesh would
-//! cost more than it saves.
+//! **Spreading.** A replica sends new evidence to all neighbours except the one that sent it, and
+//! sends all pending evidence to each new neighbour. So evidence is flooded with its own message,
+//! [`Message::Evidence`], and not gossiped like blocks and payments. There is only one piece of
+//! half a kilobyte for each slashed stake, so a gossip mesh would cost more than it saves.
 //!
-//! **Restarts.** Evidence is not stored on disk. After a restart the replica searches the stored headers for offences.
-//! Evidence of headers that it never had comes from its neighbours again.
+//! **Restarts.** Evidence is not stored on disk. After a restart the replica searches the stored
+//! headers for offences. Evidence of headers that it never had comes from its neighbours again.
 
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
@@ -19,8 +19,8 @@ use super::PendingEvidence;
 use crate::engine::Context;
 use crate::{Chain, Event, Message};
 
-/// The maximum number of pieces of evidence that are kept although they cannot be used on the current tip. If there are
-/// more, the oldest piece is dropped; other peers may still have it.
+/// The maximum number of pieces of evidence that are kept although they cannot be used on the
+/// current tip. If there are more, the oldest piece is dropped; other peers may still have it.
 const DEFERRED_MAX: usize = 64;
 
 /// The evidence that no block of the active chain contains.
@@ -28,8 +28,8 @@ const DEFERRED_MAX: usize = 64;
 pub(crate) struct Slashing {
     /// Evidence that the next block can contain.
     pub(crate) pending: PendingEvidence,
-    /// Evidence that cannot be checked before the tip changes: the offence lies above the tip, or its block was
-    /// disconnected.
+    /// Evidence that cannot be checked before the tip changes: the offence lies above the tip, or
+    /// its block was disconnected.
     deferred: VecDeque<Evidence>,
 }
 
@@ -56,22 +56,32 @@ impl Slashing {
         if self.deferred.len() > DEFERRED_MAX {
             self.deferred.pop_front();
         }
-        assert!(self.deferred.len() <= DEFERRED_MAX, "deferred evidence must not exceed `DEFERRED_MAX`");
+        assert!(
+            self.deferred.len() <= DEFERRED_MAX,
+            "deferred evidence must not exceed `DEFERRED_MAX`"
+        );
     }
 
     /// Detects whether a valid new header contradicts another header of the same signer.
     pub(super) fn detect_offence(&mut self, header: &Header, cx: &mut Context<'_>) {
         let Some(pos) = cx.chain().pos().filter(|pos| pos.params().slasher) else { return };
         if let Some(evidence) = pos.find_offence(cx.tree(), header) {
-            // Evidence that cannot be used is dropped. No peer is penalised, because this replica found the evidence.
+            // Evidence that cannot be used is dropped. No peer is penalised, because this replica
+            // found the evidence.
             let _ = self.add(None, evidence, cx);
         }
     }
 
-    /// Adds evidence to the pending evidence and sends it to the other neighbours. `from` is the peer that sent it, or
-    /// `None` if this replica found it. If the offence lies above the tip, the evidence is deferred, but only if this
-    /// replica found it. Otherwise a peer could fill the queue with offences at heights that do not exist yet.
-    fn add(&mut self, from: Option<PeerId>, evidence: Evidence, cx: &mut Context<'_>) -> Result<(), EvidenceError> {
+    /// Adds evidence to the pending evidence and sends it to the other neighbours. `from` is the
+    /// peer that sent it, or `None` if this replica found it. If the offence lies above the tip,
+    /// the evidence is deferred, but only if this replica found it. Otherwise a peer could fill the
+    /// queue with offences at heights that do not exist yet.
+    fn add(
+        &mut self,
+        from: Option<PeerId>,
+        evidence: Evidence,
+        cx: &mut Context<'_>,
+    ) -> Result<(), EvidenceError> {
         match self.pending.insert(cx.state(), cx.chain().rules(), evidence.clone()) {
             Ok(true) => {
                 let evidence = Box::new(evidence);
@@ -95,11 +105,14 @@ impl Slashing {
         }
         let Err(error) = self.add(Some(from), evidence, cx) else { return };
         match error {
-            EvidenceError::Chain { .. } | EvidenceError::Form | EvidenceError::Off | EvidenceError::Signature => {
+            EvidenceError::Chain { .. }
+            | EvidenceError::Form
+            | EvidenceError::Off
+            | EvidenceError::Signature => {
                 cx.out.reject(from, error.reason());
             }
-            // The evidence is valid but cannot be used on our branch. The sender may follow another branch, or may not
-            // know yet that the stake was slashed.
+            // The evidence is valid but cannot be used on our branch. The sender may follow another
+            // branch, or may not know yet that the stake was slashed.
             EvidenceError::Early { .. }
             | EvidenceError::Expired { .. }
             | EvidenceError::NoStake
@@ -114,7 +127,8 @@ impl Slashing {
         }
     }
 
-    /// Drops the evidence that cannot be used on the new tip, and checks the deferred evidence again.
+    /// Drops the evidence that cannot be used on the new tip, and checks the deferred evidence
+    /// again.
     pub(super) fn on_tip(&mut self, cx: &mut Context<'_>) {
         if !self.pending.is_empty() {
             self.pending.drop_unusable(cx.state(), cx.chain().rules());

@@ -43,7 +43,12 @@ impl Minter {
     fn new(retarget: Retarget) -> Self {
         let header = genesis().block().header().clone();
         let tip = header.id();
-        Self { pos: PosRule::new(params(retarget)), tree: BlockTree::new(header, U256::ZERO), tip, second: 0 }
+        Self {
+            pos: PosRule::new(params(retarget)),
+            tree: BlockTree::new(header, U256::ZERO),
+            tip,
+            second: 0,
+        }
     }
 
     fn next_difficulty(&self) -> u64 {
@@ -55,7 +60,8 @@ impl Minter {
         let parent = self.tree.get(&self.tip).expect("the tip is in the tree").header();
         let seal = self.pos.unsigned_seal(&key(wallet), self.next_difficulty());
         let time = Time::from_secs(self.second + interval);
-        let header = Header { parent: self.tip, height: parent.height.next(), time, seal, ..parent.clone() };
+        let header =
+            Header { parent: self.tip, height: parent.height.next(), time, seal, ..parent.clone() };
         self.pos.sign_header(header, &key(wallet))
     }
 
@@ -89,17 +95,30 @@ fn each_invalid_header_has_its_own_error() {
     assert_eq!(valid.time, Time::from_secs(10));
     let now = Time::from_millis(9_500);
     let check = |header: Header| minter.pos.check(&minter.tree, &SharedHeader::from(header), now);
-    assert_eq!(check(valid.clone()), Ok(()), "a header may be half a second ahead of the local clock");
+    assert_eq!(
+        check(valid.clone()),
+        Ok(()),
+        "a header may be half a second ahead of the local clock"
+    );
     let signed = |change: &dyn Fn(&mut Header)| {
         let mut header = valid.clone();
         change(&mut header);
         header.signed(&key(1))
     };
-    let seal = |difficulty| Seal::Stake { key: key(1).public(), difficulty, signature: Signature::NONE };
+    let seal =
+        |difficulty| Seal::Stake { key: key(1).public(), difficulty, signature: Signature::NONE };
     let past = |got| HeaderError::Past { expected: Time::from_secs(7), got };
     let table: Vec<(Header, HeaderError, Reject)> = vec![
-        (signed(&|header| header.chain = ChainId(Bytes([9; 8]))), HeaderError::ForeignChain, Reject::BlockForeignChain),
-        (signed(&|header| header.height = Height(3)), HeaderError::Height { expected: 2, got: 3 }, Reject::BlockHeight),
+        (
+            signed(&|header| header.chain = ChainId(Bytes([9; 8]))),
+            HeaderError::ForeignChain,
+            Reject::BlockForeignChain,
+        ),
+        (
+            signed(&|header| header.height = Height(3)),
+            HeaderError::Height { expected: 2, got: 3 },
+            Reject::BlockHeight,
+        ),
         (
             signed(&|header| header.seal = seal(5_999)),
             HeaderError::Difficulty { expected: 6_000, got: 5_999 },
@@ -110,8 +129,16 @@ fn each_invalid_header_has_its_own_error() {
             HeaderError::Second { got: Time::from_millis(9_001) },
             Reject::BlockSeal,
         ),
-        (signed(&|header| header.time = Time::from_secs(7)), past(Time::from_secs(7)), Reject::BlockTimePast),
-        (signed(&|header| header.time = Time::from_secs(6)), past(Time::from_secs(6)), Reject::BlockTimePast),
+        (
+            signed(&|header| header.time = Time::from_secs(7)),
+            past(Time::from_secs(7)),
+            Reject::BlockTimePast,
+        ),
+        (
+            signed(&|header| header.time = Time::from_secs(6)),
+            past(Time::from_secs(6)),
+            Reject::BlockTimePast,
+        ),
         (
             signed(&|header| header.time = Time::from_secs(11)),
             HeaderError::Future { expected: Time::from_secs(10), got: Time::from_secs(11) },
@@ -119,7 +146,11 @@ fn each_invalid_header_has_its_own_error() {
         ),
         (Header { seal: Seal::Genesis, ..valid.clone() }, HeaderError::Seal, Reject::BlockSeal),
         (Header { seal: seal(6_000), ..valid.clone() }, HeaderError::Seal, Reject::BlockSeal),
-        (Header { time: Time::from_secs(9), ..valid.clone() }, HeaderError::Seal, Reject::BlockSeal),
+        (
+            Header { time: Time::from_secs(9), ..valid.clone() },
+            HeaderError::Seal,
+            Reject::BlockSeal,
+        ),
     ];
     for (header, error, reason) in table {
         assert_eq!(check(header), Err(error.clone()));
@@ -131,11 +162,14 @@ fn each_invalid_header_has_its_own_error() {
 fn changing_the_signature_of_a_header_changes_its_id() {
     let minter = Minter::new(Retarget::Off);
     let valid = minter.header(1, 3);
-    let Seal::Stake { key, difficulty, signature } = valid.seal.clone() else { panic!("not a proof-of-stake header") };
+    let Seal::Stake { key, difficulty, signature } = valid.seal.clone() else {
+        panic!("not a proof-of-stake header")
+    };
     for byte in 0..64 {
         let mut changed = signature;
         changed.0.0[byte] ^= 1;
-        let header = Header { seal: Seal::Stake { key, difficulty, signature: changed }, ..valid.clone() };
+        let header =
+            Header { seal: Seal::Stake { key, difficulty, signature: changed }, ..valid.clone() };
         assert_ne!(header.id(), valid.id());
         assert!(!header.is_signed());
     }
@@ -146,8 +180,8 @@ fn changing_the_signature_of_a_header_changes_its_id() {
 fn the_difficulty_follows_the_intervals_and_never_becomes_zero() {
     let mut minter = Minter::new(Retarget::Lwma { window: 4 });
     let difficulties: Vec<u64> = [2, 1, 4, 20, 1, 1].map(|interval| minter.mint(interval)).to_vec();
-    // The third difficulty is 6,000 · 20 / (4 · 1 + 3 · 2 + 2 · 2 + 1 · 2). The interval of 20 seconds counts as 12
-    // seconds, which is `INTERVAL_BLOCKS_MAX` block times.
+    // The third difficulty is 6,000 · 20 / (4 · 1 + 3 · 2 + 2 · 2 + 1 · 2). The interval of 20
+    // seconds counts as 12 seconds, which is `INTERVAL_BLOCKS_MAX` block times.
     assert_eq!(difficulties, [6_000, 6_000, 7_500, 5_100, 1_921, 2_093]);
     let mut idle = Minter::new(Retarget::Lwma { window: 1 });
     (0..20).for_each(|_| {
@@ -223,7 +257,10 @@ fn a_wallet_signs_only_headers_that_are_higher_and_later_than_all_before() {
     assert!(signed.allows(Height(6), 71));
     assert!(!signed.allows(Height(5), 71), "a second header of the same height must not be signed");
     assert!(!signed.allows(Height(6), 70), "a second header of the same second must not be signed");
-    assert!(!signed.allows(Height(4), 71), "a lower height must not be signed, because it may have been signed before");
+    assert!(
+        !signed.allows(Height(4), 71),
+        "a lower height must not be signed, because it may have been signed before"
+    );
 }
 
 #[test]
@@ -235,8 +272,8 @@ fn the_heavier_branch_wins_and_not_the_longer_one() {
     minter.mint(1);
     let heavy = minter.tip;
     (minter.tip, minter.second) = (fork, second);
-    // The interval of 40 seconds counts as 12 seconds, which divides the difficulty by six. So these three blocks weigh
-    // less than the two above.
+    // The interval of 40 seconds counts as 12 seconds, which divides the difficulty by six. So
+    // these three blocks weigh less than the two above.
     minter.mint(40);
     minter.mint(40);
     minter.mint(40);

@@ -1,4 +1,5 @@
-//! Mining on a proof-of-work chain. The replica makes the block candidates; the host searches for their nonces.
+//! Mining on a proof-of-work chain. The replica makes the block candidates; the host searches for
+//! their nonces.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -14,7 +15,8 @@ use crate::{Event, GossipItem, HeaderError, Message, Params, Record, Timer};
 
 /// How often the candidate is replaced, so that it has the current time and the latest payments.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
-/// How many of the last candidates are kept, because a solution may arrive just after its candidate was replaced.
+/// How many of the last candidates are kept, because a solution may arrive just after its candidate
+/// was replaced.
 const CANDIDATES_MAX: usize = 4;
 
 /// A block candidate for which the host searches for a solution.
@@ -24,7 +26,8 @@ pub struct MiningJob {
     pub id: u64,
     /// The largest block id that counts as a solution.
     pub target: CompactTarget,
-    /// The 80 bytes to hash; the last 8 are the nonce, little endian. `None` where the proof of work is simulated.
+    /// The 80 bytes to hash; the last 8 are the nonce, little endian. `None` where the proof of
+    /// work is simulated.
     pub preimage: Option<[u8; 80]>,
 }
 
@@ -63,7 +66,12 @@ impl Engine for PowEngine {
     type Timer = Timer;
     type Record = Record;
 
-    fn check_header(rule: &PowRule, tree: &BlockTree, header: &SharedHeader, now: Time) -> Result<(), HeaderError> {
+    fn check_header(
+        rule: &PowRule,
+        tree: &BlockTree,
+        header: &SharedHeader,
+        now: Time,
+    ) -> Result<(), HeaderError> {
         rule.check(tree, header, now)
     }
 
@@ -91,8 +99,9 @@ impl Engine for PowEngine {
         match event {
             ChainEvent::Added(block, result) => match result {
                 Ok(_) => cx.out.emit(Event::Publish(GossipItem::Block(block))),
-                // The host's nonce does not solve the job, so the job stays current. Or this peer's clock was set back
-                // behind the chain's time. It can mine again once the clock has caught up.
+                // The host's nonce does not solve the job, so the job stays current. Or this peer's
+                // clock was set back behind the chain's time. It can mine again once the clock has
+                // caught up.
                 Err(Reject::BlockSeal | Reject::BlockTimeFuture) => {}
                 Err(reason) => panic!("this replica mined an invalid block: {reason}"),
             },
@@ -104,8 +113,12 @@ impl Engine for PowEngine {
                     cx.add_block(template.into_block());
                 }
             }
-            ChainEvent::Timer(Timer::Refresh) if cx.is_settled() => self.start_job(rule, address, cx),
-            ChainEvent::Timer(Timer::Refresh) => cx.out.set(Timer::Refresh, cx.now + REFRESH_INTERVAL),
+            ChainEvent::Timer(Timer::Refresh) if cx.is_settled() => {
+                self.start_job(rule, address, cx)
+            }
+            ChainEvent::Timer(Timer::Refresh) => {
+                cx.out.set(Timer::Refresh, cx.now + REFRESH_INTERVAL)
+            }
             _ => {}
         }
     }
@@ -121,9 +134,13 @@ impl PowEngine {
         self.last_job_id += 1;
         let id = self.last_job_id;
         let target = rule.target_after(cx.tree(), &tip);
-        let candidate =
-            (!rule.params().declared).then(|| cx.template(cx.now, address, Seal::Work { target, nonce: 0 }));
-        let job = MiningJob { id, target, preimage: candidate.as_ref().map(|candidate| candidate.header.preimage()) };
+        let candidate = (!rule.params().declared)
+            .then(|| cx.template(cx.now, address, Seal::Work { target, nonce: 0 }));
+        let job = MiningJob {
+            id,
+            target,
+            preimage: candidate.as_ref().map(|candidate| candidate.header.preimage()),
+        };
         self.job = Some(job.clone());
         cx.out.emit(Event::Mine(Some(job)));
         if let Some(candidate) = candidate {
@@ -151,7 +168,11 @@ impl PowEngine {
             }),
             Solution::Nonce(nonce) => {
                 let mut candidate = self.candidates.iter().find(|(id, _)| *id == job_id)?.1.clone();
-                let target = candidate.header.seal.target().expect("a candidate on a proof-of-work chain has a target");
+                let target = candidate
+                    .header
+                    .seal
+                    .target()
+                    .expect("a candidate on a proof-of-work chain has a target");
                 candidate.header.seal = Seal::Work { target, nonce };
                 Some(candidate)
             }

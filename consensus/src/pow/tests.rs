@@ -5,7 +5,10 @@ mod mining;
 use core::time::Duration;
 use std::vec::Vec;
 
-use synod_ledger::{BlockId, BlockTree, CompactTarget, Header, Height, PowParams, Retarget, RulesVersion, Seal, U256};
+use synod_ledger::{
+    BlockId, BlockTree, CompactTarget, Header, Height, PowParams, Retarget, RulesVersion, Seal,
+    U256,
+};
 use synod_machine::Time;
 
 use crate::PowRule;
@@ -29,15 +32,27 @@ fn work_is_the_expected_number_of_hashes() {
 
 #[test]
 fn the_target_for_a_hash_rate_gives_the_expected_block_time() {
-    let table =
-        [(0, 1, 0x207f_ffff), (1, 1, 0x207f_ffff), (2, 1, 0x207f_ffff), (256, 1, 0x2000_ffff), (128, 2, 0x2000_ffff)];
+    let table = [
+        (0, 1, 0x207f_ffff),
+        (1, 1, 0x207f_ffff),
+        (2, 1, 0x207f_ffff),
+        (256, 1, 0x2000_ffff),
+        (128, 2, 0x2000_ffff),
+    ];
     for (rate, secs, target) in table {
-        assert_eq!(target_for(rate, Duration::from_secs(secs)), CompactTarget(target), "{rate} hashes/s, {secs} s");
+        assert_eq!(
+            target_for(rate, Duration::from_secs(secs)),
+            CompactTarget(target),
+            "{rate} hashes/s, {secs} s"
+        );
     }
     for rate in [1_000, 50_000, 3_000_000, 10_u64.pow(15)] {
         let hashes: u64 = work(target_for(rate, Duration::from_secs(2))).to();
         let expected = 2 * rate;
-        assert!(hashes >= expected && hashes - expected <= expected / 30_000 + 1, "{hashes} instead of {expected}");
+        assert!(
+            hashes >= expected && hashes - expected <= expected / 30_000 + 1,
+            "{hashes} instead of {expected}"
+        );
     }
 }
 
@@ -56,7 +71,10 @@ impl Miner {
 
     fn with_version(version: RulesVersion, window: u32, target: CompactTarget) -> Self {
         let retarget = Retarget::Lwma { window };
-        let pow = PowRule::with_version(PowParams { target, block_time_ms: 1_000, retarget, declared: true }, version);
+        let pow = PowRule::with_version(
+            PowParams { target, block_time_ms: 1_000, retarget, declared: true },
+            version,
+        );
         let header = genesis().block().header().clone();
         let tip = header.id();
         Self { pow, tree: BlockTree::new(header, U256::ZERO), tip, time: Time::ZERO }
@@ -82,7 +100,10 @@ impl Miner {
             seal: Seal::Declared { target, draw: 0 },
             ..parent.clone()
         };
-        assert!(header.time >= PowRule::earliest_time(&self.tree, &self.tip), "the block is too early");
+        assert!(
+            header.time >= PowRule::earliest_time(&self.tree, &self.tip),
+            "the block is too early"
+        );
         self.tip = header.id();
         let weight = PowRule::weight(&header);
         self.tree.insert(header, weight).expect("the header extends the tip");
@@ -97,8 +118,8 @@ impl Miner {
         }
     }
 
-    /// The expected number of hashes for the next block. The block time is one second, so this is also the hash rate
-    /// that the target is meant for.
+    /// The expected number of hashes for the next block. The block time is one second, so this is
+    /// also the hash rate that the target is meant for.
     fn hashes(&self) -> u64 {
         work(self.next_target()).to()
     }
@@ -112,19 +133,29 @@ fn the_target_follows_the_hash_rate_within_four_windows() {
     let rate = miner.hashes();
     miner.mine_at(rate, 60);
     miner.mine_at(2 * rate, 120);
-    assert!(miner.hashes().abs_diff(2 * rate) <= rate / 10, "expected {}, found {}", 2 * rate, miner.hashes());
+    assert!(
+        miner.hashes().abs_diff(2 * rate) <= rate / 10,
+        "expected {}, found {}",
+        2 * rate,
+        miner.hashes()
+    );
     miner.mine_at(rate, 120);
-    assert!(miner.hashes().abs_diff(rate) <= rate / 10, "expected {rate}, found {}", miner.hashes());
+    assert!(
+        miner.hashes().abs_diff(rate) <= rate / 10,
+        "expected {rate}, found {}",
+        miner.hashes()
+    );
 }
 
 #[test]
 fn a_fast_clock_does_not_make_blocks_more_frequent() {
     let mut miner = Miner::with_version(RulesVersion::SECOND, 60, FIRST_TARGET);
     let rate = miner.hashes();
-    // Every fifth block is ahead by as much as peers accept. In the first blocks, that would move the median ahead of the
-    // clock.
+    // Every fifth block is ahead by as much as peers accept. In the first blocks, that would move
+    // the median ahead of the clock.
     for block in 0..1_000 {
-        let ahead = if block >= 20 && block % 5 == 0 { miner.pow.future_max() } else { Duration::ZERO };
+        let ahead =
+            if block >= 20 && block % 5 == 0 { miner.pow.future_max() } else { Duration::ZERO };
         miner.mine_ahead(Duration::from_micros(miner.hashes() * 1_000_000 / rate), ahead);
     }
     assert!((950..1_050).contains(&miner.time.as_secs()), "1,000 blocks took {}", miner.time);
@@ -137,12 +168,17 @@ fn a_long_pause_makes_the_next_block_only_slightly_easier() {
     miner.mine_at(rate, 60);
     let hashes_before = miner.hashes();
     miner.mine(Duration::from_secs(100_000));
-    // The long interval counts as six block times. The weights are 1 to 30, with a sum of 465. The newest interval has
-    // the weight 30, so the target grows by 5 * 30 / 465, which is a third.
-    assert!(miner.hashes() >= hashes_before * 3 / 4, "{hashes_before} hashes became {}", miner.hashes());
+    // The long interval counts as six block times. The weights are 1 to 30, with a sum of 465. The
+    // newest interval has the weight 30, so the target grows by 5 * 30 / 465, which is a third.
+    assert!(
+        miner.hashes() >= hashes_before * 3 / 4,
+        "{hashes_before} hashes became {}",
+        miner.hashes()
+    );
     miner.mine_at(rate, 120);
     assert!(miner.hashes().abs_diff(rate) <= rate / 10);
-    // In the second version, the interval counts as sixteen block times, and the target grows by 15 * 30 / 465.
+    // In the second version, the interval counts as sixteen block times, and the target grows by
+    // 15 * 30 / 465.
     let mut miner = Miner::with_version(RulesVersion::SECOND, 30, FIRST_TARGET);
     miner.mine(Duration::from_secs(100_000));
     assert!(miner.hashes() >= rate / 2, "{rate} hashes became {}", miner.hashes());
@@ -158,7 +194,10 @@ fn a_block_that_follows_at_once_makes_the_next_one_at_most_ten_times_harder() {
             miner.mine(Duration::from_nanos(1));
             let hashes = miner.hashes();
             // The factor is at most 10, but the targets are rounded.
-            assert!(hashes <= hashes_before * 11, "window {window}: {hashes_before} hashes became {hashes}");
+            assert!(
+                hashes <= hashes_before * 11,
+                "window {window}: {hashes_before} hashes became {hashes}"
+            );
         }
         assert!(miner.hashes() > rate, "window {window}: quick blocks must make mining harder");
     }
@@ -168,11 +207,20 @@ fn a_block_that_follows_at_once_makes_the_next_one_at_most_ten_times_harder() {
 fn irregular_intervals_give_the_expected_targets() {
     let intervals = [1_000, 500, 2_000, 0, 9_000, 100, 1_000, 1_000];
     let mut miner = Miner::new(4, FIRST_TARGET);
-    let targets: Vec<u32> = intervals.iter().map(|&ms| miner.mine(Duration::from_millis(ms)).0).collect();
-    // The third target is the first one times (4 * 0.5 + 3 + 2 + 1) / 10. The fifth follows an interval of zero, and
-    // the sixth an interval of nine block times, of which six count.
-    let expected =
-        [0x1e00_ffff, 0x1e00_ffff, 0x1e00_cccc, 0x1e01_2ffe, 0x1e00_cc28, 0x1e02_b25e, 0x1e02_cbb0, 0x1e03_0c09];
+    let targets: Vec<u32> =
+        intervals.iter().map(|&ms| miner.mine(Duration::from_millis(ms)).0).collect();
+    // The third target is the first one times (4 * 0.5 + 3 + 2 + 1) / 10. The fifth follows an
+    // interval of zero, and the sixth an interval of nine block times, of which six count.
+    let expected = [
+        0x1e00_ffff,
+        0x1e00_ffff,
+        0x1e00_cccc,
+        0x1e01_2ffe,
+        0x1e00_cc28,
+        0x1e02_b25e,
+        0x1e02_cbb0,
+        0x1e03_0c09,
+    ];
     assert_eq!(targets, expected);
     assert_eq!(miner.tree.get(&miner.tip).map(|node| node.height()), Some(Height(8)));
 }

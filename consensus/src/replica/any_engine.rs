@@ -1,5 +1,6 @@
-//! The engine of a replica. A closed enum and not a type parameter: every crate that uses replicas would otherwise have
-//! to be generic over the engine, although the engine is just a name in the genesis file.
+//! The engine of a replica. A closed enum and not a type parameter: every crate that uses replicas
+//! would otherwise have to be generic over the engine, although the engine is just a name in the
+//! genesis file.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -63,7 +64,11 @@ impl AnyEngine {
         }
     }
 
-    pub(super) fn check_new_header(&mut self, header: &Header, cx: &mut Context<'_>) -> Result<(), Reject> {
+    pub(super) fn check_new_header(
+        &mut self,
+        header: &Header,
+        cx: &mut Context<'_>,
+    ) -> Result<(), Reject> {
         match self {
             Self::Other(engine) => engine.check_new_header(header, cx),
             Self::Pbft(engine) => engine.check_new_header(header, cx),

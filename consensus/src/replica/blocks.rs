@@ -44,9 +44,9 @@ impl Replica {
         }
     }
 
-    /// Checks and stores a block, and connects it if its chain is the best. `from` is the peer that sent the block, if
-    /// any did. Returns whether the block is new. If not, it was known, it waits for its parent, or the replica has
-    /// stopped because of a safety violation.
+    /// Checks and stores a block, and connects it if its chain is the best. `from` is the peer that
+    /// sent the block, if any did. Returns whether the block is new. If not, it was known, it waits
+    /// for its parent, or the replica has stopped because of a safety violation.
     pub(super) fn accept_block(
         &mut self,
         now: Time,
@@ -97,7 +97,9 @@ impl Replica {
         self.catch_up(now, out).request_blocks();
         match invalid.get(&id) {
             Some(reason) => Err(*reason),
-            None if self.tree().at(index).status() == BlockStatus::Invalid => Err(Reject::BlockParent),
+            None if self.tree().at(index).status() == BlockStatus::Invalid => {
+                Err(Reject::BlockParent)
+            }
             None => Ok(true),
         }
     }
@@ -110,7 +112,9 @@ impl Replica {
     /// Records that the peer `from` has a block, because that peer sent it.
     fn note_sent_by(&mut self, from: Option<PeerId>, index: NodeIndex) {
         let is_tip = index == self.store.tip_index() && self.downloader.is_idle();
-        let Some(neighbour) = from.and_then(|peer| self.downloader.neighbours.get_mut(peer)) else { return };
+        let Some(neighbour) = from.and_then(|peer| self.downloader.neighbours.get_mut(peer)) else {
+            return;
+        };
         if is_tip {
             // No block is missing, so the peer cannot have sent a better one than the tip.
             neighbour.set_received_tip(index);
@@ -124,8 +128,8 @@ impl Replica {
         self.store.insert(index, block, out);
     }
 
-    /// Accepts the orphans that waited for `parent`, and their descendants. No peer is penalised for an invalid orphan,
-    /// because the replica does not remember who sent it.
+    /// Accepts the orphans that waited for `parent`, and their descendants. No peer is penalised
+    /// for an invalid orphan, because the replica does not remember who sent it.
     fn accept_orphans_of(&mut self, now: Time, parent: BlockId, out: &mut Out<Self>) {
         let mut parents = alloc::vec![parent];
         while let Some(parent) = parents.pop() {
@@ -146,9 +150,13 @@ impl Replica {
         }
     }
 
-    /// Connects and disconnects blocks until the best chain is active or a block has to be read from disk. Returns the
-    /// blocks that turned out to be invalid.
-    pub(super) fn activate_best_chain(&mut self, now: Time, out: &mut Out<Self>) -> BTreeMap<BlockId, Reject> {
+    /// Connects and disconnects blocks until the best chain is active or a block has to be read
+    /// from disk. Returns the blocks that turned out to be invalid.
+    pub(super) fn activate_best_chain(
+        &mut self,
+        now: Time,
+        out: &mut Out<Self>,
+    ) -> BTreeMap<BlockId, Reject> {
         let mut invalid = BTreeMap::new();
         loop {
             match self.store.next_change(self.pool.mempool(), out) {
@@ -177,13 +185,15 @@ impl Replica {
         self.tell(now, ChainEvent::Disconnected(block), out);
     }
 
-    /// Requests the coins that the pool looks up after a reorganisation. Returns whether all of them are in memory.
+    /// Requests the coins that the pool looks up after a reorganisation. Returns whether all of
+    /// them are in memory.
     fn load_coins_of_pool(&mut self, out: &mut Out<Self>) -> bool {
         let (is_new, has_disconnected) = self.store.has_new_tip();
         if !is_new || !self.store.has_coins_on_disk() {
             return true;
         }
-        let missing = self.store.unloaded_coins(self.pool.mempool(), self.pool.unchecked(has_disconnected));
+        let missing =
+            self.store.unloaded_coins(self.pool.mempool(), self.pool.unchecked(has_disconnected));
         self.store.load_for_chain(missing, out)
     }
 
@@ -201,7 +211,13 @@ impl Replica {
         self.tell(now, ChainEvent::Build, out);
     }
 
-    pub(super) fn on_loaded(&mut self, now: Time, key: Key, record: Option<Record>, out: &mut Out<Self>) {
+    pub(super) fn on_loaded(
+        &mut self,
+        now: Time,
+        key: Key,
+        record: Option<Record>,
+        out: &mut Out<Self>,
+    ) {
         if Record::is_coin_key(&key) {
             return self.on_coin_loaded(now, key, record, out);
         }
@@ -216,8 +232,8 @@ impl Replica {
         self.continue_reorg(now, out);
     }
 
-    /// Handles that the host has pruned a block or its undo data. If a reorganisation needs them, this peer cannot follow
-    /// that branch, and stays on its own.
+    /// Handles that the host has pruned a block or its undo data. If a reorganisation needs them,
+    /// this peer cannot follow that branch, and stays on its own.
     fn on_pruned(&mut self, now: Time, key: Key, out: &mut Out<Self>) {
         self.server.on_pruned(BlockId(key.name), out);
         if let Some(first) = self.store.give_up_branch(&key) {
@@ -230,8 +246,8 @@ impl Replica {
 
     /// Goes on with a reorganisation that has waited for the disk.
     pub(super) fn continue_reorg(&mut self, now: Time, out: &mut Out<Self>) {
-        // No peer is penalised for an invalid block, because the replica does not remember its sender. Blocks of the
-        // next best chain may be missing, so they are requested.
+        // No peer is penalised for an invalid block, because the replica does not remember its
+        // sender. Blocks of the next best chain may be missing, so they are requested.
         let invalid = self.activate_best_chain(now, out);
         self.report_added(now, &invalid, out);
         if !invalid.is_empty() || core::mem::take(&mut self.has_invalidated_header) {
@@ -240,7 +256,12 @@ impl Replica {
     }
 
     /// Tells the engine about its blocks that have waited for coins.
-    fn report_added(&mut self, now: Time, invalid: &BTreeMap<BlockId, Reject>, out: &mut Out<Self>) {
+    fn report_added(
+        &mut self,
+        now: Time,
+        invalid: &BTreeMap<BlockId, Reject>,
+        out: &mut Out<Self>,
+    ) {
         while let Some(block) = self.added.front() {
             let (id, status) = (block.id(), self.tree().get(&block.id()).map(BlockNode::status));
             if status == Some(BlockStatus::Body) && self.store.is_chain_waiting_for_coins() {

@@ -1,5 +1,6 @@
-//! Inputs with payments wait until the coins that these spend were read from disk. Later ones wait behind them, because a
-//! payment may spend the change of an earlier one. They also wait while a block waits for its coins.
+//! Inputs with payments wait until the coins that these spend were read from disk. Later ones wait
+//! behind them, because a payment may spend the change of an earlier one. They also wait while a
+//! block waits for its coins.
 //!
 //! The host bounds their number ([`Replica::delayed_inputs`]).
 
@@ -12,16 +13,18 @@ use super::{Command, GossipItem, Replica};
 use crate::{Message, Record};
 
 impl Replica {
-    /// The number of inputs that wait for coins. They go on once the host has answered [`Event::Load`](super::Event::Load).
+    /// The number of inputs that wait for coins. They go on once the host has answered
+    /// [`Event::Load`](super::Event::Load).
     pub fn delayed_inputs(&self) -> usize {
         self.delayed.len()
     }
 
-    /// Whether an input has to wait for coins on disk. Requests them at once, so that the disk reads those of many inputs
-    /// together.
+    /// Whether an input has to wait for coins on disk. Requests them at once, so that the disk
+    /// reads those of many inputs together.
     pub(super) fn must_wait(&mut self, input: &Input<Self>, out: &mut Out<Self>) -> bool {
         // While the replica starts, it takes no payments.
-        if !self.store.has_coins_on_disk() || payments(input).is_empty() || self.store.is_starting() {
+        if !self.store.has_coins_on_disk() || payments(input).is_empty() || self.store.is_starting()
+        {
             return false;
         }
         if let Input::Message { from, message } = input
@@ -41,7 +44,13 @@ impl Replica {
     }
 
     /// Handles what has waited for a coin.
-    pub(super) fn on_coin_loaded(&mut self, now: Time, key: Key, record: Option<Record>, out: &mut Out<Self>) {
+    pub(super) fn on_coin_loaded(
+        &mut self,
+        now: Time,
+        key: Key,
+        record: Option<Record>,
+        out: &mut Out<Self>,
+    ) {
         if self.store.on_coin_loaded(key, record) {
             self.continue_reorg(now, out);
         }
@@ -59,7 +68,8 @@ impl Replica {
         }
     }
 
-    /// Requests the coins that the payments of an input spend. Returns whether all of them are in memory.
+    /// Requests the coins that the payments of an input spend. Returns whether all of them are in
+    /// memory.
     fn load_coins_of(&mut self, input: &Input<Self>, out: &mut Out<Self>) -> bool {
         let missing = self.store.unloaded_coins(self.pool.mempool(), payments(input));
         self.store.load_for_payments(missing, out)
@@ -69,9 +79,15 @@ impl Replica {
 /// The payments that an input asks the replica to check.
 fn payments(input: &Input<Replica>) -> &[Tx] {
     match input {
-        Input::Command(Command::Gossip { item: GossipItem::Payment(tx), .. } | Command::Submit { tx, .. })
+        Input::Command(
+            Command::Gossip { item: GossipItem::Payment(tx), .. } | Command::Submit { tx, .. },
+        )
         | Input::Message { message: Message::Request(tx), .. } => core::slice::from_ref(tx),
         Input::Message { message: Message::Payments(payments), .. } => payments,
-        Input::Command(_) | Input::Message { .. } | Input::PeerDown(_) | Input::PeerUp(_) | Input::Timer(_) => &[],
+        Input::Command(_)
+        | Input::Message { .. }
+        | Input::PeerDown(_)
+        | Input::PeerUp(_)
+        | Input::Timer(_) => &[],
     }
 }

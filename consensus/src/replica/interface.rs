@@ -63,7 +63,8 @@ pub enum Command {
         /// The requested key.
         key: Key,
         /// The record on disk under this key, if any. A host may prune the blocks below the
-        /// [snapshot](synod_ledger::Snapshot), with their undo data, if no reorganisation is expected to reach them.
+        /// [snapshot](synod_ledger::Snapshot), with their undo data, if no reorganisation is
+        /// expected to reach them.
         record: Option<Record>,
     },
     /// Answers [`Event::Mine`].
@@ -82,7 +83,8 @@ pub enum Command {
         /// The payment.
         tx: Tx,
     },
-    /// Suspends minting, or resumes it. A host suspends proof of work by not solving [`Event::Mine`].
+    /// Suspends minting, or resumes it. A host suspends proof of work by not solving
+    /// [`Event::Mine`].
     SuspendMinting(bool),
 }
 
@@ -99,8 +101,8 @@ pub enum Event {
     Pooled(TxId),
     /// Work on this mining job instead of the previous one; `None` means stop mining.
     Mine(Option<MiningJob>),
-    /// A staker signed two blocks that contradict each other. The evidence is new to this replica and waits for a
-    /// block.
+    /// A staker signed two blocks that contradict each other. The evidence is new to this replica
+    /// and waits for a block.
     Offence(Box<Evidence>),
     /// An added engine has something to tell.
     Other(crate::engine::EngineEvent),
@@ -113,8 +115,8 @@ pub enum Event {
     },
     /// Gossip this item.
     Publish(GossipItem),
-    /// f + 1 validators reported that they executed a payment of this peer's user, so the payment is final. Its block
-    /// may arrive later.
+    /// f + 1 validators reported that they executed a payment of this peer's user, so the payment
+    /// is final. Its block may arrive later.
     Replied {
         /// The payment.
         id: TxId,
@@ -125,18 +127,20 @@ pub enum Event {
     },
     /// This peer cannot follow a chain any further.
     ///
-    /// Either the validators decided on an invalid block, so more than f of them are faulty. Or a neighbour's branch begins
-    /// too far below the tip: the host has pruned the blocks there or, with proof of stake, it begins more than
-    /// [`STAKE_HISTORY_BLOCKS`](synod_ledger::STAKE_HISTORY_BLOCKS) blocks lower, so that its stakes cannot be checked. If
-    /// the other peers follow that branch, this peer can only join them with a new disk.
+    /// Either the validators decided on an invalid block, so more than f of them are faulty. Or a
+    /// neighbour's branch begins too far below the tip: the host has pruned the blocks there or,
+    /// with proof of stake, it begins more than
+    /// [`STAKE_HISTORY_BLOCKS`](synod_ledger::STAKE_HISTORY_BLOCKS) blocks lower, so that its
+    /// stakes cannot be checked. If the other peers follow that branch, this peer can only join
+    /// them with a new disk.
     Stuck {
         /// The height of the invalid block, or of the branch's first block.
         height: Height,
         /// Why the block is invalid.
         reason: Reject,
     },
-    /// Answers [`Command::Submit`]. An accepted payment is on this peer's disk and is sent to others again until it is
-    /// confirmed or conflicts with a confirmed payment.
+    /// Answers [`Command::Submit`]. An accepted payment is on this peer's disk and is sent to
+    /// others again until it is confirmed or conflicts with a confirmed payment.
     Submitted {
         /// The number given with the command.
         ticket: u64,
@@ -159,8 +163,8 @@ pub enum Event {
         /// What to do with the item.
         verdict: GossipVerdict,
     },
-    /// Two blocks of the same height have certificates, so more than f validators are faulty. This peer stops at that
-    /// height. It emits the event again after each restart.
+    /// Two blocks of the same height have certificates, so more than f validators are faulty. This
+    /// peer stops at that height. It emits the event again after each restart.
     Violation(Box<SafetyViolation>),
 }
 
@@ -168,7 +172,10 @@ pub enum Event {
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum SubmitError {
     /// The validators decided on two blocks of the same height, and this peer has stopped.
-    #[error("this peer has stopped: the validators decided on two blocks of height {height}, so no payment is final")]
+    #[error(
+        "this peer has stopped: the validators decided on two blocks of height {height}, so no \
+         payment is final"
+    )]
     Halted {
         /// The height of the two blocks.
         height: Height,
@@ -177,7 +184,9 @@ pub enum SubmitError {
     #[error("the peer is loading its chain; try again in a moment")]
     Loading,
     /// Too many accepted payments wait for confirmation.
-    #[error("{got} accepted payments are not yet final, and at most {expected} may be; try again later")]
+    #[error(
+        "{got} accepted payments are not yet final, and at most {expected} may be; try again later"
+    )]
     TooMany {
         /// The limit.
         expected: usize,
@@ -194,7 +203,8 @@ pub enum SubmitError {
 pub enum ValidatorTimer {
     /// A timer of PBFT.
     Agreement(pbft::Timer),
-    /// A delayed message is due to be sent. An honest validator ignores it; a wrapper around one may set it.
+    /// A delayed message is due to be sent. An honest validator ignores it; a wrapper around one
+    /// may set it.
     Late,
 }
 

@@ -11,8 +11,8 @@ use crate::{Chain, adversary};
 pub struct Limits {
     /// The mempool's limits.
     pub mempool: MempoolLimits,
-    /// Maximum total size of the recent blocks in memory, in bytes; older blocks are read from disk. The same limit
-    /// applies to the orphans, which are counted separately.
+    /// Maximum total size of the recent blocks in memory, in bytes; older blocks are read from
+    /// disk. The same limit applies to the orphans, which are counted separately.
     pub bodies_bytes_max: usize,
     /// Maximum number of recent blocks in memory.
     pub bodies_max: usize,
@@ -24,13 +24,13 @@ impl Default for Limits {
     fn default() -> Self {
         Self {
             mempool: MempoolLimits::default(),
-            // Deeper than any reorganisation of an undisturbed network: an attacker with 30 % of the hash rate replaces
-            // 32 blocks with a probability below 0.1 % (Rosenfeld 2014). On an idle testbed 64 blocks take a few
-            // megabytes.
+            // Deeper than any reorganisation of an undisturbed network: an attacker with 30 % of
+            // the hash rate replaces 32 blocks with a probability below 0.1 % (Rosenfeld 2014). On
+            // an idle testbed 64 blocks take a few megabytes.
             bodies_bytes_max: 16 << 20,
             bodies_max: 64,
-            // Bitcoin Core kept 750 orphans before it downloaded headers first. Here orphans arrive only when a
-            // partition heals.
+            // Bitcoin Core kept 750 orphans before it downloaded headers first. Here orphans arrive
+            // only when a partition heals.
             orphans_max: 64,
         }
     }
@@ -45,12 +45,13 @@ pub struct Params {
     pub limits: Limits,
     /// The address that mined blocks pay. Without an address, the replica does not mine.
     pub miner: Option<Address>,
-    /// The key that signs minted blocks or a validator's votes. Without a key, the replica signs nothing.
+    /// The key that signs minted blocks or a validator's votes. Without a key, the replica signs
+    /// nothing.
     pub signer: Option<SecretKey>,
-    /// How the validator behaves. The replica itself is always honest: a host that allows other behaviours wraps it in
-    /// a [`FaultyValidator`](adversary::FaultyValidator).
+    /// How the validator behaves. The replica itself is always honest: a host that allows other
+    /// behaviours wraps it in a [`FaultyValidator`](adversary::FaultyValidator).
     pub behaviour: adversary::Behaviour,
-    /// A random number, different for each peer. Because of it, two peers that mine for the same address search
-    /// different headers.
+    /// A random number, different for each peer. Because of it, two peers that mine for the same
+    /// address search different headers.
     pub extra: u64,
 }

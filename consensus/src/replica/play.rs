@@ -1,19 +1,20 @@
-//! Chains to play with ([`VersionedGenesis::is_play`](synod_ledger::VersionedGenesis::is_play)): blocks are made when
-//! somebody asks for them, and nobody else makes any.
+//! Chains to play with ([`VersionedGenesis::is_play`](synod_ledger::VersionedGenesis::is_play)):
+//! blocks are made when somebody asks for them, and nobody else makes any.
 //!
-//! The host drafts a block ([`Replica::draft`]) and adds it ([`Command::AddBlock`]). Validators make theirs by votes as
-//! on every chain, but a payment can wait at its peer until the host lets it go ([`Command::HoldPayments`]).
+//! The host drafts a block ([`Replica::draft`]) and adds it ([`Command::AddBlock`]). Validators
+//! make theirs by votes as on every chain, but a payment can wait at its peer until the host lets
+//! it go ([`Command::HoldPayments`]).
 //!
-//! The chain's time moves by its blocks, one second each, and the host can set it forward ([`Command::SetTime`]). Timers
-//! follow the host's clock as always.
+//! The chain's time moves by its blocks, one second each, and the host can set it forward
+//! ([`Command::SetTime`]). Timers follow the host's clock as always.
 
 use core::time::Duration;
 
 use alloc::vec::Vec;
 
 use synod_ledger::{
-    Address, Amount, Block, BlockId, BlockTree, Coinbase, Header, Height, Output, PublicKey, Seal, SecretKey,
-    Signatures, Tx, U256,
+    Address, Amount, Block, BlockId, BlockTree, Coinbase, Header, Height, Output, PublicKey, Seal,
+    SecretKey, Signatures, Tx, U256,
 };
 use synod_machine::{Out, Time};
 
@@ -30,7 +31,8 @@ const NONCES_MAX: u64 = 10_000;
 pub enum Command {
     /// Adds a [drafted](Replica::draft) block and gossips it.
     AddBlock(Block),
-    /// With validators: lets the payments of this peer's user wait, as after the start, or sends them to the primary.
+    /// With validators: lets the payments of this peer's user wait, as after the start, or sends
+    /// them to the primary.
     HoldPayments(bool),
     /// Sets the earliest time of the next block. It is remembered over restarts.
     SetTime(Time),
@@ -64,7 +66,8 @@ pub enum DraftError {
     Parent,
     /// This peer's wallet has signed another block, and would lose its stake.
     #[error(
-        "this peer's wallet has signed another block of height {height} or of the same second, and would lose its stake"
+        "this peer's wallet has signed another block of height {height} or of the same second, \
+         and would lose its stake"
     )]
     Signed {
         /// The new block's height.
@@ -91,24 +94,37 @@ impl Replica {
         let parent = self.tree().get(&draft.parent).ok_or(DraftError::Parent)?.header();
         let (rules, height) = (chain.rules(), parent.height.next());
         let fees = draft.payments.iter().filter_map(|tx| self.mempool().fee(&tx.id()));
-        let reward = fees.fold(rules.subsidy(height), |sum, fee| Amount(sum.0.saturating_add(fee.0)));
-        let outputs = (reward > Amount::ZERO).then(|| Output::plain(reward, draft.to)).into_iter().collect();
+        let reward =
+            fees.fold(rules.subsidy(height), |sum, fee| Amount(sum.0.saturating_add(fee.0)));
+        let outputs =
+            (reward > Amount::ZERO).then(|| Output::plain(reward, draft.to)).into_iter().collect();
         // Two empty children of one parent would otherwise be the same block.
         let extra = self.extra.wrapping_add(self.tree().children(&draft.parent).count() as u64);
         let coinbase = Coinbase { chain: rules.chain, height, extra, outputs };
         let root = Block::root_of(&coinbase, &draft.payments);
         let time = next_time(parent, self.store.play_time);
-        let header = Header { chain: rules.chain, parent: parent.id(), height, time, root, seal: Seal::Genesis };
+        let header = Header {
+            chain: rules.chain,
+            parent: parent.id(),
+            height,
+            time,
+            root,
+            seal: Seal::Genesis,
+        };
         let header = match chain.rule() {
             Rule::Other(_) | Rule::Pbft(_) => return Err(DraftError::Votes),
             Rule::Pos(rule) => {
                 let signer = self.signer().ok_or(DraftError::Stake)?;
                 check_unsigned(self.tree(), &header, signer)?;
-                let seal = rule.unsigned_seal(signer, rule.difficulty_after(self.tree(), &draft.parent));
+                let seal =
+                    rule.unsigned_seal(signer, rule.difficulty_after(self.tree(), &draft.parent));
                 let header = Header { seal, ..header };
-                // A wallet signs only one block of a height, so it should be valid. The coins of other branches are unknown.
+                // A wallet signs only one block of a height, so it should be valid. The coins of
+                // other branches are unknown.
                 let unsigned = Block::new(header.clone(), coinbase.clone(), draft.payments.clone());
-                if draft.parent == self.tip() && unsigned.connect(self.state(), rules, Signatures::Check).is_err() {
+                if draft.parent == self.tip()
+                    && unsigned.connect(self.state(), rules, Signatures::Check).is_err()
+                {
                     return Err(DraftError::Invalid { height });
                 }
                 rule.sign_header(header, signer)
@@ -150,22 +166,29 @@ impl Replica {
 impl Context<'_> {
     /// The time of a new child of `parent`: the local time, or that of a chain to play with.
     pub fn time_after(&self, parent: &Header) -> Time {
-        if self.chain().genesis().is_play() { next_time(parent, self.store.play_time) } else { self.now }
+        if self.chain().genesis().is_play() {
+            next_time(parent, self.store.play_time)
+        } else {
+            self.now
+        }
     }
 }
 
 fn next_time(parent: &Header, earliest: Time) -> Time {
     // Proof of stake has whole seconds only.
-    let earliest = Time::from_secs(earliest.since(Time::ZERO).as_nanos().div_ceil(1_000_000_000) as u64);
+    let earliest =
+        Time::from_secs(earliest.since(Time::ZERO).as_nanos().div_ceil(1_000_000_000) as u64);
     earliest.max(Time::from_secs(parent.time.as_secs()) + BLOCK_INTERVAL)
 }
 
 /// Checks that there will be no evidence against `signer`.
 fn check_unsigned(tree: &BlockTree, header: &Header, signer: &SecretKey) -> Result<(), DraftError> {
     let key = signer.public();
-    let is_own = |seal: &Seal| matches!(seal, Seal::Stake { key: other, .. } if PublicKey::eq(other, &key));
+    let is_own =
+        |seal: &Seal| matches!(seal, Seal::Stake { key: other, .. } if PublicKey::eq(other, &key));
     let contradicts = |other: &Header| other.height == header.height || other.time == header.time;
-    let is_signed = tree.iter().any(|node| is_own(&node.header().seal) && contradicts(node.header()));
+    let is_signed =
+        tree.iter().any(|node| is_own(&node.header().seal) && contradicts(node.header()));
     if is_signed { Err(DraftError::Signed { height: header.height }) } else { Ok(()) }
 }
 

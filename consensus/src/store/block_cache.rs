@@ -5,15 +5,16 @@ use alloc::sync::Arc;
 
 use synod_ledger::{Block, BlockId, ConnectedBlock, Height};
 
-/// A block and the result of connecting it. The block itself has only a weak reference to the result; the cache keeps
-/// the result alive.
+/// A block and the result of connecting it. The block itself has only a weak reference to the
+/// result; the cache keeps the result alive.
 #[derive(Clone, Debug)]
 pub(super) struct CachedBlock {
     pub(super) block: Block,
     pub(super) connected: Option<Arc<ConnectedBlock>>,
 }
 
-/// The highest blocks that the replica has seen recently. When the cache is full, the lowest blocks leave first.
+/// The highest blocks that the replica has seen recently. When the cache is full, the lowest blocks
+/// leave first.
 #[derive(Debug)]
 pub(super) struct BlockCache {
     /// Sorted by height and id. New blocks are usually appended.
@@ -26,7 +27,10 @@ pub(super) struct BlockCache {
 
 impl BlockCache {
     pub(super) fn new(blocks_max: usize, bytes_max: usize) -> Self {
-        assert!(blocks_max >= 2, "to disconnect a block, the cache must contain the block and its parent");
+        assert!(
+            blocks_max >= 2,
+            "to disconnect a block, the cache must contain the block and its parent"
+        );
         Self { blocks: VecDeque::new(), bytes: 0, bytes_max, blocks_max }
     }
 
@@ -36,7 +40,11 @@ impl BlockCache {
 
     /// The addresses of the lowest and the highest block.
     pub(super) fn hot_memory(&self) -> impl Iterator<Item = *const u8> {
-        self.blocks.front().into_iter().chain(self.blocks.back()).map(|cached| core::ptr::from_ref(cached).cast())
+        self.blocks
+            .front()
+            .into_iter()
+            .chain(self.blocks.back())
+            .map(|cached| core::ptr::from_ref(cached).cast())
     }
 
     /// Keeps the result of connecting a block for as long as the block is in the cache.
@@ -54,7 +62,8 @@ impl BlockCache {
     /// Forgets the results of connecting the blocks at this height.
     pub(super) fn forget_states_at(&mut self, height: Height) {
         let first = self.blocks.partition_point(|cached| cached.block.height() < height);
-        let blocks = self.blocks.range_mut(first..).take_while(|cached| cached.block.height() == height);
+        let blocks =
+            self.blocks.range_mut(first..).take_while(|cached| cached.block.height() == height);
         blocks.for_each(|cached| cached.connected = None);
     }
 
@@ -70,13 +79,18 @@ impl BlockCache {
             }
             Err(index) => self.blocks.insert(index, cached),
         }
-        while self.blocks.len() > self.blocks_max || (self.bytes > self.bytes_max && self.blocks.len() > 2) {
+        while self.blocks.len() > self.blocks_max
+            || (self.bytes > self.bytes_max && self.blocks.len() > 2)
+        {
             let lowest_other = usize::from(self.blocks[0].block.id() == id);
             if let Some(removed) = self.blocks.remove(lowest_other) {
                 self.bytes -= removed.block.len();
             }
         }
-        assert!(self.blocks.len() <= self.blocks_max, "the cache must not contain more than `blocks_max` blocks");
+        assert!(
+            self.blocks.len() <= self.blocks_max,
+            "the cache must not contain more than `blocks_max` blocks"
+        );
     }
 
     /// The index of a block, or as an error the index at which to insert it.

@@ -1,8 +1,10 @@
-//! Coins on disk. Memory has the changes since the last snapshot and the coins that were read; before a block is connected
-//! or a payment is checked, the coins that it spends are requested from the host ([`Event::Load`]).
+//! Coins on disk. Memory has the changes since the last snapshot and the coins that were read;
+//! before a block is connected or a payment is checked, the coins that it spends are requested from
+//! the host ([`Event::Load`]).
 //!
-//! The snapshot on disk is replaced by a later one after a bounded number of changes. With it goes the status of this
-//! user's payments, which the replica otherwise learns by connecting the blocks again after a restart.
+//! The snapshot on disk is replaced by a later one after a bounded number of changes. With it goes
+//! the status of this user's payments, which the replica otherwise learns by connecting the blocks
+//! again after a restart.
 
 #[cfg(test)]
 mod tests;
@@ -13,29 +15,35 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use serde::Serialize;
-use synod_ledger::{Block, Coin, Height, Mempool, OutPoint, SnapshotUpdate, State, TX_BYTES_MAX, Tx, TxId, TxInput};
+use synod_ledger::{
+    Block, Coin, Height, Mempool, OutPoint, SnapshotUpdate, State, TX_BYTES_MAX, Tx, TxId, TxInput,
+};
 use synod_machine::{Key, Out, Wire, wire};
 
 use super::ChainStore;
 use crate::pool::PaymentPool;
 use crate::{Event, Record, Replica, StoredCoin, TxStatus};
 
-/// The memory of a coin in a hash table, in bytes. It converts the limit on the bytes of recent blocks, which also applies to
-/// coins. Fewer coins would cost speed: a coin that is spent before the next snapshot is never written.
+/// The memory of a coin in a hash table, in bytes. It converts the limit on the bytes of recent
+/// blocks, which also applies to coins. Fewer coins would cost speed: a coin that is spent before
+/// the next snapshot is never written.
 const COIN_BYTES: usize = 160;
 
-/// After this many blocks a snapshot is due even if they have changed few coins, because a restart reads all blocks after the
-/// snapshot. It does so in less than a second.
+/// After this many blocks a snapshot is due even if they have changed few coins, because a restart
+/// reads all blocks after the snapshot. It does so in less than a second.
 const SNAPSHOT_BLOCKS: u64 = 256;
-/// The number of blocks whose states stay in memory: the tip and its parent. Deeper reorganisations read undo data. A
-/// state keeps alive the coin tables that later states have merged, so each can take megabytes.
+/// The number of blocks whose states stay in memory: the tip and its parent. Deeper reorganisations
+/// read undo data. A state keeps alive the coin tables that later states have merged, so each can
+/// take megabytes.
 const STATES_KEPT: u64 = 2;
 
-/// The coins that are being read from disk, and who waits for them. The state gets all of them at once.
+/// The coins that are being read from disk, and who waits for them. The state gets all of them at
+/// once.
 #[derive(Debug, Default)]
 pub(crate) struct CoinReads {
     requested: BTreeSet<OutPoint>,
-    /// What the disk has under the keys of these coins, once it has answered. Two coins may have the same key.
+    /// What the disk has under the keys of these coins, once it has answered. Two coins may have
+    /// the same key.
     answers: BTreeMap<Key, Option<Option<StoredCoin>>>,
     /// The number of answers that have not arrived.
     open: usize,
@@ -69,7 +77,10 @@ impl CoinReads {
         core::mem::take(&mut self.requested).into_iter().map(move |outpoint| {
             let key = Record::coin_key(&outpoint);
             let stored = answers.get(&key).copied().flatten().flatten();
-            (outpoint, stored.filter(|stored| stored.outpoint(&key) == outpoint).map(|stored| stored.coin))
+            (
+                outpoint,
+                stored.filter(|stored| stored.outpoint(&key) == outpoint).map(|stored| stored.coin),
+            )
         })
     }
 }
@@ -105,17 +116,23 @@ impl ChainStore {
         let txs = txs.into_iter().filter(|tx| tx.len() <= TX_BYTES_MAX);
         let coins = txs.flat_map(|tx| &tx.inputs).map(|input| input.coin);
         let unloaded = coins.filter(|coin| !self.state.is_loaded(coin));
-        // The outputs of an unconfirmed payment are not on disk. To note that is necessary: the payment may be evicted
-        // before the one that spends the output is checked.
-        let (unconfirmed, missing): (BTreeSet<_>, BTreeSet<_>) = unloaded.partition(|coin| mempool.contains(&coin.tx));
+        // The outputs of an unconfirmed payment are not on disk. To note that is necessary: the
+        // payment may be evicted before the one that spends the output is checked.
+        let (unconfirmed, missing): (BTreeSet<_>, BTreeSet<_>) =
+            unloaded.partition(|coin| mempool.contains(&coin.tx));
         if !unconfirmed.is_empty() {
             self.state.load(unconfirmed.into_iter().map(|coin| (coin, None)));
         }
         missing
     }
 
-    /// Requests coins without which the reorganisation cannot go on. Returns whether there are none.
-    pub(crate) fn load_for_chain(&mut self, missing: BTreeSet<OutPoint>, out: &mut Out<Replica>) -> bool {
+    /// Requests coins without which the reorganisation cannot go on. Returns whether there are
+    /// none.
+    pub(crate) fn load_for_chain(
+        &mut self,
+        missing: BTreeSet<OutPoint>,
+        out: &mut Out<Replica>,
+    ) -> bool {
         self.coin_reads.request(&missing, out);
         self.coin_reads.is_chain_waiting = !missing.is_empty();
         missing.is_empty()
@@ -126,8 +143,13 @@ impl ChainStore {
         self.coin_reads.request(coins, out);
     }
 
-    /// Requests coins without which the next payments cannot be checked. Returns whether there are none.
-    pub(crate) fn load_for_payments(&mut self, missing: BTreeSet<OutPoint>, out: &mut Out<Replica>) -> bool {
+    /// Requests coins without which the next payments cannot be checked. Returns whether there are
+    /// none.
+    pub(crate) fn load_for_payments(
+        &mut self,
+        missing: BTreeSet<OutPoint>,
+        out: &mut Out<Replica>,
+    ) -> bool {
         self.coin_reads.request(&missing, out);
         self.coin_reads.are_payments_waiting = !missing.is_empty();
         missing.is_empty()
@@ -138,8 +160,8 @@ impl ChainStore {
         self.coin_reads.is_chain_waiting || self.coin_reads.are_payments_waiting
     }
 
-    /// Takes the answer to a request. After the last one, adds all coins that were read, and returns whether a block has
-    /// waited for them.
+    /// Takes the answer to a request. After the last one, adds all coins that were read, and
+    /// returns whether a block has waited for them.
     pub(crate) fn on_coin_loaded(&mut self, key: Key, record: Option<Record>) -> bool {
         let reads = &mut self.coin_reads;
         let Some(answer @ None) = reads.answers.get_mut(&key) else { return false };
@@ -153,27 +175,36 @@ impl ChainStore {
         core::mem::take(&mut reads.is_chain_waiting)
     }
 
-    /// Bounds the coins in memory after a block was connected: writes changes to disk, and forgets coins that were read.
-    /// Returns whether a snapshot was written.
+    /// Bounds the coins in memory after a block was connected: writes changes to disk, and forgets
+    /// coins that were read. Returns whether a snapshot was written.
     pub(crate) fn limit_coins(&mut self, pool: &PaymentPool, out: &mut Out<Replica>) -> bool {
         if !self.has_coins_on_disk() {
             return false;
         }
         // A wallet that mints on every branch needs the states of all of them.
-        if let Some(height) = self.state.height().0.checked_sub(STATES_KEPT).filter(|_| self.rules().stake.is_none()) {
+        if let Some(height) =
+            self.state.height().0.checked_sub(STATES_KEPT).filter(|_| self.rules().stake.is_none())
+        {
             self.cache.forget_states_at(Height(height));
         }
-        // The payments of disconnected blocks are in memory only until the reorganisation has ended. After a crash, the
-        // replica finds them by connecting these blocks again, which it does if they are above the snapshot.
-        let blocks = self.state.height().0.saturating_sub(self.state.snapshot().map_or(0, |last| last.height().0));
+        // The payments of disconnected blocks are in memory only until the reorganisation has
+        // ended. After a crash, the replica finds them by connecting these blocks again, which it
+        // does if they are above the snapshot.
+        let blocks = self
+            .state
+            .height()
+            .0
+            .saturating_sub(self.state.snapshot().map_or(0, |last| last.height().0));
         let is_due = self.state.change_count_max() >= self.coins_max || blocks >= SNAPSHOT_BLOCKS;
-        // After a reorganisation below the snapshot, a restart would not learn which payments returned.
+        // After a reorganisation below the snapshot, a restart would not learn which payments
+        // returned.
         let is_due = (is_due || self.has_left_snapshot) && !self.reorg.has_disconnected();
         let is_written = is_due && self.state.stored_stakes().is_none_or(|stakes| fits(&stakes));
         if is_written {
             self.trim_loaded(pool);
             self.has_left_snapshot = false;
-            // The states in the cache build on the coins that are replaced. Undo data takes their place.
+            // The states in the cache build on the coins that are replaced. Undo data takes their
+            // place.
             self.cache.forget_states();
             persist(self.state.write_snapshot(), pool.local().decided(), out);
         }
@@ -191,8 +222,11 @@ impl ChainStore {
     /// Forgets coins that were read, except those that payments in the mempool spend.
     fn trim_loaded(&mut self, pool: &PaymentPool) {
         let Self { state, coin_reads, .. } = self;
-        // An answer may be older than what is known about its coin, so this must not be forgotten before the answer is used.
-        state.trim_loaded(|coin| pool.mempool().spender(coin).is_some() || coin_reads.requested.contains(coin));
+        // An answer may be older than what is known about its coin, so this must not be forgotten
+        // before the answer is used.
+        state.trim_loaded(|coin| {
+            pool.mempool().spender(coin).is_some() || coin_reads.requested.contains(coin)
+        });
         // Trimming again pays only when as many others were loaded.
         self.loaded_max = 2 * self.coins_max.max(state.loaded_count_max());
     }
@@ -214,18 +248,20 @@ pub(crate) fn unloaded_coins_of(state: &State, block: &Block) -> BTreeSet<OutPoi
     missing
 }
 
-/// The number of changed coins, and of coins that were read lately, that take as many bytes as the recent blocks may.
+/// The number of changed coins, and of coins that were read lately, that take as many bytes as the
+/// recent blocks may.
 pub(super) fn coins_max(bodies_bytes_max: usize) -> usize {
     bodies_bytes_max / COIN_BYTES
 }
 
-/// Whether a value fits into a record, so that it can be read again. If a chain has too many stakes, about a hundred
-/// thousand, the last snapshot stays.
+/// Whether a value fits into a record, so that it can be read again. If a chain has too many
+/// stakes, about a hundred thousand, the last snapshot stays.
 pub(crate) fn fits(value: &impl Serialize) -> bool {
     wire::encoded_len(value) < Record::BYTES_MAX
 }
 
-/// Writes a snapshot. The host writes the records of a step all or none, so that the coins always belong to the snapshot.
+/// Writes a snapshot. The host writes the records of a step all or none, so that the coins always
+/// belong to the snapshot.
 fn persist(update: SnapshotUpdate, decided: Vec<(TxId, TxStatus)>, out: &mut Out<Replica>) {
     for (outpoint, coin) in update.coins {
         match coin.map(|coin| Record::coin(&outpoint, coin)) {

@@ -1,14 +1,16 @@
 //! Moving the tip: connecting and disconnecting blocks until the best chain is active.
 //!
-//! The active chain is the one with most work; among equal ones, the first seen (Nakamoto 2008, section 5). Blocks that
-//! are not in memory are read from disk ([`Event::Load`]), so a reorganisation may have any depth. After a restart, the
-//! same code connects the blocks again that came after the snapshot or, without one, after the genesis.
+//! The active chain is the one with most work; among equal ones, the first seen (Nakamoto 2008,
+//! section 5). Blocks that are not in memory are read from disk ([`Event::Load`]), so a
+//! reorganisation may have any depth. After a restart, the same code connects the blocks again that
+//! came after the snapshot or, without one, after the genesis.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use synod_ledger::{
-    Block, BlockError, BlockId, BlockNode, BlockStatus, BlockTree, Height, Mempool, NodeIndex, Signatures, State,
+    Block, BlockError, BlockId, BlockNode, BlockStatus, BlockTree, Height, Mempool, NodeIndex,
+    Signatures, State,
 };
 use synod_machine::{Key, Out};
 
@@ -22,8 +24,9 @@ pub(super) struct Reorg {
     settled_tip: Option<BlockId>,
     /// The block to which the steps below lead.
     target: BlockId,
-    /// The tips before a restart, the last one first. The replica connects them again before it follows a better chain,
-    /// so that the payments of disconnected blocks return to the mempool; accepted payments may depend on them.
+    /// The tips before a restart, the last one first. The replica connects them again before it
+    /// follows a better chain, so that the payments of disconnected blocks return to the mempool;
+    /// accepted payments may depend on them.
     previous_tips: Vec<BlockId>,
     /// Blocks to disconnect, the tip first.
     disconnect: VecDeque<BlockId>,
@@ -55,15 +58,17 @@ impl Reorg {
     }
 }
 
-/// The heaviest blocks that were once connected: one on the best chain, and one on another branch. If a crash interrupted
-/// a reorganisation, the latter was the tip, because each new tip is heavier than the one before. For the same reason, it
-/// is heavier than the block of the snapshot, `first`.
+/// The heaviest blocks that were once connected: one on the best chain, and one on another branch.
+/// If a crash interrupted a reorganisation, the latter was the tip, because each new tip is heavier
+/// than the one before. For the same reason, it is heavier than the block of the snapshot, `first`.
 fn find_previous_tips(tree: &BlockTree, first: &BlockId) -> impl Iterator<Item = BlockId> {
     let (best, weight_min) = (tree.best().id(), tree.get(first).map(BlockNode::weight));
     [true, false].into_iter().filter_map(move |is_on_best_chain| {
-        let connected =
-            tree.iter().filter(|node| node.status() == BlockStatus::Valid && Some(node.weight()) > weight_min);
-        let candidates = connected.filter(|node| tree.is_on_chain(&node.id(), &best) == is_on_best_chain);
+        let connected = tree
+            .iter()
+            .filter(|node| node.status() == BlockStatus::Valid && Some(node.weight()) > weight_min);
+        let candidates =
+            connected.filter(|node| tree.is_on_chain(&node.id(), &best) == is_on_best_chain);
         candidates.max_by_key(|node| node.weight()).map(BlockNode::id)
     })
 }
@@ -91,8 +96,8 @@ pub(crate) struct NewTip {
 }
 
 impl ChainStore {
-    /// Whether the tip is the best block that could be connected. This is false while blocks are connected or read from
-    /// disk.
+    /// Whether the tip is the best block that could be connected. This is false while blocks are
+    /// connected or read from disk.
     pub(crate) fn is_settled(&self) -> bool {
         let is_waiting = self.coin_reads.is_chain_waiting();
         !is_waiting && self.reorg.is_done() && self.tree().best().id() == self.state.tip()
@@ -132,10 +137,14 @@ impl ChainStore {
         }
     }
 
-    /// The block that should become the tip: first those that were the tip before a restart, then the best one.
+    /// The block that should become the tip: first those that were the tip before a restart, then
+    /// the best one.
     fn target(&self) -> &BlockNode {
-        let mut previous = self.reorg.previous_tips.iter().rev().filter_map(|id| self.tree().get(id));
-        previous.find(|node| node.status() != BlockStatus::Invalid).unwrap_or_else(|| self.tree().best())
+        let mut previous =
+            self.reorg.previous_tips.iter().rev().filter_map(|id| self.tree().get(id));
+        previous
+            .find(|node| node.status() != BlockStatus::Invalid)
+            .unwrap_or_else(|| self.tree().best())
     }
 
     fn connect(&mut self, id: BlockId, mempool: &Mempool, out: &mut Out<Replica>) -> Change {
@@ -158,7 +167,8 @@ impl ChainStore {
         let signatures = if was_valid { Signatures::Trust } else { Signatures::Check };
         mempool.mark_verified(block.payments());
         let seed = self.headers.chain.rule().seed_after(self.tree(), &block.header().parent);
-        let connected = match block.connect_with_seed(&self.state, self.rules(), signatures, &seed) {
+        let connected = match block.connect_with_seed(&self.state, self.rules(), signatures, &seed)
+        {
             Err(error) => {
                 self.invalidate(&id, out);
                 return Change::Invalid(id, error);
@@ -176,15 +186,18 @@ impl ChainStore {
         Change::Connected(block)
     }
 
-    /// Disconnects the tip. The coins before that block come from its parent if the parent is in memory, and otherwise
-    /// from undo data.
+    /// Disconnects the tip. The coins before that block come from its parent if the parent is in
+    /// memory, and otherwise from undo data.
     fn disconnect(&mut self, id: BlockId, out: &mut Out<Replica>) -> Change {
         let height = self.state.height();
-        let Some(cached) = self.cache.get(height, &id) else { return self.read(Record::body_key(id), out) };
+        let Some(cached) = self.cache.get(height, &id) else {
+            return self.read(Record::body_key(id), out);
+        };
         let block = cached.block.clone();
         let parent = block.header().parent;
         let parent_height = Height(height.0 - 1);
-        let connected_parent = self.cache.get(parent_height, &parent).and_then(|cached| cached.block.connected());
+        let connected_parent =
+            self.cache.get(parent_height, &parent).and_then(|cached| cached.block.connected());
         let parent_state = match (connected_parent, block.connected()) {
             (Some(parent), _) => parent.state.clone(),
             (None, Some(connected)) => self.state.disconnect(&block, &connected.undo),
@@ -198,7 +211,8 @@ impl ChainStore {
 
     fn finish_disconnect(&mut self, block: Block, parent_state: State) -> Change {
         self.set_tip(self.tip().parent(), parent_state);
-        self.has_left_snapshot |= self.state.snapshot().is_some_and(|last| last.tip() == block.id());
+        self.has_left_snapshot |=
+            self.state.snapshot().is_some_and(|last| last.tip() == block.id());
         self.reorg.disconnect.pop_front();
         self.reorg.has_disconnected = true;
         Change::Disconnected(block)
@@ -221,8 +235,8 @@ impl ChainStore {
         Change::Waiting
     }
 
-    /// Ends the reorganisation if it waits for a record that was pruned. Returns the first block of the branch to which it
-    /// leads. It may have got another target since it asked for the record.
+    /// Ends the reorganisation if it waits for a record that was pruned. Returns the first block of
+    /// the branch to which it leads. It may have got another target since it asked for the record.
     pub(crate) fn give_up_branch(&mut self, missing: &Key) -> Option<BlockId> {
         let next = self.reorg.disconnect.front().or(self.reorg.connect.front());
         if !self.pending_reads.remove(missing) || next != Some(&BlockId(missing.name)) {
@@ -268,7 +282,8 @@ impl ChainStore {
         (has_disconnected || self.reorg.settled_tip != Some(self.state.tip()), has_disconnected)
     }
 
-    /// Called once the best chain is active. Returns what has changed since the last time, if anything.
+    /// Called once the best chain is active. Returns what has changed since the last time, if
+    /// anything.
     pub(crate) fn settle(&mut self) -> Option<NewTip> {
         let tip = self.state.tip();
         let has_disconnected = core::mem::take(&mut self.reorg.has_disconnected);

@@ -1,5 +1,5 @@
-//! The size of blocks, and reorganisations: deeper than the block cache, through invalid blocks, and interrupted by new
-//! blocks or restarts.
+//! The size of blocks, and reorganisations: deeper than the block cache, through invalid blocks,
+//! and interrupted by new blocks or restarts.
 
 use std::vec::Vec;
 
@@ -9,7 +9,9 @@ use synod_machine::Reject;
 use super::check_size_and_root;
 use crate::pbft::tests::validators;
 use crate::testing::test_peer::{P1, TestReplica};
-use crate::testing::{Branch, address, chain, claim_with_work, coin, headers, key, output_coin, params, pay};
+use crate::testing::{
+    Branch, address, chain, claim_with_work, coin, headers, key, output_coin, params, pay,
+};
 use crate::{Limits, Record, TxStatus};
 
 /// A replica, and two branches from the genesis.
@@ -21,9 +23,11 @@ fn replica_and_branches(change: impl FnOnce(&mut Limits)) -> (TestReplica, Branc
 #[test]
 fn blocks_that_are_not_in_memory_are_disconnected_with_undo_data_from_disk() {
     for bodies_max in [2, 4, 64] {
-        let (mut node, mut first, mut second) = replica_and_branches(|limits| limits.bodies_max = bodies_max);
+        let (mut node, mut first, mut second) =
+            replica_and_branches(|limits| limits.bodies_max = bodies_max);
         let chain = first.chain.clone();
-        let payments: Vec<_> = (0..12).map(|index| pay(&chain, 1, coin(chain.state(), 1, index), 2, 10)).collect();
+        let payments: Vec<_> =
+            (0..12).map(|index| pay(&chain, 1, coin(chain.state(), 1, index), 2, 10)).collect();
         for tx in &payments {
             let block = first.append(core::slice::from_ref(tx));
             node.gossip_blocks(P1, &[block]);
@@ -31,11 +35,18 @@ fn blocks_that_are_not_in_memory_are_disconnected_with_undo_data_from_disk() {
         let second_blocks = second.append_empty(13);
         node.name("last", second_blocks[12].id().0);
         node.gossip_blocks(P1, &second_blocks[..12]);
-        assert_eq!(node.peer.tip(), first.state.tip(), "the first of two equal branches must stay active");
+        assert_eq!(
+            node.peer.tip(),
+            first.state.tip(),
+            "the first of two equal branches must stay active"
+        );
         let effects = node.gossip_blocks(P1, &second_blocks[12..]);
         let loads = node.answer_loads();
         assert_eq!(loads > 0, bodies_max < 64, "{loads} loads with {bodies_max} cached blocks");
-        assert!(bodies_max < 64 || effects.contains(&"tip last at 13, depth 12".into()), "{effects:?}");
+        assert!(
+            bodies_max < 64 || effects.contains(&"tip last at 13, depth 12".into()),
+            "{effects:?}"
+        );
         assert_eq!(node.peer.tip(), second.state.tip());
         assert!(*node.peer.state() == second.state, "undo data must restore the right coins");
         assert_eq!(node.peer.state().audit(), node.peer.state().supply());
@@ -64,7 +75,10 @@ fn the_best_chain_may_change_at_any_moment_of_a_reorganisation() {
         }
         node.gossip_blocks(P1, &later_main_blocks);
         node.answer_loads();
-        assert!(node.peer.is_settled(), "the replica must settle if the best chain changes after {loads} loads");
+        assert!(
+            node.peer.is_settled(),
+            "the replica must settle if the best chain changes after {loads} loads"
+        );
         assert_eq!(node.peer.tip(), main.state.tip());
         assert!(*node.peer.state() == main.state);
     }
@@ -86,15 +100,25 @@ fn a_reorganisation_to_an_invalid_branch_is_undone_without_losing_payments() {
         let tip = node.peer.tip();
         let mut second = Branch::new(&chain).fork(1);
         let mut second_blocks = std::vec![second.append(core::slice::from_ref(&waiting))];
-        second_blocks.push(second.changed_block(&[], |_, coinbase| coinbase.outputs[0].amount = Amount(51)));
+        second_blocks
+            .push(second.changed_block(&[], |_, coinbase| coinbase.outputs[0].amount = Amount(51)));
         let effects = node.gossip_blocks(P1, &second_blocks);
         node.answer_loads();
-        assert!(bodies_max == 4 || effects.contains(&"reject p1 block_subsidy".into()), "{effects:?}");
+        assert!(
+            bodies_max == 4 || effects.contains(&"reject p1 block_subsidy".into()),
+            "{effects:?}"
+        );
         assert!(!effects.iter().any(|text| text.starts_with("tip")), "{effects:?}");
         assert_eq!(node.peer.tip(), tip);
         assert!(node.peer.is_settled());
-        assert!(node.peer.mempool().is_pinned(&waiting.id()), "the waiting payment must return to the mempool");
-        assert!(!node.peer.mempool().contains(&confirmed.id()), "a confirmed payment must not be in the mempool");
+        assert!(
+            node.peer.mempool().is_pinned(&waiting.id()),
+            "the waiting payment must return to the mempool"
+        );
+        assert!(
+            !node.peer.mempool().contains(&confirmed.id()),
+            "a confirmed payment must not be in the mempool"
+        );
         node.peer.mempool().check();
         let block = first.append(core::slice::from_ref(&waiting));
         node.name("next", block.id().0);
@@ -117,7 +141,11 @@ fn the_winner_of_a_tie_is_the_same_after_a_restart() {
     node.gossip_blocks(P1, &second);
     assert_eq!(node.peer.tip(), second[1].id());
     node.receive(P1, crate::Message::Block(first[0].clone()));
-    assert_eq!(node.peer.tip(), second[1].id(), "the branch that was complete first must stay active");
+    assert_eq!(
+        node.peer.tip(),
+        second[1].id(),
+        "the branch that was complete first must stay active"
+    );
     let mut restarted = node.restarted();
     restarted.answer_loads();
     assert_eq!(restarted.peer.tip(), second[1].id());
@@ -142,18 +170,25 @@ fn an_invalid_block_stays_invalid_after_a_restart() {
     assert_eq!(node.peer.tip(), first.id());
     let stored = &node.disk[&Record::header_key(first.id())];
     let Record::Header(stored) = stored else { panic!("expected a header") };
-    assert_eq!(stored.completed, Some(2), "the block must keep its position in the order of completion");
+    assert_eq!(
+        stored.completed,
+        Some(2),
+        "the block must keep its position in the order of completion"
+    );
 }
 
-/// The payment was not submitted to this replica. It is stored all the same, because its user may have seen it
-/// confirmed, and other payments may depend on it.
+/// The payment was not submitted to this replica. It is stored all the same, because its user may
+/// have seen it confirmed, and other payments may depend on it.
 #[test]
 fn the_payments_of_disconnected_blocks_are_stored_before_the_new_tip_is_reported() {
     let (mut node, mut first, mut second) = replica_and_branches(|_| {});
     let tx = pay(&first.chain, 1, coin(first.chain.state(), 1, 0), 2, 10);
     node.name("t", tx.id().0);
     node.gossip_blocks(P1, &[first.append(core::slice::from_ref(&tx))]);
-    assert!(node.peer.tx_status(&tx.id()).is_none(), "expected a payment that was not submitted here");
+    assert!(
+        node.peer.tx_status(&tx.id()).is_none(),
+        "expected a payment that was not submitted here"
+    );
     let effects = node.gossip_blocks(P1, &second.append_empty(2));
     let stored = effects.iter().position(|text| text == "persist payment t");
     let reported = effects.iter().position(|text| text.starts_with("tip "));
@@ -163,7 +198,8 @@ fn the_payments_of_disconnected_blocks_are_stored_before_the_new_tip_is_reported
 }
 
 #[test]
-fn a_better_branch_that_arrives_during_a_restart_loses_no_payment_that_an_accepted_one_depends_on() {
+fn a_better_branch_that_arrives_during_a_restart_loses_no_payment_that_an_accepted_one_depends_on()
+{
     let (mut node, mut first, mut second) = replica_and_branches(|_| {});
     let parent = pay(&first.chain, 1, coin(first.chain.state(), 1, 0), 2, 10);
     node.gossip_blocks(P1, &[first.append(core::slice::from_ref(&parent))]);
@@ -174,27 +210,40 @@ fn a_better_branch_that_arrives_during_a_restart_loses_no_payment_that_an_accept
     restarted.answer_loads();
     assert_eq!(restarted.peer.tip(), second.state.tip());
     for tx in [parent, accepted] {
-        assert!(restarted.peer.mempool().is_pinned(&tx.id()), "both payments must return to the mempool");
+        assert!(
+            restarted.peer.mempool().is_pinned(&tx.id()),
+            "both payments must return to the mempool"
+        );
     }
 }
 
 #[test]
 fn a_full_mempool_keeps_the_disconnected_parent_of_an_accepted_payment() {
-    let (mut node, mut first, mut second) = replica_and_branches(|limits| limits.mempool.payments_max = 2);
+    let (mut node, mut first, mut second) =
+        replica_and_branches(|limits| limits.mempool.payments_max = 2);
     let chain = first.chain.clone();
     let others = [0, 1].map(|index| pay(&chain, 1, coin(chain.state(), 1, index), 2, 10));
     let parent = pay(&chain, 1, coin(chain.state(), 1, 2), 2, 10);
-    node.gossip_blocks(P1, &[first.append(&[others[0].clone(), others[1].clone(), parent.clone()])]);
+    node.gossip_blocks(
+        P1,
+        &[first.append(&[others[0].clone(), others[1].clone(), parent.clone()])],
+    );
     let change = output_coin(&parent, 1, chain.state());
     let accepted = pay(&chain, 1, change, 2, 10);
     node.submit(&accepted);
     // The first branch spends the same coin, in a payment that is invalid on the second branch.
     let (other_coin, owner) = (coin(chain.state(), 1, 3), key(1));
     let builder = PaymentBuilder::new(chain.rules().chain).spend(change.0, change.1, &owner);
-    let builder = builder.spend(other_coin.0, other_coin.1, &owner).pay(address(3), Amount(10)).fee(Amount(1));
+    let builder = builder
+        .spend(other_coin.0, other_coin.1, &owner)
+        .pay(address(3), Amount(10))
+        .fee(Amount(1));
     let conflicting = builder.build(owner.address()).expect("the coins cover the payment");
     node.gossip_blocks(P1, &[first.append(&[conflicting])]);
-    assert_eq!(node.peer.tx_status(&accepted.id()), Some(TxStatus::Conflicted(synod_ledger::Height(2))));
+    assert_eq!(
+        node.peer.tx_status(&accepted.id()),
+        Some(TxStatus::Conflicted(synod_ledger::Height(2)))
+    );
     node.gossip_blocks(P1, &[second.append(&[pay(&chain, 1, other_coin, 4, 10)])]);
     node.gossip_blocks(P1, &second.append_empty(2));
     assert!(node.peer.mempool().contains(&parent.id()), "another payment must be evicted instead");

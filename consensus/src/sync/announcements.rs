@@ -1,22 +1,25 @@
 //! Announcing the tip to neighbours, so that they notice blocks that gossip lost.
 //!
-//! A claim ([`Message::Tip`]) names the tip and its total work. It is sent only to neighbours that may have less work:
-//! those that have neither claimed as much work nor sent a block whose chain has as much. The delay depends on the tip
-//! and on the peer, so that of two neighbours usually only one sends its claim.
+//! A claim ([`Message::Tip`]) names the tip and its total work. It is sent only to neighbours that
+//! may have less work: those that have neither claimed as much work nor sent a block whose chain
+//! has as much. The delay depends on the tip and on the peer, so that of two neighbours usually
+//! only one sends its claim.
 //!
-//! Gossip does not spread blocks that were downloaded on request. After such a download, the tip is announced with the
-//! minimum delay. If the announcement waited a block time at each hop, other branches of a large network would
-//! meanwhile grow faster than the winning one.
+//! Gossip does not spread blocks that were downloaded on request. After such a download, the tip is
+//! announced with the minimum delay. If the announcement waited a block time at each hop, other
+//! branches of a large network would meanwhile grow faster than the winning one.
 //!
 //! Claims can be lost as well:
 //!
-//! - An unchanged tip is announced again to each neighbour that did not *claim* as much work. Blocks that the neighbour
-//!   sent do not count here, because the neighbour may not have connected them.
-//! - A neighbour that repeats its claim has probably not received ours, so we send ours again, unless we have just sent
-//!   it. Without this exception, two peers would answer each other for ever.
+//! - An unchanged tip is announced again to each neighbour that did not *claim* as much work.
+//!   Blocks that the neighbour sent do not count here, because the neighbour may not have connected
+//!   them.
+//! - A neighbour that repeats its claim has probably not received ours, so we send ours again,
+//!   unless we have just sent it. Without this exception, two peers would answer each other for
+//!   ever.
 //!
-//! So a replica repeats its claim until each neighbour that lacks its chain has received the claim. Once all neighbours
-//! have claimed as much work, the replica sends nothing and sets no timer.
+//! So a replica repeats its claim until each neighbour that lacks its chain has received the claim.
+//! Once all neighbours have claimed as much work, the replica sends nothing and sets no timer.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -28,14 +31,15 @@ use super::{Neighbour, Neighbours};
 use crate::store::ChainStore;
 use crate::{ChainTip, Message, Replica, Timer};
 
-/// The minimum delay before a new tip is announced. It lets gossip arrive first, because a claim that overtakes the
-/// block causes a needless request. Each new tip starts the delay again, because a neighbour that missed a block
-/// notices this when the next block arrives.
+/// The minimum delay before a new tip is announced. It lets gossip arrive first, because a claim
+/// that overtakes the block causes a needless request. Each new tip starts the delay again, because
+/// a neighbour that missed a block notices this when the next block arrives.
 const DELAY_MIN: Duration = Duration::from_secs(2);
-/// New tips postpone the announcement by at most this many block times. Otherwise a neighbour that gossip does not
-/// reach would never hear of them.
+/// New tips postpone the announcement by at most this many block times. Otherwise a neighbour that
+/// gossip does not reach would never hear of them.
 const POSTPONED_BLOCKS_MAX: u32 = 4;
-/// An unchanged tip is announced again after this time or after [`REPEAT_BLOCKS`] block times, whichever is longer.
+/// An unchanged tip is announced again after this time or after [`REPEAT_BLOCKS`] block times,
+/// whichever is longer.
 const REPEAT_DELAY_MIN: Duration = Duration::from_secs(30);
 const REPEAT_BLOCKS: u32 = 2;
 
@@ -75,7 +79,11 @@ impl Announcer<'_> {
     pub(crate) fn on_tip(&mut self) {
         let tip_work = self.store.tip().weight();
         let is_downloaded = core::mem::take(&mut self.state.is_tip_downloaded);
-        if self.neighbours.iter().any(|neighbour| neighbour.known_work(self.store.tree()) < tip_work) {
+        if self
+            .neighbours
+            .iter()
+            .any(|neighbour| neighbour.known_work(self.store.tree()) < tip_work)
+        {
             let delay = if is_downloaded { DELAY_MIN } else { self.delay() };
             let postponed_max = self.store.headers.chain.block_time() * POSTPONED_BLOCKS_MAX;
             let latest = *self.state.postponed_since.get_or_insert(self.now) + postponed_max;
@@ -85,7 +93,8 @@ impl Announcer<'_> {
         }
     }
 
-    /// Sends the tip to a new neighbour, and schedules a repetition in case the neighbour does not claim as much work.
+    /// Sends the tip to a new neighbour, and schedules a repetition in case the neighbour does not
+    /// claim as much work.
     pub(crate) fn on_peer_up(&mut self, peer: PeerId) {
         self.send_tip(peer);
         if self.store.tip().weight() > U256::ZERO {
@@ -107,7 +116,8 @@ impl Announcer<'_> {
         let work = |neighbour: &Neighbour| {
             if is_repetition { neighbour.claimed_work(tree) } else { neighbour.known_work(tree) }
         };
-        let have_all_claimed = self.neighbours.iter().all(|neighbour| neighbour.claimed_work(tree) >= tip_work);
+        let have_all_claimed =
+            self.neighbours.iter().all(|neighbour| neighbour.claimed_work(tree) >= tip_work);
         let mut receivers = Vec::new();
         for neighbour in self.neighbours.iter_mut().filter(|neighbour| work(neighbour) < tip_work) {
             neighbour.tip_sent_at = self.now;
@@ -120,7 +130,8 @@ impl Announcer<'_> {
         }
     }
 
-    /// Reacts to a neighbour's claim: announces our tip again, now or later, if the neighbour may not know it.
+    /// Reacts to a neighbour's claim: announces our tip again, now or later, if the neighbour may
+    /// not know it.
     pub(crate) fn on_claim(&mut self, from: PeerId, is_repeated: bool) {
         let tip_work = self.store.tip().weight();
         let Some(neighbour) = self.neighbours.get(from) else { return };
@@ -134,13 +145,15 @@ impl Announcer<'_> {
         if claimed_work < tip_work && self.state.due.is_none() {
             let (last_tip, announced_at) = self.state.last;
             let is_repetition = last_tip == self.store.tip_index();
-            let earliest = if is_repetition { announced_at + self.repeat_delay() } else { self.now };
+            let earliest =
+                if is_repetition { announced_at + self.repeat_delay() } else { self.now };
             self.set_timer(earliest.max(self.now + self.delay()));
         }
     }
 
-    /// After an answer to a request for headers: tells a neighbour our tip if the neighbour did not show the chain that it
-    /// claimed. It seems to have more work than we do, so it gets no other announcements.
+    /// After an answer to a request for headers: tells a neighbour our tip if the neighbour did not
+    /// show the chain that it claimed. It seems to have more work than we do, so it gets no other
+    /// announcements.
     pub(crate) fn on_headers(&mut self, from: PeerId) {
         let has_failed = self.neighbours.get(from).is_some_and(Neighbour::has_failed_to_show_tip);
         if has_failed && self.store.is_settled() && self.store.tip().weight() > U256::ZERO {
@@ -163,13 +176,14 @@ impl Announcer<'_> {
         }
     }
 
-    /// The delay before a new tip is announced: once to twice the longer of [`DELAY_MIN`] and the block time.
+    /// The delay before a new tip is announced: once to twice the longer of [`DELAY_MIN`] and the
+    /// block time.
     fn delay(&self) -> Duration {
         let delay_min = DELAY_MIN.max(self.store.headers.chain.block_time());
         let mut bytes = [0; 8];
         bytes.copy_from_slice(&self.store.tip().id().0.0[24..]);
-        // The factor is 2^64 divided by the golden ratio. It spreads the delays of peers with consecutive `extra`
-        // numbers evenly.
+        // The factor is 2^64 divided by the golden ratio. It spreads the delays of peers with
+        // consecutive `extra` numbers evenly.
         let hash = u64::from_le_bytes(bytes) ^ self.state.extra.wrapping_mul(0x9e37_79b9_7f4a_7c15);
         let range = u64::try_from(delay_min.as_nanos()).unwrap_or(u64::MAX);
         let additional = (u128::from(hash) * u128::from(range)) >> 64;

@@ -1,4 +1,5 @@
-//! Block download: once the headers are known, the missing blocks are requested from several peers at once.
+//! Block download: once the headers are known, the missing blocks are requested from several peers
+//! at once.
 
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -12,12 +13,12 @@ use crate::message::BLOCKS_MAX;
 
 /// How many of the next missing blocks are requested at the same time, from all peers together.
 const WINDOW: usize = 256;
-/// The limits on the number of blocks that are requested from one peer at the same time. Between these limits, it is
-/// the number that fits into [`IN_FLIGHT_BYTES`].
+/// The limits on the number of blocks that are requested from one peer at the same time. Between
+/// these limits, it is the number that fits into [`IN_FLIGHT_BYTES`].
 const IN_FLIGHT_MIN: usize = 4;
 const IN_FLIGHT_MAX: usize = 4 * BLOCKS_MAX;
-/// Estimated size of the blocks requested from one peer at the same time, in bytes. If a peer has more than a few
-/// megabytes to send on one connection, it drops the rest.
+/// Estimated size of the blocks requested from one peer at the same time, in bytes. If a peer has
+/// more than a few megabytes to send on one connection, it drops the rest.
 const IN_FLIGHT_BYTES: usize = 4 << 20;
 
 /// The missing blocks of the best chain of headers, and the pending requests for them.
@@ -49,7 +50,11 @@ impl BlockRequests {
         (IN_FLIGHT_BYTES / self.block_bytes.max(1)).clamp(IN_FLIGHT_MIN, IN_FLIGHT_MAX) as u32
     }
 
-    fn remove<'a>(&mut self, id: &BlockId, neighbours: &'a mut Neighbours) -> Option<&'a mut Neighbour> {
+    fn remove<'a>(
+        &mut self,
+        id: &BlockId,
+        neighbours: &'a mut Neighbours,
+    ) -> Option<&'a mut Neighbour> {
         let (peer, _) = self.in_flight.remove(id)?;
         let neighbour = neighbours.get_mut(peer)?;
         neighbour.requested_blocks -= 1;
@@ -70,7 +75,8 @@ impl Downloader {
     /// Called when a block of `len` bytes arrives, from any peer.
     pub(crate) fn on_block(&mut self, id: &BlockId, len: usize) {
         // The estimate rises at once and falls slowly.
-        self.requests.block_bytes = len.max(self.requests.block_bytes - self.requests.block_bytes / 8);
+        self.requests.block_bytes =
+            len.max(self.requests.block_bytes - self.requests.block_bytes / 8);
         if let Some(neighbour) = self.requests.remove(id, &mut self.neighbours) {
             neighbour.clear_failures();
             neighbour.rare_mut().withheld_block = None;
@@ -84,7 +90,8 @@ impl Downloader {
         self.neighbours.remove(peer)
     }
 
-    /// Extends the queue to the current download target, or fills it anew if the target is on another branch.
+    /// Extends the queue to the current download target, or fills it anew if the target is on
+    /// another branch.
     fn update_queue(&mut self, tree: &BlockTree, target: BlockId) {
         let requests = &mut self.requests;
         if requests.queue_end == Some(target) {
@@ -93,8 +100,8 @@ impl Downloader {
         let mut missing = Vec::new();
         let mut id = target;
         let mut is_extension = false;
-        // A block can arrive before its ancestors. So the walk does not end at the first block that has arrived, but at
-        // the first one whose ancestors have all arrived, too.
+        // A block can arrive before its ancestors. So the walk does not end at the first block that
+        // has arrived, but at the first one whose ancestors have all arrived, too.
         while let Some(node) = tree.get(&id).filter(|node| node.completed().is_none()) {
             if node.status() == BlockStatus::Header {
                 missing.push(id);
@@ -122,8 +129,8 @@ impl Downloader {
 }
 
 impl<P: Syncing> CatchUp<'_, P> {
-    /// Ends the request for a block that `peer` could not fulfil, and pauses requests to that peer. If another peer was
-    /// asked for the block, that request stays pending.
+    /// Ends the request for a block that `peer` could not fulfil, and pauses requests to that peer.
+    /// If another peer was asked for the block, that request stays pending.
     pub(crate) fn fail_request(&mut self, peer: PeerId, id: &BlockId) {
         let Downloader { requests, neighbours, .. } = &mut *self.state;
         if requests.in_flight.get(id).is_some_and(|&(asked, _)| asked == peer)
@@ -147,7 +154,8 @@ impl<P: Syncing> CatchUp<'_, P> {
         expired.into_iter().for_each(|(id, peer)| self.fail_request(peer, &id));
     }
 
-    /// Requests a block from the peer that withheld it, even if no other block of that branch is wanted.
+    /// Requests a block from the peer that withheld it, even if no other block of that branch is
+    /// wanted.
     pub(super) fn request_withheld_block(&mut self, peer: PeerId, id: BlockId) {
         let Some(neighbour) = self.state.neighbours.get_mut(peer) else { return };
         if is_missing(&self.headers.tree, &id) && !self.state.requests.in_flight.contains_key(&id) {
@@ -188,20 +196,28 @@ impl<P: Syncing> CatchUp<'_, P> {
                     && !neighbour.is_paused(self.now)
                     && neighbour.should_have(tree, id)
             });
-            let Some(neighbour) = available.min_by_key(|neighbour| neighbour.requested_blocks) else { break };
+            let Some(neighbour) = available.min_by_key(|neighbour| neighbour.requested_blocks)
+            else {
+                break;
+            };
             neighbour.requested_blocks += 1;
             requests.in_flight.insert(*id, (neighbour.peer, self.now));
             chosen.entry(neighbour.peer).or_default().push(*id);
         }
         // Withheld blocks are requested in addition to those of the window.
-        assert!(requests.in_flight.len() <= WINDOW * 2, "there must be at most `2 * WINDOW` pending requests");
+        assert!(
+            requests.in_flight.len() <= WINDOW * 2,
+            "there must be at most `2 * WINDOW` pending requests"
+        );
         for (peer, ids) in chosen {
-            ids.chunks(BLOCKS_MAX).for_each(|ids| self.out.send(peer, Message::GetBlocks(ids.to_vec())));
+            ids.chunks(BLOCKS_MAX)
+                .for_each(|ids| self.out.send(peer, Message::GetBlocks(ids.to_vec())));
         }
         self.set_timer();
     }
 
-    /// Requests blocks if some are missing. After a restart, a neighbour's claim starts the download again.
+    /// Requests blocks if some are missing. After a restart, a neighbour's claim starts the
+    /// download again.
     pub(crate) fn continue_download(&mut self) {
         let target = self.state.withheld.download_target(&self.headers.tree);
         if !self.state.is_idle() || target.completed().is_none() {

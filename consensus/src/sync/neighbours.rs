@@ -1,7 +1,7 @@
 //! A replica's neighbours: what each of them has announced, sent and been asked for.
 //!
-//! A simulation has tens of thousands of replicas with several neighbours each. To save memory, the part of a
-//! neighbour's state that is usually empty is allocated only when it is needed.
+//! A simulation has tens of thousands of replicas with several neighbours each. To save memory, the
+//! part of a neighbour's state that is usually empty is allocated only when it is needed.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -14,9 +14,9 @@ use synod_machine::{Bytes, PeerId, Time};
 use super::Presync;
 use crate::ChainTip;
 
-/// How long a neighbour gets no requests after a failure: it did not answer, or did not have what it announced. The
-/// pause doubles with each further failure in a row. It always ends, because all neighbours may have been unreachable
-/// for a while.
+/// How long a neighbour gets no requests after a failure: it did not answer, or did not have what
+/// it announced. The pause doubles with each further failure in a row. It always ends, because all
+/// neighbours may have been unreachable for a while.
 const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// The maximum number of doublings. The longest pause is therefore 40 s.
 const RETRY_DOUBLINGS_MAX: u32 = 3;
@@ -49,12 +49,13 @@ pub(crate) struct RareState {
     failures: u32,
     /// The neighbour gets no requests before this time.
     paused_until: Time,
-    /// The number of new headers that the neighbour has sent since the connection opened, where they cost nothing.
+    /// The number of new headers that the neighbour has sent since the connection opened, where
+    /// they cost nothing.
     pub(crate) free_headers: u64,
     /// A branch of the neighbour that has to show its work before its headers are stored.
     pub(super) presync: Option<Presync>,
-    /// A block that the neighbour announced and did not send in time. Until the neighbour sends a block, it gets no
-    /// more requests for headers.
+    /// A block that the neighbour announced and did not send in time. Until the neighbour sends a
+    /// block, it gets no more requests for headers.
     pub(crate) withheld_block: Option<BlockId>,
     /// Payments that were requested from the neighbour and have not arrived.
     pub(crate) requested_payments: BTreeSet<TxId>,
@@ -82,8 +83,8 @@ impl Neighbour {
         self.rare.get_or_insert_default()
     }
 
-    /// Records the tip that the neighbour announced. `index` is the block's index, if the block is in the tree. Returns
-    /// whether the neighbour's previous announcement had the same tip.
+    /// Records the tip that the neighbour announced. `index` is the block's index, if the block is
+    /// in the tree. Returns whether the neighbour's previous announcement had the same tip.
     pub(crate) fn set_claimed_tip(&mut self, tip: ChainTip, index: Option<NodeIndex>) -> bool {
         let is_repeated = match index {
             Some(_) => self.claimed_tip == index,
@@ -103,12 +104,16 @@ impl Neighbour {
 
     /// Records a header or block that the neighbour sent, if it is better than the recorded one.
     pub(crate) fn raise_received_tip(&mut self, tree: &BlockTree, index: NodeIndex) {
-        if self.received_tip.is_none_or(|previous| tree.at(previous).weight() < tree.at(index).weight()) {
+        if self
+            .received_tip
+            .is_none_or(|previous| tree.at(previous).weight() < tree.at(index).weight())
+        {
             self.received_tip = Some(index);
         }
     }
 
-    /// Records a header or block that the neighbour sent, even if it is worse than the recorded one.
+    /// Records a header or block that the neighbour sent, even if it is worse than the recorded
+    /// one.
     pub(crate) fn set_received_tip(&mut self, index: NodeIndex) {
         self.received_tip = Some(index);
     }
@@ -118,15 +123,19 @@ impl Neighbour {
         self.rare().unknown_tip.as_ref()
     }
 
-    /// The best tip that the neighbour has, judging by its last announcement and by what it sent. An announced tip that
-    /// is not in the tree takes precedence.
+    /// The best tip that the neighbour has, judging by its last announcement and by what it sent.
+    /// An announced tip that is not in the tree takes precedence.
     pub(crate) fn best_tip(&self, tree: &BlockTree) -> Option<ChainTip> {
         if let Some(tip) = self.unknown_tip() {
             return Some(*tip);
         }
         let best = self.tip_indices().max_by_key(|&index| tree.at(index).weight())?;
         let node = tree.at(best);
-        Some(ChainTip { tip: node.id(), height: node.height(), work: Bytes(node.weight().to_be_bytes()) })
+        Some(ChainTip {
+            tip: node.id(),
+            height: node.height(),
+            work: Bytes(node.weight().to_be_bytes()),
+        })
     }
 
     /// The total weight of the chain that the neighbour last announced.
@@ -138,14 +147,15 @@ impl Neighbour {
         }
     }
 
-    /// The total weight of the chain that the neighbour last announced or of the chain that it sent, whichever is
-    /// greater.
+    /// The total weight of the chain that the neighbour last announced or of the chain that it
+    /// sent, whichever is greater.
     pub(crate) fn known_work(&self, tree: &BlockTree) -> U256 {
         let received = self.received_tip.map_or(U256::ZERO, |index| tree.at(index).weight());
         received.max(self.claimed_work(tree))
     }
 
-    /// Whether the neighbour should have a block, judging by its last announcement and by what it sent.
+    /// Whether the neighbour should have a block, judging by its last announcement and by what it
+    /// sent.
     pub(crate) fn should_have(&self, tree: &BlockTree, id: &BlockId) -> bool {
         let unknown = self.unknown_tip().map(|tip| tip.tip);
         let mut tips = self.tip_indices().map(|index| tree.at(index).id()).chain(unknown);

@@ -1,10 +1,11 @@
-//! Proof that a branch has enough work before its headers are stored, as in Bitcoin Core (`headerssync.h`, pull request
-//! 25717).
+//! Proof that a branch has enough work before its headers are stored, as in Bitcoin Core
+//! (`headerssync.h`, pull request 25717).
 //!
-//! Headers with an easy target cost almost nothing, and stored headers stay in memory and on disk for ever. So a
-//! branch first has to show nearly as much work as our own chain. If one answer does not show it, the headers are
-//! requested twice. The first time, their work is added up, and only the id of each answer's last header is kept. As a
-//! header commits to all headers before it, the second time only the same headers are accepted.
+//! Headers with an easy target cost almost nothing, and stored headers stay in memory and on disk
+//! for ever. So a branch first has to show nearly as much work as our own chain. If one answer does
+//! not show it, the headers are requested twice. The first time, their work is added up, and only
+//! the id of each answer's last header is kept. As a header commits to all headers before it, the
+//! second time only the same headers are accepted.
 
 use alloc::collections::VecDeque;
 
@@ -14,24 +15,25 @@ use synod_machine::Reject;
 use crate::Rule;
 use crate::engine::HeaderProof;
 
-/// A branch may have less work than our chain by this many blocks at the difficulty of the tip. The value is that of
-/// Bitcoin Core (`GetAntiDoSWorkThreshold`).
+/// A branch may have less work than our chain by this many blocks at the difficulty of the tip. The
+/// value is that of Bitcoin Core (`GetAntiDoSWorkThreshold`).
 const BLOCKS_BEHIND_MAX: u64 = 144;
-/// The maximum number of answers whose headers are requested again. They have up to 33 million headers, and their ids
-/// take half a megabyte.
+/// The maximum number of answers whose headers are requested again. They have up to 33 million
+/// headers, and their ids take half a megabyte.
 const ANSWERS_MAX: usize = 1 << 14;
 
 /// The least total weight of a branch whose headers are stored, if `best` is the best header.
 ///
-/// With proof of stake, a wallet can make any number of headers for each second that it won. So only a branch that
-/// beats ours is stored.
+/// With proof of stake, a wallet can make any number of headers for each second that it won. So
+/// only a branch that beats ours is stored.
 pub(super) fn weight_min(rule: &Rule, best: &BlockNode) -> U256 {
     match rule.proof() {
         HeaderProof::Finality => return U256::ZERO,
         HeaderProof::Nothing => return best.weight().saturating_add(U256::from(1)),
         HeaderProof::Work => {}
     }
-    let behind_max = rule.weight(best.shared_header()).saturating_mul(U256::from(BLOCKS_BEHIND_MAX));
+    let behind_max =
+        rule.weight(best.shared_header()).saturating_mul(U256::from(BLOCKS_BEHIND_MAX));
     best.weight().saturating_sub(behind_max)
 }
 
@@ -44,7 +46,8 @@ pub(super) struct Presync {
     work: U256,
     /// The last header of each answer that has not yet arrived for the second time.
     ends: VecDeque<BlockId>,
-    /// Whether the branch has shown enough work, so that its headers are requested for the second time.
+    /// Whether the branch has shown enough work, so that its headers are requested for the second
+    /// time.
     pub(super) has_enough_work: bool,
 }
 
@@ -60,7 +63,12 @@ impl Presync {
     }
 
     /// Adds the work of the next headers, until the branch has at least `weight_min`.
-    pub(super) fn add(&mut self, rule: &Rule, headers: &[SharedHeader], weight_min: U256) -> Result<(), Reject> {
+    pub(super) fn add(
+        &mut self,
+        rule: &Rule,
+        headers: &[SharedHeader],
+        weight_min: U256,
+    ) -> Result<(), Reject> {
         let mut last = self.last();
         for header in headers {
             if header.parent != last {
@@ -80,7 +88,8 @@ impl Presync {
         Ok(())
     }
 
-    /// Whether these are the next headers that have to arrive for the second time. There may be more after them.
+    /// Whether these are the next headers that have to arrive for the second time. There may be
+    /// more after them.
     pub(super) fn take_repeated(&mut self, headers: &[SharedHeader]) -> bool {
         let Some(end) = self.ends.pop_front() else { return false };
         for header in headers {
@@ -119,7 +128,11 @@ mod tests {
         for (answers, result) in [(ANSWERS_MAX - 1, Ok(())), (ANSWERS_MAX, Err(Reject::TooMany))] {
             let mut presync = Presync::new(chain.id(), U256::ZERO);
             presync.ends = (0..answers).map(|_| chain.id()).collect();
-            assert_eq!(presync.add(rule, core::slice::from_ref(&header), U256::MAX), result, "{answers} answers");
+            assert_eq!(
+                presync.add(rule, core::slice::from_ref(&header), U256::MAX),
+                result,
+                "{answers} answers"
+            );
         }
     }
 
@@ -129,8 +142,14 @@ mod tests {
         let blocks = Branch::new(&chain).append_empty(2);
         let rule = chain.rule();
         let mut presync = Presync::new(chain.id(), U256::ZERO);
-        assert_eq!(presync.add(rule, &[blocks[1].shared_header().clone()], U256::MAX), Err(Reject::Malformed));
-        assert_eq!(presync.add(rule, &[chain.block().shared_header().clone()], U256::MAX), Err(Reject::Malformed));
+        assert_eq!(
+            presync.add(rule, &[blocks[1].shared_header().clone()], U256::MAX),
+            Err(Reject::Malformed)
+        );
+        assert_eq!(
+            presync.add(rule, &[chain.block().shared_header().clone()], U256::MAX),
+            Err(Reject::Malformed)
+        );
         let mut header = blocks[0].header().clone();
         header.seal = synod_ledger::Seal::Genesis;
         assert_eq!(presync.add(rule, &[header.into()], U256::MAX), Err(Reject::BlockSeal));

@@ -33,7 +33,9 @@ impl BlockServer {
                 missing.push(id);
             } else if let Some(block) = store.block(&id) {
                 out.send(from, Message::Block(block));
-            } else if self.0.values().filter(|peers| peers.contains(&from)).count() >= DISK_READS_MAX {
+            } else if self.0.values().filter(|peers| peers.contains(&from)).count()
+                >= DISK_READS_MAX
+            {
                 out.reject(from, Reject::TooMany);
                 missing.push(id);
             } else {

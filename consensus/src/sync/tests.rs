@@ -1,5 +1,5 @@
-//! Header synchronisation and block download: which peers are asked for what, and which answers are accepted. The last
-//! tests are for replicas and light peers.
+//! Header synchronisation and block download: which peers are asked for what, and which answers are
+//! accepted. The last tests are for replicas and light peers.
 
 mod announcements;
 mod neighbourhood;
@@ -18,12 +18,18 @@ use crate::testing::{Branch, chain, chain_with, claim, claim_with_work, hash, he
 use crate::{ChainTip, Light, Message, Replica, Timer};
 
 /// A new peer with these neighbours, and blocks that it does not have.
-pub(crate) fn new_peer<P: Tested>(block_count: usize, peers: &[PeerId]) -> (TestPeer<P>, Vec<Block>) {
+pub(crate) fn new_peer<P: Tested>(
+    block_count: usize,
+    peers: &[PeerId],
+) -> (TestPeer<P>, Vec<Block>) {
     TestPeer::with_blocks(&chain(), block_count, peers)
 }
 
 /// A peer with these neighbours, and the blocks that it has received by gossip.
-pub(crate) fn synced_peer<P: Tested>(block_count: usize, peers: &[PeerId]) -> (TestPeer<P>, Vec<Block>) {
+pub(crate) fn synced_peer<P: Tested>(
+    block_count: usize,
+    peers: &[PeerId],
+) -> (TestPeer<P>, Vec<Block>) {
     let (mut node, blocks) = new_peer(block_count, peers);
     node.gossip_blocks(P3, &blocks);
     (node, blocks)
@@ -54,13 +60,19 @@ fn an_answer_to_a_request_from_before_a_restart_is_ignored_but_a_gap_is_malforme
     let unknown_parent = node.receive(P1, headers(&blocks[2..]));
     assert!(unknown_parent.is_empty(), "{unknown_parent:?}");
     let gap = headers(&[blocks[0].clone(), blocks[2].clone()]);
-    assert_eq!(node.receive(P2, gap), ["persist header b1 Header", "reject p2 malformed", "to p2: get blocks b1"]);
+    assert_eq!(
+        node.receive(P2, gap),
+        ["persist header b1 Header", "reject p2 malformed", "to p2: get blocks b1"]
+    );
 }
 
 #[test]
 fn a_claim_leads_to_headers_and_the_headers_to_blocks() {
     let (mut node, blocks) = new_peer::<Replica>(3, &[P1]);
-    assert_eq!(node.receive(P1, claim(&blocks[2])), ["to p1: get headers genesis", "set Sync +1000 ms"]);
+    assert_eq!(
+        node.receive(P1, claim(&blocks[2])),
+        ["to p1: get headers genesis", "set Sync +1000 ms"]
+    );
     let expected = [
         "persist header b1 Header",
         "persist header b2 Header",
@@ -68,7 +80,10 @@ fn a_claim_leads_to_headers_and_the_headers_to_blocks() {
         "to p1: get blocks b1 b2 b3",
     ];
     assert_eq!(node.receive(P1, headers(&blocks)), expected);
-    assert_eq!(node.receive(P1, Message::Block(blocks[1].clone())), ["persist body b2", "persist header b2 Body"]);
+    assert_eq!(
+        node.receive(P1, Message::Block(blocks[1].clone())),
+        ["persist body b2", "persist header b2 Body"]
+    );
     let expected = [
         "persist body b1",
         "persist header b1 Body",
@@ -95,7 +110,10 @@ fn a_download_continues_after_a_restart_without_a_new_block() {
     restarted.name_all("b", &blocks);
     restarted.answer_loads();
     restarted.connect(P1);
-    assert_eq!(restarted.receive(P1, claim(&blocks[2])), ["to p1: get blocks b2 b3", "set Sync +1000 ms"]);
+    assert_eq!(
+        restarted.receive(P1, claim(&blocks[2])),
+        ["to p1: get blocks b2 b3", "set Sync +1000 ms"]
+    );
     restarted.receive_blocks(P1, &blocks[1..]);
     assert_eq!(restarted.peer.tip(), blocks[2].id());
 }
@@ -120,10 +138,14 @@ fn blocks_are_requested_from_all_peers_that_claim_them() {
     node.receive(P1, claim(&blocks[39]));
     node.receive(P2, claim(&blocks[9]));
     let effects = node.receive(P1, headers(&blocks));
-    let requests: Vec<&String> = effects.iter().filter(|text| text.contains("get blocks")).collect();
+    let requests: Vec<&String> =
+        effects.iter().filter(|text| text.contains("get blocks")).collect();
     // P2 has only the first ten blocks, so P1 is asked for the others. P3 has claimed nothing.
     assert_eq!(requests.len(), 4, "{requests:?}");
-    assert!(requests[0].starts_with("to p1: get blocks b1 b3 b5 b7 b9 b11 b12 b13"), "{requests:?}");
+    assert!(
+        requests[0].starts_with("to p1: get blocks b1 b3 b5 b7 b9 b11 b12 b13"),
+        "{requests:?}"
+    );
     assert_eq!(requests[3], "to p2: get blocks b2 b4 b6 b8 b10");
 }
 
@@ -137,10 +159,17 @@ fn a_failed_request_goes_to_another_peer_and_after_a_pause_to_the_first_one_agai
     assert_eq!(node.fire(Timer::Sync), ["set Sync +1000 ms"]);
     node.wait_secs(1);
     assert_eq!(node.fire(Timer::Sync), ["to p2: get blocks b1", "set Sync +1000 ms"]);
-    assert_eq!(node.receive(P2, Message::Missing(ids(&blocks))), [""; 0], "P1 must not be asked before its pause ends");
+    assert_eq!(
+        node.receive(P2, Message::Missing(ids(&blocks))),
+        [""; 0],
+        "P1 must not be asked before its pause ends"
+    );
     node.wait_secs(5);
     assert_eq!(node.fire(Timer::Sync), ["to p1: get blocks b1", "set Sync +1000 ms"]);
-    assert!(node.receive(P2, Message::Missing(ids(&blocks))).is_empty(), "P2 must not answer the request to P1");
+    assert!(
+        node.receive(P2, Message::Missing(ids(&blocks))).is_empty(),
+        "P2 must not answer the request to P1"
+    );
     node.wait_secs(10);
     assert_eq!(node.fire(Timer::Sync), ["to p2: get blocks b1", "set Sync +1000 ms"]);
     let effects = node.disconnect(P2);
@@ -179,17 +208,23 @@ fn requests_for_headers_and_blocks_are_answered() {
     assert_eq!(node.receive(P1, Message::GetHeaders(ids(&blocks[2..]))), ["to p1: headers "]);
     assert_eq!(node.receive(P1, Message::GetHeaders(vec![])), ["to p1: headers b1 b2 b3"]);
     let ids = vec![blocks[0].id(), BlockId(hash(1)), genesis];
-    assert_eq!(node.receive(P1, Message::GetBlocks(ids)), ["to p1: block b1", "to p1: missing 01010101… genesis"]);
+    assert_eq!(
+        node.receive(P1, Message::GetBlocks(ids)),
+        ["to p1: block b1", "to p1: missing 01010101… genesis"]
+    );
 }
 
 #[test]
 fn invalid_blocks_are_not_served() {
     let (mut node, _) = new_peer::<Replica>(1, &[P1]);
-    let invalid =
-        Branch::new(&chain()).changed_block(&[], |_, coinbase| coinbase.outputs[0].amount = synod_ledger::Amount(51));
+    let invalid = Branch::new(&chain())
+        .changed_block(&[], |_, coinbase| coinbase.outputs[0].amount = synod_ledger::Amount(51));
     node.name("invalid", invalid.id().0);
     node.gossip_block(P2, &invalid);
-    assert_eq!(node.receive(P1, Message::GetBlocks(vec![invalid.id()])), ["to p1: missing invalid"]);
+    assert_eq!(
+        node.receive(P1, Message::GetBlocks(vec![invalid.id()])),
+        ["to p1: missing invalid"]
+    );
 }
 
 #[test]
@@ -200,13 +235,17 @@ fn a_block_is_read_from_disk_once_for_all_peers_and_the_reads_per_peer_are_limit
     node.name_all("b", &blocks);
     node.gossip_blocks(P3, &blocks);
     node.connect_all(&[P1, P2]);
-    assert_eq!(node.receive(P1, Message::GetBlocks(ids(&blocks[..2]))), ["load 80 b1", "load 80 b2"]);
+    assert_eq!(
+        node.receive(P1, Message::GetBlocks(ids(&blocks[..2]))),
+        ["load 80 b1", "load 80 b2"]
+    );
     assert!(node.receive(P2, Message::GetBlocks(ids(&blocks[..1]))).is_empty());
     assert_eq!(node.answer_load(), ["to p1: block b1", "to p2: block b1"]);
     node.disconnect(P1);
     assert!(node.answer_load().is_empty(), "a disconnected peer must not be answered");
     node.connect(P1);
-    // At most 64 blocks are read for one peer at the same time (`DISK_READS_MAX` in `sync::server`).
+    // At most 64 blocks are read for one peer at the same time (`DISK_READS_MAX` in
+    // `sync::server`).
     for chunk in blocks[..64].chunks(BLOCKS_MAX) {
         assert_eq!(node.receive(P1, Message::GetBlocks(ids(chunk))).len(), BLOCKS_MAX);
     }
@@ -219,13 +258,18 @@ fn a_block_is_read_from_disk_once_for_all_peers_and_the_reads_per_peer_are_limit
 #[test]
 fn cheap_headers_are_not_stored_however_often_a_peer_reconnects() {
     let (mut node, _) = synced_peer::<Replica>(200, &[P1]);
-    let false_claim = Message::Tip(ChainTip { tip: BlockId(hash(1)), height: Height(9_000), work: Bytes([255; 32]) });
+    let false_claim = Message::Tip(ChainTip {
+        tip: BlockId(hash(1)),
+        height: Height(9_000),
+        work: Bytes([255; 32]),
+    });
     let count = node.peer.tree().len();
     for draw in 1..10 {
         assert!(node.receive(P1, false_claim.clone())[0].starts_with("to p1: get headers "));
         // The branch leaves the chain at the genesis, and has 145 blocks less.
         let side_blocks = Branch::new(&chain()).fork(draw).append_empty(55);
-        // The peer seems to have more work than the replica, and would hear nothing of its chain otherwise.
+        // The peer seems to have more work than the replica, and would hear nothing of its chain
+        // otherwise.
         assert_eq!(node.receive(P1, headers(&side_blocks)), ["to p1: tip b200 at 200"]);
         node.fire(Timer::Sync);
         node.disconnect(P1);
@@ -274,7 +318,10 @@ fn a_message_from_a_disconnected_peer_is_ignored() {
 
 fn asks_two_peers_for_headers<P: Tested>() {
     let (mut node, blocks) = new_peer::<P>(3, &[P1, P2, P3]);
-    assert_eq!(node.receive(P1, claim(&blocks[2])), ["to p1: get headers genesis", "set Sync +1000 ms"]);
+    assert_eq!(
+        node.receive(P1, claim(&blocks[2])),
+        ["to p1: get headers genesis", "set Sync +1000 ms"]
+    );
     assert_eq!(node.receive(P2, claim(&blocks[2])), ["to p2: get headers genesis"]);
     assert!(node.receive(P3, claim(&blocks[2])).is_empty());
     node.wait_secs(9);
@@ -283,7 +330,11 @@ fn asks_two_peers_for_headers<P: Tested>() {
     assert_eq!(node.fire(P::SYNC), ["set Sync +1000 ms", "to p3: get headers genesis"]);
     node.receive(P1, headers(&blocks));
     assert_eq!(node.headers().tree.best_header().id(), blocks[2].id(), "a late answer counts");
-    assert_eq!(node.receive(P1, headers(&blocks)), ["reject p1 unsolicited"], "a request has one answer");
+    assert_eq!(
+        node.receive(P1, headers(&blocks)),
+        ["reject p1 unsolicited"],
+        "a request has one answer"
+    );
 }
 
 #[test]
@@ -294,8 +345,11 @@ fn headers_are_requested_from_two_peers_at_a_time_and_from_a_third_after_a_timeo
 
 fn pauses_after_failures<P: Tested>() {
     let (mut node, blocks) = new_peer::<P>(1, &[P1]);
-    let false_claim =
-        Message::Tip(ChainTip { tip: BlockId(hash(1)), height: Height(u64::MAX), work: Bytes([255; 32]) });
+    let false_claim = Message::Tip(ChainTip {
+        tip: BlockId(hash(1)),
+        height: Height(u64::MAX),
+        work: Bytes([255; 32]),
+    });
     assert_eq!(node.receive(P1, false_claim).len(), 2, "expected a request and a timer");
     let mut asked_at = vec![];
     for second in 0..120 {
@@ -309,7 +363,10 @@ fn pauses_after_failures<P: Tested>() {
     // The pause after a failure is 5 s at first, and then doubles, up to 40 s.
     assert_eq!(asked_at, [0, 5, 15, 35, 75, 115]);
     node.gossip_block(P2, &blocks[0]);
-    assert!(node.headers().tree.contains(&blocks[0].id()), "blocks from other peers must still be accepted");
+    assert!(
+        node.headers().tree.contains(&blocks[0].id()),
+        "blocks from other peers must still be accepted"
+    );
 }
 
 #[test]
@@ -328,7 +385,10 @@ fn stops_at_an_invalid_header<P: Tested>(next_step: &str) {
         ("block_height", |headers| headers[1].height = Height(9)),
         ("block_foreign_chain", |headers| headers[1].chain = synod_ledger::ChainId(Bytes([3; 8]))),
         ("block_foreign_chain", |headers| {
-            headers[1] = Branch::new(&chain_with(|genesis| genesis.name.push('2'))).append(&[]).header().clone();
+            headers[1] = Branch::new(&chain_with(|genesis| genesis.name.push('2')))
+                .append(&[])
+                .header()
+                .clone();
         }),
     ];
     for (reason, change) in changes {
@@ -353,10 +413,16 @@ fn limits_the_length_of_lists<P: Tested>() {
     let block_ids = |count: usize| vec![BlockId(hash(1)); count];
     let tx_ids = |count: usize| vec![TxId(hash(1)); count];
     let table = [
-        (Message::GetHeaders(block_ids(LOCATOR_MAX)), Message::GetHeaders(block_ids(LOCATOR_MAX + 1))),
+        (
+            Message::GetHeaders(block_ids(LOCATOR_MAX)),
+            Message::GetHeaders(block_ids(LOCATOR_MAX + 1)),
+        ),
         (Message::GetBlocks(block_ids(BLOCKS_MAX)), Message::GetBlocks(block_ids(BLOCKS_MAX + 1))),
         (Message::Missing(block_ids(BLOCKS_MAX)), Message::Missing(block_ids(BLOCKS_MAX + 1))),
-        (Message::GetPayments(tx_ids(INVENTORY_MAX)), Message::GetPayments(tx_ids(INVENTORY_MAX + 1))),
+        (
+            Message::GetPayments(tx_ids(INVENTORY_MAX)),
+            Message::GetPayments(tx_ids(INVENTORY_MAX + 1)),
+        ),
         (Message::Pool(tx_ids(INVENTORY_MAX)), Message::Pool(tx_ids(INVENTORY_MAX + 1))),
     ];
     for (longest, too_long) in table {
@@ -364,9 +430,17 @@ fn limits_the_length_of_lists<P: Tested>() {
         assert_eq!(node.receive(P1, too_long), ["reject p1 too_many"]);
     }
     for (count, is_rejected) in [(HEADERS_MAX, false), (HEADERS_MAX + 1, true)] {
-        node.receive(P1, claim_with_work(&Branch::new(&chain()).fork(count as u64).append(&[]), U256::MAX));
-        let effects = node.receive(P1, Message::Headers(vec![blocks[0].shared_header().clone(); count]));
-        assert_eq!(effects.contains(&"reject p1 too_many".into()), is_rejected, "{count} headers: {effects:?}");
+        node.receive(
+            P1,
+            claim_with_work(&Branch::new(&chain()).fork(count as u64).append(&[]), U256::MAX),
+        );
+        let effects =
+            node.receive(P1, Message::Headers(vec![blocks[0].shared_header().clone(); count]));
+        assert_eq!(
+            effects.contains(&"reject p1 too_many".into()),
+            is_rejected,
+            "{count} headers: {effects:?}"
+        );
         node.wait_secs(60);
     }
 }

@@ -1,18 +1,20 @@
 //! Withheld blocks: blocks whose headers are known but which no peer sends.
 //!
-//! With proof of stake, only the first headers of a branch can be checked with the coins below it. The signer of later
-//! headers can give them any weight. With proof of work, a miner can keep a block to itself, or a crash can lose an
-//! invalid block after its header was stored. So the heaviest chain of headers may have no blocks, and a replica must
-//! not wait for them for ever. Only where blocks are final ([`HeaderProof::Finality`]) is there no other chain. If a
-//! block is missing for [`WITHHELD_AFTER`], the replica ignores its branch: it compares claims with the best other
-//! branch and downloads that one. It returns to the ignored branch when nothing else is missing, or when the block
-//! arrives.
+//! With proof of stake, only the first headers of a branch can be checked with the coins below it.
+//! The signer of later headers can give them any weight. With proof of work, a miner can keep a
+//! block to itself, or a crash can lose an invalid block after its header was stored. So the
+//! heaviest chain of headers may have no blocks, and a replica must not wait for them for ever.
+//! Only where blocks are final ([`HeaderProof::Finality`]) is there no other chain. If a block is
+//! missing for [`WITHHELD_AFTER`], the replica ignores its branch: it compares claims with the best
+//! other branch and downloads that one. It returns to the ignored branch when nothing else is
+//! missing, or when the block arrives.
 //!
-//! A peer that claimed to have such a block is not asked for headers until it sends a block that was requested, or
-//! until another peer sends the withheld one. The peer may be honest: all its answers may have been lost, and its
-//! branch may since have become lighter than ours, so that none of its blocks is requested any more. Therefore, as long
-//! as it claims more work than ours, it is asked for the withheld block again and again. An honest peer sends the block
-//! and is trusted again.
+//! A peer that claimed to have such a block is not asked for headers until it sends a block that
+//! was requested, or until another peer sends the withheld one. The peer may be honest: all its
+//! answers may have been lost, and its branch may since have become lighter than ours, so that none
+//! of its blocks is requested any more. Therefore, as long as it claims more work than ours, it is
+//! asked for the withheld block again and again. An honest peer sends the block and is trusted
+//! again.
 
 use alloc::collections::BTreeSet;
 use core::time::Duration;
@@ -26,14 +28,15 @@ use crate::engine::HeaderProof;
 /// A missing block counts as withheld after this time. It is three times the
 /// [`ANSWER_TIME_MAX`](super::ANSWER_TIME_MAX), so that three peers can be asked for the block.
 const WITHHELD_AFTER: Duration = Duration::from_secs(30);
-/// The maximum number of withheld blocks that are remembered. For each of them, an attacker needs a second that its
-/// stake wins, and a peer that claims to have one is not asked for more headers.
+/// The maximum number of withheld blocks that are remembered. For each of them, an attacker needs a
+/// second that its stake wins, and a peer that claims to have one is not asked for more headers.
 const WITHHELD_MAX: usize = 64;
 
 /// The withheld blocks of all branches.
 #[derive(Debug, Default)]
 pub(super) struct WithheldBlocks {
-    /// The lowest missing block of the branch that is being downloaded, and since when it is the lowest.
+    /// The lowest missing block of the branch that is being downloaded, and since when it is the
+    /// lowest.
     first_missing: Option<(BlockId, Time)>,
     ids: BTreeSet<BlockId>,
 }
@@ -44,20 +47,24 @@ impl WithheldBlocks {
         self.ids.remove(id);
     }
 
-    /// The best header whose branch has no withheld block, so that other peers can be expected to have its block.
+    /// The best header whose branch has no withheld block, so that other peers can be expected to
+    /// have its block.
     pub(super) fn best_available<'a>(&self, tree: &'a BlockTree) -> &'a BlockNode {
         if self.ids.is_empty() {
             return tree.best_header();
         }
-        // The best complete chain is compared separately. Its last block is not a tip of the tree if a withheld block
-        // builds on it.
+        // The best complete chain is compared separately. Its last block is not a tip of the tree
+        // if a withheld block builds on it.
         let best_complete = tree.best();
-        let is_withheld = |tip: &BlockNode| self.ids.iter().any(|id| tree.is_on_chain(id, &tip.id()));
-        tree.tips().find(|tip| !is_withheld(tip) && tip.weight() > best_complete.weight()).unwrap_or(best_complete)
+        let is_withheld =
+            |tip: &BlockNode| self.ids.iter().any(|id| tree.is_on_chain(id, &tip.id()));
+        tree.tips()
+            .find(|tip| !is_withheld(tip) && tip.weight() > best_complete.weight())
+            .unwrap_or(best_complete)
     }
 
-    /// The last header of the chain to download. This is the best chain without withheld blocks or, if that chain is
-    /// complete, the best chain of all.
+    /// The last header of the chain to download. This is the best chain without withheld blocks or,
+    /// if that chain is complete, the best chain of all.
     pub(super) fn download_target<'a>(&self, tree: &'a BlockTree) -> &'a BlockNode {
         let available = self.best_available(tree);
         if available.completed().is_some() { tree.best_header() } else { available }
@@ -75,7 +82,8 @@ impl WithheldBlocks {
     }
 }
 
-/// The block that a peer claimed to have and did not send, unless the block has arrived from another peer.
+/// The block that a peer claimed to have and did not send, unless the block has arrived from
+/// another peer.
 pub(super) fn withheld_by(tree: &BlockTree, neighbour: &Neighbour) -> Option<BlockId> {
     neighbour.rare().withheld_block.filter(|id| match tree.get(id).map(BlockNode::status) {
         Some(BlockStatus::Header | BlockStatus::Invalid) => true,
@@ -86,7 +94,8 @@ pub(super) fn withheld_by(tree: &BlockTree, neighbour: &Neighbour) -> Option<Blo
 impl<P: Syncing> CatchUp<'_, P> {
     /// Marks the lowest missing block as withheld if it has been missing for too long.
     pub(super) fn detect_withheld_blocks(&mut self) {
-        let (tree, Downloader { withheld, requests, neighbours, .. }) = (&self.headers.tree, &mut *self.state);
+        let (tree, Downloader { withheld, requests, neighbours, .. }) =
+            (&self.headers.tree, &mut *self.state);
         if self.headers.chain.rule().proof() == HeaderProof::Finality {
             return;
         }
@@ -101,7 +110,8 @@ impl<P: Syncing> CatchUp<'_, P> {
             // Any of them may be forgotten: it will be detected again.
             withheld.ids.pop_first();
         }
-        let claimants = neighbours.iter_mut().filter(|neighbour| neighbour.should_have(tree, &first_missing));
+        let claimants =
+            neighbours.iter_mut().filter(|neighbour| neighbour.should_have(tree, &first_missing));
         claimants.for_each(|neighbour| neighbour.rare_mut().withheld_block = Some(first_missing));
     }
 }

@@ -36,7 +36,13 @@ impl<P: Tested> Neighbourhood<P> {
             neighbour
         };
         let neighbours = (0..lost_percent.len()).map(neighbour).collect();
-        Self { centre, neighbours, lost_percent, sent: BTreeMap::new(), rng: Rng::new(1, 0, "neighbourhood") }
+        Self {
+            centre,
+            neighbours,
+            lost_percent,
+            sent: BTreeMap::new(),
+            rng: Rng::new(1, 0, "neighbourhood"),
+        }
     }
 
     pub(crate) fn run_secs(&mut self, secs: u64) {

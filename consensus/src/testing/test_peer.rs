@@ -1,5 +1,5 @@
-//! A test harness for a single replica or light peer. A test gives inputs to the peer, and compares the effects as short
-//! texts. These contain the names that the test gave to blocks and payments.
+//! A test harness for a single replica or light peer. A test gives inputs to the peer, and compares
+//! the effects as short texts. These contain the names that the test gave to blocks and payments.
 
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
@@ -14,7 +14,9 @@ use synod_machine::{Bytes, Effect, Input, Key, Out, PeerId, Time};
 use super::{Branch, hash};
 use crate::headers::Headers;
 use crate::sync::Syncing;
-use crate::{Chain, Command, Event, GossipItem, Light, Limits, Message, Record, Replica, Solution, light};
+use crate::{
+    Chain, Command, Event, GossipItem, Light, Limits, Message, Record, Replica, Solution, light,
+};
 
 pub(crate) const P1: PeerId = PeerId(1);
 pub(crate) const P2: PeerId = PeerId(2);
@@ -43,7 +45,8 @@ impl Tested for Replica {
 
 impl Tested for Light {
     fn params(chain: &Arc<Chain>) -> Self::Params {
-        light::Params::new(chain.clone(), light::Limits::default()).expect("light peers can follow this chain")
+        light::Params::new(chain.clone(), light::Limits::default())
+            .expect("light peers can follow this chain")
     }
 
     fn command(command: Command) -> light::Command {
@@ -51,7 +54,10 @@ impl Tested for Light {
             Command::Authenticated { peer, key } => light::Command::Authenticated { peer, key },
             Command::Gossip { id, from, item } => light::Command::Gossip { id, from, item },
             Command::Submit { ticket, tx } => light::Command::Submit { ticket, tx },
-            Command::Loaded { .. } | Command::Mined { .. } | Command::Play(_) | Command::SuspendMinting(_) => {
+            Command::Loaded { .. }
+            | Command::Mined { .. }
+            | Command::Play(_)
+            | Command::SuspendMinting(_) => {
                 panic!("a light peer neither reads records nor makes blocks")
             }
         }
@@ -76,11 +82,12 @@ pub(crate) struct TestPeer<P: Tested> {
     pub(crate) disk: BTreeMap<Key, Record>,
     /// The records that the peer has asked for and not received.
     pub(crate) pending_loads: Vec<Key>,
-    /// The messages that the peer has sent. Only [`neighbourhood`](super::neighbourhood) delivers them.
+    /// The messages that the peer has sent. Only [`neighbourhood`](super::neighbourhood) delivers
+    /// them.
     pub(crate) sent: Vec<(PeerId, Message)>,
     pub(crate) timers: BTreeMap<P::Timer, Time>,
-    /// Only this many further effects are carried out, and the rest are lost. With [`restarted`](Self::restarted), this
-    /// simulates a crash between two effects.
+    /// Only this many further effects are carried out, and the rest are lost. With
+    /// [`restarted`](Self::restarted), this simulates a crash between two effects.
     pub(crate) effects_left: usize,
     out: Out<P>,
     names: Names,
@@ -94,8 +101,13 @@ impl<P: Tested> TestPeer<P> {
         Self::new(P::params(chain))
     }
 
-    /// A peer with these neighbours, and blocks that it does not have. Their names are `b1`, `b2` and so on.
-    pub(crate) fn with_blocks(chain: &Arc<Chain>, block_count: usize, peers: &[PeerId]) -> (Self, Vec<Block>) {
+    /// A peer with these neighbours, and blocks that it does not have. Their names are `b1`, `b2`
+    /// and so on.
+    pub(crate) fn with_blocks(
+        chain: &Arc<Chain>,
+        block_count: usize,
+        peers: &[PeerId],
+    ) -> (Self, Vec<Block>) {
         let (mut node, blocks) = (Self::on(chain), Branch::new(chain).append_empty(block_count));
         node.name_all("b", &blocks);
         node.connect_all(peers);
@@ -122,12 +134,27 @@ impl<P: Tested> TestPeer<P> {
     }
 
     fn with_names(params: P::Params, disk: BTreeMap<Key, Record>, names: Names) -> Self {
-        let hot: Vec<(Key, Record)> =
-            disk.iter().filter(|(key, _)| !key.is_cold()).map(|(&key, record)| (key, decoded_again(record))).collect();
-        let (peer, now, out) = (P::restore(params, hot.into_iter()), Time::from_secs(1_000), Out::new());
+        let hot: Vec<(Key, Record)> = disk
+            .iter()
+            .filter(|(key, _)| !key.is_cold())
+            .map(|(&key, record)| (key, decoded_again(record)))
+            .collect();
+        let (peer, now, out) =
+            (P::restore(params, hot.into_iter()), Time::from_secs(1_000), Out::new());
         let (timers, effects_left) = (BTreeMap::new(), usize::MAX);
         let (pending_loads, sent, effects) = (vec![], vec![], vec![]);
-        let mut node = Self { peer, now, disk, pending_loads, sent, timers, effects_left, out, names, effects };
+        let mut node = Self {
+            peer,
+            now,
+            disk,
+            pending_loads,
+            sent,
+            timers,
+            effects_left,
+            out,
+            names,
+            effects,
+        };
         let genesis = node.headers().chain.id();
         node.names.0.insert(genesis.0, "genesis".to_string());
         node.peer.start(node.now, &mut node.out);
@@ -147,7 +174,9 @@ impl<P: Tested> TestPeer<P> {
 
     /// Names the blocks `{prefix}1`, `{prefix}2` and so on.
     pub(crate) fn name_all(&mut self, prefix: &str, blocks: &[Block]) {
-        (1..).zip(blocks).for_each(|(number, block)| self.name(&format!("{prefix}{number}"), block.id().0));
+        (1..)
+            .zip(blocks)
+            .for_each(|(number, block)| self.name(&format!("{prefix}{number}"), block.id().0));
     }
 
     pub(crate) fn step(&mut self, input: Input<P>) -> Vec<String> {
@@ -193,7 +222,11 @@ impl<P: Tested> TestPeer<P> {
 
     /// Delivers blocks that the peer has requested, and returns the effects of the last one.
     pub(crate) fn receive_blocks(&mut self, from: PeerId, blocks: &[Block]) -> Vec<String> {
-        blocks.iter().map(|block| self.receive(from, Message::Block(block.clone()))).last().unwrap_or_default()
+        blocks
+            .iter()
+            .map(|block| self.receive(from, Message::Block(block.clone())))
+            .last()
+            .unwrap_or_default()
     }
 
     pub(crate) fn fire(&mut self, timer: P::Timer) -> Vec<String> {
@@ -202,8 +235,12 @@ impl<P: Tested> TestPeer<P> {
 
     /// Fires the timers that are due.
     pub(crate) fn fire_due(&mut self) {
-        let due: Vec<P::Timer> =
-            self.timers.iter().filter(|(_, at)| **at <= self.now).map(|(&timer, _)| timer).collect();
+        let due: Vec<P::Timer> = self
+            .timers
+            .iter()
+            .filter(|(_, at)| **at <= self.now)
+            .map(|(&timer, _)| timer)
+            .collect();
         for timer in due {
             self.timers.remove(&timer);
             self.fire(timer);
@@ -218,7 +255,8 @@ impl<P: Tested> TestPeer<P> {
         self.gossip(from, GossipItem::Block(block.clone()))
     }
 
-    /// Gossips a block and returns the peer's verdict, which is the last effect unless a light peer's tip changes.
+    /// Gossips a block and returns the peer's verdict, which is the last effect unless a light
+    /// peer's tip changes.
     pub(crate) fn gossip_verdict(&mut self, from: PeerId, block: &Block) -> String {
         self.gossip_block(from, block).pop().unwrap_or_default()
     }
@@ -291,12 +329,16 @@ impl<P: Tested> TestPeer<P> {
 
     fn text(&self, effect: &Effect<P>) -> String {
         match effect {
-            Effect::Broadcast { to, message } => format!("to {to:?}: {}", self.names.message(message)),
+            Effect::Broadcast { to, message } => {
+                format!("to {to:?}: {}", self.names.message(message))
+            }
             Effect::Cancel(timer) => format!("cancel {timer:?}"),
             Effect::Emit(event) => self.event(&event.clone().into()),
             Effect::Forget(key) => format!("forget {:02x} {}", key.shelf, self.names.of(key.name)),
             Effect::Persist { key, record } => match record {
-                Record::Header(stored) => format!("persist header {} {:?}", self.names.of(key.name), stored.status),
+                Record::Header(stored) => {
+                    format!("persist header {} {:?}", self.names.of(key.name), stored.status)
+                }
                 Record::Agreement(_)
                 | Record::Body(_)
                 | Record::Coin(_)
@@ -309,19 +351,26 @@ impl<P: Tested> TestPeer<P> {
                 | Record::StakeHistory(_)
                 | Record::Stakes(_)
                 | Record::Undo(_) => {
-                    format!("persist {} {}", synod_machine::Wire::kind(record), self.names.of(key.name))
+                    format!(
+                        "persist {} {}",
+                        synod_machine::Wire::kind(record),
+                        self.names.of(key.name)
+                    )
                 }
             },
             Effect::Reject { peer, reason } => format!("reject {peer:?} {reason}"),
             Effect::Send { to, message } => format!("to {to:?}: {}", self.names.message(message)),
-            Effect::Set { timer, at } => format!("set {timer:?} +{} ms", at.since(self.now).as_millis()),
+            Effect::Set { timer, at } => {
+                format!("set {timer:?} +{} ms", at.since(self.now).as_millis())
+            }
         }
     }
 
     fn event(&self, event: &Event) -> String {
         match event {
             Event::Conflict(conflict) => {
-                let (kept, refused) = (self.names.of(conflict.kept.0), self.names.of(conflict.seen.id().0));
+                let (kept, refused) =
+                    (self.names.of(conflict.kept.0), self.names.of(conflict.seen.id().0));
                 format!("conflict: {kept} kept, {refused} refused")
             }
             Event::Evidence(evidence) => format!("evidence against validator {}", evidence.by().0),
@@ -332,16 +381,28 @@ impl<P: Tested> TestPeer<P> {
             Event::Other(event) => format!("{event:?}"),
             Event::Pooled(id) => format!("pooled {}", self.names.of(id.0)),
             Event::Primary { view, validator } => format!("view {view}, primary {}", validator.0),
-            Event::Publish(GossipItem::Block(block)) => format!("publish {}", self.names.of(block.id().0)),
-            Event::Publish(GossipItem::Payment(tx)) => format!("publish {}", self.names.of(tx.id().0)),
+            Event::Publish(GossipItem::Block(block)) => {
+                format!("publish {}", self.names.of(block.id().0))
+            }
+            Event::Publish(GossipItem::Payment(tx)) => {
+                format!("publish {}", self.names.of(tx.id().0))
+            }
             Event::Replied { id, height, block } => {
-                format!("replied: {} in {} at {height}", self.names.of(id.0), self.names.of(block.0))
+                format!(
+                    "replied: {} in {} at {height}",
+                    self.names.of(id.0),
+                    self.names.of(block.0)
+                )
             }
             Event::Stuck { height, reason } => format!("stuck at {height}: {reason}"),
-            Event::Submitted { ticket: TICKET, result: Ok(id) } => format!("accepted {}", self.names.of(id.0)),
+            Event::Submitted { ticket: TICKET, result: Ok(id) } => {
+                format!("accepted {}", self.names.of(id.0))
+            }
             Event::Submitted { ticket: TICKET, result: Err(error) } => format!("refused: {error}"),
             Event::Submitted { ticket, .. } => panic!("ticket {ticket} was never used"),
-            Event::Tip { tip, height, depth } => format!("tip {} at {height}, depth {depth}", self.names.of(tip.0)),
+            Event::Tip { tip, height, depth } => {
+                format!("tip {} at {height}, depth {depth}", self.names.of(tip.0))
+            }
             Event::Violation(violation) => self.names.violation(violation),
             Event::Verdict { verdict, .. } => format!("{verdict:?}").to_lowercase(),
         }
@@ -364,16 +425,30 @@ impl Names {
     }
 
     fn message(&self, message: &Message) -> String {
-        let names = |ids: Vec<Bytes<32>>| ids.into_iter().map(|id| self.of(id)).collect::<Vec<_>>().join(" ");
+        let names = |ids: Vec<Bytes<32>>| {
+            ids.into_iter().map(|id| self.of(id)).collect::<Vec<_>>().join(" ")
+        };
         match message {
             Message::Block(block) => format!("block {}", self.of(block.id().0)),
             Message::Evidence(evidence) => format!("evidence of height {}", evidence.height()),
-            Message::GetBlocks(ids) => format!("get blocks {}", names(ids.iter().map(|id| id.0).collect())),
-            Message::GetHeaders(ids) => format!("get headers {}", names(ids.iter().map(|id| id.0).collect())),
-            Message::GetPayments(ids) => format!("get payments {}", names(ids.iter().map(|id| id.0).collect())),
-            Message::Headers(headers) => format!("headers {}", names(headers.iter().map(|h| h.id().0).collect())),
-            Message::Missing(ids) => format!("missing {}", names(ids.iter().map(|id| id.0).collect())),
-            Message::Payments(list) => format!("payments {}", names(list.iter().map(|tx| tx.id().0).collect())),
+            Message::GetBlocks(ids) => {
+                format!("get blocks {}", names(ids.iter().map(|id| id.0).collect()))
+            }
+            Message::GetHeaders(ids) => {
+                format!("get headers {}", names(ids.iter().map(|id| id.0).collect()))
+            }
+            Message::GetPayments(ids) => {
+                format!("get payments {}", names(ids.iter().map(|id| id.0).collect()))
+            }
+            Message::Headers(headers) => {
+                format!("headers {}", names(headers.iter().map(|h| h.id().0).collect()))
+            }
+            Message::Missing(ids) => {
+                format!("missing {}", names(ids.iter().map(|id| id.0).collect()))
+            }
+            Message::Payments(list) => {
+                format!("payments {}", names(list.iter().map(|tx| tx.id().0).collect()))
+            }
             Message::Pool(ids) => format!("pool {}", names(ids.iter().map(|id| id.0).collect())),
             Message::Agreement(_) | Message::Client(_) | Message::Other(_) | Message::Reply(_) => {
                 synod_machine::Wire::kind(message).to_string()
@@ -384,7 +459,9 @@ impl Names {
     }
 }
 
-/// A record as a real disk returns it: encoded and decoded, without the results that a block in memory caches.
+/// A record as a real disk returns it: encoded and decoded, without the results that a block in
+/// memory caches.
 fn decoded_again(record: &Record) -> Record {
-    synod_machine::wire::decode(&synod_machine::wire::encode(record)).expect("a record can be decoded")
+    synod_machine::wire::decode(&synod_machine::wire::encode(record))
+        .expect("a record can be decoded")
 }

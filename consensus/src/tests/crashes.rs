@@ -1,4 +1,5 @@
-//! A replica that crashes between any two effects of a step. The order of the effects has to make that safe.
+//! A replica that crashes between any two effects of a step. The order of the effects has to make
+//! that safe.
 
 use std::{format, vec};
 
@@ -18,8 +19,13 @@ fn a_crash_between_any_two_effects_loses_no_accepted_payment() {
     ];
     let mut main = Branch::new(&chain);
     let mut side = main.fork(1);
-    let main_blocks = vec![main.append(core::slice::from_ref(&foreign)), main.append(&payments[..1])];
-    let side_blocks = vec![side.append(&[]), side.append(&[parent.clone(), payments[2].clone()]), side.append(&[])];
+    let main_blocks =
+        vec![main.append(core::slice::from_ref(&foreign)), main.append(&payments[..1])];
+    let side_blocks = vec![
+        side.append(&[]),
+        side.append(&[parent.clone(), payments[2].clone()]),
+        side.append(&[]),
+    ];
     for effects_left in 0.. {
         let mut node = TestReplica::with_limits(&chain, |limits| limits.bodies_max = 2);
         node.effects_left = effects_left;
@@ -42,7 +48,10 @@ fn a_crash_between_any_two_effects_loses_no_accepted_payment() {
                     Some(TxStatus::Conflicted(_)) | None => false,
                 };
                 let is_accepted = effects.contains(&format!("accepted t{number}"));
-                assert!(is_kept || !is_accepted, "payment {number} is lost after {effects_left} effects: {effects:?}");
+                assert!(
+                    is_kept || !is_accepted,
+                    "payment {number} is lost after {effects_left} effects: {effects:?}"
+                );
             }
         };
         let mut node = node.restarted();

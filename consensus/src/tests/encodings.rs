@@ -1,4 +1,5 @@
-//! The encodings of messages and records. They must not change, because old peers and disks use them.
+//! The encodings of messages and records. They must not change, because old peers and disks use
+//! them.
 
 use std::boxed::Box;
 use std::format;
@@ -8,8 +9,9 @@ use std::vec;
 use std::vec::Vec;
 
 use synod_ledger::{
-    Amount, Block, BlockId, BlockStatus, ChainId, Coin, Coinbase, CompactTarget, Evidence, Header, Height, OutPoint,
-    Output, Payment, PublicKey, Seal, Signature, StakeHistory, Tx, TxId, TxInput, Undo, digest,
+    Amount, Block, BlockId, BlockStatus, ChainId, Coin, Coinbase, CompactTarget, Evidence, Header,
+    Height, OutPoint, Output, Payment, PublicKey, Seal, Signature, StakeHistory, Tx, TxId, TxInput,
+    Undo, digest,
 };
 use synod_machine::{Bytes, Time, Wire, WireError, wire};
 
@@ -38,16 +40,30 @@ fn tx() -> Tx {
         key: PublicKey(hash(11)),
         signature: Signature(Bytes([12; 64])),
     };
-    Tx::from(Payment { chain: ChainId(Bytes([1; 8])), inputs: vec![input], outputs: vec![output()] })
+    Tx::from(Payment {
+        chain: ChainId(Bytes([1; 8])),
+        inputs: vec![input],
+        outputs: vec![output()],
+    })
 }
 
 fn block() -> Block {
-    let coinbase = Coinbase { chain: ChainId(Bytes([1; 8])), height: Height(3), extra: 13, outputs: vec![output()] };
+    let coinbase = Coinbase {
+        chain: ChainId(Bytes([1; 8])),
+        height: Height(3),
+        extra: 13,
+        outputs: vec![output()],
+    };
     Block::new(header(), coinbase, vec![tx()])
 }
 
 fn reply() -> Reply {
-    Reply { view: View(4), height: Height(3), block: BlockId(hash(5)), payments: vec![TxId(hash(9))] }
+    Reply {
+        view: View(4),
+        height: Height(3),
+        block: BlockId(hash(5)),
+        payments: vec![TxId(hash(9))],
+    }
 }
 
 fn messages() -> Vec<Message> {
@@ -70,9 +86,12 @@ fn messages() -> Vec<Message> {
 
 fn records() -> Vec<Record> {
     let coin = Coin { output: output(), height: Height(3), coinbase: true };
-    let undo = Undo { spent: vec![(OutPoint { tx: TxId(hash(9)), index: 10 }, coin)], ..Undo::default() };
-    // A snapshot comes from a state only, so this one is decoded: the variant, a tip, a height, a supply and a count.
-    let snapshot = wire::decode(&[&[7, 32][..], &[1; 32], &[3, 7, 5]].concat()).expect("a valid snapshot");
+    let undo =
+        Undo { spent: vec![(OutPoint { tx: TxId(hash(9)), index: 10 }, coin)], ..Undo::default() };
+    // A snapshot comes from a state only, so this one is decoded: the variant, a tip, a height, a
+    // supply and a count.
+    let snapshot =
+        wire::decode(&[&[7, 32][..], &[1; 32], &[3, 7, 5]].concat()).expect("a valid snapshot");
     let staking = crate::pos::tests::staking::chain(true);
     let stakes = staking.state().stored_stakes().expect("a chain of stake");
     vec![
@@ -94,8 +113,9 @@ fn records() -> Vec<Record> {
     ]
 }
 
-/// The kind of each value, and the first four bytes of the hash of its encoding. Checks that each value has one encoding,
-/// and that a changed one is refused or decodes to another value with exactly these bytes.
+/// The kind of each value, and the first four bytes of the hash of its encoding. Checks that each
+/// value has one encoding, and that a changed one is refused or decodes to another value with
+/// exactly these bytes.
 pub(crate) fn encodings<T: Wire + PartialEq>(values: &[T]) -> Vec<String> {
     /// The tag for 64-bit numbers, and 2^63 − 1 in little-endian order.
     const HUGE_LENGTH: [u8; 9] = [253, 255, 255, 255, 255, 255, 255, 255, 127];
@@ -104,7 +124,11 @@ pub(crate) fn encodings<T: Wire + PartialEq>(values: &[T]) -> Vec<String> {
         assert_eq!(value.encoded_len(), bytes.len(), "{}", value.kind());
         assert_eq!(wire::decode::<T>(&bytes).as_ref(), Ok(value));
         for at in 0..bytes.len() {
-            assert_eq!(wire::decode::<T>(&bytes[..at]), Err(WireError::Malformed), "the first {at} bytes of {value:?}");
+            assert_eq!(
+                wire::decode::<T>(&bytes[..at]),
+                Err(WireError::Malformed),
+                "the first {at} bytes of {value:?}"
+            );
             let with = |inserted: &[u8], rest: &[u8]| [&bytes[..at], inserted, rest].concat();
             let flipped = (0..8).map(|bit| with(&[bytes[at] ^ 1 << bit], &bytes[at + 1..]));
             for changed in flipped.chain([with(&HUGE_LENGTH, &bytes[at..])]) {

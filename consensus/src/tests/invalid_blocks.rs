@@ -29,7 +29,9 @@ fn an_invalid_header_is_rejected_with_its_reason_and_not_stored() {
         ("block_height", "reject", |header| header.height = Height(5)),
         ("block_height", "reject", |header| header.height = Height(u64::MAX)),
         ("block_seal", "reject", |header| header.seal = Seal::Genesis),
-        ("block_seal", "reject", |header| header.seal = Seal::Work { target: CompactTarget::MAX, nonce: 0 }),
+        ("block_seal", "reject", |header| {
+            header.seal = Seal::Work { target: CompactTarget::MAX, nonce: 0 }
+        }),
         ("block_target", "reject", |header| {
             header.seal = Seal::Declared { target: CompactTarget(0x1f7f_ffff), draw: 0 }
         }),
@@ -41,7 +43,11 @@ fn an_invalid_header_is_rejected_with_its_reason_and_not_stored() {
     for (reason, verdict, change) in table {
         let (mut node, branch) = replica_with_three_blocks();
         let invalid = branch.changed_block(&[], |header, _| change(header));
-        assert_eq!(node.gossip_block(P1, &invalid), [&std::format!("reject p1 {reason}"), verdict], "{reason}");
+        assert_eq!(
+            node.gossip_block(P1, &invalid),
+            [&std::format!("reject p1 {reason}"), verdict],
+            "{reason}"
+        );
         assert!(!node.peer.tree().contains(&invalid.id()));
         assert_eq!(node.peer.tip(), branch.state.tip());
     }
@@ -118,7 +124,8 @@ fn a_valid_block_is_accepted_after_its_header_arrived_with_another_body() {
     // The Merkle root covers the signatures, although a payment's id does not.
     let mut badly_signed = (*payment).clone();
     badly_signed.inputs[0].signature.0.0[3] ^= 1;
-    let changed = Block::new(valid.header().clone(), valid.coinbase().clone(), vec![Tx::from(badly_signed)]);
+    let changed =
+        Block::new(valid.header().clone(), valid.coinbase().clone(), vec![Tx::from(badly_signed)]);
     assert_eq!(changed.id(), valid.id());
     assert_eq!(node.gossip_block(P1, &changed), ["reject p1 block_root", "reject"]);
     assert_eq!(node.gossip_verdict(P1, &valid), "accept");
@@ -132,10 +139,14 @@ fn a_block_that_is_too_large_is_rejected_and_not_stored() {
         let coins = branch.state.coins_of(&crate::testing::address(user));
         coins.into_iter().map(move |coin| (user, coin))
     };
-    let payments: Vec<Tx> =
-        (1..=4).flat_map(coins_of).map(|(user, coin)| pay(&branch.chain, user, coin, 2, 10)).collect();
-    // The number of payments with which a block exceeds the 20,000 bytes that the test genesis allows.
-    let count = (0..160).find(|&count| branch.changed_block(&payments[..count], |_, _| {}).len() > 20_000);
+    let payments: Vec<Tx> = (1..=4)
+        .flat_map(coins_of)
+        .map(|(user, coin)| pay(&branch.chain, user, coin, 2, 10))
+        .collect();
+    // The number of payments with which a block exceeds the 20,000 bytes that the test genesis
+    // allows.
+    let count =
+        (0..160).find(|&count| branch.changed_block(&payments[..count], |_, _| {}).len() > 20_000);
     let count = count.expect("160 payments exceed the size of a block");
     let too_large = branch.changed_block(&payments[..count], |_, _| {});
     assert_eq!(node.gossip_block(P1, &too_large), ["reject p1 block_size", "reject"]);
@@ -165,7 +176,11 @@ fn an_orphan_waits_for_its_parent_and_its_sender_is_asked_for_headers() {
     let effects = node.gossip_block(P1, &blocks[2]);
     assert!(effects[0].starts_with("to p1: get headers "), "{effects:?}");
     assert_eq!(effects[1..], ["set Sync +1000 ms", "ignore"]);
-    assert_eq!(node.gossip_block(P1, &blocks[1]), ["ignore"], "the pending request for headers must not be repeated");
+    assert_eq!(
+        node.gossip_block(P1, &blocks[1]),
+        ["ignore"],
+        "the pending request for headers must not be repeated"
+    );
     let expected = [
         "persist header b1 Header",
         "persist body b1",
@@ -194,8 +209,8 @@ fn the_number_of_orphans_is_limited_and_blocks_of_other_chains_are_rejected() {
     let chain = chain();
     let mut node = TestReplica::with_limits(&chain, |limits| limits.orphans_max = 2);
     for byte in 1..=5 {
-        let orphan =
-            Branch::new(&chain).changed_block(&[], |header, _| header.parent = synod_ledger::BlockId(hash(byte)));
+        let orphan = Branch::new(&chain)
+            .changed_block(&[], |header, _| header.parent = synod_ledger::BlockId(hash(byte)));
         assert_eq!(node.gossip_block(P1, &orphan), ["ignore"]);
     }
     let foreign = Branch::new(&chain_with(|genesis| genesis.name.push('2'))).append(&[]);

@@ -70,7 +70,13 @@ pub(super) enum ErasedEvent {
 }
 
 pub(super) trait ErasedOverlay: Debug + Send + Sync {
-    fn on_event(&mut self, now: Time, event: ErasedEvent, peer: &mut Peer, out: &mut Out<AddedSearch>);
+    fn on_event(
+        &mut self,
+        now: Time,
+        event: ErasedEvent,
+        peer: &mut Peer,
+        out: &mut Out<AddedSearch>,
+    );
     fn deadline(&self) -> Option<Time>;
 }
 
@@ -85,7 +91,13 @@ pub(super) fn create<O: Overlay>() -> Box<dyn ErasedOverlay> {
 }
 
 impl<O: Overlay> ErasedOverlay for Typed<O> {
-    fn on_event(&mut self, now: Time, event: ErasedEvent, peer: &mut Peer, out: &mut Out<AddedSearch>) {
+    fn on_event(
+        &mut self,
+        now: Time,
+        event: ErasedEvent,
+        peer: &mut Peer,
+        out: &mut Out<AddedSearch>,
+    ) {
         let event = match event {
             ErasedEvent::Find(search, question) => Event::Find(search, question),
             ErasedEvent::Lost(id) => Event::Lost(id),
@@ -98,7 +110,8 @@ impl<O: Overlay> ErasedOverlay for Typed<O> {
             ErasedEvent::Start => Event::Start,
             // If several are due, the peer's timer is due again at once.
             ErasedEvent::Timers => {
-                let Some((&timer, _)) = self.timers.iter().filter(|(_, at)| **at <= now).min_by_key(|(_, at)| **at)
+                let Some((&timer, _)) =
+                    self.timers.iter().filter(|(_, at)| **at <= now).min_by_key(|(_, at)| **at)
                 else {
                     return;
                 };
@@ -113,7 +126,9 @@ impl<O: Overlay> ErasedOverlay for Typed<O> {
         for output in cx.into_outputs() {
             match output {
                 Output::End(search) => peer.end(search, out),
-                Output::Found(search, holder, item, hops) => peer.on_hit(search, holder, item, hops, out),
+                Output::Found(search, holder, item, hops) => {
+                    peer.on_hit(search, holder, item, hops, out)
+                }
                 Output::Send(to, message) => peer.send(now, &to, &wire::encode(&message), out),
                 Output::Timer(timer, Some(at)) => drop(self.timers.insert(timer, at)),
                 Output::Timer(timer, None) => drop(self.timers.remove(&timer)),
@@ -129,7 +144,8 @@ impl<O: Overlay> ErasedOverlay for Typed<O> {
 impl Peer {
     fn note(&mut self, now: Time, node: Node) {
         if self.nodes.len() >= KNOWN_MAX {
-            let mut by_use: Vec<(Time, Id)> = self.nodes.iter().map(|(id, (_, used_at))| (*used_at, *id)).collect();
+            let mut by_use: Vec<(Time, Id)> =
+                self.nodes.iter().map(|(id, (_, used_at))| (*used_at, *id)).collect();
             by_use.sort_unstable();
             by_use[..KNOWN_MAX / 2].iter().for_each(|(_, id)| _ = self.nodes.remove(id));
         }
@@ -140,7 +156,8 @@ impl Peer {
 
     fn send(&mut self, now: Time, to: &[Id], encoding: &[u8], out: &mut Out<AddedSearch>) {
         let own = self.params.own;
-        let known = |id| if id == own.id { Some(own) } else { self.nodes.get(&id).map(|(node, _)| *node) };
+        let known =
+            |id| if id == own.id { Some(own) } else { self.nodes.get(&id).map(|(node, _)| *node) };
         let message = Message::pack(self.tag, own, encoding, known);
         let handle = |id: &Id| {
             let (node, used_at) = self.nodes.get_mut(id)?;
@@ -150,8 +167,19 @@ impl Peer {
         out.broadcast(to.iter().filter_map(handle).collect::<Vec<PeerId>>(), message);
     }
 
-    fn on_hit(&mut self, id: SearchId, holder: Id, item: Item, hops: u16, out: &mut Out<AddedSearch>) {
-        let (Some(search), Some(&(holder, _))) = (self.searches.get_mut(&id), self.nodes.get(&holder)) else { return };
+    fn on_hit(
+        &mut self,
+        id: SearchId,
+        holder: Id,
+        item: Item,
+        hops: u16,
+        out: &mut Out<AddedSearch>,
+    ) {
+        let (Some(search), Some(&(holder, _))) =
+            (self.searches.get_mut(&id), self.nodes.get(&holder))
+        else {
+            return;
+        };
         if !search.question.is_answered_by(&item) || !search.hits.insert((holder.id, item.hash)) {
             return;
         }
@@ -182,17 +210,29 @@ impl AddedSearch {
     }
 
     /// Updates the peer by an input. Returns what the overlay has to know of it.
-    fn event_of(&mut self, now: Time, input: Input<Self>, out: &mut Out<Self>) -> Option<ErasedEvent> {
+    fn event_of(
+        &mut self,
+        now: Time,
+        input: Input<Self>,
+        out: &mut Out<Self>,
+    ) -> Option<ErasedEvent> {
         let peer = &mut self.peer;
         match input {
             Input::Command(Command::Find { query, .. }) if peer.searches.len() >= SEARCHES_MAX => {
-                out.emit(search::Event::Ended { query, cost: Cost::default(), result: Err(Failure::Busy) });
+                out.emit(search::Event::Ended {
+                    query,
+                    cost: Cost::default(),
+                    result: Err(Failure::Busy),
+                });
                 None
             }
             Input::Command(Command::Find { query, question, wanted, options: () }) => {
                 let (id, ends_at) = (SearchId(peer.params.rng.next_u64()), now + SEARCH_TIME_MAX);
                 let (hits, cost) = Default::default();
-                peer.searches.insert(id, Search { query, question: question.clone(), wanted, hits, cost, ends_at });
+                peer.searches.insert(
+                    id,
+                    Search { query, question: question.clone(), wanted, hits, cost, ends_at },
+                );
                 Some(ErasedEvent::Find(id, question))
             }
             Input::Command(Command::Meet(node)) => {
@@ -202,24 +242,33 @@ impl AddedSearch {
             Input::Command(Command::Share(item)) => {
                 peer.items.insert(item.clone()).then_some(ErasedEvent::Shared(item))
             }
-            Input::Command(Command::Unshare(hash)) => peer.items.remove(&hash).then_some(ErasedEvent::Unshared(hash)),
+            Input::Command(Command::Unshare(hash)) => {
+                peer.items.remove(&hash).then_some(ErasedEvent::Unshared(hash))
+            }
             Input::Message { from, message } => {
-                let Some(encoding) = message.unpack().filter(|_| message.sender.peer == from) else {
+                let Some(encoding) = message.unpack().filter(|_| message.sender.peer == from)
+                else {
                     out.reject(from, Reject::Malformed);
                     return None;
                 };
                 message.nodes().for_each(|node| peer.note(now, node));
                 Some(ErasedEvent::Message(message.sender, encoding))
             }
-            Input::PeerDown(handle) => {
-                peer.nodes.values().find(|(node, _)| node.peer == handle).map(|(node, _)| ErasedEvent::Lost(node.id))
-            }
+            Input::PeerDown(handle) => peer
+                .nodes
+                .values()
+                .find(|(node, _)| node.peer == handle)
+                .map(|(node, _)| ErasedEvent::Lost(node.id)),
             // A handle says nothing about who the peer is. `Meet` follows.
             Input::PeerUp(_) => None,
             Input::Timer(_) => {
                 peer.deadline = None;
-                let over: Vec<SearchId> =
-                    peer.searches.iter().filter(|(_, it)| it.ends_at <= now).map(|(id, _)| *id).collect();
+                let over: Vec<SearchId> = peer
+                    .searches
+                    .iter()
+                    .filter(|(_, it)| it.ends_at <= now)
+                    .map(|(id, _)| *id)
+                    .collect();
                 over.into_iter().for_each(|id| peer.end(id, out));
                 Some(ErasedEvent::Timers)
             }
@@ -228,7 +277,13 @@ impl AddedSearch {
 
     fn tell(&mut self, now: Time, event: ErasedEvent, out: &mut Out<Self>) {
         self.overlay.on_event(now, event, &mut self.peer, out);
-        let earliest = self.peer.searches.values().map(|search| search.ends_at).chain(self.overlay.deadline()).min();
+        let earliest = self
+            .peer
+            .searches
+            .values()
+            .map(|search| search.ends_at)
+            .chain(self.overlay.deadline())
+            .min();
         if let Some(at) = earliest.filter(|at| self.peer.deadline.is_none_or(|set| *at < set)) {
             self.peer.deadline = Some(at);
             out.set(self.peer.tag, at);

@@ -1,7 +1,8 @@
 //! The messages of added overlays, as the rest of the program carries them.
 //!
-//! A host on real sockets must replace each node in a message by its addresses, but cannot look into a type that it does not
-//! know. So the sender takes the ids of the nodes that it knows out of the encoding, and sends these nodes beside it.
+//! A host on real sockets must replace each node in a message by its addresses, but cannot look
+//! into a type that it does not know. So the sender takes the ids of the nodes that it knows out of
+//! the encoding, and sends these nodes beside it.
 
 use alloc::vec::Vec;
 
@@ -23,7 +24,8 @@ pub struct Message<N = Node> {
     nodes: Vec<(u16, N)>,
 }
 
-/// The most nodes whose addresses a message has, besides the sender's. Further ids reach only those who know them.
+/// The most nodes whose addresses a message has, besides the sender's. Further ids reach only those
+/// who know them.
 pub const NODES_MAX: usize = crate::chord::FINGERS_SENT_MAX - 1;
 /// The longest encoding of an overlay's own message.
 pub(super) const ENCODING_MAX: usize = u16::MAX as usize;
@@ -31,8 +33,16 @@ pub(super) const ENCODING_MAX: usize = u16::MAX as usize;
 const ID_BYTES: usize = 32;
 
 impl Message {
-    pub(super) fn pack(tag: Tag, sender: Node, encoding: &[u8], known: impl Fn(Id) -> Option<Node>) -> Self {
-        assert!(encoding.len() <= ENCODING_MAX, "a message of an overlay must not be longer than {ENCODING_MAX} bytes");
+    pub(super) fn pack(
+        tag: Tag,
+        sender: Node,
+        encoding: &[u8],
+        known: impl Fn(Id) -> Option<Node>,
+    ) -> Self {
+        assert!(
+            encoding.len() <= ENCODING_MAX,
+            "a message of an overlay must not be longer than {ENCODING_MAX} bytes"
+        );
         let (mut bytes, mut nodes, mut rest, mut gap) = (Vec::new(), Vec::new(), encoding, 0);
         while let Some((&byte, after)) = rest.split_first() {
             bytes.push(byte);
@@ -70,7 +80,12 @@ impl<N> Message<N> {
     /// Replaces each node of the message by the result of `f`.
     pub fn map<M>(self, f: &mut impl FnMut(N) -> M) -> Message<M> {
         let Self { tag, sender, bytes, nodes } = self;
-        Message { tag, sender: f(sender), bytes, nodes: nodes.into_iter().map(|(gap, node)| (gap, f(node))).collect() }
+        Message {
+            tag,
+            sender: f(sender),
+            bytes,
+            nodes: nodes.into_iter().map(|(gap, node)| (gap, f(node))).collect(),
+        }
     }
 }
 

@@ -42,7 +42,12 @@ fn item(name: &str) -> Item {
 
 fn message(sender: u8, said: &Said) -> Message {
     let known = |id| (0..9).map(node).find(|node| node.id == id);
-    Message::pack(synod_machine::registry::tag_of("trusting"), node(sender), &wire::encode(said), known)
+    Message::pack(
+        synod_machine::registry::tag_of("trusting"),
+        node(sender),
+        &wire::encode(said),
+        known,
+    )
 }
 
 fn step(host: &mut Host<AddedSearch>, input: Input<AddedSearch>) -> Vec<Effect<AddedSearch>> {
@@ -53,15 +58,21 @@ fn step(host: &mut Host<AddedSearch>, input: Input<AddedSearch>) -> Vec<Effect<A
 
 /// A peer that has asked peer 1 for "fox", and the id of that search.
 fn searching() -> (Host<AddedSearch>, SearchId) {
-    let params = Params { overlay: register::<Trusting>(), own: node(0), rng: Rng::new(1, 0, "test") };
-    let mut host = Host::start(AddedSearch::restore(params, core::iter::empty()), Time::ZERO, |_| {});
+    let params =
+        Params { overlay: register::<Trusting>(), own: node(0), rng: Rng::new(1, 0, "test") };
+    let mut host =
+        Host::start(AddedSearch::restore(params, core::iter::empty()), Time::ZERO, |_| {});
     step(&mut host, Input::Command(Command::Meet(node(1))));
     let question = Question::words("fox").expect("it is a word");
-    let effects =
-        step(&mut host, Input::Command(Command::Find { query: QueryId(7), question, wanted: 2, options: () }));
+    let effects = step(
+        &mut host,
+        Input::Command(Command::Find { query: QueryId(7), question, wanted: 2, options: () }),
+    );
     let [Effect::Broadcast { to, message }] = &effects[..] else { panic!("{effects:?}") };
     assert_eq!((to, message.kind()), (&vec![PeerId(1)], "ask"));
-    let Ok(Said::Ask(search)) = wire::decode_value(&message.unpack().expect("it fits")) else { panic!("{message:?}") };
+    let Ok(Said::Ask(search)) = wire::decode_value(&message.unpack().expect("it fits")) else {
+        panic!("{message:?}")
+    };
     (host, search)
 }
 
@@ -69,11 +80,16 @@ fn searching() -> (Host<AddedSearch>, SearchId) {
 fn an_id_in_a_message_arrives_as_a_node_with_the_handle_of_the_receiver() {
     let (mut host, search) = searching();
     let hit = |name| message(1, &Said::Hit(search, node(5).id, item(name)));
-    let mut rename = |known: Node| if known == node(5) { Node { peer: PeerId(55), ..known } } else { known };
-    let mut arrive = |name| step(&mut host, Input::Message { from: PeerId(1), message: hit(name).map(&mut rename) });
+    let mut rename =
+        |known: Node| if known == node(5) { Node { peer: PeerId(55), ..known } } else { known };
+    let mut arrive = |name| {
+        step(&mut host, Input::Message { from: PeerId(1), message: hit(name).map(&mut rename) })
+    };
     assert!(arrive("dog").is_empty(), "it does not answer the question");
     let effects = arrive("fox");
-    let [Effect::Emit(search::Event::Hit { hit, hops: 2, .. })] = &effects[..] else { panic!("{effects:?}") };
+    let [Effect::Emit(search::Event::Hit { hit, hops: 2, .. })] = &effects[..] else {
+        panic!("{effects:?}")
+    };
     assert_eq!(hit.holder, Node { id: node(5).id, peer: PeerId(55) });
     assert!(arrive("fox").is_empty(), "a hit counts once");
 }
@@ -84,7 +100,10 @@ fn a_message_in_the_name_of_another_peer_or_of_another_type_is_rejected() {
     let garbage = Message::pack([0; 2], node(1), &[9, 9], |_| None);
     for message in [message(2, &Said::Ask(search)), garbage] {
         let effects = step(&mut host, Input::Message { from: PeerId(1), message });
-        assert!(matches!(effects[..], [Effect::Reject { peer: PeerId(1), reason: Reject::Malformed }]), "{effects:?}");
+        assert!(
+            matches!(effects[..], [Effect::Reject { peer: PeerId(1), reason: Reject::Malformed }]),
+            "{effects:?}"
+        );
     }
 }
 
@@ -95,7 +114,10 @@ fn a_search_without_an_answer_ends_in_time() {
     assert_eq!(host.next_deadline(), Some(Time::ZERO + SEARCH_TIME_MAX));
     host.fire(Time::ZERO + SEARCH_TIME_MAX, |effect| effects.push(effect));
     assert!(
-        matches!(effects[..], [Effect::Emit(search::Event::Ended { result: Err(Failure::NotFound), .. })]),
+        matches!(
+            effects[..],
+            [Effect::Emit(search::Event::Ended { result: Err(Failure::NotFound), .. })]
+        ),
         "{effects:?}"
     );
 }

@@ -1,5 +1,6 @@
-//! The finger table's maintenance. A joining node adopts the fingers of its successor. `fix_fingers` then checks one
-//! finger after the other, until finger i is the first node at a distance of 2^i or more.
+//! The finger table's maintenance. A joining node adopts the fingers of its successor.
+//! `fix_fingers` then checks one finger after the other, until finger i is the first node at a
+//! distance of 2^i or more.
 
 use synod_machine::{Out, PeerId, Reject, Time};
 
@@ -23,7 +24,8 @@ pub(super) struct FixFingers {
     steps_back: u8,
 }
 
-/// How many predecessors are followed from a finger towards a better one, before a lookup is started instead.
+/// How many predecessors are followed from a finger towards a better one, before a lookup is
+/// started instead.
 const STEPS_BACK_MAX: u8 = 4;
 
 impl FixFingers {
@@ -40,7 +42,14 @@ impl Chord {
         out.send(from, Message::Tabled { number, fingers: fingers[first..].to_vec() });
     }
 
-    pub(super) fn on_tabled(&mut self, now: Time, from: PeerId, number: u32, fingers: &[Node], out: &mut Out<Self>) {
+    pub(super) fn on_tabled(
+        &mut self,
+        now: Time,
+        from: PeerId,
+        number: u32,
+        fingers: &[Node],
+        out: &mut Out<Self>,
+    ) {
         if self.requests.take(number, from, |kind| kind == RequestKind::Table).is_none() {
             return out.reject(from, Reject::Unsolicited);
         }
@@ -64,8 +73,12 @@ impl Chord {
         predecessor: Option<Node>,
         out: &mut Out<Self>,
     ) {
-        let is_ping =
-            |kind| matches!(kind, RequestKind::CheckFinger | RequestKind::PingOwner(_) | RequestKind::PingPredecessor);
+        let is_ping = |kind| {
+            matches!(
+                kind,
+                RequestKind::CheckFinger | RequestKind::PingOwner(_) | RequestKind::PingPredecessor
+            )
+        };
         let Some(request) = self.requests.take(number, from, is_ping) else {
             return out.reject(from, Reject::Unsolicited);
         };
@@ -73,7 +86,9 @@ impl Chord {
             self.rounds.rounds_without_predecessor = 0;
             return;
         }
-        if let Some(reason) = predecessor.and_then(|node| self.predecessor_fault(&node, request.node)) {
+        if let Some(reason) =
+            predecessor.and_then(|node| self.predecessor_fault(&node, request.node))
+        {
             out.reject(from, reason);
             return self.on_request_failed(now, &request, false, out);
         }
@@ -91,8 +106,8 @@ impl Chord {
         (node.id == successor.id).then_some(Reject::NodePlace)
     }
 
-    /// Checks the next `count` fingers, one after the other, and stops after the farthest (`fix_fingers` in SIGCOMM
-    /// 2001, figure 7).
+    /// Checks the next `count` fingers, one after the other, and stops after the farthest
+    /// (`fix_fingers` in SIGCOMM 2001, figure 7).
     pub(super) fn fix_fingers(&mut self, now: Time, count: u16, out: &mut Out<Self>) {
         self.fixing.remaining = self.fixing.remaining.max(count);
         if !self.fixing.is_running {
@@ -106,13 +121,14 @@ impl Chord {
     fn check_next_finger(&mut self, now: Time, out: &mut Out<Self>) {
         self.fixing.is_running = false;
         let successor = self.ring.successor().filter(|_| self.is_member());
-        // The first successor is the finger for all distances up to its own. Any nearer finger is out of date, and
-        // would never be checked, because the checks start beyond the successor.
+        // The first successor is the finger for all distances up to its own. Any nearer finger is
+        // out of date, and would never be checked, because the checks start beyond the successor.
         if let Some(successor) = successor {
             self.ring.set_finger(0, successor);
         }
         let exponent_of = |successor| self.ring.distance(&successor).log2();
-        let exponent_min = successor.and_then(exponent_of).map_or(Id::BITS, |exponent| exponent + 1);
+        let exponent_min =
+            successor.and_then(exponent_of).map_or(Id::BITS, |exponent| exponent + 1);
         let exponent = self.fixing.exponent.max(exponent_min);
         self.fixing.exponent = exponent;
         if exponent >= Id::BITS || self.fixing.remaining == 0 {
@@ -123,31 +139,42 @@ impl Chord {
         self.fixing.steps_back = 0;
         self.fixing.is_running = true;
         match self.ring.finger(exponent) {
-            Some(node) => {
-                self.send_request(now, node, RequestKind::CheckFinger, out, |number| Message::Ping { number })
-            }
+            Some(node) => self.send_request(now, node, RequestKind::CheckFinger, out, |number| {
+                Message::Ping { number }
+            }),
             None => self.look_up_finger(now, None, out),
         }
     }
 
-    /// Handles the answer of a finger. If the finger's predecessor is also at a distance of `2^exponent` or more, the
-    /// predecessor is a better finger, and is checked next.
-    fn on_finger_alive(&mut self, now: Time, node: Node, predecessor: Option<Node>, out: &mut Out<Self>) {
+    /// Handles the answer of a finger. If the finger's predecessor is also at a distance of
+    /// `2^exponent` or more, the predecessor is a better finger, and is checked next.
+    fn on_finger_alive(
+        &mut self,
+        now: Time,
+        node: Node,
+        predecessor: Option<Node>,
+        out: &mut Out<Self>,
+    ) {
         let exponent = self.fixing.exponent;
         let start = self.ring.own.id.finger_start(exponent);
-        let is_better = |predecessor: &Node| start.clockwise(predecessor.id) < start.clockwise(node.id);
+        let is_better =
+            |predecessor: &Node| start.clockwise(predecessor.id) < start.clockwise(node.id);
         match predecessor.filter(is_better) {
-            Some(_) if self.fixing.steps_back >= STEPS_BACK_MAX => self.look_up_finger(now, None, out),
+            Some(_) if self.fixing.steps_back >= STEPS_BACK_MAX => {
+                self.look_up_finger(now, None, out)
+            }
             Some(better) if better.id != self.ring.own.id => {
                 self.fixing.steps_back += 1;
-                self.send_request(now, better, RequestKind::CheckFinger, out, |number| Message::Ping { number });
+                self.send_request(now, better, RequestKind::CheckFinger, out, |number| {
+                    Message::Ping { number }
+                });
             }
             Some(_) | None => self.on_finger_found(now, exponent, Some(node), out),
         }
     }
 
-    /// Looks up a replacement for a failed finger. The lookup avoids the failed node, because the predecessor of that
-    /// node may still return it until its next round.
+    /// Looks up a replacement for a failed finger. The lookup avoids the failed node, because the
+    /// predecessor of that node may still return it until its next round.
     pub(super) fn on_finger_failed(&mut self, now: Time, failed: Node, out: &mut Out<Self>) {
         self.look_up_finger(now, Some(failed.id), out);
     }
@@ -167,7 +194,13 @@ impl Chord {
     }
 
     /// The finger for `2^exponent` was found, or its lookup failed.
-    pub(super) fn on_finger_found(&mut self, now: Time, exponent: u32, node: Option<Node>, out: &mut Out<Self>) {
+    pub(super) fn on_finger_found(
+        &mut self,
+        now: Time,
+        exponent: u32,
+        node: Option<Node>,
+        out: &mut Out<Self>,
+    ) {
         let found = node.map(|node| (node, self.ring.distance(&node).log2()));
         self.fixing.exponent = match found {
             None => {

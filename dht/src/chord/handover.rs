@@ -1,8 +1,8 @@
-//! Moves stored entries to the nodes that must have them: to a node that joins, to the replicas of this node's keys, to
-//! the owner of misplaced keys, and to the successor when this node leaves.
+//! Moves stored entries to the nodes that must have them: to a node that joins, to the replicas of
+//! this node's keys, to the owner of misplaced keys, and to the successor when this node leaves.
 //!
-//! The sender first offers keys with digests of their entries. The receiver answers for which of the keys it has other
-//! entries or none, and only the entries of these keys are sent.
+//! The sender first offers keys with digests of their entries. The receiver answers for which of
+//! the keys it has other entries or none, and only the entries of these keys are sent.
 
 use alloc::vec::Vec;
 use core::mem;
@@ -37,9 +37,11 @@ pub(super) struct Handover {
     batch: Vec<Id>,
     /// The number of pages of entries that were sent and not confirmed yet.
     unconfirmed: u16,
-    /// One bit for each key of the batch, which is set if the receiver has not stored all its entries.
+    /// One bit for each key of the batch, which is set if the receiver has not stored all its
+    /// entries.
     refused: u32,
-    /// The beginning of the arc that is searched for misplaced keys, while the search is in progress.
+    /// The beginning of the arc that is searched for misplaced keys, while the search is in
+    /// progress.
     misplaced_from: Option<Id>,
     /// When the replicas are checked next.
     repair_at: Time,
@@ -49,8 +51,8 @@ pub(super) struct Handover {
 /// The maximum number of queued transfers. Those that do not fit are left to the next repair.
 pub(super) const TRANSFERS_MAX: usize = 64;
 
-/// The delay of a repair after a neighbour has changed, as a multiple of the request timeout. By then, the ring is
-/// mostly stable again.
+/// The delay of a repair after a neighbour has changed, as a multiple of the request timeout. By
+/// then, the ring is mostly stable again.
 const REPAIR_DELAY_FACTOR: u32 = 4;
 
 impl Handover {
@@ -65,30 +67,54 @@ impl Handover {
 
 impl Chord {
     /// Offers a node the entries of the arc (`begin`, `end`].
-    pub(super) fn hand_over(&mut self, now: Time, to: Node, begin: Id, end: Id, out: &mut Out<Self>) {
+    pub(super) fn hand_over(
+        &mut self,
+        now: Time,
+        to: Node,
+        begin: Id,
+        end: Id,
+        out: &mut Out<Self>,
+    ) {
         self.add_transfer(Transfer { to, cursor: begin, end, deletes: false });
         self.start_transfer(now, out);
     }
 
-    /// Returns the first stored key after `begin` on the circle, if it lies in the arc (`begin`, `end`].
+    /// Returns the first stored key after `begin` on the circle, if it lies in the arc (`begin`,
+    /// `end`].
     fn next_key(&self, begin: Id, end: Id) -> Option<Id> {
-        self.store.keys_after(Some(begin)).chain(self.store.keys()).next().filter(|key| key.in_arc(begin, end))
+        self.store
+            .keys_after(Some(begin))
+            .chain(self.store.keys())
+            .next()
+            .filter(|key| key.in_arc(begin, end))
     }
 
     fn add_transfer(&mut self, new: Transfer) {
-        let is_same = |other: &Transfer| other.to == new.to && other.cursor == new.cursor && other.end == new.end;
+        let is_same = |other: &Transfer| {
+            other.to == new.to && other.cursor == new.cursor && other.end == new.end
+        };
         let is_empty = new.cursor == new.end || self.next_key(new.cursor, new.end).is_none();
         let is_to_self = new.to.id == self.ring.own.id;
         let transfers = &mut self.handover.transfers;
-        if !is_to_self && !is_empty && transfers.len() < TRANSFERS_MAX && !transfers.iter().any(is_same) {
+        if !is_to_self
+            && !is_empty
+            && transfers.len() < TRANSFERS_MAX
+            && !transfers.iter().any(is_same)
+        {
             transfers.push(new);
         }
     }
 
-    /// Offers the successor all of this node's keys before this node leaves (ToN 2003, section IV-E.4).
+    /// Offers the successor all of this node's keys before this node leaves (ToN 2003, section
+    /// IV-E.4).
     pub(super) fn hand_over_all(&mut self, now: Time, out: &mut Out<Self>) {
         if let (Some(to), Some(predecessor)) = (self.ring.successor(), self.ring.predecessor()) {
-            self.add_transfer(Transfer { to, cursor: predecessor.id, end: self.ring.own.id, deletes: false });
+            self.add_transfer(Transfer {
+                to,
+                cursor: predecessor.id,
+                end: self.ring.own.id,
+                deletes: false,
+            });
         }
         self.start_transfer(now, out);
     }
@@ -99,8 +125,8 @@ impl Chord {
         }
     }
 
-    /// Offers the next keys of the first transfer that has any left. If there is none and this node wants to leave, it
-    /// leaves the ring.
+    /// Offers the next keys of the first transfer that has any left. If there is none and this node
+    /// wants to leave, it leaves the ring.
     fn send_offer(&mut self, now: Time, out: &mut Out<Self>) {
         self.handover.batch.clear();
         while let Some(transfer) = self.handover.transfers.first() {
@@ -120,7 +146,10 @@ impl Chord {
             self.handover.is_running = true;
             self.handover.batch.extend(keys.iter().map(|(key, _)| *key));
             let to = transfer.to;
-            return self.send_request(now, to, RequestKind::Offer, out, |number| Message::Offer { number, keys });
+            return self.send_request(now, to, RequestKind::Offer, out, |number| Message::Offer {
+                number,
+                keys,
+            });
         }
         self.handover.is_running = false;
         self.handover.batch = Vec::new();
@@ -130,9 +159,16 @@ impl Chord {
         }
     }
 
-    pub(super) fn on_offer(&mut self, from: PeerId, number: u32, keys: &[(Id, u64)], out: &mut Out<Self>) {
-        let is_ordered =
-            |begin: Id| keys.windows(2).all(|pair| begin.clockwise(pair[0].0) < begin.clockwise(pair[1].0));
+    pub(super) fn on_offer(
+        &mut self,
+        from: PeerId,
+        number: u32,
+        keys: &[(Id, u64)],
+        out: &mut Out<Self>,
+    ) {
+        let is_ordered = |begin: Id| {
+            keys.windows(2).all(|pair| begin.clockwise(pair[0].0) < begin.clockwise(pair[1].0))
+        };
         let Some((first, _)) = keys.first() else { return out.reject(from, Reject::QueryList) };
         if keys.len() > OFFERED_MAX || !is_ordered(*first) {
             return out.reject(from, Reject::QueryList);
@@ -146,8 +182,16 @@ impl Chord {
         out.send(from, Message::Wanted { number, keys: wanted });
     }
 
-    pub(super) fn on_wanted(&mut self, now: Time, from: PeerId, number: u32, wanted: u32, out: &mut Out<Self>) {
-        let Some(request) = self.requests.take(number, from, |kind| kind == RequestKind::Offer) else {
+    pub(super) fn on_wanted(
+        &mut self,
+        now: Time,
+        from: PeerId,
+        number: u32,
+        wanted: u32,
+        out: &mut Out<Self>,
+    ) {
+        let Some(request) = self.requests.take(number, from, |kind| kind == RequestKind::Offer)
+        else {
             return out.reject(from, Reject::Unsolicited);
         };
         let batch = mem::take(&mut self.handover.batch);
@@ -158,7 +202,8 @@ impl Chord {
         }
         self.handover.refused = 0;
         for (index, &key) in (0_u8..).zip(&batch).filter(|(index, _)| wanted >> index & 1 == 1) {
-            let pages: Vec<Vec<Entry>> = self.store.get(key).chunks(ENTRIES_MAX).map(<[Entry]>::to_vec).collect();
+            let pages: Vec<Vec<Entry>> =
+                self.store.get(key).chunks(ENTRIES_MAX).map(<[Entry]>::to_vec).collect();
             for entries in pages {
                 self.handover.unconfirmed += 1;
                 let store = |number| Message::Store { number, key, entries };
@@ -171,8 +216,15 @@ impl Chord {
         }
     }
 
-    /// The receiver has stored or refused the entries of the batch's key at `index`, or did not answer.
-    pub(super) fn on_handed_over(&mut self, now: Time, index: u8, is_stored: bool, out: &mut Out<Self>) {
+    /// The receiver has stored or refused the entries of the batch's key at `index`, or did not
+    /// answer.
+    pub(super) fn on_handed_over(
+        &mut self,
+        now: Time,
+        index: u8,
+        is_stored: bool,
+        out: &mut Out<Self>,
+    ) {
         self.handover.refused |= u32::from(!is_stored) << index;
         self.handover.unconfirmed = self.handover.unconfirmed.saturating_sub(1);
         if self.handover.unconfirmed == 0 {
@@ -215,7 +267,8 @@ impl Chord {
         }
     }
 
-    /// Sweeps out expired entries, offers this node's keys to their replicas, and starts a search for misplaced keys.
+    /// Sweeps out expired entries, offers this node's keys to their replicas, and starts a search
+    /// for misplaced keys.
     pub(super) fn on_repair(&mut self, now: Time, out: &mut Out<Self>) {
         self.handover.repair_at = now + self.random_interval(self.config.repair);
         out.set(Timer::Repair, self.handover.repair_at);
@@ -225,9 +278,15 @@ impl Chord {
         }
         if let Some(predecessor) = self.ring.predecessor() {
             let replicas = usize::from(self.config.replicas) - 1;
-            let receivers: Vec<Node> = self.ring.successors().iter().take(replicas).copied().collect();
+            let receivers: Vec<Node> =
+                self.ring.successors().iter().take(replicas).copied().collect();
             for to in receivers {
-                self.add_transfer(Transfer { to, cursor: predecessor.id, end: self.ring.own.id, deletes: false });
+                self.add_transfer(Transfer {
+                    to,
+                    cursor: predecessor.id,
+                    end: self.ring.own.id,
+                    deletes: false,
+                });
             }
             self.start_transfer(now, out);
         }
@@ -241,7 +300,9 @@ impl Chord {
     fn find_misplaced(&mut self, now: Time, out: &mut Out<Self>) {
         let from = self.handover.misplaced_from.take();
         let (Some(from), Some(predecessor)) = (from, self.ring.predecessor()) else { return };
-        if from == predecessor.id || self.has_lookup(|purpose| matches!(purpose, LookupPurpose::Misplaced)) {
+        if from == predecessor.id
+            || self.has_lookup(|purpose| matches!(purpose, LookupPurpose::Misplaced))
+        {
             return;
         }
         let Some(key) = self.next_key(from, predecessor.id) else { return };
@@ -250,8 +311,14 @@ impl Chord {
         self.continue_lookup(now, id, out);
     }
 
-    /// Offers misplaced keys to their owner. This node deletes them unless it is one of their replicas.
-    pub(super) fn on_owner_of_misplaced(&mut self, now: Time, found: Option<Replicas>, out: &mut Out<Self>) {
+    /// Offers misplaced keys to their owner. This node deletes them unless it is one of their
+    /// replicas.
+    pub(super) fn on_owner_of_misplaced(
+        &mut self,
+        now: Time,
+        found: Option<Replicas>,
+        out: &mut Out<Self>,
+    ) {
         let (Some((owner, more)), Some(cursor)) = (found, self.handover.misplaced_from) else {
             self.handover.misplaced_from = None;
             return;
@@ -266,7 +333,8 @@ impl Chord {
         let deletes = self.store.providers.is_none() && more.iter().all(|node| node.id != own);
         self.add_transfer(Transfer { to: owner, cursor, end: owner.id, deletes });
         self.start_transfer(now, out);
-        let has_more = self.ring.predecessor().is_some_and(|node| owner.id.is_between(cursor, node.id));
+        let has_more =
+            self.ring.predecessor().is_some_and(|node| owner.id.is_between(cursor, node.id));
         self.handover.misplaced_from = has_more.then_some(owner.id);
         self.find_misplaced(now, out);
     }
@@ -287,8 +355,8 @@ impl Chord {
         out.send(from, Message::Stored { number, kept });
     }
 
-    /// Stores entries, and writes changes to disk before any message reports them. Returns whether this node has all
-    /// of them, or later ones.
+    /// Stores entries, and writes changes to disk before any message reports them. Returns whether
+    /// this node has all of them, or later ones.
     pub(super) fn store_entries(
         &mut self,
         now: Time,
@@ -301,7 +369,9 @@ impl Chord {
         let (mut is_changed, mut has_all) = (false, true);
         for entry in entries {
             let expiry = if is_soft { provider_expiry(now, entry) } else { Some(Time::MAX) };
-            let result = expiry.map(|expires_at| self.store.put(key, entry, Lease { expires_at, replicas, sender }));
+            let result = expiry.map(|expires_at| {
+                self.store.put(key, entry, Lease { expires_at, replicas, sender })
+            });
             is_changed |= result == Some(PutResult::Added);
             has_all &= result.is_some_and(|result| result != PutResult::Full);
         }
@@ -312,14 +382,16 @@ impl Chord {
     }
 }
 
-/// Returns a hash of the entries, by which replicas find out whether they store the same. It does not resist deliberate
-/// collisions, and need not: only honest replicas rely on it.
+/// Returns a hash of the entries, by which replicas find out whether they store the same. It does
+/// not resist deliberate collisions, and need not: only honest replicas rely on it.
 pub(super) fn digest(entries: &[Entry]) -> u64 {
-    // FNV-1a by words, not by bytes. The rotation carries the high bits of each word into the low ones.
+    // FNV-1a by words, not by bytes. The rotation carries the high bits of each word into the low
+    // ones.
     let add = |hash: u64, word: u64| (hash ^ word).wrapping_mul(FNV_PRIME).rotate_left(23);
     entries.iter().fold(FNV_BASIS, |hash, Entry { publisher, version, value }| {
         let (words, rest) = value.as_chunks();
-        let hash = [publisher.leading_64_bits(), *version, value.len() as u64].into_iter().fold(hash, add);
+        let hash =
+            [publisher.leading_64_bits(), *version, value.len() as u64].into_iter().fold(hash, add);
         fnv(words.iter().copied().map(u64::from_le_bytes).fold(hash, add), rest)
     })
 }

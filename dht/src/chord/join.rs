@@ -1,4 +1,5 @@
-//! How a node joins a ring (`join` in SIGCOMM 2001, figure 7) and leaves it (ToN 2003, section IV-E.4).
+//! How a node joins a ring (`join` in SIGCOMM 2001, figure 7) and leaves it (ToN 2003, section
+//! IV-E.4).
 
 use alloc::vec::Vec;
 
@@ -32,7 +33,8 @@ impl Chord {
         match self.state {
             State::Outside => {}
             State::Joining(_) => {
-                return out.emit(Event::Joined { result: Err(Failure::Busy), cost: Cost::default() });
+                return out
+                    .emit(Event::Joined { result: Err(Failure::Busy), cost: Cost::default() });
             }
             State::Leaving | State::Member => {
                 out.emit(Event::Joined { result: Ok(()), cost: Cost::default() });
@@ -42,12 +44,15 @@ impl Chord {
         if via.is_empty() {
             self.become_member(now, Cost::default(), out);
         } else {
-            self.state = State::Joining(Joining { via, next: 0, successor: None, cost: Cost::default() }.into());
+            self.state = State::Joining(
+                Joining { via, next: 0, successor: None, cost: Cost::default() }.into(),
+            );
             self.join_via_next(now, out);
         }
     }
 
-    /// Looks up this node's successor via the next of the given nodes. The join fails when none is left.
+    /// Looks up this node's successor via the next of the given nodes. The join fails when none is
+    /// left.
     pub(super) fn join_via_next(&mut self, now: Time, out: &mut Out<Self>) {
         let State::Joining(joining) = &mut self.state else { return };
         joining.successor = None;
@@ -87,7 +92,9 @@ impl Chord {
         self.become_member(now, cost, out);
         self.repair_soon(now, out);
         // A neighbour's finger table is a good first approximation (ToN, section IV-E.1).
-        self.send_request(now, successor, RequestKind::Table, out, |number| Message::Table { number });
+        self.send_request(now, successor, RequestKind::Table, out, |number| Message::Table {
+            number,
+        });
     }
 
     fn become_member(&mut self, now: Time, cost: Cost, out: &mut Out<Self>) {
@@ -115,7 +122,8 @@ impl Chord {
         }
     }
 
-    /// Leaves the ring, or ends a join that is in progress. A member must first have handed over its entries.
+    /// Leaves the ring, or ends a join that is in progress. A member must first have handed over
+    /// its entries.
     pub(super) fn leave_ring(&mut self, out: &mut Out<Self>) {
         let neighbours = [self.ring.predecessor(), self.ring.successor()];
         for node in neighbours.into_iter().flatten() {
@@ -136,9 +144,11 @@ impl Chord {
         out.emit(Event::Left);
     }
 
-    /// A neighbour leaves the ring. If it was the first successor, the next one in the successor list takes its place.
+    /// A neighbour leaves the ring. If it was the first successor, the next one in the successor
+    /// list takes its place.
     pub(super) fn on_leave(&mut self, now: Time, from: PeerId, out: &mut Out<Self>) {
-        let mut neighbours = self.ring.predecessor().into_iter().chain(self.ring.successors().iter().copied());
+        let mut neighbours =
+            self.ring.predecessor().into_iter().chain(self.ring.successors().iter().copied());
         let Some(node) = neighbours.find(|node| node.peer == from) else { return };
         self.ring.remove(node.id);
         self.forget_lost(node.id);

@@ -1,7 +1,8 @@
-//! Iterative lookups: this node queries each node on the path to a key's owner, and avoids those that fail.
+//! Iterative lookups: this node queries each node on the path to a key's owner, and avoids those
+//! that fail.
 //!
-//! The host can request a lookup. Lookups also find the replicas for reads and writes, and the successor and fingers of
-//! this node.
+//! The host can request a lookup. Lookups also find the replicas for reads and writes, and the
+//! successor and fingers of this node.
 
 use alloc::vec::Vec;
 use core::mem;
@@ -41,7 +42,8 @@ pub(super) enum LookupPurpose {
     Join,
     /// Finds a key's owner for the host.
     Lookup(QueryId),
-    /// Asks a lost node for this node's successor, to find out whether the lost node is on another ring.
+    /// Asks a lost node for this node's successor, to find out whether the lost node is on another
+    /// ring.
     MergeRings,
     /// Finds the owner of entries that are stored on this node by mistake.
     Misplaced,
@@ -55,8 +57,8 @@ pub(super) enum LookupPurpose {
 pub const HOST_REQUESTS_MAX: usize = 256;
 /// The maximum number of messages of one lookup: four times the longest path, [`HOPS_MAX`].
 pub const LOOKUP_MESSAGES_MAX: u32 = 4 * HOPS_MAX as u32;
-/// The maximum number of lookups that a node runs for itself: one each for a finger, a join, misplaced entries and a
-/// lost node.
+/// The maximum number of lookups that a node runs for itself: one each for a finger, a join,
+/// misplaced entries and a lost node.
 pub(super) const OWN_LOOKUPS_MAX: usize = 4;
 
 /// A key's owner and the nodes that follow it.
@@ -72,13 +74,24 @@ impl LookupPurpose {
 }
 
 impl Chord {
-    pub(super) fn on_lookup(&mut self, now: Time, query: QueryId, key: Id, style: LookupStyle, out: &mut Out<Self>) {
+    pub(super) fn on_lookup(
+        &mut self,
+        now: Time,
+        query: QueryId,
+        key: Id,
+        style: LookupStyle,
+        out: &mut Out<Self>,
+    ) {
         let purpose = match style {
             LookupStyle::Iterative => LookupPurpose::Lookup(query),
             LookupStyle::Recursive => LookupPurpose::Recursive(query, 0),
         };
         if let Err(failure) = self.admit_request() {
-            return out.emit(Event::LookedUp { query, result: Err(failure), cost: Cost::default() });
+            return out.emit(Event::LookedUp {
+                query,
+                result: Err(failure),
+                cost: Cost::default(),
+            });
         }
         let id = self.new_lookup(key, 1, None, purpose);
         match style {
@@ -96,11 +109,18 @@ impl Chord {
         if open < HOST_REQUESTS_MAX { Ok(()) } else { Err(Failure::Busy) }
     }
 
-    /// Adds a lookup and returns its id. [`continue_lookup`](Self::continue_lookup) sends its first message.
-    pub(super) fn new_lookup(&mut self, key: Id, count: u8, start: Option<Node>, purpose: LookupPurpose) -> u32 {
+    /// Adds a lookup and returns its id. [`continue_lookup`](Self::continue_lookup) sends its first
+    /// message.
+    pub(super) fn new_lookup(
+        &mut self,
+        key: Id,
+        count: u8,
+        start: Option<Node>,
+        purpose: LookupPurpose,
+    ) -> u32 {
         self.last_lookup = self.last_lookup.wrapping_add(1);
-        // Other nodes may know this node from an earlier time on the ring. They must not return it as its own
-        // successor.
+        // Other nodes may know this node from an earlier time on the ring. They must not return it
+        // as its own successor.
         let is_own = matches!(purpose, LookupPurpose::Join | LookupPurpose::MergeRings);
         let avoid = if is_own { [self.ring.own.id].to_vec() } else { Vec::new() };
         let path = Vec::with_capacity(PATH_CAPACITY);
@@ -108,7 +128,16 @@ impl Chord {
         if self.lookups.is_empty() {
             self.lookups.reserve_exact(1);
         }
-        self.lookups.push(Lookup { id: self.last_lookup, purpose, key, count, start, path, avoid, cost });
+        self.lookups.push(Lookup {
+            id: self.last_lookup,
+            purpose,
+            key,
+            count,
+            start,
+            path,
+            avoid,
+            cost,
+        });
         self.last_lookup
     }
 
@@ -133,8 +162,8 @@ impl Chord {
         self.lookups.iter().any(|lookup| is_match(&lookup.purpose))
     }
 
-    /// Continues a lookup: asks the last node on the path that need not be avoided for another next hop. If there is
-    /// none, the lookup starts again, at `start` or in this node's own tables.
+    /// Continues a lookup: asks the last node on the path that need not be avoided for another next
+    /// hop. If there is none, the lookup starts again, at `start` or in this node's own tables.
     pub(super) fn continue_lookup(&mut self, now: Time, id: u32, out: &mut Out<Self>) {
         let Some(index) = self.lookup_index(id) else { return };
         let lookup = &mut self.lookups[index];
@@ -163,8 +192,16 @@ impl Chord {
         }
     }
 
-    /// Queries the next node on a lookup's path. `was_queried` tells whether this lookup has queried it before.
-    fn send_step(&mut self, now: Time, id: u32, node: Node, was_queried: bool, out: &mut Out<Self>) {
+    /// Queries the next node on a lookup's path. `was_queried` tells whether this lookup has
+    /// queried it before.
+    fn send_step(
+        &mut self,
+        now: Time,
+        id: u32,
+        node: Node,
+        was_queried: bool,
+        out: &mut Out<Self>,
+    ) {
         let Some(lookup) = self.lookup(id) else { return };
         if lookup.cost.messages >= LOOKUP_MESSAGES_MAX {
             return self.on_path_end(now, id, Err(Failure::Lost), out);
@@ -172,10 +209,23 @@ impl Chord {
         lookup.cost.messages += 1;
         lookup.cost.asked += u32::from(!was_queried);
         let (key, count, avoid) = (lookup.key, lookup.count, lookup.avoid.clone());
-        self.send_request(now, node, RequestKind::Step(id), out, |number| Message::Step { number, key, count, avoid });
+        self.send_request(now, node, RequestKind::Step(id), out, |number| Message::Step {
+            number,
+            key,
+            count,
+            avoid,
+        });
     }
 
-    pub(super) fn on_step(&mut self, from: PeerId, number: u32, key: Id, count: u8, avoid: &[Id], out: &mut Out<Self>) {
+    pub(super) fn on_step(
+        &mut self,
+        from: PeerId,
+        number: u32,
+        key: Id,
+        count: u8,
+        avoid: &[Id],
+        out: &mut Out<Self>,
+    ) {
         if avoid.len() > AVOIDED_MAX || count == 0 || count > Quorum::REPLICAS_MAX {
             return out.reject(from, Reject::QueryList);
         }
@@ -186,26 +236,37 @@ impl Chord {
         let answer = match hop {
             NextHop::DeadEnd => Message::Helpless { number },
             NextHop::Forward(node) => Message::Next { number, node },
-            NextHop::OwnerIsSelf | NextHop::OwnerIsSuccessor(_) => match self.ring.replicas(hop, count, avoid) {
-                Some((node, more)) => Message::Owner { number, node, more },
-                None => Message::Helpless { number },
-            },
+            NextHop::OwnerIsSelf | NextHop::OwnerIsSuccessor(_) => {
+                match self.ring.replicas(hop, count, avoid) {
+                    Some((node, more)) => Message::Owner { number, node, more },
+                    None => Message::Helpless { number },
+                }
+            }
         };
         out.send(from, answer);
     }
 
-    /// Queries the node that `Next` names. That node must lie between the sender and the key, so that every path ends,
-    /// even one of dishonest nodes.
-    pub(super) fn on_next(&mut self, now: Time, from: PeerId, number: u32, node: Node, out: &mut Out<Self>) {
-        let Some(request) = self.requests.take(number, from, |kind| matches!(kind, RequestKind::Step(_))) else {
+    /// Queries the node that `Next` names. That node must lie between the sender and the key, so
+    /// that every path ends, even one of dishonest nodes.
+    pub(super) fn on_next(
+        &mut self,
+        now: Time,
+        from: PeerId,
+        number: u32,
+        node: Node,
+        out: &mut Out<Self>,
+    ) {
+        let Some(request) =
+            self.requests.take(number, from, |kind| matches!(kind, RequestKind::Step(_)))
+        else {
             return out.reject(from, Reject::Unsolicited);
         };
         let RequestKind::Step(id) = request.kind else { return };
         let is_inconsistent = self.ring.is_inconsistent(&node);
         let own = self.ring.own.id;
         let Some(lookup) = self.lookup(id) else { return };
-        // If this node looks up its own identifier, the path goes all the way round the ring. It must stop before this
-        // node.
+        // If this node looks up its own identifier, the path goes all the way round the ring. It
+        // must stop before this node.
         let is_progress = node.id.is_between(request.node.id, lookup.key) && node.id != own;
         if !is_progress || is_inconsistent || lookup.avoid.contains(&node.id) {
             out.reject(from, if is_inconsistent { Reject::NodeForeign } else { Reject::NodePlace });
@@ -224,15 +285,20 @@ impl Chord {
         more: Vec<Node>,
         out: &mut Out<Self>,
     ) {
-        let Some(request) = self.requests.take(number, from, |kind| matches!(kind, RequestKind::Step(_))) else {
+        let Some(request) =
+            self.requests.take(number, from, |kind| matches!(kind, RequestKind::Step(_)))
+        else {
             return out.reject(from, Reject::Unsolicited);
         };
         let RequestKind::Step(id) = request.kind else { return };
         let Some(lookup) = self.lookups.iter_mut().find(|lookup| lookup.id == id) else { return };
         // If a node names itself as the owner, this cannot be checked.
-        let is_after_key = node.id == request.node.id || lookup.key.in_arc(request.node.id, node.id);
-        let reason = replicas_fault(&node, &more, lookup.count, |node| self.ring.is_inconsistent(node));
-        let reason = reason.or((!is_after_key || lookup.avoid.contains(&node.id)).then_some(Reject::NodePlace));
+        let is_after_key =
+            node.id == request.node.id || lookup.key.in_arc(request.node.id, node.id);
+        let reason =
+            replicas_fault(&node, &more, lookup.count, |node| self.ring.is_inconsistent(node));
+        let reason = reason
+            .or((!is_after_key || lookup.avoid.contains(&node.id)).then_some(Reject::NodePlace));
         if let Some(reason) = reason {
             out.reject(from, reason);
             return self.on_step_failed(now, id, request.node, false, out);
@@ -242,13 +308,22 @@ impl Chord {
         self.on_path_end(now, id, Ok((node, more)), out);
     }
 
-    /// A node on the path failed. The nodes before it are asked for a path that avoids it (ToN, section IV-E.3).
-    pub(super) fn on_step_failed(&mut self, now: Time, id: u32, node: Node, is_unanswered: bool, out: &mut Out<Self>) {
+    /// A node on the path failed. The nodes before it are asked for a path that avoids it (ToN,
+    /// section IV-E.3).
+    pub(super) fn on_step_failed(
+        &mut self,
+        now: Time,
+        id: u32,
+        node: Node,
+        is_unanswered: bool,
+        out: &mut Out<Self>,
+    ) {
         let Some(lookup) = self.lookup(id) else { return };
         lookup.cost.timeouts += u32::from(is_unanswered);
         if let LookupPurpose::Recursive(query, _) = lookup.purpose {
-            // The owner that a recursive lookup found has failed. The same path would lead to that owner again, and a
-            // recursive lookup cannot avoid nodes. So the lookup continues iteratively.
+            // The owner that a recursive lookup found has failed. The same path would lead to that
+            // owner again, and a recursive lookup cannot avoid nodes. So the lookup continues
+            // iteratively.
             lookup.purpose = LookupPurpose::Lookup(query);
             lookup.avoid.clear();
         }
@@ -262,7 +337,13 @@ impl Chord {
     }
 
     /// The path has led to the key's owner, or cannot continue.
-    pub(super) fn on_path_end(&mut self, now: Time, id: u32, result: Result<Replicas, Failure>, out: &mut Out<Self>) {
+    pub(super) fn on_path_end(
+        &mut self,
+        now: Time,
+        id: u32,
+        result: Result<Replicas, Failure>,
+        out: &mut Out<Self>,
+    ) {
         let Some(index) = self.lookup_index(id) else { return };
         match (&self.lookups[index].purpose, &result) {
             (LookupPurpose::Quorum(_), _) => self.on_replicas(now, index, result, out),
@@ -275,8 +356,8 @@ impl Chord {
         }
     }
 
-    /// Checks whether the owner is alive. If it has failed, the key belongs to the next live node, but other nodes may
-    /// still return the failed one until their next round.
+    /// Checks whether the owner is alive. If it has failed, the key belongs to the next live node,
+    /// but other nodes may still return the failed one until their next round.
     fn ping_owner(&mut self, now: Time, id: u32, owner: Node, retries: u8, out: &mut Out<Self>) {
         let Some(index) = self.lookup_index(id) else { return };
         let cost = &mut self.lookups[index].cost;
@@ -285,7 +366,9 @@ impl Chord {
         }
         cost.messages += 1;
         cost.asked += u32::from(retries == 0);
-        self.send_attempt(now, owner, RequestKind::PingOwner(id), retries, out, |number| Message::Ping { number });
+        self.send_attempt(now, owner, RequestKind::PingOwner(id), retries, out, |number| {
+            Message::Ping { number }
+        });
     }
 
     /// Pings the owner again after a first ping timed out.
@@ -295,8 +378,8 @@ impl Chord {
         self.ping_owner(now, id, owner, 1, out);
     }
 
-    /// The node that was returned as the owner is alive. If its predecessor also follows the key, the predecessor has
-    /// joined recently and is the actual owner.
+    /// The node that was returned as the owner is alive. If its predecessor also follows the key,
+    /// the predecessor has joined recently and is the actual owner.
     pub(super) fn on_owner_alive(
         &mut self,
         now: Time,
@@ -319,20 +402,30 @@ impl Chord {
             candidate => candidate,
         };
         match new_owner {
-            Some(node) if node.id == own.id => self.end_lookup(now, index, Ok((own, Vec::new())), out),
+            Some(node) if node.id == own.id => {
+                self.end_lookup(now, index, Ok((own, Vec::new())), out)
+            }
             Some(node) => self.ping_owner(now, id, node, 0, out),
             None => self.end_lookup(now, index, Ok((owner, Vec::new())), out),
         }
     }
 
-    fn end_lookup(&mut self, now: Time, index: usize, result: Result<Replicas, Failure>, out: &mut Out<Self>) {
+    fn end_lookup(
+        &mut self,
+        now: Time,
+        index: usize,
+        result: Result<Replicas, Failure>,
+        out: &mut Out<Self>,
+    ) {
         let lookup = self.remove_lookup(index);
         match lookup.purpose {
             LookupPurpose::Finger(exponent) => {
                 self.on_finger_found(now, exponent, result.ok().map(|(node, _)| node), out);
             }
             LookupPurpose::Quorum(_) => unreachable!("reads and writes end in `end_quorum`"),
-            LookupPurpose::Join => self.on_successor_found(now, lookup.cost, result.map(|(node, _)| node), out),
+            LookupPurpose::Join => {
+                self.on_successor_found(now, lookup.cost, result.map(|(node, _)| node), out)
+            }
             LookupPurpose::Lookup(query) | LookupPurpose::Recursive(query, _) => {
                 let result = result.map(|(node, _)| node);
                 out.emit(Event::LookedUp { query, result, cost: lookup.cost });
@@ -344,10 +437,18 @@ impl Chord {
         }
     }
 
-    /// Looks up nodes that replace failed replicas. Returns false if there are too many failed nodes to avoid.
-    pub(super) fn replace_replicas(&mut self, now: Time, index: usize, failed: &[Id], out: &mut Out<Self>) -> bool {
+    /// Looks up nodes that replace failed replicas. Returns false if there are too many failed
+    /// nodes to avoid.
+    pub(super) fn replace_replicas(
+        &mut self,
+        now: Time,
+        index: usize,
+        failed: &[Id],
+        out: &mut Out<Self>,
+    ) -> bool {
         let lookup = &mut self.lookups[index];
-        let new = failed.iter().filter(|id| !lookup.avoid.contains(id)).copied().collect::<Vec<Id>>();
+        let new =
+            failed.iter().filter(|id| !lookup.avoid.contains(id)).copied().collect::<Vec<Id>>();
         if lookup.avoid.len() + new.len() > AVOIDED_MAX {
             return false;
         }

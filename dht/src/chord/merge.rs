@@ -1,9 +1,9 @@
-//! Merges rings, which the papers do not describe. A small ring may fall apart when several nodes fail at once, and a
-//! ring splits when the network does.
+//! Merges rings, which the papers do not describe. A small ring may fall apart when several nodes
+//! fail at once, and a ring splits when the network does.
 //!
-//! A node therefore remembers nodes that did not answer, the *lost* nodes, and regularly asks one of them for this
-//! node's successor. If the answer is a nearer successor than the current one, this node stabilises with it, and the
-//! two rings merge.
+//! A node therefore remembers nodes that did not answer, the *lost* nodes, and regularly asks one
+//! of them for this node's successor. If the answer is a nearer successor than the current one,
+//! this node stabilises with it, and the two rings merge.
 
 use alloc::vec::Vec;
 
@@ -13,8 +13,8 @@ use super::Chord;
 use super::lookup::LookupPurpose;
 use crate::overlay::{Id, Node};
 
-/// The maximum number of lost nodes that a node remembers: those that did not answer, and those that the host reported
-/// in order to merge two rings.
+/// The maximum number of lost nodes that a node remembers: those that did not answer, and those
+/// that the host reported in order to merge two rings.
 pub const LOST_NODES_MAX: usize = 16;
 
 impl Chord {
@@ -33,9 +33,16 @@ impl Chord {
     }
 
     /// Checks whether nodes reported by the host are on another ring, one after the other.
-    pub(super) fn check_for_other_rings(&mut self, now: Time, reported: Vec<Node>, out: &mut Out<Self>) {
+    pub(super) fn check_for_other_rings(
+        &mut self,
+        now: Time,
+        reported: Vec<Node>,
+        out: &mut Out<Self>,
+    ) {
         // Nodes in this node's tables are on its ring.
-        for node in reported.into_iter().filter(|node| !self.ring.knows(node.id)).collect::<Vec<_>>() {
+        for node in
+            reported.into_iter().filter(|node| !self.ring.knows(node.id)).collect::<Vec<_>>()
+        {
             self.remember_lost(node);
             self.lost.rotate_right(1);
             self.rounds.reported_count = (self.rounds.reported_count + 1).min(LOST_NODES_MAX as u8);
@@ -53,7 +60,9 @@ impl Chord {
 
     /// Asks the next lost node for this node's successor, unless another lost node is being asked.
     pub(super) fn query_lost_node(&mut self, now: Time, out: &mut Out<Self>) {
-        if self.lost.is_empty() || self.has_lookup(|purpose| matches!(purpose, LookupPurpose::MergeRings)) {
+        if self.lost.is_empty()
+            || self.has_lookup(|purpose| matches!(purpose, LookupPurpose::MergeRings))
+        {
             return;
         }
         let node = self.lost.remove(0);
@@ -62,8 +71,8 @@ impl Chord {
         self.continue_lookup(now, id, out);
     }
 
-    /// A lost node has returned the successor that this node would have on the ring of the lost node, or has not
-    /// answered.
+    /// A lost node has returned the successor that this node would have on the ring of the lost
+    /// node, or has not answered.
     pub(super) fn on_other_successor(
         &mut self,
         now: Time,

@@ -1,5 +1,6 @@
-//! Reads and writes with quorums (DeCandia et al. 2007, "Dynamo", section 4.5): of N replicas, R or W must answer.
-//! After a read, this node sends the latest entries to the replicas that lack them (read repair).
+//! Reads and writes with quorums (DeCandia et al. 2007, "Dynamo", section 4.5): of N replicas, R or
+//! W must answer. After a read, this node sends the latest entries to the replicas that lack them
+//! (read repair).
 
 use alloc::vec::Vec;
 
@@ -9,7 +10,9 @@ use super::lookup::{LookupPurpose, Replicas};
 use super::message::Message;
 use super::{Chord, Event, RequestKind};
 use crate::overlay::store::combine_pages;
-use crate::overlay::{Cost, ENTRIES_MAX, ENTRY_BYTES_MAX, Entry, Failure, Id, Node, QueryId, Quorum, Read};
+use crate::overlay::{
+    Cost, ENTRIES_MAX, ENTRY_BYTES_MAX, Entry, Failure, Id, Node, QueryId, Quorum, Read,
+};
 
 /// The state of a read or write.
 #[derive(Debug)]
@@ -53,7 +56,8 @@ impl QuorumState {
         self.replicas.iter().filter(move |(_, reply)| is_match(reply)).map(|(node, _)| *node)
     }
 
-    /// Reports the result to the host, unless it has one already: the number of replicas that answered, or a failure.
+    /// Reports the result to the host, unless it has one already: the number of replicas that
+    /// answered, or a failure.
     pub(super) fn answer(&mut self, result: Result<u8, Failure>, cost: Cost, out: &mut Out<Chord>) {
         if core::mem::replace(&mut self.is_answered, true) {
             return;
@@ -68,7 +72,12 @@ impl QuorumState {
 
 impl Chord {
     pub(crate) fn read(&mut self, now: Time, query: QueryId, read: Read, out: &mut Out<Self>) {
-        self.start_quorum(now, read.key, QuorumState::new(query, read.quorum, Some(read), Vec::new()), out);
+        self.start_quorum(
+            now,
+            read.key,
+            QuorumState::new(query, read.quorum, Some(read), Vec::new()),
+            out,
+        );
     }
 
     pub(super) fn on_put(
@@ -93,7 +102,8 @@ impl Chord {
         self.continue_lookup(now, id, out);
     }
 
-    /// The lookup of the replicas, or of the nodes that replace failed ones, has ended: sends them the read or write.
+    /// The lookup of the replicas, or of the nodes that replace failed ones, has ended: sends them
+    /// the read or write.
     pub(super) fn on_replicas(
         &mut self,
         now: Time,
@@ -123,10 +133,14 @@ impl Chord {
         let (read, written) = (state.read, state.entries.clone());
         for node in new {
             match read {
-                Some(read) if node.id == own => self.set_reply(id, node, Reply::Done(self.page(now, key, read.after))),
-                Some(read) => self.send_request(now, node, RequestKind::Fetch(id), out, |number| match read.after {
-                    Some(after) => Message::FetchAfter { number, key, after },
-                    None => Message::Fetch { number, key },
+                Some(read) if node.id == own => {
+                    self.set_reply(id, node, Reply::Done(self.page(now, key, read.after)))
+                }
+                Some(read) => self.send_request(now, node, RequestKind::Fetch(id), out, |number| {
+                    match read.after {
+                        Some(after) => Message::FetchAfter { number, key, after },
+                        None => Message::Fetch { number, key },
+                    }
                 }),
                 None if node.id == own => {
                     let is_stored = self.store_entries(now, node.peer, key, &written, out);
@@ -142,7 +156,10 @@ impl Chord {
     }
 
     fn set_reply(&mut self, id: u32, node: Node, reply: Reply) {
-        let Some(LookupPurpose::Quorum(state)) = self.lookup(id).map(|lookup| &mut lookup.purpose) else { return };
+        let Some(LookupPurpose::Quorum(state)) = self.lookup(id).map(|lookup| &mut lookup.purpose)
+        else {
+            return;
+        };
         if let Reply::Done(entries) = &reply {
             state.entries = combine_pages([&state.entries[..], entries].concat(), |entry| entry);
         }
@@ -175,7 +192,9 @@ impl Chord {
         entries: Vec<Entry>,
         out: &mut Out<Self>,
     ) {
-        let Some(request) = self.requests.take(number, from, |kind| matches!(kind, RequestKind::Fetch(_))) else {
+        let Some(request) =
+            self.requests.take(number, from, |kind| matches!(kind, RequestKind::Fetch(_)))
+        else {
             return out.reject(from, Reject::Unsolicited);
         };
         let RequestKind::Fetch(id) = request.kind else { return };
@@ -187,13 +206,28 @@ impl Chord {
         let Read { key, after, .. } = *read;
         let fault = self.store.fault(key, after, entries.iter());
         fault.into_iter().for_each(|reason| out.reject(from, reason));
-        self.set_reply(id, request.node, if fault.is_some() { Reply::Failed } else { Reply::Done(entries) });
+        self.set_reply(
+            id,
+            request.node,
+            if fault.is_some() { Reply::Failed } else { Reply::Done(entries) },
+        );
         self.check_quorum(now, id, out);
     }
 
-    pub(super) fn on_stored(&mut self, now: Time, from: PeerId, number: u32, kept: bool, out: &mut Out<Self>) {
-        let is_store =
-            |kind| matches!(kind, RequestKind::HandOver(_) | RequestKind::ReadRepair | RequestKind::Store(_));
+    pub(super) fn on_stored(
+        &mut self,
+        now: Time,
+        from: PeerId,
+        number: u32,
+        kept: bool,
+        out: &mut Out<Self>,
+    ) {
+        let is_store = |kind| {
+            matches!(
+                kind,
+                RequestKind::HandOver(_) | RequestKind::ReadRepair | RequestKind::Store(_)
+            )
+        };
         let Some(request) = self.requests.take(number, from, is_store) else {
             return out.reject(from, Reject::Unsolicited);
         };
@@ -220,8 +254,8 @@ impl Chord {
         self.check_quorum(now, id, out);
     }
 
-    /// Reports the result to the host as soon as the quorum is reached, and ends the lookup when no answer is
-    /// outstanding.
+    /// Reports the result to the host as soon as the quorum is reached, and ends the lookup when no
+    /// answer is outstanding.
     fn check_quorum(&mut self, now: Time, id: u32, out: &mut Out<Self>) {
         let Some(index) = self.lookup_index(id) else { return };
         let lookup = &mut self.lookups[index];
@@ -229,15 +263,19 @@ impl Chord {
         let done = state.nodes(|reply| matches!(reply, Reply::Done(_))).count() as u8;
         let is_pending = state.nodes(|reply| *reply == Reply::Pending).next().is_some();
         let expected = state.quorum.needed();
-        // A read that has found nothing waits for all replicas: one of the others may have an entry.
-        let waits = state.read.is_some_and(|read| state.entries.is_empty() || read.is_complete && is_pending);
+        // A read that has found nothing waits for all replicas: one of the others may have an
+        // entry.
+        let waits = state
+            .read
+            .is_some_and(|read| state.entries.is_empty() || read.is_complete && is_pending);
         if done >= expected && !waits {
             state.answer(Ok(done), lookup.cost, out);
         }
         if is_pending {
             return;
         }
-        let failed: Vec<Id> = state.nodes(|reply| *reply == Reply::Failed).map(|node| node.id).collect();
+        let failed: Vec<Id> =
+            state.nodes(|reply| *reply == Reply::Failed).map(|node| node.id).collect();
         let may_replace = done < expected && state.lookups < LOOKUPS_MAX && !failed.is_empty();
         if may_replace && self.replace_replicas(now, index, &failed, out) {
             return;
@@ -245,12 +283,17 @@ impl Chord {
         self.read_repair(now, index, out);
         self.end_quorum(
             index,
-            if done < expected { Failure::TooFew { got: done, expected } } else { Failure::NotFound },
+            if done < expected {
+                Failure::TooFew { got: done, expected }
+            } else {
+                Failure::NotFound
+            },
             out,
         );
     }
 
-    /// Sends the latest entries to the replicas that answered without them (read repair; Dynamo, section 5).
+    /// Sends the latest entries to the replicas that answered without them (read repair; Dynamo,
+    /// section 5).
     fn read_repair(&mut self, now: Time, index: usize, out: &mut Out<Self>) {
         let LookupPurpose::Quorum(state @ QuorumState { read: Some(Read { key, .. }), .. }) =
             &self.lookups[index].purpose
@@ -258,7 +301,8 @@ impl Chord {
             return;
         };
         let (key, entries) = (*key, state.entries.clone());
-        let outdated: Vec<Node> = state.nodes(|reply| matches!(reply, Reply::Done(own) if *own != entries)).collect();
+        let outdated: Vec<Node> =
+            state.nodes(|reply| matches!(reply, Reply::Done(own) if *own != entries)).collect();
         for node in outdated {
             if node.id == self.ring.own.id {
                 self.store_entries(now, node.peer, key, &entries, out);

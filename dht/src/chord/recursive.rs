@@ -1,7 +1,8 @@
-//! Recursive lookups: each node on the path forwards the lookup, and the last one answers the node that started it.
+//! Recursive lookups: each node on the path forwards the lookup, and the last one answers the node
+//! that started it.
 //!
-//! A recursive lookup ends like an iterative one: this node checks that the owner is alive. If the owner has failed,
-//! the lookup continues iteratively.
+//! A recursive lookup ends like an iterative one: this node checks that the owner is alive. If the
+//! owner has failed, the lookup continues iteratively.
 
 use alloc::vec::Vec;
 
@@ -51,7 +52,12 @@ impl Chord {
         lookup.cost.messages += 1;
         lookup.cost.asked += 1;
         let (origin, key, count) = (self.ring.own, lookup.key, lookup.count);
-        self.requests.add(node, RequestKind::Route(id, token), 0, now + self.request_timeout * TIMEOUT_FACTOR);
+        self.requests.add(
+            node,
+            RequestKind::Route(id, token),
+            0,
+            now + self.request_timeout * TIMEOUT_FACTOR,
+        );
         self.set_expire_timer(out);
         out.send(node.peer, Message::Route { token, origin, key, count, hops: 0 });
     }
@@ -85,7 +91,13 @@ impl Chord {
         }
     }
 
-    pub(super) fn on_routed(&mut self, now: Time, from: PeerId, routed: Routed, out: &mut Out<Self>) {
+    pub(super) fn on_routed(
+        &mut self,
+        now: Time,
+        from: PeerId,
+        routed: Routed,
+        out: &mut Out<Self>,
+    ) {
         let Routed { token, hops, node, more } = routed;
         let is_answered = |kind| matches!(kind, RequestKind::Route(_, sent) if sent == token);
         let Some(request) = self.requests.remove(|request| is_answered(request.kind)) else {
@@ -93,7 +105,8 @@ impl Chord {
         };
         let RequestKind::Route(id, _) = request.kind else { return };
         let Some(lookup) = self.lookups.iter_mut().find(|lookup| lookup.id == id) else { return };
-        let reason = replicas_fault(&node, &more, lookup.count, |node| self.ring.is_inconsistent(node));
+        let reason =
+            replicas_fault(&node, &more, lookup.count, |node| self.ring.is_inconsistent(node));
         let reason = reason.or((hops == 0 || hops > HOPS_MAX).then_some(Reject::QueryHops));
         if let Some(reason) = reason {
             out.reject(from, reason);

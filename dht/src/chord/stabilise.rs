@@ -1,8 +1,9 @@
-//! Stabilisation: a node regularly checks its successor and predecessor, and adopts nodes that have joined next to it.
+//! Stabilisation: a node regularly checks its successor and predecessor, and adopts nodes that have
+//! joined next to it.
 //!
-//! The operations are those of SIGCOMM 2001, figure 7, with the corrections of Zave 2017, section 3. Beyond the papers,
-//! a node notifies its neighbours of changes at once (`Between`, `Hello`), so that they need not wait for the next
-//! round.
+//! The operations are those of SIGCOMM 2001, figure 7, with the corrections of Zave 2017,
+//! section 3. Beyond the papers, a node notifies its neighbours of changes at once (`Between`,
+//! `Hello`), so that they need not wait for the next round.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -17,12 +18,13 @@ use crate::overlay::{Id, Node};
 /// What a node remembers from one round to the next.
 #[derive(Debug, Default)]
 pub(super) struct RoundState {
-    /// The number of rounds since the predecessor last stabilised with this node or answered a ping.
+    /// The number of rounds since the predecessor last stabilised with this node or answered a
+    /// ping.
     pub(super) rounds_without_predecessor: u8,
     /// The number of rounds, modulo 256.
     count: u8,
-    /// The number of nodes that the host has reported and that must still be checked for another ring. They come first
-    /// in the list of lost nodes.
+    /// The number of nodes that the host has reported and that must still be checked for another
+    /// ring. They come first in the list of lost nodes.
     pub(super) reported_count: u8,
     /// The first successor, and the version of its neighbours in its last answer.
     successor_version: Option<(Id, u32)>,
@@ -35,8 +37,8 @@ pub(super) struct Stable {
     pub(super) successors: Vec<Node>,
 }
 
-/// The maximum number of rounds without a message from the predecessor. In the next round it is pinged. The
-/// predecessor's rounds may be three times as long as this node's.
+/// The maximum number of rounds without a message from the predecessor. In the next round it is
+/// pinged. The predecessor's rounds may be three times as long as this node's.
 const PREDECESSOR_SILENT_MAX: u8 = 2;
 /// A lost node is queried once in this number of rounds (see `merge.rs`).
 const MERGE_ROUNDS: u8 = 4;
@@ -56,7 +58,8 @@ impl Chord {
         out.set(Timer::Round, now + round);
         self.stabilise_with_successor(now, out);
         if let Some(predecessor) = self.ring.predecessor() {
-            self.rounds.rounds_without_predecessor = self.rounds.rounds_without_predecessor.saturating_add(1);
+            self.rounds.rounds_without_predecessor =
+                self.rounds.rounds_without_predecessor.saturating_add(1);
             if self.rounds.rounds_without_predecessor > PREDECESSOR_SILENT_MAX {
                 self.ping_predecessor(now, predecessor, 0, out);
             }
@@ -68,8 +71,8 @@ impl Chord {
         self.fix_fingers(now, self.config.fingers_per_round, out);
     }
 
-    /// Stabilises with the first successor. If all successors have failed, the nearest finger or else the predecessor
-    /// takes their place.
+    /// Stabilises with the first successor. If all successors have failed, the nearest finger or
+    /// else the predecessor takes their place.
     fn stabilise_with_successor(&mut self, now: Time, out: &mut Out<Self>) {
         let replacement = || self.ring.fingers().first().copied().or(self.ring.predecessor());
         if let Some(node) = self.ring.successor().or_else(replacement) {
@@ -77,8 +80,8 @@ impl Chord {
         }
     }
 
-    /// Requests the neighbours of a node that is or may become the first successor, and notifies it of this node: the
-    /// paper's stabilise and notify in one message.
+    /// Requests the neighbours of a node that is or may become the first successor, and notifies it
+    /// of this node: the paper's stabilise and notify in one message.
     pub(super) fn stabilise(&mut self, now: Time, node: Node, retries: u8, out: &mut Out<Self>) {
         if self.requests.is_pending(&node, RequestKind::Stabilise) {
             return;
@@ -115,9 +118,9 @@ impl Chord {
         out.send(from, Message::Stable { number, version, predecessor, successors });
     }
 
-    /// Adopts a node that claims to be the predecessor, if it is nearer than the current one (Zave's rectify). The old
-    /// predecessor is notified, because the new one may be its successor. The new predecessor is offered the keys that
-    /// it now owns.
+    /// Adopts a node that claims to be the predecessor, if it is nearer than the current one
+    /// (Zave's rectify). The old predecessor is notified, because the new one may be its successor.
+    /// The new predecessor is offered the keys that it now owns.
     fn rectify(&mut self, now: Time, node: Node, out: &mut Out<Self>) {
         let own = self.ring.own.id;
         match self.ring.predecessor() {
@@ -126,7 +129,9 @@ impl Chord {
                 return;
             }
             // A farther node can be the predecessor only if the current one has failed.
-            Some(known) if !node.id.is_between(known.id, own) => return self.ping_predecessor(now, known, 0, out),
+            Some(known) if !node.id.is_between(known.id, own) => {
+                return self.ping_predecessor(now, known, 0, out);
+            }
             Some(old) => {
                 out.send(old.peer, Message::Between { node });
                 self.ring.set_predecessor(Some(node));
@@ -154,10 +159,19 @@ impl Chord {
         }
     }
 
-    /// Adopts the sender's successor list, if the sender is the first successor or nearer than it. As Zave requires, a
-    /// new successor is adopted only after it has answered, and together with its list.
-    pub(super) fn on_stable(&mut self, now: Time, from: PeerId, number: u32, stable: Stable, out: &mut Out<Self>) {
-        let Some(request) = self.requests.take(number, from, |kind| kind == RequestKind::Stabilise) else {
+    /// Adopts the sender's successor list, if the sender is the first successor or nearer than it.
+    /// As Zave requires, a new successor is adopted only after it has answered, and together with
+    /// its list.
+    pub(super) fn on_stable(
+        &mut self,
+        now: Time,
+        from: PeerId,
+        number: u32,
+        stable: Stable,
+        out: &mut Out<Self>,
+    ) {
+        let Some(request) = self.requests.take(number, from, |kind| kind == RequestKind::Stabilise)
+        else {
             return out.reject(from, Reject::Unsolicited);
         };
         let node = request.node;
@@ -183,8 +197,8 @@ impl Chord {
         }
         if self.ring.is_changed {
             self.repair_soon(now, out);
-            // The predecessor updates its list in turn, so that a change reaches all lists without waiting for the next
-            // rounds.
+            // The predecessor updates its list in turn, so that a change reaches all lists without
+            // waiting for the next rounds.
             if let Some(predecessor) = self.ring.predecessor() {
                 out.send(predecessor.peer, Message::Hello { node: self.ring.own });
             }
@@ -207,9 +221,11 @@ impl Chord {
             return Some(Reject::NodeForeign);
         }
         let distance = |other: &Node| node.id.clockwise(other.id);
-        let is_ascending = successors.windows(2).all(|pair| distance(&pair[0]) < distance(&pair[1]));
+        let is_ascending =
+            successors.windows(2).all(|pair| distance(&pair[0]) < distance(&pair[1]));
         let is_itself = |other: &Node| other.id == node.id;
-        let names_itself = successors.first().is_some_and(is_itself) || predecessor.as_ref().is_some_and(is_itself);
+        let names_itself = successors.first().is_some_and(is_itself)
+            || predecessor.as_ref().is_some_and(is_itself);
         (!is_ascending || names_itself).then_some(Reject::NodePlace)
     }
 
@@ -217,7 +233,9 @@ impl Chord {
     pub(super) fn on_successor_failed(&mut self, now: Time, node: Node, out: &mut Out<Self>) {
         self.rounds.successor_version = None;
         match &self.state {
-            State::Joining(joining) if joining.successor == Some(node) => self.join_via_next(now, out),
+            State::Joining(joining) if joining.successor == Some(node) => {
+                self.join_via_next(now, out)
+            }
             State::Joining(_) | State::Outside => {}
             State::Leaving | State::Member => self.stabilise_with_successor(now, out),
         }
@@ -245,19 +263,24 @@ impl Chord {
         if self.ring.is_inconsistent(&node) {
             return out.reject(from, Reject::NodeForeign);
         }
-        let is_named = |neighbour: Option<Node>| neighbour.is_some_and(|neighbour| neighbour.id == node.id);
+        let is_named =
+            |neighbour: Option<Node>| neighbour.is_some_and(|neighbour| neighbour.id == node.id);
         if is_named(self.ring.successor()) || is_named(self.ring.predecessor()) {
             return;
         }
-        let is_from_successor = self.ring.successor().is_some_and(|successor| successor.peer == from);
-        let sending_predecessor = self.ring.predecessor().filter(|predecessor| predecessor.peer == from);
+        let is_from_successor =
+            self.ring.successor().is_some_and(|successor| successor.peer == from);
+        let sending_predecessor =
+            self.ring.predecessor().filter(|predecessor| predecessor.peer == from);
         if !self.is_member() || (!is_from_successor && sending_predecessor.is_none()) {
             return out.reject(from, Reject::Unsolicited);
         }
         if is_from_successor && self.ring.precedes_successor(&node) {
             self.stabilise(now, node, 0, out);
         }
-        if sending_predecessor.is_some_and(|predecessor| node.id.is_between(predecessor.id, self.ring.own.id)) {
+        if sending_predecessor
+            .is_some_and(|predecessor| node.id.is_between(predecessor.id, self.ring.own.id))
+        {
             out.send(node.peer, Message::Hello { node: self.ring.own });
         }
     }
@@ -266,12 +289,20 @@ impl Chord {
         if node.peer != from || self.ring.is_inconsistent(&node) {
             return out.reject(from, Reject::NodeForeign);
         }
-        if self.is_member() && (self.ring.precedes_successor(&node) || self.ring.successor() == Some(node)) {
+        if self.is_member()
+            && (self.ring.precedes_successor(&node) || self.ring.successor() == Some(node))
+        {
             self.stabilise(now, node, 0, out);
         }
     }
 
-    pub(super) fn ping_predecessor(&mut self, now: Time, node: Node, retries: u8, out: &mut Out<Self>) {
+    pub(super) fn ping_predecessor(
+        &mut self,
+        now: Time,
+        node: Node,
+        retries: u8,
+        out: &mut Out<Self>,
+    ) {
         if !self.requests.is_pending(&node, RequestKind::PingPredecessor) {
             let ping = |number| Message::Ping { number };
             self.send_attempt(now, node, RequestKind::PingPredecessor, retries, out, ping);

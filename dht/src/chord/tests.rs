@@ -1,4 +1,5 @@
-//! Tests of single steps: each gives a node an input, and compares the effects with expected ones as text.
+//! Tests of single steps: each gives a node an input, and compares the effects with expected ones
+//! as text.
 
 mod lookup;
 mod ring;
@@ -15,7 +16,8 @@ use synod_machine::{Bytes, Host, Input, PeerId, Reject, Rng, Time};
 use super::*;
 use crate::overlay::{Cost, Entry, Failure, QueryId, Quorum};
 
-/// Returns the identifier with this first byte, so that the tests have a ring with readable positions from 0 to 255.
+/// Returns the identifier with this first byte, so that the tests have a ring with readable
+/// positions from 0 to 255.
 fn id(position: u8) -> Id {
     let mut bytes = [0; 32];
     bytes[0] = position;
@@ -48,8 +50,9 @@ impl TestHost {
         Self { host: Host::start(chord, Time::ZERO, |_| {}), now: Time::ZERO }
     }
 
-    /// A node at 100 on the ring 20, 100, 120, 160, 220, which has checked its fingers: its successor 120, and for the
-    /// distances 2^253, 2^254 and 2^255 the first nodes from 132, 164 and 228 on, which are 160, 220 and 20.
+    /// A node at 100 on the ring 20, 100, 120, 160, 220, which has checked its fingers: its
+    /// successor 120, and for the distances 2^253, 2^254 and 2^255 the first nodes from 132, 164
+    /// and 228 on, which are 160, 220 and 20.
     fn member() -> Self {
         Self::member_with(params(100))
     }
@@ -70,7 +73,9 @@ impl TestHost {
         );
         host.receive(20, Message::Stabilise { number: 1, node: node(20), seen: 0 });
         host.receive(120, Message::Tabled { number: number + 2, fingers: nodes(&[160, 220, 20]) });
-        for (index, (position, predecessor)) in [(160, 120), (220, 160), (20, 220)].into_iter().enumerate() {
+        for (index, (position, predecessor)) in
+            [(160, 120), (220, 160), (20, 220)].into_iter().enumerate()
+        {
             let number = number + 3 + index as u32;
             host.receive(position, Message::Pong { number, predecessor: Some(node(predecessor)) });
         }
@@ -129,15 +134,30 @@ fn rejected(from: u8, reason: Reject) -> Vec<String> {
 }
 
 fn step(number: u32, key: u8, avoid: &[u8]) -> Message {
-    Message::Step { number, key: id(key), count: 1, avoid: avoid.iter().map(|position| id(*position)).collect() }
+    Message::Step {
+        number,
+        key: id(key),
+        count: 1,
+        avoid: avoid.iter().map(|position| id(*position)).collect(),
+    }
 }
 
 fn lookup(key: u8, style: LookupStyle) -> Command {
     Command::Lookup { query: QueryId(1), key: id(key), style }
 }
 
-fn found(result: Result<Node, Failure>, hops: u32, messages: u32, asked: u32, timeouts: u32) -> String {
-    emitted(&Event::LookedUp { query: QueryId(1), result, cost: Cost { hops, messages, asked, timeouts } })
+fn found(
+    result: Result<Node, Failure>,
+    hops: u32,
+    messages: u32,
+    asked: u32,
+    timeouts: u32,
+) -> String {
+    emitted(&Event::LookedUp {
+        query: QueryId(1),
+        result,
+        cost: Cost { hops, messages, asked, timeouts },
+    })
 }
 
 const SECOND: Duration = Duration::from_secs(1);

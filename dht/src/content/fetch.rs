@@ -7,8 +7,8 @@ use synod_machine::{Out, PeerId, Reject, Time};
 
 use super::serve::piece_count;
 use super::{
-    CONTENT_BYTES_MAX, ContentExchange, Event, HOLDERS_MAX, Message, PIECE_BYTES, PIECE_TIMEOUT, REQUESTS_MAX, Timer,
-    hash_of,
+    CONTENT_BYTES_MAX, ContentExchange, Event, HOLDERS_MAX, Message, PIECE_BYTES, PIECE_TIMEOUT,
+    REQUESTS_MAX, Timer, hash_of,
 };
 use crate::overlay::{Cost, Failure, Node, QueryId};
 use crate::search::{HITS_MAX, Hit, Item, Question};
@@ -17,7 +17,8 @@ use crate::search::{HITS_MAX, Hit, Item, Question};
 #[derive(Debug)]
 pub(super) struct Request {
     query: QueryId,
-    /// The number of the last message that was sent for the request. The answer to that message repeats it.
+    /// The number of the last message that was sent for the request. The answer to that message
+    /// repeats it.
     number: u32,
     deadline: Time,
     cost: Cost,
@@ -75,16 +76,27 @@ impl ContentExchange {
     ) {
         peers.retain(|node| node.id != self.own.id);
         peers.truncate(HOLDERS_MAX);
-        let failure = if self.requests.len() >= REQUESTS_MAX { Failure::Busy } else { Failure::NotFound };
+        let failure =
+            if self.requests.len() >= REQUESTS_MAX { Failure::Busy } else { Failure::NotFound };
         if peers.is_empty() || failure == Failure::Busy {
-            return out.emit(Event::Answered { query, result: Err(failure), cost: Cost::default() });
+            return out.emit(Event::Answered {
+                query,
+                result: Err(failure),
+                cost: Cost::default(),
+            });
         }
         let number = self.next_number();
         let peer_count = peers.len() as u32;
         let to = peers.iter().map(|node| node.peer).collect();
         out.broadcast(to, Message::Ask { request: number, question: question.clone() });
         let cost = Cost { hops: 1, messages: peer_count, asked: peer_count, timeouts: 0 };
-        let kind = RequestKind::Ask { question, hits: Vec::new(), wanted, pending: peers, has_answer: false };
+        let kind = RequestKind::Ask {
+            question,
+            hits: Vec::new(),
+            wanted,
+            pending: peers,
+            has_answer: false,
+        };
         self.requests.push(Request { query, number, deadline: now + self.ask_timeout, cost, kind });
         self.set_timer(out);
     }
@@ -114,7 +126,8 @@ impl ContentExchange {
                 return out.emit(Event::Fetched { query, result, cost: Cost::default() });
             }
         };
-        let kind = RequestKind::Fetch { item, holder, next_holders, bytes: Vec::new(), has_answer: false };
+        let kind =
+            RequestKind::Fetch { item, holder, next_holders, bytes: Vec::new(), has_answer: false };
         let cost = Cost { hops: 1, ..Cost::default() };
         self.requests.push(Request { query, number: 0, deadline: now, cost, kind });
         self.request_piece(now, self.requests.len() - 1, out);
@@ -137,7 +150,9 @@ impl ContentExchange {
     /// Starts a download again at the next holder, or ends it if there is none.
     fn try_next_holder(&mut self, now: Time, index: usize, out: &mut Out<Self>) {
         let kind = &mut self.requests[index].kind;
-        let RequestKind::Fetch { holder, next_holders, bytes, has_answer, .. } = kind else { return };
+        let RequestKind::Fetch { holder, next_holders, bytes, has_answer, .. } = kind else {
+            return;
+        };
         bytes.clear();
         match next_holders.next() {
             Some(next) => {
@@ -152,7 +167,14 @@ impl ContentExchange {
         }
     }
 
-    pub(super) fn on_piece(&mut self, now: Time, from: PeerId, number: u32, piece: &[u8], out: &mut Out<Self>) {
+    pub(super) fn on_piece(
+        &mut self,
+        now: Time,
+        from: PeerId,
+        number: u32,
+        piece: &[u8],
+        out: &mut Out<Self>,
+    ) {
         let is_answered = |request: &Request| {
             request.number == number
                 && matches!(&request.kind, RequestKind::Fetch { holder, .. } if holder.peer == from)
@@ -160,7 +182,10 @@ impl ContentExchange {
         let Some(index) = self.requests.iter().position(is_answered) else {
             return out.reject(from, Reject::Unsolicited);
         };
-        let RequestKind::Fetch { item, bytes, has_answer, .. } = &mut self.requests[index].kind else { return };
+        let RequestKind::Fetch { item, bytes, has_answer, .. } = &mut self.requests[index].kind
+        else {
+            return;
+        };
         *has_answer = true;
         if piece.is_empty() {
             return self.try_next_holder(now, index, out);
@@ -172,7 +197,10 @@ impl ContentExchange {
         }
         bytes.extend_from_slice(piece);
         if bytes.len() as u64 != item.bytes {
-            assert!(bytes.len() / PIECE_BYTES < piece_count(item.bytes) as usize, "the next piece must exist");
+            assert!(
+                bytes.len() / PIECE_BYTES < piece_count(item.bytes) as usize,
+                "the next piece must exist"
+            );
             return self.request_piece(now, index, out);
         }
         if hash_of(bytes) != item.hash {
@@ -184,17 +212,27 @@ impl ContentExchange {
         out.emit(Event::Fetched { query, result: Ok((bytes, holder)), cost });
     }
 
-    pub(super) fn on_have(&mut self, from: PeerId, number: u32, items: Vec<Item>, out: &mut Out<Self>) {
+    pub(super) fn on_have(
+        &mut self,
+        from: PeerId,
+        number: u32,
+        items: Vec<Item>,
+        out: &mut Out<Self>,
+    ) {
         let is_answered = |request: &Request| {
             let is_pending = |pending: &[Node]| pending.iter().any(|node| node.peer == from);
-            request.number == number && matches!(&request.kind, RequestKind::Ask { pending, .. } if is_pending(pending))
+            request.number == number
+                && matches!(&request.kind, RequestKind::Ask { pending, .. } if is_pending(pending))
         };
         let Some(index) = self.requests.iter().position(is_answered) else {
             return out.reject(from, Reject::Unsolicited);
         };
         let kind = &mut self.requests[index].kind;
         let RequestKind::Ask { question, hits, wanted, pending, has_answer } = kind else { return };
-        let position = pending.iter().position(|node| node.peer == from).expect("`is_answered` has found the peer");
+        let position = pending
+            .iter()
+            .position(|node| node.peer == from)
+            .expect("`is_answered` has found the peer");
         let holder = pending.swap_remove(position);
         if items.len() > HITS_MAX || !items.iter().all(|item| question.is_answered_by(item)) {
             out.reject(from, Reject::QueryList);
@@ -253,7 +291,9 @@ impl ContentExchange {
                         self.end_ask(index, out);
                     }
                 }
-                RequestKind::Fetch { holder, .. } if holder.peer == peer => self.on_timeout(now, index, out),
+                RequestKind::Fetch { holder, .. } if holder.peer == peer => {
+                    self.on_timeout(now, index, out)
+                }
                 RequestKind::Fetch { .. } => {}
             }
         }

@@ -28,7 +28,10 @@ pub enum Message {
 
 const NUMBER_BYTES_MAX: usize = 5;
 
-const _: () = assert!(HITS_MAX * Item::BYTES_MAX < PIECE_BYTES, "a piece must be longer than any list of items");
+const _: () = assert!(
+    HITS_MAX * Item::BYTES_MAX < PIECE_BYTES,
+    "a piece must be longer than any list of items"
+);
 
 impl Wire for Message {
     // The tag, the request's number, and the piece after its length.

@@ -6,7 +6,8 @@ use sha2::{Digest, Sha256};
 use synod_machine::{Bytes, Key, Out, PeerId, Reject};
 
 use super::{
-    AddError, CONTENT_BYTES_MAX, ContentExchange, Event, LOADS_MAX, Message, PIECE_BYTES, Record, SharedItem, Source,
+    AddError, CONTENT_BYTES_MAX, ContentExchange, Event, LOADS_MAX, Message, PIECE_BYTES, Record,
+    SharedItem, Source,
 };
 use crate::search::{HITS_MAX, ITEMS_MAX, Item, Question};
 
@@ -20,8 +21,8 @@ pub(super) struct Load {
     to: PeerId,
     /// The number of the peer's request.
     request: u32,
-    /// The index of the requested piece in the bytes that the host returns: 0 if the host reads only this piece from
-    /// disk.
+    /// The index of the requested piece in the bytes that the host returns: 0 if the host reads
+    /// only this piece from disk.
     piece: u32,
 }
 
@@ -38,7 +39,12 @@ pub(super) fn piece_key(hash: &Bytes<32>, piece: u32) -> Key {
 }
 
 impl ContentExchange {
-    pub(super) fn add(&mut self, item: Item, bytes: &[u8], out: &mut Out<Self>) -> Result<(), AddError> {
+    pub(super) fn add(
+        &mut self,
+        item: Item,
+        bytes: &[u8],
+        out: &mut Out<Self>,
+    ) -> Result<(), AddError> {
         if bytes.is_empty() {
             return Err(AddError::Empty);
         }
@@ -61,8 +67,8 @@ impl ContentExchange {
         Ok(())
     }
 
-    /// Shares an item whose content the host provides. Does nothing if the item is shared already, or if this peer
-    /// already shares [`ITEMS_MAX`] items.
+    /// Shares an item whose content the host provides. Does nothing if the item is shared already,
+    /// or if this peer already shares [`ITEMS_MAX`] items.
     pub(super) fn offer(&mut self, item: Item) {
         if let Err(index) = self.position(&item.hash)
             && self.shared.len() < ITEMS_MAX
@@ -80,12 +86,30 @@ impl ContentExchange {
         }
     }
 
-    pub(super) fn on_ask(&self, from: PeerId, request: u32, question: &Question, out: &mut Out<Self>) {
-        let items = self.items().filter(|item| question.is_answered_by(item)).take(HITS_MAX).cloned().collect();
+    pub(super) fn on_ask(
+        &self,
+        from: PeerId,
+        request: u32,
+        question: &Question,
+        out: &mut Out<Self>,
+    ) {
+        let items = self
+            .items()
+            .filter(|item| question.is_answered_by(item))
+            .take(HITS_MAX)
+            .cloned()
+            .collect();
         out.send(from, Message::Have { request, items });
     }
 
-    pub(super) fn on_get(&mut self, from: PeerId, request: u32, hash: Bytes<32>, piece: u32, out: &mut Out<Self>) {
+    pub(super) fn on_get(
+        &mut self,
+        from: PeerId,
+        request: u32,
+        hash: Bytes<32>,
+        piece: u32,
+        out: &mut Out<Self>,
+    ) {
         let index = self.position(&hash).ok().filter(|_| self.loads.len() < LOADS_MAX);
         let Some(shared) = index.map(|index| &self.shared[index]) else {
             return out.send(from, Message::Piece { request, bytes: Vec::new() });

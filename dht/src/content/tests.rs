@@ -41,13 +41,18 @@ fn added_content_is_written_to_disk_in_pieces_before_its_item() {
     let written: Vec<(bool, usize)> = out
         .iter()
         .filter_map(|effect| match effect {
-            Effect::Persist { key, record: Record::Piece(bytes) } => Some((key.is_cold(), bytes.len())),
+            Effect::Persist { key, record: Record::Piece(bytes) } => {
+                Some((key.is_cold(), bytes.len()))
+            }
             Effect::Persist { key, record: Record::Item(_) } => Some((key.is_cold(), 0)),
             _ => None,
         })
         .collect();
     assert_eq!(written, [(true, PIECE_BYTES), (true, 5), (false, 0)]);
-    assert!(matches!(out.last(), Some(Effect::Emit(Event::Added { ticket: 3, result: Ok(()), .. }))));
+    assert!(matches!(
+        out.last(),
+        Some(Effect::Emit(Event::Added { ticket: 3, result: Ok(()), .. }))
+    ));
     assert_eq!(exchange.sources(&hash_of(&bytes)).map(|sources| sources.len()), Some(2));
     // Stored items are shared again after a restart.
     let records = out.into_iter().filter_map(|effect| match effect {
@@ -61,7 +66,8 @@ fn added_content_is_written_to_disk_in_pieces_before_its_item() {
 #[test]
 fn empty_content_too_long_content_and_too_many_items_are_refused() {
     let mut exchange = new_exchange();
-    let add = |bytes: Vec<u8>| Input::Command(Command::Add { ticket: 1, item: item(&bytes), bytes });
+    let add =
+        |bytes: Vec<u8>| Input::Command(Command::Add { ticket: 1, item: item(&bytes), bytes });
     let out = step(&mut exchange, NOW, add(vec![]));
     assert!(out[0].ends_with("result: Err(Empty) }"), "{out:?}");
     let out = step(&mut exchange, NOW, add(vec![1; CONTENT_BYTES_MAX as usize + 1]));
@@ -81,21 +87,37 @@ fn a_requested_piece_is_read_from_disk_and_a_missing_one_is_answered_with_an_emp
     let bytes = content(PIECE_BYTES + 5);
     let hash = hash_of(&bytes);
     let mut exchange = new_exchange();
-    step(&mut exchange, NOW, Input::Command(Command::Add { ticket: 3, item: item(&bytes), bytes: bytes.clone() }));
-    let out = effects(&mut exchange, NOW, message_from(4, Message::Get { request: 9, hash, piece: 1 }));
-    let [Effect::Emit(Event::Load { ticket, source: Source::Disk(_) })] = &out[..] else { panic!("{out:?}") };
+    step(
+        &mut exchange,
+        NOW,
+        Input::Command(Command::Add { ticket: 3, item: item(&bytes), bytes: bytes.clone() }),
+    );
+    let out =
+        effects(&mut exchange, NOW, message_from(4, Message::Get { request: 9, hash, piece: 1 }));
+    let [Effect::Emit(Event::Load { ticket, source: Source::Disk(_) })] = &out[..] else {
+        panic!("{out:?}")
+    };
     let loaded = Command::Loaded { ticket: *ticket, bytes: Some(vec![1, 2, 3]) };
     assert_eq!(
         step(&mut exchange, NOW, Input::Command(loaded.clone())),
         ["send to p4: Piece { request: 9, bytes: [1, 2, 3] }"]
     );
-    assert!(step(&mut exchange, NOW, Input::Command(loaded)).is_empty(), "a request must be answered only once");
-    let out = step(&mut exchange, NOW, message_from(4, Message::Get { request: 9, hash, piece: 2 }));
+    assert!(
+        step(&mut exchange, NOW, Input::Command(loaded)).is_empty(),
+        "a request must be answered only once"
+    );
+    let out =
+        step(&mut exchange, NOW, message_from(4, Message::Get { request: 9, hash, piece: 2 }));
     assert_eq!(out, ["reject p4: query_list"]);
-    let out = step(&mut exchange, NOW, message_from(4, Message::Get { request: 9, hash: Bytes([1; 32]), piece: 0 }));
+    let out = step(
+        &mut exchange,
+        NOW,
+        message_from(4, Message::Get { request: 9, hash: Bytes([1; 32]), piece: 0 }),
+    );
     assert_eq!(out, ["send to p4: Piece { request: 9, bytes: [] }"]);
     step(&mut exchange, NOW, Input::Command(Command::Remove(hash)));
-    let out = step(&mut exchange, NOW, message_from(4, Message::Get { request: 9, hash, piece: 0 }));
+    let out =
+        step(&mut exchange, NOW, message_from(4, Message::Get { request: 9, hash, piece: 0 }));
     assert_eq!(out, ["send to p4: Piece { request: 9, bytes: [] }"]);
 }
 
@@ -106,10 +128,14 @@ fn content_from_the_host_is_split_into_pieces() {
     step(&mut exchange, NOW, Input::Command(Command::Offer(item(&bytes))));
     let get = Message::Get { request: 9, hash: hash_of(&bytes), piece: 1 };
     let out = effects(&mut exchange, NOW, message_from(4, get));
-    let [Effect::Emit(Event::Load { ticket, source: Source::Owner(_) })] = &out[..] else { panic!("{out:?}") };
+    let [Effect::Emit(Event::Load { ticket, source: Source::Owner(_) })] = &out[..] else {
+        panic!("{out:?}")
+    };
     let loaded = Command::Loaded { ticket: *ticket, bytes: Some(bytes.clone()) };
     let out = effects(&mut exchange, NOW, Input::Command(loaded));
-    let [Effect::Send { message: Message::Piece { bytes: sent, .. }, .. }] = &out[..] else { panic!("{out:?}") };
+    let [Effect::Send { message: Message::Piece { bytes: sent, .. }, .. }] = &out[..] else {
+        panic!("{out:?}")
+    };
     assert_eq!(sent[..], bytes[PIECE_BYTES..]);
 }
 
@@ -131,21 +157,32 @@ fn a_download_tries_holders_in_order_until_one_sends_the_content() {
     let item = item(&bytes);
     let mut exchange = new_exchange();
     let out = step(&mut exchange, NOW, fetch(&item, &[4, 5, 6]));
-    assert!(out[0].starts_with("send to p4: Get { request: 1, ") && out[0].ends_with("piece: 0 }"), "{out:?}");
+    assert!(
+        out[0].starts_with("send to p4: Get { request: 1, ") && out[0].ends_with("piece: 0 }"),
+        "{out:?}"
+    );
     assert_eq!(out[1], "set Expire at 105.000000000s");
     let piece = |request: u32, bytes: &[u8]| Message::Piece { request, bytes: bytes.to_vec() };
     // The first holder does not have the item.
     let out = step(&mut exchange, NOW, message_from(4, piece(1, &[])));
     assert!(out[0].starts_with("send to p5: Get { request: 2, "), "{out:?}");
     let out = step(&mut exchange, NOW, message_from(5, piece(2, &bytes[..PIECE_BYTES])));
-    assert!(out[0].starts_with("send to p5: Get { request: 3, ") && out[0].ends_with("piece: 1 }"), "{out:?}");
+    assert!(
+        out[0].starts_with("send to p5: Get { request: 3, ") && out[0].ends_with("piece: 1 }"),
+        "{out:?}"
+    );
     // The second holder sends content with another hash.
     let out = step(&mut exchange, NOW, message_from(5, piece(3, &[9; 5])));
     assert_eq!(out[0], "reject p5: content_hash");
-    assert!(out[1].starts_with("send to p6: Get { request: 4, ") && out[1].ends_with("piece: 0 }"), "{out:?}");
+    assert!(
+        out[1].starts_with("send to p6: Get { request: 4, ") && out[1].ends_with("piece: 0 }"),
+        "{out:?}"
+    );
     step(&mut exchange, NOW, message_from(6, piece(4, &bytes[..PIECE_BYTES])));
     let out = effects(&mut exchange, NOW, message_from(6, piece(5, &bytes[PIECE_BYTES..])));
-    let [Effect::Emit(Event::Fetched { query: QueryId(7), result: Ok((got, holder)), cost })] = &out[..] else {
+    let [Effect::Emit(Event::Fetched { query: QueryId(7), result: Ok((got, holder)), cost })] =
+        &out[..]
+    else {
         panic!("{out:?}")
     };
     assert_eq!((got, *holder), (&bytes, node(6)));
@@ -209,7 +246,8 @@ fn a_question_ends_when_all_peers_have_answered_or_after_a_timeout() {
     // Items that do not answer the question, and unsolicited answers, are rejected.
     step(&mut exchange, NOW, ask(&[4]));
     let other = Item::new(Bytes([1; 32]), "red hen", "", 1).expect("the name is valid");
-    let out = step(&mut exchange, NOW, message_from(4, Message::Have { request: 2, items: vec![other] }));
+    let out =
+        step(&mut exchange, NOW, message_from(4, Message::Have { request: 2, items: vec![other] }));
     assert_eq!(out[0], "reject p4: query_list");
     assert!(out[1].contains("result: Err(Silence)"), "{out:?}");
     assert_eq!(step(&mut exchange, NOW, message_from(4, have(vec![]))), ["reject p4: unsolicited"]);
@@ -223,8 +261,14 @@ fn a_question_ends_when_all_peers_have_answered_or_after_a_timeout() {
 fn a_question_is_answered_with_matching_items() {
     let mut exchange = new_exchange();
     step(&mut exchange, NOW, Input::Command(Command::Offer(item(&[1]))));
-    let out = effects(&mut exchange, NOW, message_from(4, Message::Ask { request: 2, question: words("fox") }));
-    let [Effect::Send { message: Message::Have { request: 2, items }, .. }] = &out[..] else { panic!("{out:?}") };
+    let out = effects(
+        &mut exchange,
+        NOW,
+        message_from(4, Message::Ask { request: 2, question: words("fox") }),
+    );
+    let [Effect::Send { message: Message::Have { request: 2, items }, .. }] = &out[..] else {
+        panic!("{out:?}")
+    };
     assert_eq!(items[..], [item(&[1])]);
 }
 
@@ -234,8 +278,16 @@ fn messages_and_records_have_the_expected_encoding() {
     let with_item = |head: &[u8]| [head, &hash_bytes(7), &[1, b'a', 1, b'a', 100]].concat();
     assert_encodings([
         (Message::Ask { request: 3, question: words("a") }, "content_ask", vec![0, 3, 2, 1, b'a']),
-        (Message::Get { request: 3, hash, piece: 2 }, "content_get", [vec![1, 3], hash_bytes(7), vec![2]].concat()),
-        (Message::Have { request: 3, items: vec![item.clone()] }, "content_have", with_item(&[2, 3, 1])),
+        (
+            Message::Get { request: 3, hash, piece: 2 },
+            "content_get",
+            [vec![1, 3], hash_bytes(7), vec![2]].concat(),
+        ),
+        (
+            Message::Have { request: 3, items: vec![item.clone()] },
+            "content_have",
+            with_item(&[2, 3, 1]),
+        ),
         (Message::Piece { request: 3, bytes: vec![5, 6] }, "content_piece", vec![3, 3, 2, 5, 6]),
     ]);
     assert_encodings([(Record::Item(item), "content_item", with_item(&[0]))]);

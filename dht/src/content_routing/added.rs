@@ -16,23 +16,41 @@ impl ContentRouting {
     }
 
     pub(super) fn enable(&mut self, now: Time, name: &str, seed: u64, out: &mut Out<Self>) {
-        let Some(overlay) = added::find(name).filter(|_| self.added().all(|enabled| enabled != name)) else { return };
+        let Some(overlay) =
+            added::find(name).filter(|_| self.added().all(|enabled| enabled != name))
+        else {
+            return;
+        };
         let params = added::Params { overlay, own: self.own, rng: Rng::new(seed, now.0, name) };
         let mut search = AddedSearch::restore(params, core::iter::empty());
         step(Some(&mut search), out, |search, out| search.start(now, out));
-        let (tag, items): (Tag, Vec<Item>) = (search.tag(), self.content.items().cloned().collect());
+        let (tag, items): (Tag, Vec<Item>) =
+            (search.tag(), self.content.items().cloned().collect());
         self.added.push(search);
-        items.into_iter().for_each(|item| self.step_added(now, tag, Input::Command(Command::Share(item)), out));
+        items
+            .into_iter()
+            .for_each(|item| self.step_added(now, tag, Input::Command(Command::Share(item)), out));
     }
 
-    pub(super) fn step_added(&mut self, now: Time, tag: Tag, input: Input<AddedSearch>, out: &mut Out<Self>) {
+    pub(super) fn step_added(
+        &mut self,
+        now: Time,
+        tag: Tag,
+        input: Input<AddedSearch>,
+        out: &mut Out<Self>,
+    ) {
         let search = self.added.iter_mut().find(|search| search.tag() == tag);
         for event in step(search, out, |search, out| search.handle(now, input, out)) {
             self.on_search(event, out);
         }
     }
 
-    pub(super) fn step_all_added(&mut self, now: Time, input: impl Fn() -> Input<AddedSearch>, out: &mut Out<Self>) {
+    pub(super) fn step_all_added(
+        &mut self,
+        now: Time,
+        input: impl Fn() -> Input<AddedSearch>,
+        out: &mut Out<Self>,
+    ) {
         for index in 0..self.added.len() {
             self.step_added(now, self.added[index].tag(), input(), out);
         }

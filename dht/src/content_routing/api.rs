@@ -19,13 +19,14 @@ pub enum Command {
     /// Store some content on disk, and share it. Answered by [`Event::Added`].
     /// - `item`: the item, with the content's hash and length.
     Add { ticket: u64, item: Item, bytes: Vec<u8> },
-    /// Search the items of the peers in `whom`, which the host already knows as providers. Answered by
-    /// [`Event::Found`].
+    /// Search the items of the peers in `whom`, which the host already knows as providers. Answered
+    /// by [`Event::Found`].
     Ask { query: QueryId, question: Question, whom: Vec<Node> },
     /// Like [`Command::Ask`], but ends as soon as these peers have sent enough hits.
     /// - `wanted`: the number of hits that is enough.
     AskUntil { query: QueryId, question: Question, whom: Vec<Node>, wanted: u16 },
-    /// Take part in an [added](crate::added) overlay. A host gives this command before any peer connects.
+    /// Take part in an [added](crate::added) overlay. A host gives this command before any peer
+    /// connects.
     /// - `seed`: the seed of its random numbers.
     Enable { name: &'static str, seed: u64 },
     /// Download an item's content. Answered by [`Event::Fetched`].
@@ -41,7 +42,8 @@ pub enum Command {
     Lookup { query: QueryId, table: Dht, key: Id },
     /// A connection to the given peer has opened.
     Met(Node),
-    /// Share an item whose content the host keeps. An [`Event::Load`] asks the host for the content when it is needed.
+    /// Share an item whose content the host keeps. An [`Event::Load`] asks the host for the content
+    /// when it is needed.
     Offer(Item),
     /// Answer an [`Event::Providers`].
     Providers { query: QueryId, nodes: Vec<Node> },
@@ -51,11 +53,11 @@ pub enum Command {
     /// - `hop`: the longest delay from one peer to the next.
     /// - `request`: the time after which an unanswered request has failed.
     SetTimeouts { hop: Duration, request: Duration },
-    /// Sign this peer's provider records with its key, and take only signed records from others. A host whose peers are
-    /// not all trusted gives this command before any other input.
+    /// Sign this peer's provider records with its key, and take only signed records from others. A
+    /// host whose peers are not all trusted gives this command before any other input.
     SignWith(Box<ProviderKey>),
-    /// The given peer cannot be reached. A closed connection alone does not mean that, because a host may close idle
-    /// ones and dial again.
+    /// The given peer cannot be reached. A closed connection alone does not mean that, because a
+    /// host may close idle ones and dial again.
     Unreachable(PeerId),
 }
 
@@ -69,9 +71,10 @@ pub enum Event {
     /// - `result`: the content, and the peer that it came from.
     Fetched { query: QueryId, result: Result<(Vec<u8>, Node), Failure>, cost: Cost },
     /// A [`Command::Find`] or [`Command::Ask`] has ended.
-    /// - `result`: at least one matching item, with the peer that has it. This peer's own items are included.
-    /// - `cost`: the cost of the request. The hops are counted to the first item found or, in a distributed hash table,
-    ///   to the provider records.
+    /// - `result`: at least one matching item, with the peer that has it. This peer's own items are
+    ///   included.
+    /// - `cost`: the cost of the request. The hops are counted to the first item found or, in a
+    ///   distributed hash table, to the provider records.
     Found { query: QueryId, result: Result<Vec<Hit>, Failure>, cost: Cost },
     /// The host must read some content, and answer with [`Command::Loaded`].
     /// - `ticket`: the id that the answer repeats.
@@ -79,6 +82,7 @@ pub enum Event {
     /// A [`Command::Lookup`] has ended.
     /// - `result`: the closest nodes, the closest first. In Chord it is only the key's owner.
     LookedUp { query: QueryId, result: Result<Vec<Node>, Failure>, cost: Cost },
-    /// A search has found these providers. The host must map them to nodes, and answer with [`Command::Providers`].
+    /// A search has found these providers. The host must map them to nodes, and answer with
+    /// [`Command::Providers`].
     Providers { query: QueryId, contacts: Vec<Contact> },
 }

@@ -1,7 +1,8 @@
 //! The host's searches. Each is passed to the component for its search mode.
 //!
-//! A search in a distributed hash table has two steps: it reads provider records, and then asks the providers for
-//! matching items. While it has too few hits, it repeats both with the next page of records.
+//! A search in a distributed hash table has two steps: it reads provider records, and then asks the
+//! providers for matching items. While it has too few hits, it repeats both with the next page of
+//! records.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -90,7 +91,8 @@ impl ContentRouting {
                 self.step_added(now, tag_of(name), Input::Command(find), out);
             }
             SearchMode::Superpeer { ttl } if self.superpeer.is_some() => {
-                let find = search::Command::Find { query, question, wanted, options: or_default(ttl) };
+                let find =
+                    search::Command::Find { query, question, wanted, options: or_default(ttl) };
                 self.step_superpeer(now, Input::Command(find), out);
             }
             SearchMode::Flood { .. }
@@ -117,14 +119,29 @@ impl ContentRouting {
         }
     }
 
-    pub(super) fn on_lookup(&mut self, now: Time, query: QueryId, table: Dht, key: Id, out: &mut Out<Self>) {
+    pub(super) fn on_lookup(
+        &mut self,
+        now: Time,
+        query: QueryId,
+        table: Dht,
+        key: Id,
+        out: &mut Out<Self>,
+    ) {
         match table {
             Dht::Chord if self.chord.is_some() => {
                 let style = chord::LookupStyle::Iterative;
-                self.step_chord(now, Input::Command(chord::Command::Lookup { query, key, style }), out);
+                self.step_chord(
+                    now,
+                    Input::Command(chord::Command::Lookup { query, key, style }),
+                    out,
+                );
             }
             Dht::Kademlia if self.kademlia.is_some() => {
-                self.step_kademlia(now, Input::Command(kademlia::Command::Lookup { query, key }), out);
+                self.step_kademlia(
+                    now,
+                    Input::Command(kademlia::Command::Lookup { query, key }),
+                    out,
+                );
             }
             Dht::Chord | Dht::Kademlia => {
                 let result = Err(Failure::Apart);
@@ -133,8 +150,8 @@ impl ContentRouting {
         }
     }
 
-    /// Starts a search with this peer's own items as the first hits. If too many searches are open, or one has the same
-    /// id, this emits a failure and returns `None`.
+    /// Starts a search with this peer's own items as the first hits. If too many searches are open,
+    /// or one has the same id, this emits a failure and returns `None`.
     fn start_search(
         &mut self,
         now: Time,
@@ -186,19 +203,25 @@ impl ContentRouting {
         }
     }
 
-    /// Asks the next providers or reads the next page of records, unless the search has enough hits.
+    /// Asks the next providers or reads the next page of records, unless the search has enough
+    /// hits.
     fn continue_search(&mut self, now: Time, query: QueryId, out: &mut Out<Self>) {
         let Some(search) = self.searches.0.get_mut(&query) else { return };
         let missing = search.wanted.saturating_sub(search.hits.len());
-        let providers: Vec<Node> = search.providers.drain(..search.providers.len().min(HOLDERS_MAX)).collect();
+        let providers: Vec<Node> =
+            search.providers.drain(..search.providers.len().min(HOLDERS_MAX)).collect();
         let (question, failure) = (search.question.clone(), search.failure);
         match search.read {
             _ if missing == 0 => self.end_search(query, failure, out),
             _ if !providers.is_empty() => {
-                self.with_content(now, out, |content, out| content.ask(now, query, question, providers, missing, out));
+                self.with_content(now, out, |content, out| {
+                    content.ask(now, query, question, providers, missing, out)
+                });
             }
             _ if now >= search.ends_at => self.end_search(query, failure, out),
-            Some((Dht::Chord, read)) => self.with_chord(now, out, |chord, out| chord.read(now, query, read, out)),
+            Some((Dht::Chord, read)) => {
+                self.with_chord(now, out, |chord, out| chord.read(now, query, read, out))
+            }
             Some((Dht::Kademlia, read)) => {
                 self.with_kademlia(now, out, |kademlia, out| kademlia.read(now, query, read, out))
             }
@@ -206,7 +229,8 @@ impl ContentRouting {
         }
     }
 
-    /// Handles a page of provider records. This peer's own records are ignored: its items are already among the hits.
+    /// Handles a page of provider records. This peer's own records are ignored: its items are
+    /// already among the hits.
     pub(super) fn on_got(
         &mut self,
         now: Time,
@@ -226,9 +250,12 @@ impl ContentRouting {
             Err(failure) => return self.end_search(query, failure, out),
         };
         if read.quorum.needed() < read.quorum.replicas() && !read.is_complete {
-            // The replicas that answered first may have restarted or be hostile, and have only some of the records.
+            // The replicas that answered first may have restarted or be hostile, and have only some
+            // of the records.
             search.read = Some((table, Read { is_complete: true, ..read }));
-        } else if let Some(last) = entries.get(ENTRIES_MAX - 1).filter(|last| Some(last.publisher) > read.after) {
+        } else if let Some(last) =
+            entries.get(ENTRIES_MAX - 1).filter(|last| Some(last.publisher) > read.after)
+        {
             search.read = Some((table, Read { after: Some(last.publisher), ..read }));
         }
         let live = entries.iter().filter(|entry| provider_expiry(now, entry).is_some());
@@ -240,7 +267,13 @@ impl ContentRouting {
         out.emit(Event::Providers { query, contacts });
     }
 
-    pub(super) fn on_providers(&mut self, now: Time, query: QueryId, providers: Vec<Node>, out: &mut Out<Self>) {
+    pub(super) fn on_providers(
+        &mut self,
+        now: Time,
+        query: QueryId,
+        providers: Vec<Node>,
+        out: &mut Out<Self>,
+    ) {
         let Some(search) = self.searches.0.get_mut(&query) else { return };
         search.providers = providers;
         self.continue_search(now, query, out);

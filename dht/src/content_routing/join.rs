@@ -1,14 +1,15 @@
 //! Joining the overlays: a peer joins Chord and Kademlia via the peers that it is connected to.
 //!
-//! Some peer must start each overlay. If a peer cannot join, because none of its connected peers has joined yet, it
-//! starts the overlay itself if its identifier is smaller than all of theirs. If several peers do so, their overlays
-//! merge later. After a longer time any peer starts an overlay, because the peer with the smallest identifier may have
-//! failed.
+//! Some peer must start each overlay. If a peer cannot join, because none of its connected peers
+//! has joined yet, it starts the overlay itself if its identifier is smaller than all of theirs. If
+//! several peers do so, their overlays merge later. After a longer time any peer starts an overlay,
+//! because the peer with the smallest identifier may have failed.
 //!
-//! Now and then a peer that has joined asks a random known peer for its own successor in Chord. If the two are on
-//! different rings, as after a network partition, the rings merge (`chord/merge.rs`). It also looks up its neighbours in
-//! Kademlia. A new connection causes neither: lookups open connections themselves, so joining would cost the more, the
-//! more peers join.
+//! Now and then a peer that has joined asks a random known peer for its own successor in Chord. If
+//! the two are on different rings, as after a network partition, the rings merge
+//! (`chord/merge.rs`). It also looks up its neighbours in Kademlia. A new connection causes
+//! neither: lookups open connections themselves, so joining would cost the more, the more peers
+//! join.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -21,14 +22,17 @@ use crate::{chord, kademlia, search};
 
 /// The maximum number of connected peers that are remembered.
 const KNOWN_MAX: usize = 256;
-/// The maximum number of peers via which this peer tries to join. While it knows fewer, it checks each new one soon.
+/// The maximum number of peers via which this peer tries to join. While it knows fewer, it checks
+/// each new one soon.
 const VIA_MAX: usize = chord::LOST_NODES_MAX;
-/// The delay between a new connection and the attempt to join, so that several new connections are used together.
+/// The delay between a new connection and the attempt to join, so that several new connections are
+/// used together.
 const GATHER_DELAY: Duration = Duration::from_millis(100);
 /// The delay before a failed attempt to join is repeated.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// The shortest interval between two checks for other parts of the overlays. It doubles while the ring stays the same.
+/// The shortest interval between two checks for other parts of the overlays. It doubles while the
+/// ring stays the same.
 const CHECK_INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// The longest such interval.
 const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(32);
@@ -123,11 +127,16 @@ impl ContentRouting {
         let is_late = joining.known.is_empty() || now >= joining.begin_at + joining.begin_after;
         let has_smallest_id = joining.known.iter().all(|known| own < known.id);
         let recent: Vec<Node> = joining.known.iter().rev().take(VIA_MAX).copied().collect();
-        // Returns the peers to join via, or `None` if there is nothing to do. An empty list starts a new overlay.
+        // Returns the peers to join via, or `None` if there is nothing to do. An empty list starts
+        // a new overlay.
         let via = |membership: &mut Membership| {
             let Membership::Outside { has_failed } = *membership else { return None };
             *membership = Membership::Joining;
-            Some(if is_late || (has_failed && has_smallest_id) { Vec::new() } else { recent.clone() })
+            Some(if is_late || (has_failed && has_smallest_id) {
+                Vec::new()
+            } else {
+                recent.clone()
+            })
         };
         let (chord, kademlia) = (via(&mut joining.chord), via(&mut joining.kademlia));
         if let Some(via) = chord {
@@ -138,7 +147,13 @@ impl ContentRouting {
         }
     }
 
-    pub(super) fn on_joined(&mut self, now: Time, table: Dht, result: Result<(), Failure>, out: &mut Out<Self>) {
+    pub(super) fn on_joined(
+        &mut self,
+        now: Time,
+        table: Dht,
+        result: Result<(), Failure>,
+        out: &mut Out<Self>,
+    ) {
         let joining = &mut self.joining;
         let membership = match table {
             Dht::Chord => &mut joining.chord,
@@ -163,12 +178,16 @@ impl ContentRouting {
         let successor = self.chord.as_ref().and_then(|chord| chord.successors().first().copied());
         let joining = &mut self.joining;
         let is_stable = core::mem::replace(&mut joining.successor, successor) == successor;
-        joining.check_interval =
-            if is_stable { CHECK_INTERVAL_MAX.min(2 * joining.check_interval) } else { CHECK_INTERVAL_MIN };
+        joining.check_interval = if is_stable {
+            CHECK_INTERVAL_MAX.min(2 * joining.check_interval)
+        } else {
+            CHECK_INTERVAL_MIN
+        };
         out.set(Timer::Tell, now + joining.check_interval);
         let seed = search::hash_prefix(&Bytes::from(self.own.id));
         let Some(&node) = Rng::new(seed, now.0, "known peer").pick(&joining.known) else { return };
-        // While the ring is changing, checks are frequent. Kademlia needs fewer, and each costs many requests.
+        // While the ring is changing, checks are frequent. Kademlia needs fewer, and each costs
+        // many requests.
         let is_kademlia_due = joining.kademlia == Membership::Member && is_stable;
         if joining.chord == Membership::Member {
             self.step_chord(now, Input::Command(chord::Command::Join { via: [node].into() }), out);

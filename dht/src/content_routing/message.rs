@@ -1,5 +1,5 @@
-//! The messages and records of content routing. Each one is a message or record of a component, with a one-byte tag
-//! that names the component.
+//! The messages and records of content routing. Each one is a message or record of a component,
+//! with a one-byte tag that names the component.
 
 use serde::{Deserialize, Serialize};
 use synod_machine::Wire;
@@ -8,7 +8,8 @@ use crate::overlay::Node;
 use crate::search::{flood, index, larger, superpeer};
 use crate::{added, chord, content, kademlia};
 
-/// A message of a component. `N` is the type that represents a node: [`Node`] in protocols, and a contact on sockets.
+/// A message of a component. `N` is the type that represents a node: [`Node`] in protocols, and a
+/// contact on sockets.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Message<N = Node> {
     /// A message between Chord nodes.
@@ -86,5 +87,11 @@ impl Wire for Record {
     }
 }
 
-const _: () = assert!(chord::Record::BYTES_MAX <= content::Record::BYTES_MAX, "a piece must be the longest record");
-const _: () = assert!(kademlia::Record::BYTES_MAX <= content::Record::BYTES_MAX, "a piece must be the longest record");
+const _: () = assert!(
+    chord::Record::BYTES_MAX <= content::Record::BYTES_MAX,
+    "a piece must be the longest record"
+);
+const _: () = assert!(
+    kademlia::Record::BYTES_MAX <= content::Record::BYTES_MAX,
+    "a piece must be the longest record"
+);

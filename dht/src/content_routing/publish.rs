@@ -1,5 +1,5 @@
-//! Publishing: makes shared items known. The distributed hash tables store provider records of them, and the other
-//! searches are told the items themselves.
+//! Publishing: makes shared items known. The distributed hash tables store provider records of
+//! them, and the other searches are told the items themselves.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -19,22 +19,26 @@ pub const OPEN_PUTS_MAX: usize = 8;
 const RETRY_DELAY_BASE: Duration = Duration::from_millis(500);
 /// The maximum of n.
 const DOUBLINGS_MAX: u32 = 6;
-/// The ids of this module's own requests to the tables are greater than this. The host's ids are smaller.
+/// The ids of this module's own requests to the tables are greater than this. The host's ids are
+/// smaller.
 const OWN_QUERIES: u64 = 1 << 63;
 
-/// Returns the keys of an item's provider records: its hash, and the hashes of its name and keywords.
+/// Returns the keys of an item's provider records: its hash, and the hashes of its name and
+/// keywords.
 pub fn provider_keys(item: &Item) -> impl Iterator<Item = Id> + '_ {
     let hash_and_name = [Id::from(item.hash), name_key(item.name.as_str())];
     hash_and_name.into_iter().chain(item.keywords.iter().map(keyword_key))
 }
 
-/// Returns the key of the provider records that a search for a question reads. For several keywords, it is the key of
-/// the longest one, which is probably the rarest.
+/// Returns the key of the provider records that a search for a question reads. For several
+/// keywords, it is the key of the longest one, which is probably the rarest.
 pub fn search_key(question: &Question) -> Id {
     match question {
         Question::Hash(hash) => Id::from(*hash),
         Question::Name(name) => name_key(name.as_str()),
-        Question::Words(words) => keyword_key(words.iter().max_by_key(|word| word.len()).unwrap_or_default()),
+        Question::Words(words) => {
+            keyword_key(words.iter().max_by_key(|word| word.len()).unwrap_or_default())
+        }
     }
 }
 
@@ -74,7 +78,8 @@ pub(super) struct Publisher {
     /// The pending writes.
     open: BTreeMap<QueryId, (Dht, Id)>,
     last_query: u64,
-    /// Whether [`ContentRouting::publish`] is running. A write that fails at once must not call it again.
+    /// Whether [`ContentRouting::publish`] is running. A write that fails at once must not call it
+    /// again.
     is_running: bool,
 }
 
@@ -132,7 +137,8 @@ impl ContentRouting {
         self.publish(now, out);
     }
 
-    /// Stops sharing an item. Its records stay in the tables until they expire, and this peer denies having it.
+    /// Stops sharing an item. Its records stay in the tables until they expire, and this peer
+    /// denies having it.
     pub(super) fn on_remove(&mut self, now: Time, hash: Bytes<32>, out: &mut Out<Self>) {
         let Some(keys) = self.publisher.items.remove(&hash) else { return };
         self.release(keys);
@@ -167,14 +173,19 @@ impl ContentRouting {
     /// Immediately writes the records that have waited for this peer to join the table.
     pub(super) fn publish_waiting(&mut self, now: Time, table: Dht, out: &mut Out<Self>) {
         let is_waiting = |record: &ProviderRecord| !record.is_written && record.due.is_some();
-        let waiting = self.publisher.records.iter().filter(|((of, _), record)| *of == table && is_waiting(record));
+        let waiting = self
+            .publisher
+            .records
+            .iter()
+            .filter(|((of, _), record)| *of == table && is_waiting(record));
         for key in waiting.map(|((_, key), _)| *key).collect::<Vec<Id>>() {
             self.publisher.schedule(table, key, Some(now));
         }
         self.publish(now, out);
     }
 
-    /// Writes the due records, up to [`OPEN_PUTS_MAX`] at a time, and sets the timer for the next one.
+    /// Writes the due records, up to [`OPEN_PUTS_MAX`] at a time, and sets the timer for the next
+    /// one.
     pub(super) fn publish(&mut self, now: Time, out: &mut Out<Self>) {
         if core::mem::replace(&mut self.publisher.is_running, true) {
             return;
@@ -200,22 +211,37 @@ impl ContentRouting {
         publisher.open.insert(query, (table, key));
         let quorum = publisher.quorum;
         match table {
-            Dht::Chord => self.step_chord(now, Input::Command(chord::Command::Put { query, key, entry, quorum }), out),
-            Dht::Kademlia => {
-                self.with_kademlia(now, out, |kademlia, out| kademlia.provide(now, query, key, entry, quorum, out))
-            }
+            Dht::Chord => self.step_chord(
+                now,
+                Input::Command(chord::Command::Put { query, key, entry, quorum }),
+                out,
+            ),
+            Dht::Kademlia => self.with_kademlia(now, out, |kademlia, out| {
+                kademlia.provide(now, query, key, entry, quorum, out)
+            }),
         }
     }
 
-    /// A write has ended. It is repeated soon if it has failed, and otherwise before the record expires.
-    pub(super) fn on_put(&mut self, now: Time, query: QueryId, is_written: bool, out: &mut Out<Self>) {
+    /// A write has ended. It is repeated soon if it has failed, and otherwise before the record
+    /// expires.
+    pub(super) fn on_put(
+        &mut self,
+        now: Time,
+        query: QueryId,
+        is_written: bool,
+        out: &mut Out<Self>,
+    ) {
         let publisher = &mut self.publisher;
         let Some((table, key)) = publisher.open.remove(&query) else { return };
         // The item may have been removed meanwhile.
         if let Some(record) = publisher.records.get_mut(&(table, key)) {
             record.is_written |= is_written;
             record.failures = if is_written { 0 } else { (record.failures + 1).min(DOUBLINGS_MAX) };
-            let delay = if is_written { PROVIDER_INTERVAL } else { RETRY_DELAY_BASE * 2_u32.pow(record.failures) };
+            let delay = if is_written {
+                PROVIDER_INTERVAL
+            } else {
+                RETRY_DELAY_BASE * 2_u32.pow(record.failures)
+            };
             publisher.schedule(table, key, Some(now + delay));
         }
         self.publish(now, out);

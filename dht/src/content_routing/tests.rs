@@ -1,4 +1,5 @@
-//! Tests of one peer. Those of whole networks run in the simulator: `scenario/tests/overlays/content_routing.rs`.
+//! Tests of one peer. Those of whole networks run in the simulator:
+//! `scenario/tests/overlays/content_routing.rs`.
 
 use alloc::{format, vec};
 
@@ -20,7 +21,17 @@ fn params() -> Params {
     let chord = Some(chord::Params::new(own, Rng::new(1, 0, "chord")));
     let kademlia = Some(kademlia::Params::new(own, Rng::new(1, 0, "kademlia")));
     let begin_after = Duration::from_secs(5);
-    Params { begin_after, chord, contact, flood: None, index: None, kademlia, own, records: QUORUM, superpeer: None }
+    Params {
+        begin_after,
+        chord,
+        contact,
+        flood: None,
+        index: None,
+        kademlia,
+        own,
+        records: QUORUM,
+        superpeer: None,
+    }
 }
 
 #[test]
@@ -28,11 +39,13 @@ fn thousands_of_records_wait_until_the_peer_has_joined() {
     let mut routing = ContentRouting::restore(params(), core::iter::empty());
     routing.start(START, &mut Out::new());
     for number in 0..2_000_u64 {
-        let item = Item::new(hash_of(&number.to_le_bytes()), &format!("item {number}"), "", 1).expect("the name fits");
+        let item = Item::new(hash_of(&number.to_le_bytes()), &format!("item {number}"), "", 1)
+            .expect("the name fits");
         routing.handle(START, Input::Command(Command::Offer(item)), &mut Out::new());
     }
     routing.check();
-    // Each item has three keys of its own (hash, name and number), and all share the keyword "item".
+    // Each item has three keys of its own (hash, name and number), and all share the keyword
+    // "item".
     assert_eq!(routing.unpublished(), 2 * (2_000 * 3 + 1));
     let later = START + Duration::from_secs(60);
     routing.handle(later, Input::Timer(Timer::Publish), &mut Out::new());
@@ -45,7 +58,8 @@ fn a_peer_without_connections_starts_the_overlays_after_a_delay() {
     routing.start(START, &mut Out::new());
     let is_member_after = |secs| {
         step(&mut routing, START + Duration::from_secs(secs), Input::Timer(Timer::Join));
-        routing.chord().is_some_and(Chord::is_member) && routing.kademlia().is_some_and(Kademlia::is_joined)
+        routing.chord().is_some_and(Chord::is_member)
+            && routing.kademlia().is_some_and(Kademlia::is_joined)
     };
     assert_eq!([4, 5].map(is_member_after), [false, true]);
 }
@@ -55,15 +69,24 @@ fn disabled_components_refuse_searches_and_ignore_messages() {
     let params = Params { chord: None, kademlia: None, ..params() };
     let mut routing = ContentRouting::restore(params, core::iter::empty());
     let tables = [Dht::Chord, Dht::Kademlia].map(|table| SearchMode::Table(table, QUORUM));
-    let others = [SearchMode::Flood { ttl: 0 }, SearchMode::Superpeer { ttl: 0 }, SearchMode::Index];
+    let others =
+        [SearchMode::Flood { ttl: 0 }, SearchMode::Superpeer { ttl: 0 }, SearchMode::Index];
     for (number, mode) in (1..).zip(tables.into_iter().chain(others)) {
-        let find = Command::Find { query: QueryId(number), mode, question: Question::Hash(Bytes::ZERO), wanted: 1 };
+        let find = Command::Find {
+            query: QueryId(number),
+            mode,
+            question: Question::Hash(Bytes::ZERO),
+            wanted: 1,
+        };
         let out = step(&mut routing, START, Input::Command(find));
         assert!(out[0].contains("result: Err(Apart)"), "{out:?}");
     }
     for table in [Dht::Chord, Dht::Kademlia] {
-        let out =
-            step(&mut routing, START, Input::Command(Command::Lookup { query: QueryId(9), table, key: Id::ZERO }));
+        let out = step(
+            &mut routing,
+            START,
+            Input::Command(Command::Lookup { query: QueryId(9), table, key: Id::ZERO }),
+        );
         assert!(out[0].contains("result: Err(Apart)"), "{out:?}");
     }
     let messages = [
@@ -82,7 +105,11 @@ fn disabled_components_refuse_searches_and_ignore_messages() {
 fn messages_and_records_have_the_expected_encoding() {
     assert_encodings::<Message>([
         (Message::Chord(chord::Message::Leave), "chord_leave", vec![0, 5]),
-        (Message::Content(content::Message::Piece { request: 3, bytes: vec![] }), "content_piece", vec![1, 3, 3, 0]),
+        (
+            Message::Content(content::Message::Piece { request: 3, bytes: vec![] }),
+            "content_piece",
+            vec![1, 3, 3, 0],
+        ),
         (Message::Flood(flood::Message::Check { id: 1 }), "flood_check", vec![2, 0, 1]),
         (Message::Index(index::Message::Ping), "index_ping", vec![3, 2]),
         (Message::Kademlia(kademlia::Message::Pong { request: 1 }), "kad_pong", vec![4, 4, 1]),
@@ -100,7 +127,11 @@ fn an_item_that_is_offered_twice_and_removed_once_is_no_longer_published() {
     for command in [Command::Offer(item(7, "fox")), Command::Offer(item(7, "fox"))] {
         step(&mut routing, START, Input::Command(command));
     }
-    assert_eq!(routing.unpublished(), 2 * 3, "both tables must get the hash, the name and the word");
+    assert_eq!(
+        routing.unpublished(),
+        2 * 3,
+        "both tables must get the hash, the name and the word"
+    );
     step(&mut routing, START, Input::Command(Command::Remove(Bytes([7; 32]))));
     assert_eq!(routing.unpublished(), 0);
 }

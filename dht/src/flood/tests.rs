@@ -13,7 +13,10 @@ const NOW: Time = Time::from_secs(1);
 fn flood(neighbours: impl IntoIterator<Item = u32>) -> Flood<Note> {
     let mut flood = Flood::restore(Params { rng: Rng::new(1, 0, "flood") }, core::iter::empty());
     for peer in neighbours {
-        assert!(step(&mut flood, NOW, Input::PeerUp(PeerId(peer))).is_empty(), "a new neighbour must be sent nothing");
+        assert!(
+            step(&mut flood, NOW, Input::PeerUp(PeerId(peer))).is_empty(),
+            "a new neighbour must be sent nothing"
+        );
     }
     flood
 }
@@ -31,10 +34,22 @@ fn an_accepted_item_is_reported_once_and_forwarded_to_all_neighbours_but_its_sen
     let mut flood = flood([3, 1, 2, 1]);
     let arrived = "emit Arrived { id: 05050505…, from: p2, item: Note(5) }";
     assert_eq!(step(&mut flood, NOW, push(2, 5)), [arrived]);
-    assert!(step(&mut flood, NOW, push(1, 5)).is_empty(), "a duplicate of a pending item must be ignored");
-    assert_eq!(step(&mut flood, NOW, verdict(5, GossipVerdict::Accept)), ["broadcast to [p1, p3]: Push(Note(5))"]);
-    assert!(step(&mut flood, NOW, verdict(5, GossipVerdict::Accept)).is_empty(), "a second verdict must be ignored");
-    assert!(step(&mut flood, NOW, push(3, 5)).is_empty(), "a duplicate of an accepted item must be ignored");
+    assert!(
+        step(&mut flood, NOW, push(1, 5)).is_empty(),
+        "a duplicate of a pending item must be ignored"
+    );
+    assert_eq!(
+        step(&mut flood, NOW, verdict(5, GossipVerdict::Accept)),
+        ["broadcast to [p1, p3]: Push(Note(5))"]
+    );
+    assert!(
+        step(&mut flood, NOW, verdict(5, GossipVerdict::Accept)).is_empty(),
+        "a second verdict must be ignored"
+    );
+    assert!(
+        step(&mut flood, NOW, push(3, 5)).is_empty(),
+        "a duplicate of an accepted item must be ignored"
+    );
 }
 
 #[test]
@@ -55,7 +70,11 @@ fn a_published_item_goes_to_all_neighbours_once() {
     assert!(step(&mut flood, NOW, publish()).is_empty());
     assert!(step(&mut flood, NOW, push(1, 5)).is_empty());
     let later = NOW + 2 * SEEN_TIME_MIN;
-    assert_eq!(step(&mut flood, later, publish()).len(), 1, "an item must be sent again after its id has expired");
+    assert_eq!(
+        step(&mut flood, later, publish()).len(),
+        1,
+        "an item must be sent again after its id has expired"
+    );
 }
 
 #[test]
@@ -67,7 +86,10 @@ fn a_host_can_publish_an_ignored_or_a_pending_item() {
     assert_eq!(step(&mut flood, NOW, publish(5)), ["broadcast to [p1, p2]: Push(Note(5))"]);
     step(&mut flood, NOW, push(2, 6));
     assert_eq!(step(&mut flood, NOW, publish(6)), ["broadcast to [p1, p2]: Push(Note(6))"]);
-    assert!(step(&mut flood, NOW, verdict(6, GossipVerdict::Accept)).is_empty(), "it must not be sent twice");
+    assert!(
+        step(&mut flood, NOW, verdict(6, GossipVerdict::Accept)).is_empty(),
+        "it must not be sent twice"
+    );
 }
 
 #[test]
@@ -94,7 +116,8 @@ fn the_65th_pending_item_replaces_the_oldest() {
 #[test]
 fn neighbours_beyond_the_limit_are_ignored() {
     let mut flood = flood(0..NEIGHBOURS_MAX as u32 + 1);
-    let Some(Effect::Broadcast { to, .. }) = effects(&mut flood, NOW, Input::Command(Command::Publish(Note(5)))).pop()
+    let Some(Effect::Broadcast { to, .. }) =
+        effects(&mut flood, NOW, Input::Command(Command::Publish(Note(5)))).pop()
     else {
         panic!("the item must be broadcast")
     };
@@ -125,8 +148,8 @@ fn messages_of_other_protocols_are_rejected_and_timers_do_nothing() {
     }
 }
 
-/// Floods one item over a graph and delivers messages in the order in which they were sent. Returns the number of
-/// messages and the number of peers that the item reached.
+/// Floods one item over a graph and delivers messages in the order in which they were sent. Returns
+/// the number of messages and the number of peers that the item reached.
 fn flood_graph(peer_count: u32, edges: &[(u32, u32)]) -> (usize, usize) {
     let mut peers: Vec<Flood<Note>> = (0..peer_count).map(|_| flood([])).collect();
     for &(one, other) in edges {
@@ -142,7 +165,10 @@ fn flood_graph(peer_count: u32, edges: &[(u32, u32)]) -> (usize, usize) {
                 Effect::Broadcast { to, message } => {
                     sent += to.len();
                     for PeerId(to) in to {
-                        inputs.push_back((to, Input::Message { from: PeerId(at), message: message.clone() }));
+                        inputs.push_back((
+                            to,
+                            Input::Message { from: PeerId(at), message: message.clone() },
+                        ));
                     }
                 }
                 Effect::Emit(Event::Arrived { id, .. }) => {
@@ -163,7 +189,8 @@ fn flooding_n_peers_over_e_edges_takes_2e_minus_n_plus_1_messages() {
     assert_eq!(flood_graph(10, &ring), (11, 10), "a ring: 2 * 10 - 10 + 1");
     let tree: Vec<(u32, u32)> = (1..31).map(|peer| (peer, (peer - 1) / 2)).collect();
     assert_eq!(flood_graph(31, &tree), (30, 31), "a tree: 2 * 30 - 31 + 1");
-    let all: Vec<(u32, u32)> = (0..12).flat_map(|one| (0..one).map(move |other| (one, other))).collect();
+    let all: Vec<(u32, u32)> =
+        (0..12).flat_map(|one| (0..one).map(move |other| (one, other))).collect();
     assert_eq!(flood_graph(12, &all), (121, 12), "a complete graph: 2 * 66 - 12 + 1");
     // A ring of 200 peers with up to 400 random chords. Duplicate edges are skipped.
     let mut rng = Rng::new(3, 0, "graph");

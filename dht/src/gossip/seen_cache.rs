@@ -1,17 +1,19 @@
 //! A cache of the ids of known items, which recognises duplicates.
 //!
-//! There are two tables. New ids go into the current one. When that is full or [`SEEN_TIME_MIN`] old, the previous
-//! table is emptied, and the two swap roles. An id is therefore known for at least [`SEEN_TIME_MIN`] and at most twice
-//! as long, without a queue of expiry times. Ids expire earlier only if more than [`SEEN_MAX`] arrive in that time.
+//! There are two tables. New ids go into the current one. When that is full or [`SEEN_TIME_MIN`]
+//! old, the previous table is emptied, and the two swap roles. An id is therefore known for at
+//! least [`SEEN_TIME_MIN`] and at most twice as long, without a queue of expiry times. Ids expire
+//! earlier only if more than [`SEEN_MAX`] arrive in that time.
 //!
-//! Most gossip messages are duplicates, and in a simulation each of them arrives at another peer, whose memory is not
-//! in the processor's caches. A table therefore stores only 8 bytes of each id, hashed with the peer's secret salt: a
-//! lookup reads one cache line, and a hundred ids at each of ten thousand peers fit into the cache. Two ids have the
-//! same key with probability 2⁻⁶⁴, which an attacker cannot raise without the salt. The second item is then mistaken
-//! for a duplicate, and the host gets it when it next synchronises.
+//! Most gossip messages are duplicates, and in a simulation each of them arrives at another peer,
+//! whose memory is not in the processor's caches. A table therefore stores only 8 bytes of each id,
+//! hashed with the peer's secret salt: a lookup reads one cache line, and a hundred ids at each of
+//! ten thousand peers fit into the cache. Two ids have the same key with probability 2⁻⁶⁴, which an
+//! attacker cannot raise without the salt. The second item is then mistaken for a duplicate, and
+//! the host gets it when it next synchronises.
 //!
-//! Most duplicates are of the latest items. The last few keys are therefore also stored next to the tables' headers,
-//! where a duplicate is found without reading a table.
+//! Most duplicates are of the latest items. The last few keys are therefore also stored next to the
+//! tables' headers, where a duplicate is found without reading a table.
 
 use alloc::boxed::Box;
 use alloc::vec;
@@ -25,15 +27,17 @@ use super::ItemId;
 
 /// The minimum time for which an id is known: go-libp2p-pubsub's `TimeCacheDuration`.
 pub const SEEN_TIME_MIN: Duration = Duration::from_secs(120);
-/// The maximum number of ids in each of the two tables: 400 new items a second for two minutes. Both tables take 1.5
-/// MB.
+/// The maximum number of ids in each of the two tables: 400 new items a second for two minutes.
+/// Both tables take 1.5 MB.
 pub const SEEN_MAX: usize = 3 << 14;
 
-/// A number that is stored with an id. Gossip stores the sequence number of an accepted item, or `None` if the item was
-/// not accepted. Searches store the neighbour that sent a query, or `None` for the peer's own queries.
+/// A number that is stored with an id. Gossip stores the sequence number of an accepted item, or
+/// `None` if the item was not accepted. Searches store the neighbour that sent a query, or `None`
+/// for the peer's own queries.
 pub(crate) type SeenTag = Option<NonZeroU32>;
 
-/// The ids of known items. Nothing iterates over the tables except to move them, so their order has no effect.
+/// The ids of known items. Nothing iterates over the tables except to move them, so their order has
+/// no effect.
 ///
 /// The fields that the handling of a duplicate reads come first.
 #[derive(Debug)]
@@ -43,8 +47,8 @@ pub(crate) struct SeenCache {
     /// When the current table began to take in ids.
     current_since: Time,
     salt: u64,
-    /// Whether the current input is a duplicate. This belongs to the validation queue, but is stored in this cache
-    /// line.
+    /// Whether the current input is a duplicate. This belongs to the validation queue, but is
+    /// stored in this cache line.
     pub(super) is_duplicate: bool,
     /// The latest keys, the newest first; 0 marks an empty place.
     recent: [u64; RECENT_MAX],
@@ -73,7 +77,9 @@ impl SeenCache {
     pub(crate) fn contains(&mut self, now: Time, id: &ItemId) -> bool {
         self.rotate_if_due(now);
         let key = key(self.salt, id);
-        self.recent.contains(&key) || self.current.get(key).is_some() || self.previous.get(key).is_some()
+        self.recent.contains(&key)
+            || self.current.get(key).is_some()
+            || self.previous.get(key).is_some()
     }
 
     /// Whether the id is among the latest few. This reads no table.
@@ -130,11 +136,12 @@ impl SeenCache {
     }
 }
 
-/// A hash table with linear probing: a key is in the slot that its low bits name, or in the first free slot after it.
+/// A hash table with linear probing: a key is in the slot that its low bits name, or in the first
+/// free slot after it.
 #[derive(Debug, Default)]
 struct Table {
-    /// The key in each slot, or 0 if the slot is free. The number of slots is a power of two, and at most three
-    /// quarters of them are used.
+    /// The key in each slot, or 0 if the slot is free. The number of slots is a power of two, and
+    /// at most three quarters of them are used.
     keys: Box<[u64]>,
     /// The tag in each slot.
     tags: Box<[SeenTag]>,
@@ -173,7 +180,8 @@ impl Table {
         self.tags[slot] = tag;
     }
 
-    /// The slot of a key, or the free slot where it would go. There is always a free slot, so the loop ends.
+    /// The slot of a key, or the free slot where it would go. There is always a free slot, so the
+    /// loop ends.
     fn slot(&self, key: u64) -> usize {
         let mask = self.keys.len() - 1;
         let mut slot = key as usize & mask;
@@ -200,17 +208,19 @@ impl Table {
 const RECENT_MAX: usize = 4;
 /// The size of the smallest table: its keys fill one cache line.
 const SLOTS_MIN: usize = 8;
-/// The size of the largest table that keeps its memory when it is emptied. This saves two allocations per item if items
-/// are minutes apart.
+/// The size of the largest table that keeps its memory when it is emptied. This saves two
+/// allocations per item if items are minutes apart.
 const SLOTS_REUSED_MAX: usize = 64;
 
-/// The key of an id, never 0. As in wyhash (Wang Yi 2019), the two words of each half of the id are masked with secrets
-/// and multiplied. The id is already a hash, so the key only has to be unpredictable for others.
+/// The key of an id, never 0. As in wyhash (Wang Yi 2019), the two words of each half of the id are
+/// masked with secrets and multiplied. The id is already a hash, so the key only has to be
+/// unpredictable for others.
 const fn key(salt: u64, id: &ItemId) -> u64 {
     const GOLDEN: u64 = 0x9e37_79b9_7f4a_7c15; // 2^64 divided by the golden ratio.
     let salt_2 = salt.rotate_left(32).wrapping_mul(GOLDEN);
     let head = fold(word(id, 0) ^ salt, word(id, 8) ^ salt_2);
-    let tail = fold(word(id, 16) ^ salt.wrapping_add(GOLDEN), word(id, 24) ^ salt_2.wrapping_add(GOLDEN));
+    let tail =
+        fold(word(id, 16) ^ salt.wrapping_add(GOLDEN), word(id, 24) ^ salt_2.wrapping_add(GOLDEN));
     match head ^ tail {
         0 => 1,
         key => key,
@@ -225,7 +235,16 @@ const fn fold(one: u64, other: u64) -> u64 {
 
 const fn word(id: &ItemId, at: usize) -> u64 {
     let b = &id.0;
-    u64::from_le_bytes([b[at], b[at + 1], b[at + 2], b[at + 3], b[at + 4], b[at + 5], b[at + 6], b[at + 7]])
+    u64::from_le_bytes([
+        b[at],
+        b[at + 1],
+        b[at + 2],
+        b[at + 3],
+        b[at + 4],
+        b[at + 5],
+        b[at + 6],
+        b[at + 7],
+    ])
 }
 
 #[cfg(test)]
@@ -258,8 +277,16 @@ mod tests {
         seen.insert(at(1_119), &id(2), accepted(7));
         assert_eq!(seen.get(at(1_119), &id(1)), Some(None));
         assert_eq!(seen.get(at(1_119), &id(3)), None);
-        assert_eq!(seen.get(at(1_120), &id(1)), Some(None), "a table must be kept for two more minutes");
-        assert_eq!(seen.get(at(1_239), &id(2)), Some(accepted(7)), "an id must be known for two minutes");
+        assert_eq!(
+            seen.get(at(1_120), &id(1)),
+            Some(None),
+            "a table must be kept for two more minutes"
+        );
+        assert_eq!(
+            seen.get(at(1_239), &id(2)),
+            Some(accepted(7)),
+            "an id must be known for two minutes"
+        );
         seen.insert(at(1_239), &id(3), None);
         assert_eq!(seen.get(at(1_239), &id(1)), Some(None));
         assert_eq!(seen.get(at(1_240), &id(1)), None, "no id may be known after four minutes");
@@ -290,7 +317,11 @@ mod tests {
         seen.insert(Time::ZERO, &id(u64::MAX), None);
         assert_eq!(seen.len(), SEEN_MAX + 1);
         assert_eq!(seen.get(Time::ZERO, &id(0)), None, "the older half must be dropped");
-        assert_eq!(seen.get(Time::ZERO, &id(SEEN_MAX as u64)), Some(None), "the newer half must be kept");
+        assert_eq!(
+            seen.get(Time::ZERO, &id(SEEN_MAX as u64)),
+            Some(None),
+            "the newer half must be kept"
+        );
     }
 
     #[test]

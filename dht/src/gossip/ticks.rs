@@ -1,4 +1,5 @@
-//! Periodic timers on a fixed grid: a tick that is skipped because there is nothing to do does not move the later ones.
+//! Periodic timers on a fixed grid: a tick that is skipped because there is nothing to do does not
+//! move the later ones.
 
 use core::time::Duration;
 
@@ -51,10 +52,16 @@ mod tests {
 
     #[test]
     fn ticks_are_a_period_apart_and_keep_their_phase() {
-        let schedule = TickSchedule { phase: 300_000_000, ..TickSchedule::aligned(Duration::from_secs(1)) };
-        let table = [(0, 300, 0), (299, 300, 0), (300, 1_300, 1), (1_299, 1_300, 1), (1_300, 2_300, 2)];
+        let schedule =
+            TickSchedule { phase: 300_000_000, ..TickSchedule::aligned(Duration::from_secs(1)) };
+        let table =
+            [(0, 300, 0), (299, 300, 0), (300, 1_300, 1), (1_299, 1_300, 1), (1_300, 2_300, 2)];
         for (now, next, number) in table {
-            assert_eq!(schedule.next_tick(Time::from_millis(now)), Time::from_millis(next), "at {now} ms");
+            assert_eq!(
+                schedule.next_tick(Time::from_millis(now)),
+                Time::from_millis(next),
+                "at {now} ms"
+            );
             assert_eq!(schedule.tick_number(Time::from_millis(now)), number, "at {now} ms");
         }
         assert_eq!(schedule.tick_time(3), Time::from_millis(2_300));
@@ -63,8 +70,13 @@ mod tests {
 
     #[test]
     fn random_phases_differ_between_peers_and_lie_within_the_period() {
-        let phase = |peer| TickSchedule::random(Duration::from_secs(1), &mut Rng::new(1, peer, "beat")).phase;
+        let phase = |peer| {
+            TickSchedule::random(Duration::from_secs(1), &mut Rng::new(1, peer, "beat")).phase
+        };
         assert!(phase(0) != phase(1), "two peers must have different phases");
-        assert!((0..100).all(|peer| phase(peer) < 1_000_000_000), "every phase must be shorter than the period");
+        assert!(
+            (0..100).all(|peer| phase(peer) < 1_000_000_000),
+            "every phase must be shorter than the period"
+        );
     }
 }

@@ -1,5 +1,5 @@
-//! Validation of incoming items, shared by all gossip protocols: duplicates are dropped, and new items wait here for
-//! the host's verdict.
+//! Validation of incoming items, shared by all gossip protocols: duplicates are dropped, and new
+//! items wait here for the host's verdict.
 
 use alloc::vec::Vec;
 use core::num::NonZeroU32;
@@ -9,8 +9,9 @@ use synod_machine::{PeerId, Rng, Time};
 use super::seen_cache::SeenCache;
 use super::{Event, GossipItem, GossipVerdict, ItemId, SeenTag};
 
-/// The maximum number of items that wait for a verdict. A further item replaces the oldest. A host that answers at once
-/// needs one place. The other places are for hosts that first have to read from disk.
+/// The maximum number of items that wait for a verdict. A further item replaces the oldest. A host
+/// that answers at once needs one place. The other places are for hosts that first have to read
+/// from disk.
 pub(crate) const PENDING_MAX: usize = 64;
 
 /// The tag of accepted items in protocols without a message cache, which need no sequence numbers.
@@ -18,8 +19,8 @@ pub(crate) const ACCEPTED: SeenTag = Some(NonZeroU32::MIN);
 
 /// The ids of known items, and the items that wait for a verdict.
 ///
-/// In this struct, and in each gossip protocol, the fields that the handling of a duplicate reads come first, so that
-/// they share cache lines. Duplicates are the most frequent messages.
+/// In this struct, and in each gossip protocol, the fields that the handling of a duplicate reads
+/// come first, so that they share cache lines. Duplicates are the most frequent messages.
 #[derive(Debug)]
 #[repr(C)]
 pub(crate) struct ValidationQueue<T> {
@@ -45,12 +46,14 @@ impl<T: GossipItem> ValidationQueue<T> {
         self.seen.is_duplicate = false;
     }
 
-    /// Whether the step's input was a duplicate. If so, nothing has changed, and the invariants need no check.
+    /// Whether the step's input was a duplicate. If so, nothing has changed, and the invariants
+    /// need no check.
     pub(crate) const fn is_unchanged(&self) -> bool {
         self.seen.is_duplicate
     }
 
-    /// Takes in an item from a neighbour. Returns the event for the host, or `None` if the item is a duplicate.
+    /// Takes in an item from a neighbour. Returns the event for the host, or `None` if the item is
+    /// a duplicate.
     pub(crate) fn receive(&mut self, now: Time, from: PeerId, item: T) -> Option<Event<T>> {
         let id = item.fingerprint();
         if self.seen.contains(now, &id) {
@@ -65,9 +68,10 @@ impl<T: GossipItem> ValidationQueue<T> {
         Some(Event::Arrived { id, from, item })
     }
 
-    /// Records that the host published an item, and stores `tag` with its id. Returns whether to spread the item:
-    /// `false` if it was published or accepted before. An item that the host ignored or rejected can still be
-    /// published, for example a block whose parent was missing when the block arrived.
+    /// Records that the host published an item, and stores `tag` with its id. Returns whether to
+    /// spread the item: `false` if it was published or accepted before. An item that the host
+    /// ignored or rejected can still be published, for example a block whose parent was missing
+    /// when the block arrived.
     pub(crate) fn publish(&mut self, now: Time, id: ItemId, tag: SeenTag) -> bool {
         if let Some(Some(_)) = self.seen.get(now, &id) {
             return false;
@@ -77,8 +81,8 @@ impl<T: GossipItem> ValidationQueue<T> {
         true
     }
 
-    /// Applies the host's verdict. If the item is accepted, stores `tag` with its id, and returns the item and the
-    /// neighbour that sent it, so that the item can be forwarded.
+    /// Applies the host's verdict. If the item is accepted, stores `tag` with its id, and returns
+    /// the item and the neighbour that sent it, so that the item can be forwarded.
     pub(crate) fn resolve(
         &mut self,
         now: Time,
@@ -107,9 +111,13 @@ impl<T: GossipItem> ValidationQueue<T> {
         self.seen.get(now, id)
     }
 
-    /// 1. The number of known ids is bounded. 2. The number of items that wait for a verdict is bounded.
+    /// 1. The number of known ids is bounded. 2. The number of items that wait for a verdict is
+    ///    bounded.
     pub(crate) fn check(&self) {
-        assert!(self.seen.len() <= 2 * super::SEEN_MAX, "each table must have at most SEEN_MAX ids");
+        assert!(
+            self.seen.len() <= 2 * super::SEEN_MAX,
+            "each table must have at most SEEN_MAX ids"
+        );
         assert!(self.pending.len() <= PENDING_MAX, "at most {PENDING_MAX} items may be pending");
     }
 }

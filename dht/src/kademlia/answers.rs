@@ -30,8 +30,17 @@ impl Kademlia {
             || self.store.fault(key, after, page.iter().map(|stored| &stored.entry)).is_some()
     }
 
-    pub(super) fn on_nodes(&mut self, now: Time, from: PeerId, request: u32, nodes: &[Node], out: &mut Out<Self>) {
-        let Some(request) = self.take_request(request, from, |kind| matches!(kind, RequestKind::FindNode(_))) else {
+    pub(super) fn on_nodes(
+        &mut self,
+        now: Time,
+        from: PeerId,
+        request: u32,
+        nodes: &[Node],
+        out: &mut Out<Self>,
+    ) {
+        let Some(request) =
+            self.take_request(request, from, |kind| matches!(kind, RequestKind::FindNode(_)))
+        else {
             return out.reject(from, Reject::Unsolicited);
         };
         if let RequestKind::FindNode(id) = request.kind
@@ -50,11 +59,14 @@ impl Kademlia {
         nodes: &[Node],
         out: &mut Out<Self>,
     ) {
-        let Some(request) = self.take_request(request, from, |kind| matches!(kind, RequestKind::FindValue(_))) else {
+        let Some(request) =
+            self.take_request(request, from, |kind| matches!(kind, RequestKind::FindValue(_)))
+        else {
             return out.reject(from, Reject::Unsolicited);
         };
         let RequestKind::FindValue(id) = request.kind else { return };
-        if let Some(LookupPurpose::Get { read, .. }) = self.operation(id).map(|operation| &operation.purpose)
+        if let Some(LookupPurpose::Get { read, .. }) =
+            self.operation(id).map(|operation| &operation.purpose)
             && let Read { key, after, .. } = **read
             && self.has_fault(key, after, &values)
         {
@@ -67,16 +79,25 @@ impl Kademlia {
         }
     }
 
-    /// Adds the nodes of an answer to the lookup that sent the request. Returns false if that lookup has ended or the
-    /// nodes are invalid.
-    fn add_nodes(&mut self, now: Time, request: &Request, id: u32, nodes: &[Node], out: &mut Out<Self>) -> bool {
+    /// Adds the nodes of an answer to the lookup that sent the request. Returns false if that
+    /// lookup has ended or the nodes are invalid.
+    fn add_nodes(
+        &mut self,
+        now: Time,
+        request: &Request,
+        id: u32,
+        nodes: &[Node],
+        out: &mut Out<Self>,
+    ) -> bool {
         let own = self.node;
-        let Some(operation) = self.operations.iter_mut().find(|operation| operation.id == id) else {
+        let Some(operation) = self.operations.iter_mut().find(|operation| operation.id == id)
+        else {
             self.on_contact_seen(now, request.node, out);
             return false;
         };
         let target = operation.lookup.target();
-        let is_other = |node: &Node| node.id != own.id && node.peer != own.peer && node.id != request.node.id;
+        let is_other =
+            |node: &Node| node.id != own.id && node.peer != own.peer && node.id != request.node.id;
         let is_sorted = nodes.is_sorted_by(|a, b| a.id.is_closer(b.id, target));
         if nodes.len() > NODES_MAX || !is_sorted || !nodes.iter().all(is_other) {
             out.reject(request.node.peer, Reject::QueryList);
@@ -88,7 +109,14 @@ impl Kademlia {
         true
     }
 
-    pub(super) fn on_stored(&mut self, now: Time, from: PeerId, request: u32, is_kept: bool, out: &mut Out<Self>) {
+    pub(super) fn on_stored(
+        &mut self,
+        now: Time,
+        from: PeerId,
+        request: u32,
+        is_kept: bool,
+        out: &mut Out<Self>,
+    ) {
         let is_store = |kind| matches!(kind, RequestKind::Replicate | RequestKind::Store(_));
         let Some(request) = self.take_request(request, from, is_store) else {
             return out.reject(from, Reject::Unsolicited);
@@ -99,8 +127,15 @@ impl Kademlia {
         }
     }
 
-    /// A request has failed: it timed out, its receiver cannot be reached, or the answer was invalid.
-    fn on_request_failed(&mut self, now: Time, request: &Request, timed_out: bool, out: &mut Out<Self>) {
+    /// A request has failed: it timed out, its receiver cannot be reached, or the answer was
+    /// invalid.
+    fn on_request_failed(
+        &mut self,
+        now: Time,
+        request: &Request,
+        timed_out: bool,
+        out: &mut Out<Self>,
+    ) {
         if let Some(contact) = self.table.on_failed(request.node, &self.bucket_params) {
             self.ping(now, contact, out);
         }

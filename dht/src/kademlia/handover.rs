@@ -1,5 +1,6 @@
-//! Sends a node that joins the entries that it must store, because it is one of the closest nodes to their keys
-//! (section 2.5). Of the nodes that store an entry, only the closest to the key sends it.
+//! Sends a node that joins the entries that it must store, because it is one of the closest nodes
+//! to their keys (section 2.5). Of the nodes that store an entry, only the closest to the key sends
+//! it.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -9,13 +10,16 @@ use synod_machine::{Out, Time};
 use super::{Bucket, Kademlia, NODES_MAX};
 use crate::overlay::{Id, Node};
 
-/// The number of entries after which a handover pauses, once it has sent all entries of the current key.
+/// The number of entries after which a handover pauses, once it has sent all entries of the current
+/// key.
 pub const HANDOVER_ENTRIES_MAX: usize = 64;
-/// The number of keys after which it pauses in any case, so that no request causes a pass over the whole store.
+/// The number of keys after which it pauses in any case, so that no request causes a pass over the
+/// whole store.
 const VISITED_KEYS_MAX: usize = 1_024;
 /// The length of a pause.
 const PAUSE: Duration = Duration::from_millis(100);
-/// The maximum number of nodes that wait for their entries. Further ones receive them when they are republished.
+/// The maximum number of nodes that wait for their entries. Further ones receive them when they are
+/// republished.
 const HANDOVERS_MAX: usize = 32;
 
 /// The receiver of a handover, and the last key that it was sent.
@@ -36,11 +40,14 @@ impl Kademlia {
     /// Sends the next entries of the first handover.
     pub(super) fn continue_handover(&mut self, now: Time, out: &mut Out<Self>) {
         let Some(&(node, mut cursor)) = self.handovers.first() else { return };
-        let has_failed = self.buckets().flat_map(Bucket::contacts).any(|contact| contact.failures > 0);
+        let has_failed =
+            self.buckets().flat_map(Bucket::contacts).any(|contact| contact.failures > 0);
         let (mut entries, mut visited) = (Vec::new(), 0);
         for key in self.store.keys_after(cursor).take(VISITED_KEYS_MAX) {
             if let Some(rank) = self.rank_if_closest(key, node, has_failed) {
-                let wanted = self.stored_entries(now, key, None).filter(|stored| rank < usize::from(stored.replicas));
+                let wanted = self
+                    .stored_entries(now, key, None)
+                    .filter(|stored| rank < usize::from(stored.replicas));
                 entries.extend(wanted.map(|stored| (key, stored)));
             }
             (cursor, visited) = (Some(key), visited + 1);
@@ -50,7 +57,8 @@ impl Kademlia {
         }
         entries.iter().for_each(|(key, stored)| self.replicate(now, node, *key, stored, out));
         self.handovers[0].1 = cursor;
-        // A handover that has sent something stays in the list for one more pause, which limits the rate of requests.
+        // A handover that has sent something stays in the list for one more pause, which limits the
+        // rate of requests.
         if entries.is_empty() && visited < VISITED_KEYS_MAX {
             self.handovers.remove(0);
         }
@@ -59,8 +67,8 @@ impl Kademlia {
         }
     }
 
-    /// Returns how many nodes are closer to the key than `node`, provided that no other live contact is closer than
-    /// this node. `has_failed` tells whether any contact has failed.
+    /// Returns how many nodes are closer to the key than `node`, provided that no other live
+    /// contact is closer than this node. `has_failed` tells whether any contact has failed.
     fn rank_if_closest(&self, key: Id, node: Node, has_failed: bool) -> Option<usize> {
         let is_closer = |id: Id| id.is_closer(self.node.id, key);
         if !has_failed && self.table.count_closer(key) != usize::from(is_closer(node.id)) {
@@ -71,6 +79,9 @@ impl Kademlia {
             return None;
         }
         // `closest` does not contain this node, which comes first, or second if `node` is closer.
-        Some(closest.iter().position(|contact| contact.id == node.id)? + usize::from(!is_closer(node.id)))
+        Some(
+            closest.iter().position(|contact| contact.id == node.id)?
+                + usize::from(!is_closer(node.id)),
+        )
     }
 }

@@ -1,8 +1,9 @@
-//! The iterative lookup (section 2.3): it queries the known nodes closest to a target for closer ones, α at a time,
-//! until the k closest known nodes have all answered.
+//! The iterative lookup (section 2.3): it queries the known nodes closest to a target for closer
+//! ones, α at a time, until the k closest known nodes have all answered.
 //!
-//! As in libp2p, there are no rounds: the next node is queried as soon as a node has answered. After α consecutive
-//! answers without a node closer than the closest known one, all of the k closest nodes are queried at once.
+//! As in libp2p, there are no rounds: the next node is queried as soon as a node has answered.
+//! After α consecutive answers without a node closer than the closest known one, all of the k
+//! closest nodes are queried at once.
 
 use alloc::vec::Vec;
 
@@ -11,12 +12,15 @@ use synod_machine::{PeerId, cache_lines};
 use super::message::NODES_MAX;
 use crate::overlay::{Cost, Id, Node};
 
-/// The maximum number of nodes that a lookup remembers. Those beyond the k closest replace nodes that fail.
-pub const CANDIDATES_MAX: usize = 80; // 4·k: if three of four nodes have failed, there are still k live ones.
-/// The maximum number of requests of one lookup. Only a lookup that dishonest nodes mislead needs more.
+/// The maximum number of nodes that a lookup remembers. Those beyond the k closest replace nodes
+/// that fail.
+// 4·k: if three of four nodes have failed, there are still k live ones.
+pub const CANDIDATES_MAX: usize = 80;
+/// The maximum number of requests of one lookup. Only a lookup that dishonest nodes mislead needs
+/// more.
 pub const LOOKUP_REQUESTS_MAX: u32 = 256;
-/// The longest path of a lookup. Each hop comes at least one bit closer to the target, and a network has fewer than
-/// 2^64 nodes.
+/// The longest path of a lookup. Each hop comes at least one bit closer to the target, and a
+/// network has fewer than 2^64 nodes.
 pub const HOPS_MAX: u8 = 64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,12 +71,23 @@ pub(super) struct Lookup {
 }
 
 impl Lookup {
-    /// Creates a lookup that starts with these nodes, which are sorted by their distance to the target.
+    /// Creates a lookup that starts with these nodes, which are sorted by their distance to the
+    /// target.
     pub(super) fn new(target: Id, nodes: &[Node], alpha: u8, k: u8) -> Self {
         let mut candidates = Vec::with_capacity(2 * usize::from(k));
-        let candidate = |node: &Node| Candidate { id: node.id, peer: node.peer, depth: 1, state: State::Known };
+        let candidate =
+            |node: &Node| Candidate { id: node.id, peer: node.peer, depth: 1, state: State::Known };
         candidates.extend(nodes.iter().take(CANDIDATES_MAX).map(candidate));
-        Self { target, candidates, alpha, k, pending: 0, without_progress: 0, is_lost: false, cost: Cost::default() }
+        Self {
+            target,
+            candidates,
+            alpha,
+            k,
+            pending: 0,
+            without_progress: 0,
+            is_lost: false,
+            cost: Cost::default(),
+        }
     }
 
     pub(super) const fn target(&self) -> Id {
@@ -107,11 +122,13 @@ impl Lookup {
 
     /// Returns the nodes that have answered, the closest first.
     pub(super) fn answered(&self) -> impl Iterator<Item = Node> {
-        let answered = self.candidates.iter().filter(|candidate| candidate.state == State::Answered);
+        let answered =
+            self.candidates.iter().filter(|candidate| candidate.state == State::Answered);
         answered.map(|candidate| Node { id: candidate.id, peer: candidate.peer })
     }
 
-    /// Returns the next action. The caller must carry out a [`Next::Query`], because the node now counts as queried.
+    /// Returns the next action. The caller must carry out a [`Next::Query`], because the node now
+    /// counts as queried.
     pub(super) fn next(&mut self) -> Next {
         let parallel = if self.without_progress >= self.alpha { self.k } else { self.alpha };
         let mut is_waiting = false;
@@ -146,10 +163,12 @@ impl Lookup {
         }
     }
 
-    /// A queried node has answered with these nodes, which are sorted by their distance to the target.
+    /// A queried node has answered with these nodes, which are sorted by their distance to the
+    /// target.
     pub(super) fn on_answered(&mut self, node: Id, nodes: &[Node]) {
         self.pending -= 1;
-        // If closer nodes have displaced the candidate meanwhile, the nodes in its answer are ignored.
+        // If closer nodes have displaced the candidate meanwhile, the nodes in its answer are
+        // ignored.
         let mut depth = HOPS_MAX;
         if let Some(index) = self.position(node) {
             self.candidates[index].state = State::Answered;
@@ -163,14 +182,19 @@ impl Lookup {
         self.without_progress = if is_closer { 0 } else { self.without_progress.saturating_add(1) };
     }
 
-    /// Adds the nodes that are not known yet, and keeps the closest [`CANDIDATES_MAX`] candidates. Both lists are
-    /// sorted by distance.
+    /// Adds the nodes that are not known yet, and keeps the closest [`CANDIDATES_MAX`] candidates.
+    /// Both lists are sorted by distance.
     fn merge(&mut self, nodes: &[Node], depth: u8) {
-        // For each new node, its index in `nodes` and the index of the first candidate that is farther away.
+        // For each new node, its index in `nodes` and the index of the first candidate that is
+        // farther away.
         let mut new = [(0, 0); NODES_MAX];
         let (old_len, mut count, mut next) = (self.candidates.len(), 0, 0);
         for (index, node) in nodes.iter().enumerate() {
-            while self.candidates.get(next).is_some_and(|old| old.id.is_closer(node.id, self.target)) {
+            while self
+                .candidates
+                .get(next)
+                .is_some_and(|old| old.id.is_closer(node.id, self.target))
+            {
                 next += 1;
             }
             if next + count >= CANDIDATES_MAX {
@@ -182,7 +206,8 @@ impl Lookup {
             }
         }
         let Some((placeholder, _)) = nodes.split_first().filter(|_| count > 0) else { return };
-        let candidate = |node: &Node| Candidate { id: node.id, peer: node.peer, depth, state: State::Known };
+        let candidate =
+            |node: &Node| Candidate { id: node.id, peer: node.peer, depth, state: State::Known };
         // The lists are merged from the end, so that each candidate is moved only once.
         let merged_len = old_len + count;
         self.candidates.resize(merged_len.min(CANDIDATES_MAX), candidate(placeholder));
@@ -203,7 +228,8 @@ impl Lookup {
     }
 
     fn position(&self, node: Id) -> Option<usize> {
-        let index = self.candidates.partition_point(|candidate| candidate.id.is_closer(node, self.target));
+        let index =
+            self.candidates.partition_point(|candidate| candidate.id.is_closer(node, self.target));
         self.candidates.get(index).is_some_and(|candidate| candidate.id == node).then_some(index)
     }
 
@@ -214,8 +240,14 @@ impl Lookup {
 
     /// Asserts that the numbers of remembered and queried nodes are bounded.
     pub(super) fn check(&self) {
-        assert!(self.candidates.len() <= CANDIDATES_MAX, "a lookup must remember at most {CANDIDATES_MAX} nodes");
-        assert!(self.cost.asked <= LOOKUP_REQUESTS_MAX, "a lookup must send at most {LOOKUP_REQUESTS_MAX} requests");
+        assert!(
+            self.candidates.len() <= CANDIDATES_MAX,
+            "a lookup must remember at most {CANDIDATES_MAX} nodes"
+        );
+        assert!(
+            self.cost.asked <= LOOKUP_REQUESTS_MAX,
+            "a lookup must send at most {LOOKUP_REQUESTS_MAX} requests"
+        );
     }
 }
 
@@ -227,7 +259,8 @@ mod tests {
 
     use super::*;
 
-    /// Returns `count` of the nodes, selected at random, in the same order. If there are fewer nodes, returns all.
+    /// Returns `count` of the nodes, selected at random, in the same order. If there are fewer
+    /// nodes, returns all.
     fn sample(rng: &mut Rng, nodes: &[Node], count: usize) -> Vec<Node> {
         let mut left = count.min(nodes.len());
         let mut sample = Vec::new();

@@ -34,7 +34,8 @@ pub(super) enum LookupPurpose {
     Refresh,
     /// Finds the nodes that must store these entries now.
     Republish { entries: Vec<StoredEntry> },
-    /// The lookup has ended. Waits until the `needed` replicas have confirmed the value; `pending` have not answered yet.
+    /// The lookup has ended. Waits until the `needed` replicas have confirmed the value; `pending`
+    /// have not answered yet.
     Store { query: QueryId, needed: u8, confirmed: u8, pending: u8 },
 }
 
@@ -68,8 +69,9 @@ impl Kademlia {
         self.continue_lookup(now, id, out);
     }
 
-    /// Returns the number of closest nodes that must have answered before a lookup ends. The paper has k. A table of
-    /// provider records takes fewer: each node that is asked costs a connection, and a record has few replicas.
+    /// Returns the number of closest nodes that must have answered before a lookup ends. The paper
+    /// has k. A table of provider records takes fewer: each node that is asked costs a connection,
+    /// and a record has few replicas.
     fn lookup_width(&self, target: Id, purpose: &LookupPurpose) -> u8 {
         match purpose {
             _ if self.store.providers.is_none() => self.bucket_params.k,
@@ -88,12 +90,18 @@ impl Kademlia {
     pub(crate) fn refresh_neighbourhood(&mut self, now: Time, out: &mut Out<Self>) {
         if !core::mem::replace(&mut self.is_refreshing, true) {
             let target = self.table.neighbourhood();
-            self.start_lookup(now, target, LookupPurpose::Refresh, &self.starting_nodes(target), out);
+            self.start_lookup(
+                now,
+                target,
+                LookupPurpose::Refresh,
+                &self.starting_nodes(target),
+                out,
+            );
         }
     }
 
-    /// Returns the contacts to start a lookup with: the k closest ones without failures, or if there are none, the k
-    /// closest.
+    /// Returns the contacts to start a lookup with: the k closest ones without failures, or if
+    /// there are none, the k closest.
     pub(super) fn starting_nodes(&self, target: Id) -> Vec<Node> {
         let k = usize::from(self.bucket_params.k);
         let responsive = self.table.closest(target, k, |contact| contact.failures == 0);
@@ -110,12 +118,21 @@ impl Kademlia {
         loop {
             let Some(operation) = self.operation(id) else { return };
             let (next, target) = (operation.lookup.next(), operation.lookup.target());
-            let page = if let LookupPurpose::Get { read, .. } = &operation.purpose { Some(read.after) } else { None };
+            let page = if let LookupPurpose::Get { read, .. } = &operation.purpose {
+                Some(read.after)
+            } else {
+                None
+            };
             match next {
                 Next::Done => return self.on_lookup_ended(now, id, out),
                 Next::Query(node) if page.is_some() => {
                     let message = |request| match page.flatten() {
-                        Some(after) => Message::FindValueAfter { request, node: own, key: target, after: after.into() },
+                        Some(after) => Message::FindValueAfter {
+                            request,
+                            node: own,
+                            key: target,
+                            after: after.into(),
+                        },
                         None => Message::FindValue { request, node: own, key: target },
                     };
                     self.send_request(now, node, RequestKind::FindValue(id), message, out);
@@ -145,12 +162,14 @@ impl Kademlia {
         let result = lookup_result(&lookup);
         match purpose {
             LookupPurpose::Get { query, read, replies } => {
-                let result = result.and_then(|()| self.finish_read(now, &lookup, read.quorum, &replies, out));
+                let result = result
+                    .and_then(|()| self.finish_read(now, &lookup, read.quorum, &replies, out));
                 out.emit(Event::Got { query, result, cost });
             }
             LookupPurpose::Join => self.on_joined(now, result, cost, out),
             LookupPurpose::Lookup { query } => {
-                let result = result.map(|()| self.closest_nodes(&lookup, usize::from(self.bucket_params.k)));
+                let result =
+                    result.map(|()| self.closest_nodes(&lookup, usize::from(self.bucket_params.k)));
                 out.emit(Event::Found { query, result, cost });
             }
             LookupPurpose::Put { query, quorum, entry } => match result {
@@ -165,12 +184,15 @@ impl Kademlia {
                 let nodes = self.closest_nodes(&lookup, usize::from(Quorum::REPLICAS_MAX));
                 for entry in entries {
                     let replicas = nodes.iter().take(usize::from(entry.replicas));
-                    replicas.for_each(|&node| self.replicate(now, node, lookup.target(), &entry, out));
+                    replicas
+                        .for_each(|&node| self.replicate(now, node, lookup.target(), &entry, out));
                 }
                 self.republish_lookups -= 1;
                 self.republish(now, out);
             }
-            LookupPurpose::Store { .. } => unreachable!("a write that stores its value must not run a lookup"),
+            LookupPurpose::Store { .. } => {
+                unreachable!("a write that stores its value must not run a lookup")
+            }
         }
     }
 
@@ -189,20 +211,39 @@ impl Kademlia {
         if let Some(failure) = self.refusal() {
             return out.emit(Event::Got { query, result: Err(failure), cost: Cost::default() });
         }
-        let entries: Vec<StoredEntry> = self.stored_entries(now, read.key, read.after).take(ENTRIES_MAX).collect();
+        let entries: Vec<StoredEntry> =
+            self.stored_entries(now, read.key, read.after).take(ENTRIES_MAX).collect();
         if ends_early(&read) && !entries.is_empty() {
-            return out.emit(Event::Got { query, result: without_withdrawals(entries), cost: Cost::default() });
+            return out.emit(Event::Got {
+                query,
+                result: without_withdrawals(entries),
+                cost: Cost::default(),
+            });
         }
         let replies = vec![Reply { node: self.node.id, entries }];
         let nodes = self.starting_nodes(read.key);
-        self.start_lookup(now, read.key, LookupPurpose::Get { query, read: read.into(), replies }, &nodes, out);
+        self.start_lookup(
+            now,
+            read.key,
+            LookupPurpose::Get { query, read: read.into(), replies },
+            &nodes,
+            out,
+        );
     }
 
-    /// Handles the entries in an answer to `FindValue`. The nodes in the answer belong to the lookup already.
+    /// Handles the entries in an answer to `FindValue`. The nodes in the answer belong to the
+    /// lookup already.
     ///
-    /// If one replica is enough, the read ends with the first entries. They are then stored on the closest node that
-    /// answered without them (section 2.3).
-    pub(super) fn on_reply(&mut self, now: Time, id: u32, from: Node, entries: Vec<StoredEntry>, out: &mut Out<Self>) {
+    /// If one replica is enough, the read ends with the first entries. They are then stored on the
+    /// closest node that answered without them (section 2.3).
+    pub(super) fn on_reply(
+        &mut self,
+        now: Time,
+        id: u32,
+        from: Node,
+        entries: Vec<StoredEntry>,
+        out: &mut Out<Self>,
+    ) {
         let Some(operation) = self.operation(id) else { return };
         let LookupPurpose::Get { query, read, replies } = &mut operation.purpose else { return };
         let query = *query;
@@ -220,8 +261,8 @@ impl Kademlia {
         out.emit(Event::Got { query, result: without_withdrawals(entries), cost });
     }
 
-    /// Ends a read after its lookup. Returns the latest entry of each publisher, and sends it to the replicas that lack
-    /// it (read repair).
+    /// Ends a read after its lookup. Returns the latest entry of each publisher, and sends it to
+    /// the replicas that lack it (read repair).
     fn finish_read(
         &mut self,
         now: Time,
@@ -234,11 +275,17 @@ impl Kademlia {
         if nodes.len() < usize::from(quorum.needed()) {
             return Err(Failure::TooFew { got: nodes.len() as u8, expected: quorum.needed() });
         }
-        let latest =
-            combine_pages(replies.iter().flat_map(|reply| reply.entries.clone()).collect(), |stored| &stored.entry);
+        let latest = combine_pages(
+            replies.iter().flat_map(|reply| reply.entries.clone()).collect(),
+            |stored| &stored.entry,
+        );
         for node in nodes {
-            let replied = replies.iter().find(|reply| reply.node == node.id).map_or(&[][..], |reply| &reply.entries);
-            let missing = latest.iter().filter(|stored| !replied.iter().any(|old| old.entry == stored.entry));
+            let replied = replies
+                .iter()
+                .find(|reply| reply.node == node.id)
+                .map_or(&[][..], |reply| &reply.entries);
+            let missing =
+                latest.iter().filter(|stored| !replied.iter().any(|old| old.entry == stored.entry));
             missing.for_each(|entry| self.replicate(now, node, lookup.target(), entry, out));
         }
         without_withdrawals(latest)
@@ -261,7 +308,8 @@ impl Kademlia {
         let own = self.node;
         let (mut pending, mut confirmed) = (0, 0);
         for &node in nodes.iter().filter(|node| node.id != own.id) {
-            let message = |request| Message::Store { request, node: own, key, held: entry.clone().into() };
+            let message =
+                |request| Message::Store { request, node: own, key, held: entry.clone().into() };
             self.send_request(now, node, RequestKind::Store(id), message, out);
             pending += 1;
         }
@@ -276,9 +324,17 @@ impl Kademlia {
     }
 
     /// A replica has stored or refused a value, or has not answered.
-    pub(super) fn on_write_answered(&mut self, id: u32, is_stored: bool, timed_out: bool, out: &mut Out<Self>) {
+    pub(super) fn on_write_answered(
+        &mut self,
+        id: u32,
+        is_stored: bool,
+        timed_out: bool,
+        out: &mut Out<Self>,
+    ) {
         let Some(operation) = self.operation(id) else { return };
-        let LookupPurpose::Store { confirmed, pending, .. } = &mut operation.purpose else { return };
+        let LookupPurpose::Store { confirmed, pending, .. } = &mut operation.purpose else {
+            return;
+        };
         *pending -= 1;
         *confirmed += u8::from(is_stored);
         if timed_out {
@@ -290,7 +346,9 @@ impl Kademlia {
     /// Ends a write if enough replicas have confirmed it, or too few are left to do so.
     fn check_write(&mut self, id: u32, out: &mut Out<Self>) {
         let Some(operation) = self.operation(id) else { return };
-        let LookupPurpose::Store { query, needed, confirmed, pending } = operation.purpose else { return };
+        let LookupPurpose::Store { query, needed, confirmed, pending } = operation.purpose else {
+            return;
+        };
         let result = if confirmed >= needed {
             Ok(confirmed)
         } else if confirmed + pending < needed {

@@ -1,5 +1,5 @@
-//! Publishing and replication (section 2.5): a node publishes its own values regularly, and republishes the entries
-//! that it stores for others.
+//! Publishing and replication (section 2.5): a node publishes its own values regularly, and
+//! republishes the entries that it stores for others.
 
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -10,7 +10,9 @@ use super::message::{Record, StoredEntry};
 use super::operation::LookupPurpose;
 use super::{Config, Event, Kademlia, PENDING_REQUESTS_MAX, Timer};
 use crate::overlay::provider::provider_expiry;
-use crate::overlay::{Cost, ENTRY_BYTES_MAX, Entry, Failure, Id, Lease, PutResult, QueryId, Quorum};
+use crate::overlay::{
+    Cost, ENTRY_BYTES_MAX, Entry, Failure, Id, Lease, PutResult, QueryId, Quorum,
+};
 
 /// A value that this node publishes.
 #[derive(Clone, Debug)]
@@ -48,12 +50,20 @@ impl Kademlia {
         let position = self.publications.binary_search_by_key(&key, |publication| publication.key);
         let is_full = position.is_err() && self.publications.len() >= PUBLICATIONS_MAX;
         let is_long = value.len() > ENTRY_BYTES_MAX;
-        let failure = is_long.then_some(Failure::TooLong).or(self.refusal()).or(is_full.then_some(Failure::Busy));
+        let failure = is_long
+            .then_some(Failure::TooLong)
+            .or(self.refusal())
+            .or(is_full.then_some(Failure::Busy));
         if let Some(failure) = failure {
             return out.emit(Event::Stored { query, result: Err(failure), cost: Cost::default() });
         }
         let version = position.map_or(0, |index| self.publications[index].record.version);
-        let record = Record { version: version.saturating_add(1), replicas: quorum.replicas(), at: now, value };
+        let record = Record {
+            version: version.saturating_add(1),
+            replicas: quorum.replicas(),
+            at: now,
+            value,
+        };
         out.persist(Key::new(KEYSPACE_PUBLICATION, key.into()), record.clone());
         let publication = Publication { key, record, due: now + self.config.publish };
         let entry = self.published_entry(&publication);
@@ -80,11 +90,23 @@ impl Kademlia {
             return out.emit(Event::Stored { query, result: Err(failure), cost: Cost::default() });
         }
         let entry = StoredEntry { entry, replicas: quorum.replicas(), secs: 0 };
-        self.start_lookup(now, key, LookupPurpose::Put { query, quorum, entry }, &self.starting_nodes(key), out);
+        self.start_lookup(
+            now,
+            key,
+            LookupPurpose::Put { query, quorum, entry },
+            &self.starting_nodes(key),
+            out,
+        );
     }
 
-    /// Returns the entries under a key whose publishers come after `after`, in the form in which they are sent.
-    pub(super) fn stored_entries(&self, now: Time, key: Id, after: Option<Id>) -> impl Iterator<Item = StoredEntry> {
+    /// Returns the entries under a key whose publishers come after `after`, in the form in which
+    /// they are sent.
+    pub(super) fn stored_entries(
+        &self,
+        now: Time,
+        key: Id,
+        after: Option<Id>,
+    ) -> impl Iterator<Item = StoredEntry> {
         self.store.live(now, key, after).map(move |(entry, Lease { expires_at, replicas, .. })| {
             let secs = u32::try_from(expires_at.since(now).as_secs()).unwrap_or(u32::MAX);
             StoredEntry { entry: entry.clone(), replicas, secs }
@@ -95,13 +117,18 @@ impl Kademlia {
     fn published_entry(&self, publication: &Publication) -> StoredEntry {
         let Record { version, replicas, ref value, .. } = publication.record;
         let entry = Entry { publisher: self.node.id, version, value: value.clone() };
-        StoredEntry { entry, replicas, secs: u32::try_from(self.config.expire.as_secs()).unwrap_or(u32::MAX) }
+        StoredEntry {
+            entry,
+            replicas,
+            secs: u32::try_from(self.config.expire.as_secs()).unwrap_or(u32::MAX),
+        }
     }
 
     /// Stores an entry for its publisher. Returns whether it is stored.
     ///
-    /// The lifetime of the entry is halved for each contact that is closer to the key, beyond the first k. It is
-    /// "exponentially inversely proportional" to the number of closer nodes (section 2.3); the exact rule is libp2p's.
+    /// The lifetime of the entry is halved for each contact that is closer to the key, beyond the
+    /// first k. It is "exponentially inversely proportional" to the number of closer nodes (section
+    /// 2.3); the exact rule is libp2p's.
     pub(super) fn store_entry(
         &mut self,
         now: Time,
@@ -110,15 +137,20 @@ impl Kademlia {
         stored: &StoredEntry,
         out: &mut Out<Self>,
     ) -> bool {
-        let beyond_k = self.table.count_closer(key).saturating_sub(usize::from(self.bucket_params.k));
-        let lifetime = self.config.expire / 2_u32.saturating_pow(u32::try_from(beyond_k).unwrap_or(u32::MAX));
+        let beyond_k =
+            self.table.count_closer(key).saturating_sub(usize::from(self.bucket_params.k));
+        let lifetime =
+            self.config.expire / 2_u32.saturating_pow(u32::try_from(beyond_k).unwrap_or(u32::MAX));
         let lifetime = lifetime.min(match self.store.providers {
             // `secs` is not signed, so it must not decide.
-            Some(_) => provider_expiry(now, &stored.entry).map_or(Duration::ZERO, |at| at.since(now)),
+            Some(_) => {
+                provider_expiry(now, &stored.entry).map_or(Duration::ZERO, |at| at.since(now))
+            }
             None => Duration::from_secs(u64::from(stored.secs)),
         });
         let republish = self.config.republish;
-        // The replicas republish at different times, because the others need not do so after the first (section 2.5).
+        // The replicas republish at different times, because the others need not do so after the
+        // first (section 2.5).
         let delay = self.config.rng.draw(|rng| rng.below(republish.as_nanos() as u64 / 4 + 1));
         let republish_at = now + republish + Duration::from_nanos(delay);
         let lease = Lease { expires_at: now + lifetime, replicas: stored.replicas, sender };
@@ -126,7 +158,8 @@ impl Kademlia {
         if !matches!(result, Some(PutResult::Added | PutResult::Known)) {
             return false;
         }
-        // A node that receives an entry assumes that the other closest nodes have received it as well (section 2.5).
+        // A node that receives an entry assumes that the other closest nodes have received it as
+        // well (section 2.5).
         self.store.postpone(key, republish_at);
         self.set_keep_timer(republish_at.min(now + lifetime.max(SWEEP_INTERVAL)), out);
         true
@@ -155,8 +188,10 @@ impl Kademlia {
             self.start_lookup(now, key, LookupPurpose::Republish { entries }, &nodes, out);
         }
         let next_publication = self.publications.iter().map(|publication| publication.due).min();
-        let next_stored =
-            self.store.next_due().map(|(expiry, republish)| republish.min(expiry.max(now + SWEEP_INTERVAL)));
+        let next_stored = self
+            .store
+            .next_due()
+            .map(|(expiry, republish)| republish.min(expiry.max(now + SWEEP_INTERVAL)));
         if let Some(at) = next_publication.into_iter().chain(next_stored).min() {
             // What is still due is tried again when a running lookup ends, or after a while.
             let is_still_due = at <= now;
@@ -165,18 +200,20 @@ impl Kademlia {
         self.is_republishing = false;
     }
 
-    /// Returns a key that must be published again now, with its entries. Deletes withdrawals once all replicas of the
-    /// withdrawn values have expired.
+    /// Returns a key that must be published again now, with its entries. Deletes withdrawals once
+    /// all replicas of the withdrawn values have expired.
     fn take_due(&mut self, now: Time, out: &mut Out<Self>) -> Option<(Id, Vec<StoredEntry>)> {
         let Config { publish, expire, republish, .. } = *self.config;
         self.publications.retain(|Publication { key, record, due }| {
-            let is_obsolete = *due <= now && record.value.is_empty() && now.since(record.at) >= expire;
+            let is_obsolete =
+                *due <= now && record.value.is_empty() && now.since(record.at) >= expire;
             if is_obsolete {
                 out.forget(Key::new(KEYSPACE_PUBLICATION, (*key).into()));
             }
             !is_obsolete
         });
-        if let Some(index) = self.publications.iter().position(|publication| publication.due <= now) {
+        if let Some(index) = self.publications.iter().position(|publication| publication.due <= now)
+        {
             self.publications[index].due = now + publish;
             let publication = &self.publications[index];
             return Some((publication.key, [self.published_entry(publication)].into()));

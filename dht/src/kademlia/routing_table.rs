@@ -1,10 +1,11 @@
-//! The routing table: k-buckets, one for each length of the prefix that an identifier may share with the node's own
-//! (section 2.2).
+//! The routing table: k-buckets, one for each length of the prefix that an identifier may share
+//! with the node's own (section 2.2).
 //!
-//! The contacts of a bucket are sorted by the time when they were last seen, the least recent first. A node that is
-//! seen while its bucket is full becomes a *spare* in the bucket's replacement cache (section 4.1), and replaces a
-//! contact that fails. A failed contact stays in the bucket while there is no spare, so that a node that was offline
-//! for a while still has contacts.
+//! The contacts of a bucket are sorted by the time when they were last seen, the least recent
+//! first. A node that is seen while its bucket is full becomes a *spare* in the bucket's
+//! replacement cache (section 4.1), and replaces a contact that fails. A failed contact stays in
+//! the bucket while there is no spare, so that a node that was offline for a while still has
+//! contacts.
 
 use alloc::vec::Vec;
 use core::ops::Range;
@@ -37,7 +38,8 @@ impl BucketContact {
     }
 }
 
-/// A k-bucket: the contacts whose identifiers share a prefix of the same length with the node's own.
+/// A k-bucket: the contacts whose identifiers share a prefix of the same length with the node's
+/// own.
 #[derive(Clone, Copy, Debug)]
 pub struct Bucket<'a> {
     contacts: &'a [BucketContact],
@@ -56,8 +58,8 @@ impl<'a> Bucket<'a> {
     }
 }
 
-/// The state of a bucket, without its nodes: they are stored in [`RoutingTable::nodes`], first the contacts and then
-/// the spares.
+/// The state of a bucket, without its nodes: they are stored in [`RoutingTable::nodes`], first the
+/// contacts and then the spares.
 #[derive(Clone, Debug)]
 struct BucketState {
     /// The index of the first contact.
@@ -68,7 +70,8 @@ struct BucketState {
     spares: u8,
     /// When the bucket must be refreshed. Each lookup in its range postpones the refresh.
     refresh_at: Time,
-    /// When the least recently seen contact was last pinged because of a new node, or [`Time::ZERO`].
+    /// When the least recently seen contact was last pinged because of a new node, or
+    /// [`Time::ZERO`].
     probed_at: Time,
 }
 
@@ -108,12 +111,13 @@ pub(super) enum Seen {
 #[derive(Clone, Debug)]
 pub(super) struct RoutingTable {
     own: Id,
-    /// The contacts and spares of all buckets. A separate list for each bucket would take a kilobyte more in total, and
-    /// each list would cost a cache miss.
+    /// The contacts and spares of all buckets. A separate list for each bucket would take a
+    /// kilobyte more in total, and each list would cost a cache miss.
     nodes: Vec<BucketContact>,
     /// Indexed by the length of the shared prefix.
     buckets: Vec<BucketState>,
-    /// The index of the bucket that was changed last. [`check`](Self::check) checks only this bucket.
+    /// The index of the bucket that was changed last. [`check`](Self::check) checks only this
+    /// bucket.
     changed: u8,
 }
 
@@ -124,9 +128,10 @@ impl RoutingTable {
 
     pub(super) fn buckets(&self) -> impl ExactSizeIterator<Item = Bucket<'_>> {
         let nodes = |range: Range<usize>| &self.nodes[range];
-        self.buckets
-            .iter()
-            .map(move |bucket| Bucket { contacts: nodes(bucket.contacts()), spares: nodes(bucket.spares()) })
+        self.buckets.iter().map(move |bucket| Bucket {
+            contacts: nodes(bucket.contacts()),
+            spares: nodes(bucket.spares()),
+        })
     }
 
     /// Adds or updates a node that has sent a message.
@@ -145,7 +150,9 @@ impl RoutingTable {
             self.add_contact(index, node);
             return Seen::Added;
         }
-        if let Some(failed) = contacts.iter().position(|contact| contact.failures >= params.failures_max) {
+        if let Some(failed) =
+            contacts.iter().position(|contact| contact.failures >= params.failures_max)
+        {
             self.buckets[index].contacts -= 1;
             self.remove(index, self.buckets[index].start as usize + failed);
             self.add_contact(index, node);
@@ -161,16 +168,19 @@ impl RoutingTable {
         Seen::Spare(Some(first.node()))
     }
 
-    /// Counts a failed request to a node. After `failures_max` consecutive failures, a spare replaces the contact.
-    /// Before that, this method returns the contact if there is a spare. The caller must then ping the contact, because
-    /// perhaps only a message was lost.
+    /// Counts a failed request to a node. After `failures_max` consecutive failures, a spare
+    /// replaces the contact. Before that, this method returns the contact if there is a spare. The
+    /// caller must then ping the contact, because perhaps only a message was lost.
     pub(super) fn on_failed(&mut self, node: Node, params: &BucketParams) -> Option<Node> {
         let index = self.bucket_index(node.id)?;
         let bucket = self.buckets.get_mut(index)?;
         let (contacts, spares) = (bucket.contacts(), bucket.spares());
-        let Some(position) = self.nodes[contacts.clone()].iter().position(|contact| contact.node() == node) else {
+        let Some(position) =
+            self.nodes[contacts.clone()].iter().position(|contact| contact.node() == node)
+        else {
             // A spare is removed after its first failure.
-            if let Some(position) = self.nodes[spares].iter().position(|spare| spare.node() == node) {
+            if let Some(position) = self.nodes[spares].iter().position(|spare| spare.node() == node)
+            {
                 bucket.spares -= 1;
                 self.remove(index, contacts.end + position);
             }
@@ -195,12 +205,19 @@ impl RoutingTable {
         None
     }
 
-    /// Returns the `count` contacts closest to the target, the closest first, among those that `is_wanted` accepts.
+    /// Returns the `count` contacts closest to the target, the closest first, among those that
+    /// `is_wanted` accepts.
     ///
-    /// Only the buckets that are needed are sorted. Bucket i holds the contacts whose first difference from the node's
-    /// own identifier is at bit i. If the target also differs from the node's own identifier at that bit, all contacts
-    /// in the bucket are closer to the target than those in deeper buckets, and otherwise they are farther.
-    pub(super) fn closest(&self, target: Id, count: usize, is_wanted: impl Fn(&BucketContact) -> bool) -> Vec<Node> {
+    /// Only the buckets that are needed are sorted. Bucket i holds the contacts whose first
+    /// difference from the node's own identifier is at bit i. If the target also differs from the
+    /// node's own identifier at that bit, all contacts in the bucket are closer to the target than
+    /// those in deeper buckets, and otherwise they are farther.
+    pub(super) fn closest(
+        &self,
+        target: Id,
+        count: usize,
+        is_wanted: impl Fn(&BucketContact) -> bool,
+    ) -> Vec<Node> {
         let mut found = Vec::with_capacity(count);
         let distance = self.own.xor(target);
         let first = self.bucket_index(target).unwrap_or(self.buckets.len()).min(self.buckets.len());
@@ -210,18 +227,36 @@ impl RoutingTable {
             if found.len() >= count {
                 break;
             }
-            append_closest(self.contacts(index), index, target, count - found.len(), &is_wanted, &mut found);
+            append_closest(
+                self.contacts(index),
+                index,
+                target,
+                count - found.len(),
+                &is_wanted,
+                &mut found,
+            );
         }
         found
     }
 
-    /// Passes to `fetch` the cache lines that [`on_seen`](Self::on_seen) and [`closest`](Self::closest) read for a
-    /// request from `sender`.
-    pub(super) fn prefetch(&self, sender: Id, target: Id, hint: PrefetchHint, mut fetch: impl FnMut(*const u8)) {
-        let first = self.bucket_index(target).unwrap_or(usize::MAX).min(self.buckets.len().saturating_sub(1));
+    /// Passes to `fetch` the cache lines that [`on_seen`](Self::on_seen) and
+    /// [`closest`](Self::closest) read for a request from `sender`.
+    pub(super) fn prefetch(
+        &self,
+        sender: Id,
+        target: Id,
+        hint: PrefetchHint,
+        mut fetch: impl FnMut(*const u8),
+    ) {
+        let first = self
+            .bucket_index(target)
+            .unwrap_or(usize::MAX)
+            .min(self.buckets.len().saturating_sub(1));
         match hint {
             PrefetchHint::First => {
-                if let Some(bucket) = self.bucket_index(sender).and_then(|index| self.buckets.get(index)) {
+                if let Some(bucket) =
+                    self.bucket_index(sender).and_then(|index| self.buckets.get(index))
+                {
                     cache_lines(slice::from_ref(bucket)).for_each(&mut fetch);
                 }
                 cache_lines(&self.buckets[first.saturating_sub(1)..]).for_each(fetch);
@@ -229,7 +264,8 @@ impl RoutingTable {
             PrefetchHint::Second => {
                 self.prefetch_bucket(sender, &mut fetch);
                 let mut count = 0;
-                for bucket in self.buckets[first..].iter().chain(self.buckets[..first].iter().rev()) {
+                for bucket in self.buckets[first..].iter().chain(self.buckets[..first].iter().rev())
+                {
                     if count >= K_MAX {
                         break;
                     }
@@ -255,16 +291,21 @@ impl RoutingTable {
         closer.map(|index| usize::from(self.buckets[index].contacts)).sum()
     }
 
-    /// Postpones the refresh of the target's bucket until `refresh_at`, because a lookup in its range has started.
+    /// Postpones the refresh of the target's bucket until `refresh_at`, because a lookup in its
+    /// range has started.
     pub(super) fn postpone_refresh(&mut self, target: Id, refresh_at: Time) {
         // Targets that are closer than the closest contact belong to the last bucket.
-        let index = self.bucket_index(target).unwrap_or(usize::MAX).min(self.buckets.len().saturating_sub(1));
+        let index = self
+            .bucket_index(target)
+            .unwrap_or(usize::MAX)
+            .min(self.buckets.len().saturating_sub(1));
         if let Some(bucket) = self.buckets.get_mut(index) {
             bucket.refresh_at = refresh_at;
         }
     }
 
-    /// Makes the refresh due for all buckets except that of the closest contact (section 2.3, last paragraph).
+    /// Makes the refresh due for all buckets except that of the closest contact (section 2.3, last
+    /// paragraph).
     pub(super) fn refresh_all(&mut self) {
         if let Some((_, farther)) = self.buckets.split_last_mut() {
             farther.iter_mut().for_each(|bucket| bucket.refresh_at = Time::ZERO);
@@ -277,13 +318,14 @@ impl RoutingTable {
         all.min_by_key(|&(_, at)| at)
     }
 
-    /// Returns the identifier next to the node's own. A lookup of its own would tell its neighbours that it joins.
+    /// Returns the identifier next to the node's own. A lookup of its own would tell its neighbours
+    /// that it joins.
     pub(super) fn neighbourhood(&self) -> Id {
         self.own.with_flipped_bit(Id::BITS - 1)
     }
 
-    /// Returns the target of a lookup that refreshes a bucket: a random identifier in its range or, for the last
-    /// bucket, the node's neighbourhood, because its closest neighbours matter most.
+    /// Returns the target of a lookup that refreshes a bucket: a random identifier in its range or,
+    /// for the last bucket, the node's neighbourhood, because its closest neighbours matter most.
     pub(super) fn refresh_target(&self, index: usize, rng: &mut Rng) -> Id {
         if index + 1 >= self.buckets.len() {
             return self.neighbourhood();
@@ -299,8 +341,8 @@ impl RoutingTable {
         Id::from(target)
     }
 
-    /// Returns the index of an identifier's bucket: the length of the prefix that it shares with the node's own
-    /// identifier, which itself has no bucket.
+    /// Returns the index of an identifier's bucket: the length of the prefix that it shares with
+    /// the node's own identifier, which itself has no bucket.
     fn bucket_index(&self, id: Id) -> Option<usize> {
         let log2 = self.own.xor(id).log2()?;
         Some((Id::BITS - 1 - log2) as usize)
@@ -310,8 +352,9 @@ impl RoutingTable {
         &self.nodes[self.buckets[index].contacts()]
     }
 
-    /// Moves the contact at `position` to the end of its bucket, because it was seen. If `node` has a different `peer`,
-    /// a contact that has failed adopts the new peer, and a contact without failures is left unchanged.
+    /// Moves the contact at `position` to the end of its bucket, because it was seen. If `node` has
+    /// a different `peer`, a contact that has failed adopts the new peer, and a contact without
+    /// failures is left unchanged.
     fn update_contact(&mut self, index: usize, position: usize, node: Node) {
         let contacts = &mut self.nodes[self.buckets[index].contacts()][position..];
         if contacts[0].peer != node.peer {
@@ -333,11 +376,14 @@ impl RoutingTable {
         self.insert(index, end, node);
     }
 
-    /// Adds a spare, or moves it to the end. If there is no room, it replaces the least recently seen spare.
+    /// Adds a spare, or moves it to the end. If there is no room, it replaces the least recently
+    /// seen spare.
     fn add_spare(&mut self, index: usize, node: Node, spares_max: u8) {
         let bucket = &mut self.buckets[index];
         let spares = bucket.spares();
-        if let Some(position) = self.nodes[spares.clone()].iter().position(|spare| spare.id == node.id) {
+        if let Some(position) =
+            self.nodes[spares.clone()].iter().position(|spare| spare.id == node.id)
+        {
             return self.nodes[spares][position..].rotate_left(1);
         }
         if spares_max == 0 {
@@ -358,10 +404,17 @@ impl RoutingTable {
             self.buckets.reserve_exact(1);
         }
         let start = self.nodes.len() as u32;
-        self.buckets.push(BucketState { start, contacts: 0, spares: 0, refresh_at, probed_at: Time::ZERO });
+        self.buckets.push(BucketState {
+            start,
+            contacts: 0,
+            spares: 0,
+            refresh_at,
+            probed_at: Time::ZERO,
+        });
     }
 
-    /// Inserts a node of the bucket at `index` into the list of all nodes. The caller has increased the bucket's count.
+    /// Inserts a node of the bucket at `index` into the list of all nodes. The caller has increased
+    /// the bucket's count.
     fn insert(&mut self, index: usize, position: usize, node: Node) {
         if self.nodes.len() == self.nodes.capacity() {
             self.nodes.reserve_exact(CAPACITY_STEP);
@@ -370,35 +423,50 @@ impl RoutingTable {
         self.buckets[index + 1..].iter_mut().for_each(|deeper| deeper.start += 1);
     }
 
-    /// Removes a node of the bucket at `index` from the list of all nodes. The caller has decreased the bucket's count.
+    /// Removes a node of the bucket at `index` from the list of all nodes. The caller has decreased
+    /// the bucket's count.
     fn remove(&mut self, index: usize, position: usize) {
         self.nodes.remove(position);
         self.buckets[index + 1..].iter_mut().for_each(|deeper| deeper.start -= 1);
     }
 
-    /// Asserts for the bucket that was changed last that its size is within the bounds, and that its most recently seen
-    /// contact belongs to it.
+    /// Asserts for the bucket that was changed last that its size is within the bounds, and that
+    /// its most recently seen contact belongs to it.
     pub(super) fn check(&self, params: &BucketParams) {
         if let Some(bucket) = self.buckets.get(usize::from(self.changed)) {
             check_size(bucket, params);
             let latest = self.nodes[bucket.contacts()].last();
-            let is_in_range =
-                |contact: &BucketContact| self.bucket_index(contact.id) == Some(usize::from(self.changed));
-            assert!(latest.is_none_or(is_in_range), "a contact must be in the bucket of its prefix");
+            let is_in_range = |contact: &BucketContact| {
+                self.bucket_index(contact.id) == Some(usize::from(self.changed))
+            };
+            assert!(
+                latest.is_none_or(is_in_range),
+                "a contact must be in the bucket of its prefix"
+            );
         }
     }
 
-    /// Asserts the same for all buckets and nodes, and that the list of nodes has neither gaps nor duplicates.
+    /// Asserts the same for all buckets and nodes, and that the list of nodes has neither gaps nor
+    /// duplicates.
     pub(super) fn check_all(&self, params: &BucketParams) {
         let mut start = 0;
         for (index, bucket) in self.buckets.iter().enumerate() {
             check_size(bucket, params);
-            assert_eq!(bucket.start as usize, start, "a bucket must start where the previous one ends");
+            assert_eq!(
+                bucket.start as usize, start,
+                "a bucket must start where the previous one ends"
+            );
             start = bucket.spares().end;
             let nodes = &self.nodes[bucket.contacts().start..start];
             for (position, contact) in nodes.iter().enumerate() {
-                assert!(self.bucket_index(contact.id) == Some(index), "a contact must be in the bucket of its prefix");
-                assert!(!nodes[..position].iter().any(|other| other.id == contact.id), "a bucket has duplicates");
+                assert!(
+                    self.bucket_index(contact.id) == Some(index),
+                    "a contact must be in the bucket of its prefix"
+                );
+                assert!(
+                    !nodes[..position].iter().any(|other| other.id == contact.id),
+                    "a bucket has duplicates"
+                );
             }
         }
         assert_eq!(start, self.nodes.len(), "every node must be in a bucket");
@@ -412,12 +480,12 @@ fn check_size(bucket: &BucketState, params: &BucketParams) {
     assert!(is_full || bucket.spares == 0, "only a full bucket may have spares");
 }
 
-/// The number of nodes by which the capacity of the list grows. A greater step leaves more memory unused, and with a
-/// smaller step the list is copied more often.
+/// The number of nodes by which the capacity of the list grows. A greater step leaves more memory
+/// unused, and with a smaller step the list is copied more often.
 const CAPACITY_STEP: usize = 16;
 
-/// Appends the `count` contacts of a bucket that are closest to the target, the closest first. The contacts share their
-/// first `prefix` + 1 bits.
+/// Appends the `count` contacts of a bucket that are closest to the target, the closest first. The
+/// contacts share their first `prefix` + 1 bits.
 fn append_closest(
     contacts: &[BucketContact],
     prefix: usize,
@@ -426,9 +494,9 @@ fn append_closest(
     is_wanted: &impl Fn(&BucketContact) -> bool,
     found: &mut Vec<Node>,
 ) {
-    // The contacts are sorted by 32-bit keys: the first 27 bits of the distance after the shared prefix, and the
-    // contact's index. The keys are signed, because most processors can compare several signed numbers at once. Unused
-    // keys are the greatest number, and sort last.
+    // The contacts are sorted by 32-bit keys: the first 27 bits of the distance after the shared
+    // prefix, and the contact's index. The keys are signed, because most processors can compare
+    // several signed numbers at once. Unused keys are the greatest number, and sort last.
     let mut keys = [i32::MAX; K_MAX];
     let mut len = 0;
     for (index, contact) in contacts.iter().enumerate() {
@@ -452,8 +520,9 @@ fn append_closest(
     found.extend(keys[..len].iter().take(count).map(|key| contact(key).node()));
 }
 
-/// Sorts by counting for each key how many others are smaller. This takes hundreds of comparisons, but the processor
-/// does several at once, and mispredicts no branch. All keys must differ, except those that are the greatest number.
+/// Sorts by counting for each key how many others are smaller. This takes hundreds of comparisons,
+/// but the processor does several at once, and mispredicts no branch. All keys must differ, except
+/// those that are the greatest number.
 fn rank_sort(keys: &mut [i32; K_MAX]) {
     let unsorted = *keys;
     let mut ranks = [0; K_MAX];
@@ -475,9 +544,13 @@ const INDEX_BITS: u32 = 31;
 /// With at least this many keys, [`rank_sort`] is faster than the standard library's sort.
 const RANK_SORT_MIN: usize = 8;
 
-const _: () = assert!(K_MAX <= INDEX_BITS as usize, "the index of a contact must fit into its bits");
+const _: () =
+    assert!(K_MAX <= INDEX_BITS as usize, "the index of a contact must fit into its bits");
 const _: () = assert!(size_of::<BucketContact>() == 40, "a contact must take 40 bytes");
-const _: () = assert!(size_of::<BucketState>() == BUCKET_STATE_BYTES, "a bucket must take 24 bytes besides its nodes");
+const _: () = assert!(
+    size_of::<BucketState>() == BUCKET_STATE_BYTES,
+    "a bucket must take 24 bytes besides its nodes"
+);
 pub(super) const BUCKET_STATE_BYTES: usize = 24;
 
 #[cfg(test)]

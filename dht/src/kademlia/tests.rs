@@ -24,7 +24,8 @@ fn id(byte: u8) -> Id {
     Id::from(Bytes([byte; 32]))
 }
 
-/// Returns the node whose identifier is `id(byte)` and whose peer number is `byte`. The tested node is `node(0)`.
+/// Returns the node whose identifier is `id(byte)` and whose peer number is `byte`. The tested node
+/// is `node(0)`.
 fn node(byte: u8) -> Node {
     Node { id: id(byte), peer: PeerId(u32::from(byte)) }
 }
@@ -91,7 +92,12 @@ fn lookup(key: u8) -> Command {
 }
 
 fn put(value: &[u8], needed: u8, replicas: u8) -> Command {
-    Command::Put { query: QueryId(1), key: id(9), value: value.to_vec(), quorum: quorum(needed, replicas) }
+    Command::Put {
+        query: QueryId(1),
+        key: id(9),
+        value: value.to_vec(),
+        quorum: quorum(needed, replicas),
+    }
 }
 
 fn get(needed: u8, replicas: u8) -> Command {
@@ -106,7 +112,8 @@ fn stored(publisher: u8, version: u64, value: &[u8]) -> StoredEntry {
     StoredEntry { entry: entry(publisher, version, value), replicas: 3, secs: 1_000 }
 }
 
-/// Returns an answer to a lookup's request, with the nodes `known`. A node numbers its requests from 1 on.
+/// Returns an answer to a lookup's request, with the nodes `known`. A node numbers its requests
+/// from 1 on.
 fn answer(request: u32, known: &[u8]) -> Message {
     Message::Nodes { request, nodes: nodes(known) }
 }

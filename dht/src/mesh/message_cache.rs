@@ -1,4 +1,5 @@
-//! The items of the last few heartbeats, which neighbours can request by id: gossipsub's message cache.
+//! The items of the last few heartbeats, which neighbours can request by id: gossipsub's message
+//! cache.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -61,8 +62,8 @@ impl<T: GossipItem> MessageCache<T> {
         Some((self.items.front()?.heartbeat, self.items.back()?.heartbeat))
     }
 
-    /// Adds an item and removes the oldest ones until the cache is within `bytes_max`. An item larger than `bytes_max`
-    /// leaves the cache empty.
+    /// Adds an item and removes the oldest ones until the cache is within `bytes_max`. An item
+    /// larger than `bytes_max` leaves the cache empty.
     pub(super) fn insert(&mut self, heartbeat: u64, id: ItemId, item: T, bytes_max: usize) {
         let bytes = item.encoded_len();
         self.bytes += bytes;
@@ -79,14 +80,21 @@ impl<T: GossipItem> MessageCache<T> {
     }
 
     /// Answers a peer's request for the item with this id and sequence number.
-    pub(super) fn request(&mut self, seq: SeenTag, id: &ItemId, peer: PeerId, times_max: u8) -> CacheAnswer<T> {
+    pub(super) fn request(
+        &mut self,
+        seq: SeenTag,
+        id: &ItemId,
+        peer: PeerId,
+        times_max: u8,
+    ) -> CacheAnswer<T> {
         let Some(seq) = seq else { return CacheAnswer::NotFound };
         let index = seq.get().wrapping_sub(self.first_seq) as usize;
         // Sequence numbers wrap after 2^32 items, so the number may belong to another item.
         let Some(cached) = self.items.get_mut(index).filter(|cached| cached.id == *id) else {
             return CacheAnswer::NotFound;
         };
-        // More than `NEIGHBOURS_MAX` peers request an item only if peers reconnect under new handles.
+        // More than `NEIGHBOURS_MAX` peers request an item only if peers reconnect under new
+        // handles.
         let is_full = cached.requests.len() >= NEIGHBOURS_MAX;
         match cached.requests.iter_mut().find(|(requester, _)| *requester == peer) {
             Some((_, times)) if *times >= times_max => return CacheAnswer::LimitReached,

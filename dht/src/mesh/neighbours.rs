@@ -1,5 +1,6 @@
-//! The neighbours of a mesh node: which of them are in the mesh, their back-off, and how many lists and requests were
-//! exchanged with each since the last heartbeat. There are few neighbours, so a sorted vector is faster than a tree.
+//! The neighbours of a mesh node: which of them are in the mesh, their back-off, and how many lists
+//! and requests were exchanged with each since the last heartbeat. There are few neighbours, so a
+//! sorted vector is faster than a tree.
 
 use alloc::vec::Vec;
 
@@ -79,7 +80,10 @@ impl MeshNeighbours {
             return false;
         }
         let (back_off_until, counts) = (Time::ZERO, HeartbeatCounts::default());
-        self.neighbours.insert(index, MeshNeighbour { back_off_until, heartbeat: 0, peer, counts, is_grafted: false });
+        self.neighbours.insert(
+            index,
+            MeshNeighbour { back_off_until, heartbeat: 0, peer, counts, is_grafted: false },
+        );
         true
     }
 
@@ -124,12 +128,17 @@ impl MeshNeighbours {
 
     /// The neighbours outside the mesh.
     pub(super) fn outside_mesh(&self) -> Vec<PeerId> {
-        self.neighbours.iter().filter(|neighbour| !neighbour.is_grafted).map(|neighbour| neighbour.peer).collect()
+        self.neighbours
+            .iter()
+            .filter(|neighbour| !neighbour.is_grafted)
+            .map(|neighbour| neighbour.peer)
+            .collect()
     }
 
     /// The neighbours that may be grafted now.
     pub(super) fn graftable(&self, now: Time) -> Vec<PeerId> {
-        let is_graftable = |neighbour: &&MeshNeighbour| !neighbour.is_grafted && neighbour.back_off_until <= now;
+        let is_graftable =
+            |neighbour: &&MeshNeighbour| !neighbour.is_grafted && neighbour.back_off_until <= now;
         self.neighbours.iter().filter(is_graftable).map(|neighbour| neighbour.peer).collect()
     }
 
@@ -141,8 +150,14 @@ impl MeshNeighbours {
 
     /// Asserts that the number of neighbours is bounded, and that the mesh consists of neighbours.
     pub(super) fn check(&self) {
-        assert!(self.neighbours.len() <= NEIGHBOURS_MAX, "there must be at most {NEIGHBOURS_MAX} neighbours");
-        assert!(self.degree <= self.neighbours.len(), "the mesh must not be larger than the list of neighbours");
+        assert!(
+            self.neighbours.len() <= NEIGHBOURS_MAX,
+            "there must be at most {NEIGHBOURS_MAX} neighbours"
+        );
+        assert!(
+            self.degree <= self.neighbours.len(),
+            "the mesh must not be larger than the list of neighbours"
+        );
     }
 
     fn position(&self, peer: PeerId) -> Result<usize, usize> {

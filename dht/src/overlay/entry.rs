@@ -10,9 +10,10 @@ use super::Id;
 
 /// One publisher's value under a key.
 ///
-/// Under each key a replica stores one entry per publisher, the one with the highest version. Each publisher orders its
-/// own writes, and never overwrites the entries of others. The entries under a key are like the parallel versions in
-/// Dynamo (DeCandia et al. 2007, section 4.4), but each has only one writer.
+/// Under each key a replica stores one entry per publisher, the one with the highest version. Each
+/// publisher orders its own writes, and never overwrites the entries of others. The entries under a
+/// key are like the parallel versions in Dynamo (DeCandia et al. 2007, section 4.4), but each has
+/// only one writer.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Entry {
     /// The publisher's identifier.
@@ -24,15 +25,17 @@ pub struct Entry {
     pub value: Vec<u8>,
 }
 
-/// The maximum length of an entry's value, in bytes. The value is meant to be a reference to an item (its name, hash
-/// and provider), not the item's content.
+/// The maximum length of an entry's value, in bytes. The value is meant to be a reference to an
+/// item (its name, hash and provider), not the item's content.
 pub const ENTRY_BYTES_MAX: usize = 1_024;
-/// The maximum number of entries in one message, and in the result of one read: a page of the entries under a key.
+/// The maximum number of entries in one message, and in the result of one read: a page of the
+/// entries under a key.
 pub const ENTRIES_MAX: usize = 20; // As many as Kademlia's k.
 
 impl Entry {
-    /// Whether this entry replaces `other`, an entry of the same publisher. Only a publisher that has lost its disk
-    /// writes two values with the same version. The greater value then wins, so that all replicas store the same value.
+    /// Whether this entry replaces `other`, an entry of the same publisher. Only a publisher that
+    /// has lost its disk writes two values with the same version. The greater value then wins, so
+    /// that all replicas store the same value.
     pub fn supersedes(&self, other: &Self) -> bool {
         (self.version, &self.value) > (other.version, &other.value)
     }
@@ -52,8 +55,9 @@ impl Wire for Entry {
     }
 }
 
-/// The number of replicas of a key, and how many of them must answer before a read or write succeeds (N, and R or W, in
-/// Dynamo, section 4.5). If R + W > N, a read sees the last successful write.
+/// The number of replicas of a key, and how many of them must answer before a read or write
+/// succeeds (N, and R or W, in Dynamo, section 4.5). If R + W > N, a read sees the last successful
+/// write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Quorum {
     replicas: u8,
@@ -62,7 +66,10 @@ pub struct Quorum {
 
 /// The error for a quorum that no request can reach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a quorum of {needed} out of {replicas} is impossible; a key has 1 to {} replicas", Quorum::REPLICAS_MAX)]
+#[error(
+    "a quorum of {needed} out of {replicas} is impossible; a key has 1 to {} replicas",
+    Quorum::REPLICAS_MAX
+)]
 pub struct QuorumError {
     /// The number of replicas.
     pub replicas: u8,
@@ -115,10 +122,12 @@ mod tests {
     #[test]
     fn impossible_quorums_are_rejected() {
         for (needed, replicas) in [(0, 0), (0, 3), (4, 3), (1, 21)] {
-            let error = Quorum::new(needed, replicas).expect_err("an impossible quorum must be rejected");
+            let error =
+                Quorum::new(needed, replicas).expect_err("an impossible quorum must be rejected");
             assert_eq!(error, QuorumError { replicas, needed });
         }
-        let error = Quorum::new(4, 3).expect_err("an impossible quorum must be rejected").to_string();
+        let error =
+            Quorum::new(4, 3).expect_err("an impossible quorum must be rejected").to_string();
         assert_eq!(error, "a quorum of 4 out of 3 is impossible; a key has 1 to 20 replicas");
         let quorum = Quorum::new(20, 20).expect("a quorum of all replicas is possible");
         assert_eq!((quorum.needed(), quorum.replicas()), (20, 20));

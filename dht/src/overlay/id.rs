@@ -1,4 +1,5 @@
-//! The identifier space: 256-bit numbers, which Chord arranges on a circle and Kademlia as the leaves of a binary tree.
+//! The identifier space: 256-bit numbers, which Chord arranges on a circle and Kademlia as the
+//! leaves of a binary tree.
 
 use core::fmt;
 
@@ -7,8 +8,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha2::{Digest, Sha256};
 use synod_machine::{Bytes, Rng};
 
-/// The position of a node or a key in the identifier space: the SHA-256 hash of a public key, a content or a name, read
-/// as a big-endian number.
+/// The position of a node or a key in the identifier space: the SHA-256 hash of a public key, a
+/// content or a name, read as a big-endian number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Id(U256);
 
@@ -30,8 +31,8 @@ impl Id {
         Self(U256::from_limbs(core::array::from_fn(|_| rng.next_u64())))
     }
 
-    /// Returns the identifier that lies `2^exponent` clockwise from this one, where the interval of Chord's finger
-    /// `exponent + 1` starts.
+    /// Returns the identifier that lies `2^exponent` clockwise from this one, where the interval of
+    /// Chord's finger `exponent + 1` starts.
     ///
     /// # Panics
     ///
@@ -46,19 +47,21 @@ impl Id {
         Distance(other.0.wrapping_sub(self.0))
     }
 
-    /// Whether this identifier lies on the circle in the half-open interval (`begin`, `end`]. If both ends are equal,
-    /// the interval is the whole circle, as in Chord's (n, successor] on a ring of one node.
+    /// Whether this identifier lies on the circle in the half-open interval (`begin`, `end`]. If
+    /// both ends are equal, the interval is the whole circle, as in Chord's (n, successor] on a
+    /// ring of one node.
     pub fn in_arc(self, begin: Self, end: Self) -> bool {
         begin == end || (self != begin && begin.clockwise(self) <= begin.clockwise(end))
     }
 
-    /// Whether this identifier lies on the circle in the open interval (`begin`, `end`). If both ends are equal, the
-    /// interval is the whole circle without this point.
+    /// Whether this identifier lies on the circle in the open interval (`begin`, `end`). If both
+    /// ends are equal, the interval is the whole circle without this point.
     pub fn is_between(self, begin: Self, end: Self) -> bool {
         self != begin && self != end && self.in_arc(begin, end)
     }
 
-    /// Returns Kademlia's distance between this identifier and `other`: their exclusive or, as a number.
+    /// Returns Kademlia's distance between this identifier and `other`: their exclusive or, as a
+    /// number.
     pub fn xor(self, other: Self) -> Distance {
         Distance(self.0 ^ other.0)
     }
@@ -71,7 +74,8 @@ impl Id {
     /// Whether this identifier is closer to `target` than `other` is, by Kademlia's distance.
     #[inline]
     pub(crate) fn is_closer(self, other: Self, target: Self) -> bool {
-        // The first 64 bits of honest identifiers differ, so that the full distances are rarely needed.
+        // The first 64 bits of honest identifiers differ, so that the full distances are rarely
+        // needed.
         let distance = |id: Self| id.leading_64_bits() ^ target.leading_64_bits();
         let (own, others) = (distance(self), distance(other));
         if own == others { self.xor(target) < other.xor(target) } else { own < others }
@@ -87,8 +91,8 @@ impl Id {
         self.0.bit((Self::BITS - 1 - index) as usize)
     }
 
-    /// Returns this identifier with the bit at `index` flipped. `index` counts from the most significant bit and is
-    /// below [`BITS`](Self::BITS).
+    /// Returns this identifier with the bit at `index` flipped. `index` counts from the most
+    /// significant bit and is below [`BITS`](Self::BITS).
     pub fn with_flipped_bit(mut self, index: u32) -> Self {
         let bit = (Self::BITS - 1 - index) as usize;
         self.0.set_bit(bit, !self.0.bit(bit));
@@ -96,7 +100,8 @@ impl Id {
     }
 }
 
-/// The distance between two identifiers, on Chord's circle or in Kademlia's tree. A smaller distance is closer.
+/// The distance between two identifiers, on Chord's circle or in Kademlia's tree. A smaller
+/// distance is closer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Distance(U256);
 
@@ -109,8 +114,9 @@ impl Distance {
         Id(self.0).bit(index)
     }
 
-    /// Returns the base-2 logarithm of the distance, rounded down, or `None` if the distance is zero. In the papers it
-    /// is the index of the k-bucket (Kademlia), and one less than the number of the finger (Chord).
+    /// Returns the base-2 logarithm of the distance, rounded down, or `None` if the distance is
+    /// zero. In the papers it is the index of the k-bucket (Kademlia), and one less than the number
+    /// of the finger (Chord).
     pub fn log2(self) -> Option<u32> {
         (Id::BITS - 1).checked_sub(self.0.leading_zeros() as u32)
     }

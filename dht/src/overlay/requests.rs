@@ -38,17 +38,22 @@ impl<K: Copy + PartialEq> PendingRequests<K> {
         self.last_number = self.last_number.wrapping_add(1);
         let number = self.last_number;
         // Most requests have the same timeout, so the new one mostly belongs at the end.
-        let index = self.pending.iter().rposition(|request| request.deadline <= deadline).map_or(0, |index| index + 1);
+        let index = self
+            .pending
+            .iter()
+            .rposition(|request| request.deadline <= deadline)
+            .map_or(0, |index| index + 1);
         if self.pending.len() == self.pending.capacity() {
-            // A Chord node seldom has more than two requests, and would get room for four by default.
+            // A Chord node seldom has more than two requests, and would get room for four by
+            // default.
             self.pending.reserve_exact(self.pending.len().max(2));
         }
         self.pending.insert(index, PendingRequest { number, kind, retries, node, deadline });
         number
     }
 
-    /// Removes the request that `from` answers: it has this number, was sent to `from`, and is of a kind that
-    /// `is_expected` accepts.
+    /// Removes the request that `from` answers: it has this number, was sent to `from`, and is of a
+    /// kind that `is_expected` accepts.
     #[inline(always)]
     pub(crate) fn take(
         &mut self,
@@ -56,12 +61,17 @@ impl<K: Copy + PartialEq> PendingRequests<K> {
         from: PeerId,
         is_expected: impl Fn(K) -> bool,
     ) -> Option<PendingRequest<K>> {
-        self.remove(|request| request.number == number && request.node.peer == from && is_expected(request.kind))
+        self.remove(|request| {
+            request.number == number && request.node.peer == from && is_expected(request.kind)
+        })
     }
 
     /// Removes the first request that matches.
     #[inline(always)]
-    pub(crate) fn remove(&mut self, is_match: impl Fn(&PendingRequest<K>) -> bool) -> Option<PendingRequest<K>> {
+    pub(crate) fn remove(
+        &mut self,
+        is_match: impl Fn(&PendingRequest<K>) -> bool,
+    ) -> Option<PendingRequest<K>> {
         let index = self.pending.iter().position(is_match)?;
         Some(self.pending.remove(index))
     }
@@ -80,8 +90,8 @@ impl<K: Copy + PartialEq> PendingRequests<K> {
         self.pending.iter().any(|request| request.kind == kind && request.node == *node)
     }
 
-    /// Returns the time to which the timer must be set, unless it already fires by the next deadline. The timer is not
-    /// cancelled when a request is answered.
+    /// Returns the time to which the timer must be set, unless it already fires by the next
+    /// deadline. The timer is not cancelled when a request is answered.
     pub(crate) fn timer_to_set(&mut self) -> Option<Time> {
         let deadline = self.pending.first()?.deadline;
         self.timer_at.is_none_or(|at| deadline < at).then(|| *self.timer_at.insert(deadline))
@@ -91,7 +101,8 @@ impl<K: Copy + PartialEq> PendingRequests<K> {
         &self.pending
     }
 
-    /// Returns the cache lines of the oldest requests, to prefetch them: as many as two lookups of Kademlia have.
+    /// Returns the cache lines of the oldest requests, to prefetch them: as many as two lookups of
+    /// Kademlia have.
     pub(crate) fn lines(&self) -> impl Iterator<Item = *const u8> {
         cache_lines(&self.pending[..self.pending.len().min(6)])
     }
@@ -102,7 +113,11 @@ impl<K: Copy + PartialEq> PendingRequests<K> {
     }
 
     pub(crate) fn check(&self) {
-        let is_timed = |first: &PendingRequest<K>| self.timer_at.is_some_and(|at| at <= first.deadline);
-        assert!(self.pending.first().is_none_or(is_timed), "a timer must be set for each pending request");
+        let is_timed =
+            |first: &PendingRequest<K>| self.timer_at.is_some_and(|at| at <= first.deadline);
+        assert!(
+            self.pending.first().is_none_or(is_timed),
+            "a timer must be set for each pending request"
+        );
     }
 }

@@ -1,9 +1,10 @@
-//! The soft state of a distributed hash table: the entries that a node stores for their publishers, each until it
-//! expires. Publishers write their entries again in time, and the node sweeps out the others.
+//! The soft state of a distributed hash table: the entries that a node stores for their publishers,
+//! each until it expires. Publishers write their entries again in time, and the node sweeps out the
+//! others.
 //!
-//! A full key or a full store gives up entries of the peers that have sent the most, so that no peer can keep others
-//! out. Quotas of publishers would not do, because a peer can make any number of keys. A store of entries that never
-//! expire refuses new ones instead.
+//! A full key or a full store gives up entries of the peers that have sent the most, so that no
+//! peer can keep others out. Quotas of publishers would not do, because a peer can make any number
+//! of keys. A store of entries that never expire refuses new ones instead.
 
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
@@ -16,11 +17,14 @@ use synod_machine::{PeerId, Reject, Time};
 use super::provider::ProviderRules;
 use super::{ENTRIES_MAX, ENTRY_BYTES_MAX, Entry, Id};
 
-/// The maximum number of entries that a node stores. A provider record takes about 400 bytes of memory.
-pub const STORED_MAX: usize = 1 << 16; // Enough for a million keys with three replicas on fifty nodes.
+/// The maximum number of entries that a node stores. A provider record takes about 400 bytes of
+/// memory.
+// Enough for a million keys with three replicas on fifty nodes.
+pub const STORED_MAX: usize = 1 << 16;
 /// The maximum number of publishers under one key. They are read in pages of [`ENTRIES_MAX`].
 pub const PUBLISHERS_MAX: usize = 10 * ENTRIES_MAX;
-/// The number of entries that a full store gives up at once. Choosing them takes a pass over all entries.
+/// The number of entries that a full store gives up at once. Choosing them takes a pass over all
+/// entries.
 const EVICTED: usize = STORED_MAX / 64;
 
 /// The stored entries.
@@ -37,7 +41,8 @@ pub struct Store {
 struct KeyEntries {
     entries: Vec<Entry>,
     leases: Vec<Lease>,
-    /// When this node sends the entries to the other replicas, if its table does that on a schedule.
+    /// When this node sends the entries to the other replicas, if its table does that on a
+    /// schedule.
     republish_at: Time,
 }
 
@@ -73,7 +78,9 @@ impl Store {
 
     /// Returns the keys after `begin`, in order.
     pub(crate) fn keys_after(&self, begin: Option<Id>) -> impl Iterator<Item = Id> {
-        self.keys.range((begin.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded)).map(|(key, _)| *key)
+        self.keys
+            .range((begin.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded))
+            .map(|(key, _)| *key)
     }
 
     /// Whether no entries are stored.
@@ -81,19 +88,31 @@ impl Store {
         self.len == 0
     }
 
-    /// Returns the entries under a key, sorted by publisher, including expired ones that have not been swept out yet.
+    /// Returns the entries under a key, sorted by publisher, including expired ones that have not
+    /// been swept out yet.
     pub fn get(&self, key: Id) -> &[Entry] {
         self.keys.get(&key).map_or(&[], |stored| &stored.entries)
     }
 
-    /// Returns the unexpired entries under a key whose publishers come after `after`, sorted by publisher.
-    pub fn live(&self, now: Time, key: Id, after: Option<Id>) -> impl Iterator<Item = (&Entry, Lease)> {
-        let all = self.keys.get(&key).into_iter().flat_map(|stored| stored.entries.iter().zip(&stored.leases));
+    /// Returns the unexpired entries under a key whose publishers come after `after`, sorted by
+    /// publisher.
+    pub fn live(
+        &self,
+        now: Time,
+        key: Id,
+        after: Option<Id>,
+    ) -> impl Iterator<Item = (&Entry, Lease)> {
+        let all = self
+            .keys
+            .get(&key)
+            .into_iter()
+            .flat_map(|stored| stored.entries.iter().zip(&stored.leases));
         all.filter(move |(entry, lease)| lease.expires_at > now && Some(entry.publisher) > after)
             .map(|(entry, lease)| (entry, *lease))
     }
 
-    /// Returns why a page of entries from a peer is invalid, if it is. Its publishers must come after `after`.
+    /// Returns why a page of entries from a peer is invalid, if it is. Its publishers must come
+    /// after `after`.
     pub(crate) fn fault<'a>(
         &self,
         key: Id,
@@ -109,16 +128,20 @@ impl Store {
                 return Some(Reject::QueryList);
             }
             // A stored entry has been checked before.
-            let is_forged = |rules: &ProviderRules| !self.get(key).contains(entry) && !rules.is_genuine(key, entry);
-            if entry.value.len() > ENTRY_BYTES_MAX || self.providers.as_deref().is_some_and(is_forged) {
+            let is_forged = |rules: &ProviderRules| {
+                !self.get(key).contains(entry) && !rules.is_genuine(key, entry)
+            };
+            if entry.value.len() > ENTRY_BYTES_MAX
+                || self.providers.as_deref().is_some_and(is_forged)
+            {
                 return Some(Reject::ValueForm);
             }
         }
         None
     }
 
-    /// Stores an entry, unless a later one of its publisher is stored. An entry that is stored again keeps the longer
-    /// lease.
+    /// Stores an entry, unless a later one of its publisher is stored. An entry that is stored
+    /// again keeps the longer lease.
     pub fn put(&mut self, key: Id, entry: &Entry, lease: Lease) -> PutResult {
         if self.len >= STORED_MAX && position(self.get(key), entry.publisher).is_err() {
             if lease.expires_at == Time::MAX {
@@ -133,17 +156,19 @@ impl Store {
         result
     }
 
-    /// Gives up the oldest entries of the peers that have sent the most. The quota of a peer is therefore an
-    /// equal share of the store, and whatever the others leave unused.
+    /// Gives up the oldest entries of the peers that have sent the most. The quota of a peer is
+    /// therefore an equal share of the store, and whatever the others leave unused.
     fn evict(&mut self) {
         let mut all = Vec::with_capacity(self.len);
         for (key, stored) in &self.keys {
             let entries = stored.entries.iter().zip(&stored.leases);
-            all.extend(
-                entries.map(|(entry, lease)| (0, Reverse(lease.expires_at), lease.sender, *key, entry.publisher)),
-            );
+            all.extend(entries.map(|(entry, lease)| {
+                (0, Reverse(lease.expires_at), lease.sender, *key, entry.publisher)
+            }));
         }
-        all.sort_unstable_by_key(|&(_, expiry, sender, key, publisher)| (sender, expiry, key, publisher));
+        all.sort_unstable_by_key(|&(_, expiry, sender, key, publisher)| {
+            (sender, expiry, key, publisher)
+        });
         for of_sender in all.chunk_by_mut(|one, other| one.2 == other.2) {
             of_sender.iter_mut().zip(0_u32..).for_each(|(entry, rank)| entry.0 = rank);
         }
@@ -183,7 +208,12 @@ impl Store {
 
     /// Returns when the next entry expires, and when the next key must be republished.
     pub(crate) fn next_due(&self) -> Option<(Time, Time)> {
-        let expires_at = self.keys.values().flat_map(|stored| &stored.leases).map(|lease| lease.expires_at).min()?;
+        let expires_at = self
+            .keys
+            .values()
+            .flat_map(|stored| &stored.leases)
+            .map(|lease| lease.expires_at)
+            .min()?;
         Some((expires_at, self.keys.values().map(|stored| stored.republish_at).min()?))
     }
 
@@ -229,14 +259,15 @@ impl KeyEntries {
         PutResult::Added
     }
 
-    /// Returns the entry that must make room for a new one: of the peer that has sent the most, the one that expires
-    /// first. `None` if that is the new one.
+    /// Returns the entry that must make room for a new one: of the peer that has sent the most, the
+    /// one that expires first. `None` if that is the new one.
     fn displaced_by(&self, new: Lease) -> Option<usize> {
         let all = || [&new].into_iter().chain(&self.leases);
         let mut sent = BTreeMap::<PeerId, usize>::new();
         all().for_each(|lease| *sent.entry(lease.sender).or_default() += 1);
-        let (place, first) =
-            all().enumerate().min_by_key(|(_, lease)| (Reverse(sent[&lease.sender]), lease.expires_at))?;
+        let (place, first) = all()
+            .enumerate()
+            .min_by_key(|(_, lease)| (Reverse(sent[&lease.sender]), lease.expires_at))?;
         place.checked_sub(1).filter(|_| first.expires_at < Time::MAX)
     }
 
@@ -250,10 +281,12 @@ fn position(entries: &[Entry], publisher: Id) -> Result<usize, usize> {
     entries.binary_search_by_key(&publisher, |entry| entry.publisher)
 }
 
-/// Combines the pages that several replicas returned: the latest entry of each publisher, for the first
-/// [`ENTRIES_MAX`] publishers.
+/// Combines the pages that several replicas returned: the latest entry of each publisher, for the
+/// first [`ENTRIES_MAX`] publishers.
 pub(crate) fn combine_pages<T>(mut all: Vec<T>, entry: impl Fn(&T) -> &Entry) -> Vec<T> {
-    all.sort_by(|one, other| entry(one).publisher.cmp(&entry(other).publisher).then(entry(other).cmp(entry(one))));
+    all.sort_by(|one, other| {
+        entry(one).publisher.cmp(&entry(other).publisher).then(entry(other).cmp(entry(one)))
+    });
     all.dedup_by(|one, other| entry(one).publisher == entry(other).publisher);
     all.truncate(ENTRIES_MAX);
     all
@@ -265,7 +298,13 @@ mod tests {
     use super::*;
     use crate::testing::numbered_id as id;
 
-    fn put(store: &mut Store, key: usize, publisher: usize, version: u64, expires_at: Time) -> PutResult {
+    fn put(
+        store: &mut Store,
+        key: usize,
+        publisher: usize,
+        version: u64,
+        expires_at: Time,
+    ) -> PutResult {
         let entry = Entry { publisher: id(publisher), version, value: [7].into() };
         // One peer sends the entries of all publishers from 1,000 on.
         let sender = PeerId(publisher.min(1_000) as u32);
@@ -277,13 +316,21 @@ mod tests {
     #[test]
     fn the_latest_version_of_each_publisher_is_stored_until_it_expires() {
         let mut store = Store::default();
-        let puts =
-            [(2, 1, 50, Added), (1, 5, 50, Added), (1, 4, 300, Superseded), (2, 2, 90, Added), (2, 2, 99, Known)];
+        let puts = [
+            (2, 1, 50, Added),
+            (1, 5, 50, Added),
+            (1, 4, 300, Superseded),
+            (2, 2, 90, Added),
+            (2, 2, 99, Known),
+        ];
         for (publisher, version, expires_at, expected) in puts {
             assert_eq!(put(&mut store, 9, publisher, version, Time(expires_at)), expected);
         }
-        let versions = |now, after| store.live(Time(now), id(9), after).map(|(entry, _)| entry.version).collect();
-        let versions: [Vec<u64>; 3] = [versions(49, None), versions(49, Some(id(1))), versions(98, None)];
+        let versions = |now, after| {
+            store.live(Time(now), id(9), after).map(|(entry, _)| entry.version).collect()
+        };
+        let versions: [Vec<u64>; 3] =
+            [versions(49, None), versions(49, Some(id(1))), versions(98, None)];
         assert_eq!(versions, [&[5, 2][..], &[2], &[2]]);
         store.sweep(Time(99));
         assert_eq!((store.len, store.keys().count()), (0, 0));
@@ -305,7 +352,8 @@ mod tests {
     fn a_peer_that_fills_a_key_with_late_entries_neither_displaces_nor_keeps_out_others() {
         let mut store = Store::default();
         put(&mut store, 9, 1, 1, Time(5));
-        (1_000..1_500).for_each(|publisher| _ = put(&mut store, 9, publisher, 1, Time(publisher as u64)));
+        (1_000..1_500)
+            .for_each(|publisher| _ = put(&mut store, 9, publisher, 1, Time(publisher as u64)));
         assert_eq!(put(&mut store, 9, 2, 1, Time(5)), Added);
         assert_eq!([0, 1].map(|index| store.get(id(9))[index].publisher), [id(1), id(2)]);
     }
@@ -313,7 +361,8 @@ mod tests {
     #[test]
     fn a_page_must_begin_after_the_one_before() {
         let page = [Entry { publisher: id(5), version: 1, value: Vec::new() }];
-        let faults = [4, 5].map(|after| Store::default().fault(id(9), Some(id(after)), page.iter()));
+        let faults =
+            [4, 5].map(|after| Store::default().fault(id(9), Some(id(after)), page.iter()));
         assert_eq!(faults, [None, Some(Reject::QueryList)]);
     }
 
@@ -321,7 +370,9 @@ mod tests {
     fn a_peer_that_floods_the_store_displaces_only_its_own_oldest_entries() {
         let mut store = Store::default();
         (0..100).for_each(|key| assert_eq!(put(&mut store, key, 1, 1, Time(5)), Added));
-        (100..STORED_MAX + 1).for_each(|key| assert_eq!(put(&mut store, key, 1_000 + key, 1, Time(key as u64)), Added));
+        (100..STORED_MAX + 1).for_each(|key| {
+            assert_eq!(put(&mut store, key, 1_000 + key, 1, Time(key as u64)), Added)
+        });
         assert_eq!(store.keys().nth(99), Some(id(99)));
         assert_eq!(store.keys().nth(100), Some(id(100 + EVICTED)));
     }

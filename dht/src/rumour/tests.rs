@@ -38,11 +38,22 @@ fn an_accepted_item_is_pushed_to_one_peer_in_each_round() {
     let arrived = "emit Arrived { id: 09090909…, from: p3, item: Note(9) }";
     assert_eq!(receive(&mut rumour, 600, 3, Message::Push(Note(9))), [arrived]);
     let accept = Command::Verdict { id: id(9), verdict: GossipVerdict::Accept };
-    assert_eq!(step(&mut rumour, at(600), Input::Command(accept.clone())), ["set Round at 1.000000000s"]);
+    assert_eq!(
+        step(&mut rumour, at(600), Input::Command(accept.clone())),
+        ["set Round at 1.000000000s"]
+    );
     assert!(step(&mut rumour, at(600), Input::Command(accept)).is_empty(), "a second verdict");
-    assert_eq!(round(&mut rumour, 1_000), ["send to p7: Push(Note(9))", "set Round at 2.000000000s"]);
-    assert_eq!(publish(&mut rumour, 1_500, 8), Vec::<String>::new(), "a round must already be pending");
-    let both = ["send to p7: Push(Note(9))", "send to p7: Push(Note(8))", "set Round at 3.000000000s"];
+    assert_eq!(
+        round(&mut rumour, 1_000),
+        ["send to p7: Push(Note(9))", "set Round at 2.000000000s"]
+    );
+    assert_eq!(
+        publish(&mut rumour, 1_500, 8),
+        Vec::<String>::new(),
+        "a round must already be pending"
+    );
+    let both =
+        ["send to p7: Push(Note(9))", "send to p7: Push(Note(8))", "set Round at 3.000000000s"];
     assert_eq!(round(&mut rumour, 2_000), both);
 }
 
@@ -51,7 +62,10 @@ fn an_item_that_is_not_accepted_is_not_spread() {
     for verdict in [GossipVerdict::Ignore, GossipVerdict::Reject] {
         let mut rumour = rumour(params(), [7]);
         receive(&mut rumour, 600, 3, Message::Push(Note(9)));
-        assert!(step(&mut rumour, at(600), Input::Command(Command::Verdict { id: id(9), verdict })).is_empty());
+        assert!(
+            step(&mut rumour, at(600), Input::Command(Command::Verdict { id: id(9), verdict }))
+                .is_empty()
+        );
         assert!(round(&mut rumour, 1_000).is_empty());
     }
 }
@@ -62,13 +76,25 @@ fn a_rumour_is_cold_after_two_redundant_contacts_and_dropped_three_rounds_later(
     publish(&mut rumour, 600, 9);
     for second in [1, 2] {
         assert_eq!(round(&mut rumour, second * 1_000).len(), 2, "the rumour must be pushed");
-        assert!(receive(&mut rumour, second * 1_000 + 100, 7, Message::Known(vec![id(9)])).is_empty());
+        assert!(
+            receive(&mut rumour, second * 1_000 + 100, 7, Message::Known(vec![id(9)])).is_empty()
+        );
     }
-    assert_eq!(round(&mut rumour, 3_000), ["set Round at 4.000000000s"], "the rumour must not be pushed any more");
-    assert_eq!(receive(&mut rumour, 3_100, 5, Message::IWant(vec![id(9)])), ["send to p5: Push(Note(9))"]);
+    assert_eq!(
+        round(&mut rumour, 3_000),
+        ["set Round at 4.000000000s"],
+        "the rumour must not be pushed any more"
+    );
+    assert_eq!(
+        receive(&mut rumour, 3_100, 5, Message::IWant(vec![id(9)])),
+        ["send to p5: Push(Note(9))"]
+    );
     assert_eq!(round(&mut rumour, 4_000), ["set Round at 5.000000000s"]);
     assert!(round(&mut rumour, 5_000).is_empty(), "without rumours, a round must not be pending");
-    assert!(receive(&mut rumour, 5_100, 5, Message::IWant(vec![id(9)])).is_empty(), "the rumour must be dropped");
+    assert!(
+        receive(&mut rumour, 5_100, 5, Message::IWant(vec![id(9)])).is_empty(),
+        "the rumour must be dropped"
+    );
     assert!(publish(&mut rumour, 5_100, 9).is_empty(), "the item must still be known");
 }
 
@@ -79,8 +105,12 @@ fn without_feedback_a_rumour_is_spread_for_a_fixed_number_of_rounds_or_for_ever(
         publish(&mut rumour, 600, 9);
         let mut pushes = 0;
         for second in 1..=50 {
-            pushes += usize::from(round(&mut rumour, second * 1_000)[..].iter().any(|effect| effect.contains("Push")));
-            assert!(receive(&mut rumour, second * 1_000, 7, Message::Known(vec![id(9)])).is_empty());
+            pushes += usize::from(
+                round(&mut rumour, second * 1_000)[..].iter().any(|effect| effect.contains("Push")),
+            );
+            assert!(
+                receive(&mut rumour, second * 1_000, 7, Message::Known(vec![id(9)])).is_empty()
+            );
         }
         assert_eq!(pushes, rounds, "{interest:?}");
         assert!(
@@ -94,7 +124,10 @@ fn without_feedback_a_rumour_is_spread_for_a_fixed_number_of_rounds_or_for_ever(
 fn a_push_of_a_known_item_is_answered_with_feedback() {
     let mut rumour = rumour(params(), [7]);
     publish(&mut rumour, 600, 9);
-    assert_eq!(receive(&mut rumour, 700, 3, Message::Push(Note(9))), ["send to p3: Known([09090909…])"]);
+    assert_eq!(
+        receive(&mut rumour, 700, 3, Message::Push(Note(9))),
+        ["send to p3: Known([09090909…])"]
+    );
 }
 
 #[test]
@@ -105,7 +138,11 @@ fn a_pulling_peer_sends_a_request_in_each_round_and_the_answer_has_the_hot_rumou
     assert!(receive(&mut pull, 1_100, 3, Message::Pull).is_empty(), "there are no hot rumours");
     publish(&mut pull, 1_200, 9);
     assert_eq!(receive(&mut pull, 1_300, 3, Message::Pull), ["send to p3: Push(Note(9))"]);
-    assert_eq!(round(&mut pull, 2_000), ["send to p7: Pull", "set Round at 3.000000000s"], "it must not push");
+    assert_eq!(
+        round(&mut pull, 2_000),
+        ["send to p7: Pull", "set Round at 3.000000000s"],
+        "it must not push"
+    );
     let mut push_pull = rumour(Params { mode: Mode::PushPull, ..params() }, [7]);
     publish(&mut push_pull, 600, 9);
     let both = ["send to p7: Push(Note(9))", "send to p7: Pull", "set Round at 2.000000000s"];
@@ -116,7 +153,10 @@ fn a_pulling_peer_sends_a_request_in_each_round_and_the_answer_has_the_hot_rumou
 fn a_lazy_push_announces_ids_and_an_unknown_item_is_requested_from_one_peer_at_a_time() {
     let mut rumour = rumour(Params { lazy: true, ..params() }, [7]);
     publish(&mut rumour, 600, 9);
-    assert_eq!(round(&mut rumour, 1_000), ["send to p7: IHave([09090909…])", "set Round at 2.000000000s"]);
+    assert_eq!(
+        round(&mut rumour, 1_000),
+        ["send to p7: IHave([09090909…])", "set Round at 2.000000000s"]
+    );
     assert_eq!(
         receive(&mut rumour, 1_100, 7, Message::IWant(vec![id(9), id(9), id(1)])),
         ["send to p7: Push(Note(9))"]
@@ -124,13 +164,24 @@ fn a_lazy_push_announces_ids_and_an_unknown_item_is_requested_from_one_peer_at_a
     assert_eq!(receive(&mut rumour, 1_100, 3, Message::Pull), ["send to p3: IHave([09090909…])"]);
     let answers = ["send to p4: Known([09090909…])", "send to p4: IWant([08080808…])"];
     assert_eq!(receive(&mut rumour, 1_200, 4, Message::IHave(vec![id(9), id(8)])), answers);
-    assert_eq!(receive(&mut rumour, 2_199, 5, Message::IHave(vec![id(8)])), Vec::<String>::new(), "already requested");
+    assert_eq!(
+        receive(&mut rumour, 2_199, 5, Message::IHave(vec![id(8)])),
+        Vec::<String>::new(),
+        "already requested"
+    );
     let again = ["send to p5: IWant([08080808…])"];
-    assert_eq!(receive(&mut rumour, 2_200, 5, Message::IHave(vec![id(8)])), again, "p4 did not answer within a round");
+    assert_eq!(
+        receive(&mut rumour, 2_200, 5, Message::IHave(vec![id(8)])),
+        again,
+        "p4 did not answer within a round"
+    );
     let arrived = ["emit Arrived { id: 08080808…, from: p5, item: Note(8) }"];
     assert_eq!(receive(&mut rumour, 2_300, 5, Message::Push(Note(8))), arrived);
     assert!(rumour.requested.is_empty(), "a request must end when its item arrives");
-    assert!(receive(&mut rumour, 2_300, 4, Message::Push(Note(8))).is_empty(), "a lazy push must cause no feedback");
+    assert!(
+        receive(&mut rumour, 2_300, 4, Message::Push(Note(8))).is_empty(),
+        "a lazy push must cause no feedback"
+    );
 }
 
 #[test]
@@ -151,7 +202,9 @@ fn the_number_of_rumours_is_bounded_and_the_oldest_is_dropped() {
 
 #[test]
 fn lists_longer_than_the_limits_are_rejected() {
-    let ids = |count: usize| -> Vec<ItemId> { (0..count).map(|number| Bytes([number as u8; 32])).collect() };
+    let ids = |count: usize| -> Vec<ItemId> {
+        (0..count).map(|number| Bytes([number as u8; 32])).collect()
+    };
     let entries = |count| vec![Descriptor { peer: 5, age: 0 }; count];
     let shuffle = Some(Shuffle { length: 2, period: Duration::from_secs(10) });
     let mut rumour = rumour(Params { shuffle, ..params() }, [7]);
@@ -167,7 +220,9 @@ fn lists_longer_than_the_limits_are_rejected() {
     }
     let input = Input::Message { from: PeerId(3), message: Message::IHave(ids(RUMOURS_MAX)) };
     let answer = effects(&mut rumour, at(600), input);
-    let [Effect::Send { message: Message::IWant(requested), .. }] = &answer[..] else { panic!("{answer:?}") };
+    let [Effect::Send { message: Message::IWant(requested), .. }] = &answer[..] else {
+        panic!("{answer:?}")
+    };
     assert_eq!(requested.len(), RUMOURS_MAX);
     let none: [String; 0] = [];
     assert_eq!(
@@ -178,7 +233,10 @@ fn lists_longer_than_the_limits_are_rejected() {
     assert_eq!(receive(&mut rumour, 600, 3, Message::IWant(ids(RUMOURS_MAX))), none);
     assert_eq!(receive(&mut rumour, 600, 3, Message::Known(ids(RUMOURS_MAX))), none);
     assert_eq!(receive(&mut rumour, 600, 3, Message::Shuffle(entries(DESCRIPTORS_MAX))).len(), 1);
-    assert_eq!(receive(&mut rumour, 600, 3, Message::Shuffled(entries(DESCRIPTORS_MAX))), ["reject p3: unsolicited"]);
+    assert_eq!(
+        receive(&mut rumour, 600, 3, Message::Shuffled(entries(DESCRIPTORS_MAX))),
+        ["reject p3: unsolicited"]
+    );
 }
 
 #[test]
@@ -188,10 +246,17 @@ fn a_view_is_shuffled_once_in_each_shuffle_period() {
     rumour.shuffles = Some((TickSchedule::aligned(Duration::from_secs(10)), 2));
     assert_eq!(start(&mut rumour), ["set Shuffle at 10.000000000s"]);
     let effects = step(&mut rumour, at(10_000), Input::Timer(Timer::Shuffle));
-    let sent = "send to p8: Shuffle([Descriptor { peer: 7, age: 1 }, Descriptor { peer: 0, age: 0 }])";
+    let sent =
+        "send to p8: Shuffle([Descriptor { peer: 7, age: 1 }, Descriptor { peer: 0, age: 0 }])";
     assert_eq!(effects, ["set Shuffle at 20.000000000s", sent]);
-    assert_eq!(receive(&mut rumour, 10_100, 7, Message::Shuffled(vec![])), ["reject p7: unsolicited"]);
-    assert!(receive(&mut rumour, 10_100, 8, Message::Shuffled(vec![Descriptor { peer: 5, age: 3 }])).is_empty());
+    assert_eq!(
+        receive(&mut rumour, 10_100, 7, Message::Shuffled(vec![])),
+        ["reject p7: unsolicited"]
+    );
+    assert!(
+        receive(&mut rumour, 10_100, 8, Message::Shuffled(vec![Descriptor { peer: 5, age: 3 }]))
+            .is_empty()
+    );
     assert_eq!(rumour.view().collect::<Vec<_>>(), [PeerId(7), PeerId(5)]);
     let received = vec![Descriptor { peer: 9, age: 0 }];
     let answer = receive(&mut rumour, 10_200, 9, Message::Shuffle(received));
@@ -216,7 +281,10 @@ fn an_empty_view_is_refilled_and_no_round_is_pending_without_neighbours() {
     step(&mut rumour, at(1_100), Input::PeerDown(PeerId(7)));
     assert_eq!(rumour.view().count(), 0);
     assert!(round(&mut rumour, 2_000).is_empty(), "without a contact, a round must not be pending");
-    assert_eq!(step(&mut rumour, at(2_100), Input::PeerUp(PeerId(8))), ["set Round at 3.000000000s"]);
+    assert_eq!(
+        step(&mut rumour, at(2_100), Input::PeerUp(PeerId(8))),
+        ["set Round at 3.000000000s"]
+    );
     assert_eq!(round(&mut rumour, 3_000)[0], "send to p8: Push(Note(9))");
 }
 

@@ -8,7 +8,8 @@ use super::catalogue::hash_prefix;
 use super::{Event, Hit, Question};
 use crate::overlay::{Cost, Failure, Node, QueryId};
 
-/// The maximum number of the host's searches at one time. Further searches fail with [`Failure::Busy`].
+/// The maximum number of the host's searches at one time. Further searches fail with
+/// [`Failure::Busy`].
 pub const SEARCHES_MAX: usize = 64;
 /// The maximum number of hits that one search reports. After the last of them, the search ends.
 pub(super) const REPORTED_HITS_MAX: u16 = 512;
@@ -45,10 +46,23 @@ impl<S> ActiveSearches<S> {
         self.0.len() < SEARCHES_MAX && self.0.iter().all(|search| search.query != query)
     }
 
-    pub(super) fn insert(&mut self, query: QueryId, question: Question, wanted: u16, state: S) -> &mut ActiveSearch<S> {
+    pub(super) fn insert(
+        &mut self,
+        query: QueryId,
+        question: Question,
+        wanted: u16,
+        state: S,
+    ) -> &mut ActiveSearch<S> {
         assert!(self.0.len() < SEARCHES_MAX, "`can_start` must be checked first");
         let wanted = wanted.clamp(1, REPORTED_HITS_MAX);
-        self.0.push(ActiveSearch { query, question, wanted, cost: Cost::default(), reported: Vec::new(), state });
+        self.0.push(ActiveSearch {
+            query,
+            question,
+            wanted,
+            cost: Cost::default(),
+            reported: Vec::new(),
+            state,
+        });
         self.0.last_mut().expect("a search has just been added")
     }
 
@@ -57,7 +71,10 @@ impl<S> ActiveSearches<S> {
     }
 
     /// The search whose state matches.
-    pub(super) fn find_by_state(&mut self, is_match: impl Fn(&S) -> bool) -> Option<&mut ActiveSearch<S>> {
+    pub(super) fn find_by_state(
+        &mut self,
+        is_match: impl Fn(&S) -> bool,
+    ) -> Option<&mut ActiveSearch<S>> {
         self.0.iter_mut().find(|search| is_match(&search.state))
     }
 
@@ -84,8 +101,8 @@ impl<S> ActiveSearches<S> {
 }
 
 impl<S> ActiveSearch<S> {
-    /// Reports hits to the host until there are enough, except for duplicates and this peer's own items. Rejects `from`
-    /// if any hit does not answer the question.
+    /// Reports hits to the host until there are enough, except for duplicates and this peer's own
+    /// items. Rejects `from` if any hit does not answer the question.
     pub(super) fn report_hits<P: Searcher>(
         &mut self,
         own: Node,
@@ -101,7 +118,8 @@ impl<S> ActiveSearch<S> {
                 continue;
             }
             let hit_id = (hash_prefix(&Bytes::from(hit.holder.id)), hash_prefix(&hit.item.hash));
-            if hit.holder.id == own.id || self.has_enough_hits() || self.reported.contains(&hit_id) {
+            if hit.holder.id == own.id || self.has_enough_hits() || self.reported.contains(&hit_id)
+            {
                 continue;
             }
             if self.reported.is_empty() {
@@ -122,12 +140,17 @@ impl<S> ActiveSearch<S> {
 
 /// The event of a search that fails before it starts.
 pub(super) const fn refused_search(query: QueryId, failure: Failure) -> Event {
-    Event::Ended { query, cost: Cost { hops: 0, messages: 0, asked: 0, timeouts: 0 }, result: Err(failure) }
+    Event::Ended {
+        query,
+        cost: Cost { hops: 0, messages: 0, asked: 0, timeouts: 0 },
+        result: Err(failure),
+    }
 }
 
-/// A random id for a query. The time is part of it, because a restarted peer may draw the same random numbers again
-/// while other peers still remember its earlier queries.
+/// A random id for a query. The time is part of it, because a restarted peer may draw the same
+/// random numbers again while other peers still remember its earlier queries.
 pub(super) fn new_message_query_id(rng: &mut Rng, now: Time) -> u64 {
-    const ODD: u64 = 0x9e37_79b9_7f4a_7c15; // 2^64 over the golden ratio, so each bit of the time changes many id bits.
+    // 2^64 over the golden ratio, so each bit of the time changes many id bits.
+    const ODD: u64 = 0x9e37_79b9_7f4a_7c15;
     rng.next_u64() ^ now.0.wrapping_mul(ODD)
 }

@@ -1,5 +1,5 @@
-//! An index of the items that other peers have registered. A superpeer has one for its leaves, an index server one for
-//! all clients.
+//! An index of the items that other peers have registered. A superpeer has one for its leaves, an
+//! index server one for all clients.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -31,7 +31,8 @@ struct Holder {
     items: Vec<(Bytes<32>, u32)>,
 }
 
-/// The maximum number of steps of one search. If more are needed, the hits found by then are the answer.
+/// The maximum number of steps of one search. If more are needed, the hits found by then are the
+/// answer.
 const SEARCH_STEPS_MAX: usize = 4_096;
 
 impl Catalogue {
@@ -51,8 +52,15 @@ impl Catalogue {
         self.entries.len() - self.free.len()
     }
 
-    /// Registers a page of a holder's items. The first page replaces everything that the holder had registered.
-    pub(super) fn register(&mut self, now: Time, node: Node, is_first: bool, items: Vec<Item>) -> Result<(), Reject> {
+    /// Registers a page of a holder's items. The first page replaces everything that the holder had
+    /// registered.
+    pub(super) fn register(
+        &mut self,
+        now: Time,
+        node: Node,
+        is_first: bool,
+        items: Vec<Item>,
+    ) -> Result<(), Reject> {
         if is_first {
             self.remove(node.peer);
         }
@@ -64,8 +72,8 @@ impl Catalogue {
         Ok(())
     }
 
-    /// Records that a message arrived from a holder. Returns the digest of the holder's items, or `None` if the peer
-    /// has not registered.
+    /// Records that a message arrived from a holder. Returns the digest of the holder's items, or
+    /// `None` if the peer has not registered.
     pub(super) fn record_contact(&mut self, now: Time, peer: PeerId) -> Option<u64> {
         let holder = self.holders.get_mut(&peer)?;
         holder.last_heard = now;
@@ -93,14 +101,16 @@ impl Catalogue {
 
     /// Removes the holders whose last message arrived before `since`, except for `own`, this peer.
     pub(super) fn expire(&mut self, since: Time, own: PeerId) {
-        let expired = self.holders.iter().filter(|(peer, holder)| holder.last_heard < since && **peer != own);
+        let expired =
+            self.holders.iter().filter(|(peer, holder)| holder.last_heard < since && **peer != own);
         let expired: Vec<PeerId> = expired.map(|(peer, _)| *peer).collect();
         for peer in expired {
             self.remove(peer);
         }
     }
 
-    /// The hits for a question, [`HITS_MAX`] at most: the intersection of the sorted entry lists of all search terms.
+    /// The hits for a question, [`HITS_MAX`] at most: the intersection of the sorted entry lists of
+    /// all search terms.
     pub(super) fn hits(&self, question: &Question) -> Vec<Hit> {
         let terms = terms_of(question);
         let mut hits = Vec::new();
@@ -126,8 +136,8 @@ impl Catalogue {
         hits
     }
 
-    /// The lowest entry number from `number` on that can match all terms, or `None` if a term has no further entries.
-    /// If the result is `number` itself, that entry matches all terms.
+    /// The lowest entry number from `number` on that can match all terms, or `None` if a term has
+    /// no further entries. If the result is `number` itself, that entry matches all terms.
     fn next_candidate(&self, terms: &[u64], number: u32) -> Option<u32> {
         let first_entry = |term: &u64| {
             let next = self.terms.range((*term, number)..).next()?;
@@ -157,7 +167,8 @@ impl Catalogue {
     }
 
     fn remove_entry(&mut self, number: u32) {
-        let entry = self.entries[number as usize].take().expect("each item of a holder has an entry");
+        let entry =
+            self.entries[number as usize].take().expect("each item of a holder has an entry");
         for term in terms_of_item(&entry.item) {
             self.terms.remove(&(term, number));
         }
@@ -167,7 +178,9 @@ impl Catalogue {
 
 /// What is wrong with a page of items that `from` has sent to register them for `node`.
 pub(super) fn page_fault(from: PeerId, node: Node, items: &[Item]) -> Option<Reject> {
-    (node.peer != from).then_some(Reject::NodeForeign).or((items.len() > PAGE_MAX).then_some(Reject::QueryList))
+    (node.peer != from)
+        .then_some(Reject::NodeForeign)
+        .or((items.len() > PAGE_MAX).then_some(Reject::QueryList))
 }
 
 /// The first 8 bytes of a hash, from which digests are made.
@@ -191,8 +204,8 @@ fn terms_of_item(item: &Item) -> impl Iterator<Item = u64> + use<'_> {
     own.into_iter().chain(item.keywords.iter().map(|word| term(2, word.as_bytes())))
 }
 
-/// The FNV-1a hash of a search term and its kind: 0 for a hash, 1 for a name, 2 for a word. Different terms may have
-/// the same hash, so a search also compares the text of each hit.
+/// The FNV-1a hash of a search term and its kind: 0 for a hash, 1 for a name, 2 for a word.
+/// Different terms may have the same hash, so a search also compares the text of each hit.
 fn term(kind: u8, text: &[u8]) -> u64 {
     fnv(fnv(FNV_BASIS, &[kind]), text)
 }
@@ -210,8 +223,12 @@ mod tests {
     #[test]
     fn a_search_finds_items_with_all_its_words_until_their_holder_is_removed() {
         let mut catalogue = Catalogue::default();
-        catalogue.register(Time::ZERO, node(1), true, [item(1, "red fox"), item(2, "red hen")].into()).expect("room");
-        catalogue.register(Time::ZERO, node(2), true, [item(1, "red fox"), item(3, "grey fox")].into()).expect("room");
+        catalogue
+            .register(Time::ZERO, node(1), true, [item(1, "red fox"), item(2, "red hen")].into())
+            .expect("room");
+        catalogue
+            .register(Time::ZERO, node(2), true, [item(1, "red fox"), item(3, "grey fox")].into())
+            .expect("room");
         assert_eq!(names(&catalogue, "red fox"), [(1, "red fox".into()), (2, "red fox".into())]);
         assert_eq!(names(&catalogue, "fox grey"), [(2, "grey fox".into())]);
         assert_eq!(names(&catalogue, "grey hen"), []);
@@ -247,7 +264,9 @@ mod tests {
     fn holders_that_send_nothing_expire() {
         let mut catalogue = Catalogue::default();
         for peer in 1..=3 {
-            catalogue.register(Time::from_secs(u64::from(peer)), node(peer), true, Vec::new()).expect("room");
+            catalogue
+                .register(Time::from_secs(u64::from(peer)), node(peer), true, Vec::new())
+                .expect("room");
         }
         catalogue.record_contact(Time::from_secs(9), PeerId(1));
         catalogue.expire(Time::from_secs(5), PeerId(3));
@@ -262,7 +281,10 @@ mod tests {
             hash.0[..4].copy_from_slice(&number.to_le_bytes());
             Item { hash, ..item(0, "same") }
         });
-        assert_eq!(catalogue.register(Time::ZERO, node(1), true, many.collect()), Err(Reject::TooMany));
+        assert_eq!(
+            catalogue.register(Time::ZERO, node(1), true, many.collect()),
+            Err(Reject::TooMany)
+        );
         assert_eq!(catalogue.item_count(), ITEMS_MAX);
         assert_eq!(names(&catalogue, "same").len(), HITS_MAX);
     }

@@ -1,15 +1,16 @@
-//! Search by flooding (Gnutella 0.4, "The Gnutella protocol specification v0.4"). A peer sends its query to all
-//! neighbours, which forward it to theirs until its time to live (TTL) is used up. Query hits travel back along the
-//! path of the query.
+//! Search by flooding (Gnutella 0.4, "The Gnutella protocol specification v0.4"). A peer sends its
+//! query to all neighbours, which forward it to theirs until its time to live (TTL) is used up.
+//! Query hits travel back along the path of the query.
 //!
-//! Two other strategies are from Lv et al. (2002, "Search and replication in unstructured peer-to-peer networks",
-//! section 4). An expanding ring repeats the flood with a greater TTL while there are too few hits. A random walker is
-//! a query that each peer forwards to one random neighbour; the walker regularly asks the searching peer whether to
-//! continue (`random_walk.rs`). Iterative deepening (Yang and Garcia-Molina 2002) also uses a list of depths, but
-//! continues a flood where it ended, whereas an expanding ring sends a new query for each depth.
+//! Two other strategies are from Lv et al. (2002, "Search and replication in unstructured
+//! peer-to-peer networks", section 4). An expanding ring repeats the flood with a greater TTL while
+//! there are too few hits. A random walker is a query that each peer forwards to one random
+//! neighbour; the walker regularly asks the searching peer whether to continue (`random_walk.rs`).
+//! Iterative deepening (Yang and Garcia-Molina 2002) also uses a list of depths, but continues a
+//! flood where it ended, whereas an expanding ring sends a new query for each depth.
 //!
-//! A peer remembers for two to four minutes ([`SEEN_TIME_MIN`](crate::gossip::SEEN_TIME_MIN)) which neighbour sent a
-//! query. It drops duplicates of the query, and sends hits back to that neighbour.
+//! A peer remembers for two to four minutes ([`SEEN_TIME_MIN`](crate::gossip::SEEN_TIME_MIN)) which
+//! neighbour sent a query. It drops duplicates of the query, and sends hits back to that neighbour.
 
 mod message;
 mod random_walk;
@@ -38,7 +39,8 @@ pub type Command = super::Command<Strategy>;
 /// The parameters of searches by flooding, checked by [`FloodSearch::restore`](Protocol::restore).
 #[derive(Clone, Debug)]
 pub struct Params {
-    /// The longest delay from one peer to the next. A flood with a TTL of T hops ends after 2T times this delay.
+    /// The longest delay from one peer to the next. A flood with a TTL of T hops ends after 2T
+    /// times this delay.
     pub hop_wait: Duration,
     /// This peer's own node.
     pub own: Node,
@@ -74,11 +76,12 @@ impl Params {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "each variant describes its fields")]
 pub enum Strategy {
-    /// Floods with these TTLs, one after the other until there are enough hits. At most [`DEPTHS_MAX`] are used, and
-    /// none exceeds `ttl_max`. An empty list means a single flood with `ttl_max`.
+    /// Floods with these TTLs, one after the other until there are enough hits. At most
+    /// [`DEPTHS_MAX`] are used, and none exceeds `ttl_max`. An empty list means a single flood with
+    /// `ttl_max`.
     Floods(Vec<u8>),
-    /// Random walkers, from 1 to [`WALKERS_MAX`]. Each takes `hops_max` hops, up to [`WALK_HOPS_MAX`], and asks whether
-    /// to continue after every `check_every`.
+    /// Random walkers, from 1 to [`WALKERS_MAX`]. Each takes `hops_max` hops, up to
+    /// [`WALK_HOPS_MAX`], and asks whether to continue after every `check_every`.
     Walks { walkers: u16, hops_max: u16, check_every: u8 },
 }
 
@@ -195,7 +198,14 @@ impl FloodSearch {
             }
             Strategy::Walks { walkers, hops_max, check_every } => {
                 let hops_max = hops_max.clamp(1, WALK_HOPS_MAX);
-                self.send_walkers(now, query, question, wanted, (walkers, hops_max, check_every.max(1)), out);
+                self.send_walkers(
+                    now,
+                    query,
+                    question,
+                    wanted,
+                    (walkers, hops_max, check_every.max(1)),
+                    out,
+                );
             }
         }
     }
@@ -207,7 +217,9 @@ impl FloodSearch {
             SearchState::Floods { ids, depths } => depths.next().map(|depth| (ids, depth)),
             SearchState::Walks { .. } => None,
         };
-        let Some((ids, depth)) = next else { return self.searches.end(query, Failure::NotFound, out) };
+        let Some((ids, depth)) = next else {
+            return self.searches.end(query, Failure::NotFound, out);
+        };
         let ttl = depth.clamp(1, self.params.ttl_max);
         let id = new_message_query_id(&mut self.params.rng, now);
         ids.push(id);
@@ -225,7 +237,9 @@ impl FloodSearch {
             Message::Check { id } => self.on_check(now, from, id, out),
             Message::Checked { id, goes_on } => self.on_checked(from, id, goes_on, out),
             Message::Hit { id, hops, hits } => self.on_hit(now, from, id, hops, hits, out),
-            Message::Query { id, ttl, hops, question } => self.on_query(now, from, id, ttl, hops, question, out),
+            Message::Query { id, ttl, hops, question } => {
+                self.on_query(now, from, id, ttl, hops, question, out)
+            }
             Message::Shuffle(descriptors) => {
                 match self.neighbours.on_shuffle(from, &descriptors, &mut self.params.rng) {
                     Ok(answer) => out.send(from, Message::Shuffled(answer)),
@@ -233,14 +247,17 @@ impl FloodSearch {
                 }
             }
             Message::Shuffled(descriptors) => {
-                self.neighbours.on_shuffled(from, &descriptors).unwrap_or_else(|reason| out.reject(from, reason));
+                self.neighbours
+                    .on_shuffled(from, &descriptors)
+                    .unwrap_or_else(|reason| out.reject(from, reason));
             }
             Message::Walk(walk) => self.on_walk(now, from, walk, out),
         }
     }
 
-    /// Rules 3 to 5 of "Descriptor routing" in Gnutella's specification: a duplicate of a query is dropped. A new query
-    /// is answered, and forwarded with a lower TTL to all neighbours except its sender.
+    /// Rules 3 to 5 of "Descriptor routing" in Gnutella's specification: a duplicate of a query is
+    /// dropped. A new query is answered, and forwarded with a lower TTL to all neighbours except
+    /// its sender.
     #[expect(clippy::too_many_arguments, reason = "they are the fields of a message")]
     fn on_query(
         &mut self,
@@ -269,9 +286,17 @@ impl FloodSearch {
         }
     }
 
-    /// Hits that no peer has forwarded must name their sender as the holder. The holder of forwarded hits cannot be
-    /// checked, but the host checks the hash of what it fetches.
-    fn on_hit(&mut self, now: Time, from: PeerId, id: u64, hops: u16, hits: Vec<Hit>, out: &mut Out<Self>) {
+    /// Hits that no peer has forwarded must name their sender as the holder. The holder of
+    /// forwarded hits cannot be checked, but the host checks the hash of what it fetches.
+    fn on_hit(
+        &mut self,
+        now: Time,
+        from: PeerId,
+        id: u64,
+        hops: u16,
+        hits: Vec<Hit>,
+        out: &mut Out<Self>,
+    ) {
         if hits.is_empty() || hits.len() > HITS_MAX {
             return out.reject(from, Reject::QueryList);
         }
@@ -297,16 +322,26 @@ impl FloodSearch {
     }
 
     /// Rule 2 of "Descriptor routing": hits go back to the neighbour that sent the query.
-    fn forward_hits(&mut self, now: Time, from: PeerId, id: u64, hops: u16, hits: Vec<Hit>, out: &mut Out<Self>) {
-        let Some(sender) = self.routes.sender(now, id) else { return out.reject(from, Reject::Unsolicited) };
+    fn forward_hits(
+        &mut self,
+        now: Time,
+        from: PeerId,
+        id: u64,
+        hops: u16,
+        hits: Vec<Hit>,
+        out: &mut Out<Self>,
+    ) {
+        let Some(sender) = self.routes.sender(now, id) else {
+            return out.reject(from, Reject::Unsolicited);
+        };
         if hops >= u16::from(self.params.ttl_max) {
             return out.reject(from, Reject::QueryHops);
         }
         if hops == 0 && names_other_holder(from, &hits) {
             return out.reject(from, Reject::NodeForeign);
         }
-        // Without a sender, the query was this peer's own, and its search has ended. The sender would blame this peer
-        // for hits that have come too far.
+        // Without a sender, the query was this peer's own, and its search has ended. The sender
+        // would blame this peer for hits that have come too far.
         if let Some(sender) = sender.filter(|_| hops + 1 < u16::from(self.params.ttl_max)) {
             out.send(sender, Message::Hit { id, hops: hops + 1, hits });
         }
@@ -387,11 +422,15 @@ impl Protocol for FloodSearch {
         }
     }
 
-    /// 1. The number of neighbours is bounded. 2. So is the number of searches. 3. So is the number of waiting walkers.
+    /// 1. The number of neighbours is bounded. 2. So is the number of searches. 3. So is the number
+    ///    of waiting walkers.
     fn check(&self) {
         self.neighbours.check();
         self.searches.check();
-        assert!(self.waiting_walkers.len() <= WAITING_WALKERS_MAX, "at most {WAITING_WALKERS_MAX} walkers may wait");
+        assert!(
+            self.waiting_walkers.len() <= WAITING_WALKERS_MAX,
+            "at most {WAITING_WALKERS_MAX} walkers may wait"
+        );
     }
 }
 

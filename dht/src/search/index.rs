@@ -1,11 +1,11 @@
-//! A central index (Napster, as described by Saroiu et al. 2002). Clients tell a server which items they share, search
-//! by asking the server, and fetch items from each other.
+//! A central index (Napster, as described by Saroiu et al. 2002). Clients tell a server which items
+//! they share, search by asking the server, and fetch items from each other.
 //!
-//! A peer is a server if it is on the list of servers. Each server is also a client of the other servers. Clients
-//! register their items with all servers. A search asks the servers in turn until one of them answers, and fails with
-//! [`Failure::Silence`] if none does. Clients regularly check that each server has registered their items, and register
-//! them again if some were lost or the server has restarted. A server drops clients that it has not heard from for some
-//! time.
+//! A peer is a server if it is on the list of servers. Each server is also a client of the other
+//! servers. Clients register their items with all servers. A search asks the servers in turn until
+//! one of them answers, and fails with [`Failure::Silence`] if none does. Clients regularly check
+//! that each server has registered their items, and register them again if some were lost or the
+//! server has restarted. A server drops clients that it has not heard from for some time.
 
 mod message;
 
@@ -30,8 +30,8 @@ pub type Command = super::Command<()>;
 pub struct Params {
     /// How long a search waits for a server's answer before it asks the next server.
     pub answer_wait: Duration,
-    /// The time between two heartbeats, in which a client checks that each server has registered its items. A server
-    /// drops a client that misses three heartbeats.
+    /// The time between two heartbeats, in which a client checks that each server has registered
+    /// its items. A server drops a client that misses three heartbeats.
     pub beat: Duration,
     /// The maximum number of clients of a server.
     pub clients_max: usize,
@@ -39,8 +39,8 @@ pub struct Params {
     pub own: Node,
     /// The source of all random choices.
     pub rng: Rng,
-    /// The servers, [`SERVERS_MAX`] at most, in the order in which a search asks them. If this peer is on the list, it
-    /// is a server.
+    /// The servers, [`SERVERS_MAX`] at most, in the order in which a search asks them. If this peer
+    /// is on the list, it is a server.
     pub servers: Vec<Node>,
 }
 
@@ -48,9 +48,11 @@ impl Params {
     /// The defaults, with these servers.
     pub const fn new(own: Node, servers: Vec<Node>, rng: Rng) -> Self {
         Self {
-            answer_wait: Duration::from_secs(2), // Twice the longest round trip that a flood allows for.
-            beat: Duration::from_secs(30),       // Lost registrations are repeated within a minute.
-            clients_max: 1 << 20, // One or two gigabytes of items. Napster's servers had some 15,000 clients each.
+            // Twice the longest round trip that a flood allows for.
+            answer_wait: Duration::from_secs(2),
+            beat: Duration::from_secs(30), // Lost registrations are repeated within a minute.
+            // One or two gigabytes of items. Napster's servers had some 15,000 clients each.
+            clients_max: 1 << 20,
             own,
             rng,
             servers,
@@ -71,7 +73,8 @@ const SILENT_HEARTBEATS_MAX: u32 = 3;
 /// The timers of a central index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
-    /// The next heartbeat: a client checks its registrations, and a server drops clients that it no longer hears from.
+    /// The next heartbeat: a client checks its registrations, and a server drops clients that it no
+    /// longer hears from.
     Beat,
     /// A server has not answered a search in time.
     Search(QueryId),
@@ -119,7 +122,9 @@ impl Index {
 
     fn on_command(&mut self, now: Time, command: Command, out: &mut Out<Self>) {
         match command {
-            Command::Find { query, question, wanted, options: () } => self.on_find(now, query, question, wanted, out),
+            Command::Find { query, question, wanted, options: () } => {
+                self.on_find(now, query, question, wanted, out)
+            }
             // There is no partial view, because the servers are configured.
             Command::Meet(_) => {}
             Command::Share(item) => self.on_share(now, item, out),
@@ -133,9 +138,14 @@ impl Index {
         }
         let node = self.params.own;
         if let Some(catalogue) = &mut self.catalogue {
-            catalogue.register(now, node, false, [item.clone()].into()).expect("shared items have the same limit");
+            catalogue
+                .register(now, node, false, [item.clone()].into())
+                .expect("shared items have the same limit");
         }
-        out.broadcast(self.other_servers(), Message::Register { node, is_first: false, items: [item].into() });
+        out.broadcast(
+            self.other_servers(),
+            Message::Register { node, is_first: false, items: [item].into() },
+        );
     }
 
     fn on_unshare(&mut self, hash: Bytes<32>, out: &mut Out<Self>) {
@@ -148,7 +158,14 @@ impl Index {
         out.broadcast(self.other_servers(), Message::Withdraw([hash].into()));
     }
 
-    fn on_find(&mut self, now: Time, query: QueryId, question: Question, wanted: u16, out: &mut Out<Self>) {
+    fn on_find(
+        &mut self,
+        now: Time,
+        query: QueryId,
+        question: Question,
+        wanted: u16,
+        out: &mut Out<Self>,
+    ) {
         if !self.searches.can_start(query) {
             return out.emit(refused_search(query, Failure::Busy));
         }
@@ -165,7 +182,8 @@ impl Index {
     fn ask_server(&mut self, now: Time, query: QueryId, out: &mut Out<Self>) {
         let Some(search) = self.searches.get(query) else { return };
         let Some(server) = self.params.servers.get(search.state.server_index) else {
-            let failure = if self.params.servers.is_empty() { Failure::Apart } else { Failure::Silence };
+            let failure =
+                if self.params.servers.is_empty() { Failure::Apart } else { Failure::Silence };
             return self.searches.end(query, failure, out);
         };
         search.cost.messages += 1;
@@ -187,7 +205,13 @@ impl Index {
         match (message, &mut self.catalogue) {
             (Message::Answer { request, hits }, _) => self.on_answer(from, request, hits, out),
             (Message::Registered { digest }, _) => self.on_registered(from, digest, out),
-            (Message::Ask { .. } | Message::Ping | Message::Register { .. } | Message::Withdraw(_), None) => {
+            (
+                Message::Ask { .. }
+                | Message::Ping
+                | Message::Register { .. }
+                | Message::Withdraw(_),
+                None,
+            ) => {
                 out.reject(from, Reject::Unsolicited);
             }
             (Message::Ask { request, question }, Some(catalogue)) => {
@@ -197,14 +221,21 @@ impl Index {
                 out.send(from, Message::Registered { digest: catalogue.record_contact(now, from) });
             }
             (Message::Register { node, is_first, items }, Some(catalogue)) => {
-                let is_full = !catalogue.contains(from) && catalogue.holder_count() >= self.params.clients_max;
-                if let Some(reason) = page_fault(from, node, &items).or(is_full.then_some(Reject::TooMany)) {
+                let is_full = !catalogue.contains(from)
+                    && catalogue.holder_count() >= self.params.clients_max;
+                if let Some(reason) =
+                    page_fault(from, node, &items).or(is_full.then_some(Reject::TooMany))
+                {
                     return out.reject(from, reason);
                 }
-                catalogue.register(now, node, is_first, items).unwrap_or_else(|reason| out.reject(from, reason));
+                catalogue
+                    .register(now, node, is_first, items)
+                    .unwrap_or_else(|reason| out.reject(from, reason));
                 out.send(from, Message::Registered { digest: catalogue.record_contact(now, from) });
             }
-            (Message::Withdraw(hashes), Some(_)) if hashes.len() > PAGE_MAX => out.reject(from, Reject::QueryList),
+            (Message::Withdraw(hashes), Some(_)) if hashes.len() > PAGE_MAX => {
+                out.reject(from, Reject::QueryList)
+            }
             (Message::Withdraw(hashes), Some(catalogue)) => {
                 hashes.iter().for_each(|hash| catalogue.withdraw(from, hash))
             }
@@ -217,8 +248,9 @@ impl Index {
         }
         let servers = &self.params.servers;
         let is_sender = |server: &Node| server.peer == from;
-        let is_match =
-            |state: &ServerRequest| state.request == request && servers.get(state.server_index).is_some_and(is_sender);
+        let is_match = |state: &ServerRequest| {
+            state.request == request && servers.get(state.server_index).is_some_and(is_sender)
+        };
         let Some(search) = self.searches.find_by_state(is_match) else {
             return out.reject(from, Reject::Unsolicited);
         };
@@ -227,8 +259,8 @@ impl Index {
         self.searches.end(query, Failure::NotFound, out);
     }
 
-    /// Registers all items again if the server does not know this peer. A digest that differs may only mean that pages
-    /// are still on their way, so the next heartbeat deals with it.
+    /// Registers all items again if the server does not know this peer. A digest that differs may
+    /// only mean that pages are still on their way, so the next heartbeat deals with it.
     fn on_registered(&mut self, from: PeerId, digest: Option<u64>, out: &mut Out<Self>) {
         let own_digest = self.shared.digest();
         let Some(index) = self.params.servers.iter().position(|server| server.peer == from) else {
@@ -242,7 +274,9 @@ impl Index {
 
     fn register(&self, to: PeerId, out: &mut Out<Self>) {
         let node = self.params.own;
-        self.shared.pages().for_each(|(is_first, items)| out.send(to, Message::Register { node, is_first, items }));
+        self.shared.pages().for_each(|(is_first, items)| {
+            out.send(to, Message::Register { node, is_first, items })
+        });
     }
 
     /// All servers except this peer.
@@ -251,8 +285,8 @@ impl Index {
         servers.filter(|server| *server != self.params.own.peer).collect()
     }
 
-    /// Sends a ping to each server that has confirmed all items since the last heartbeat. Registers all items again
-    /// with the other servers.
+    /// Sends a ping to each server that has confirmed all items since the last heartbeat. Registers
+    /// all items again with the other servers.
     fn on_heartbeat(&mut self, now: Time, out: &mut Out<Self>) {
         out.set(Timer::Beat, self.heartbeats.next_tick(now));
         if let Some(catalogue) = &mut self.catalogue {
@@ -272,7 +306,9 @@ impl Index {
     }
 
     fn on_peer_down(&mut self, now: Time, peer: PeerId, out: &mut Out<Self>) {
-        let Some(index) = self.params.servers.iter().position(|server| server.peer == peer) else { return };
+        let Some(index) = self.params.servers.iter().position(|server| server.peer == peer) else {
+            return;
+        };
         self.is_registered_at[index] = false;
         for query in self.searches.queries_by_state(|state| state.server_index == index) {
             self.ask_next_server(now, query, out);
@@ -292,7 +328,8 @@ impl Protocol for Index {
     type Event = Event;
     type Record = Record;
 
-    /// There are no records: after a restart, the host shares its items again, and a server's clients register again.
+    /// There are no records: after a restart, the host shares its items again, and a server's
+    /// clients register again.
     fn restore(mut params: Params, _: impl Iterator<Item = (Key, Record)>) -> Self {
         params.check();
         let is_server = params.servers.iter().any(|server| server.peer == params.own.peer);
@@ -327,13 +364,19 @@ impl Protocol for Index {
         }
     }
 
-    /// 1. The number of searches is bounded. 2. There is one registration flag per server. 3. A server has at most
-    ///    `clients_max` clients besides itself.
+    /// 1. The number of searches is bounded. 2. There is one registration flag per server. 3. A
+    ///    server has at most `clients_max` clients besides itself.
     fn check(&self) {
         self.searches.check();
-        assert!(self.is_registered_at.len() == self.params.servers.len(), "each server must have a registration flag");
+        assert!(
+            self.is_registered_at.len() == self.params.servers.len(),
+            "each server must have a registration flag"
+        );
         if let Some(catalogue) = &self.catalogue {
-            assert!(catalogue.holder_count() <= self.params.clients_max + 1, "there must not be too many clients");
+            assert!(
+                catalogue.holder_count() <= self.params.clients_max + 1,
+                "there must not be too many clients"
+            );
         }
     }
 }

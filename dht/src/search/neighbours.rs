@@ -1,4 +1,5 @@
-//! The neighbours that a peer sends its searches to: the connected peers, or a partial view that is shuffled.
+//! The neighbours that a peer sends its searches to: the connected peers, or a partial view that is
+//! shuffled.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -10,11 +11,12 @@ use crate::gossip::{DESCRIPTORS_MAX, Descriptor, NEIGHBOURS_MAX, NeighbourList, 
 use crate::overlay::Node;
 use crate::partial_view::PartialView;
 
-/// The parameters of peer sampling, with which neighbours come from a shuffled partial view and not from connections.
+/// The parameters of peer sampling, with which neighbours come from a shuffled partial view and not
+/// from connections.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sampling {
-    /// The first entries of the view. Some later shuffles are with these nodes too, so that the two parts of a divided
-    /// network find each other again.
+    /// The first entries of the view. Some later shuffles are with these nodes too, so that the two
+    /// parts of a divided network find each other again.
     pub bootstrap: Vec<Node>,
     /// The number of entries to swap in a shuffle.
     pub length: usize,
@@ -28,9 +30,9 @@ pub struct Sampling {
 const BOOTSTRAP_ONE_IN: u64 = 8;
 
 impl Sampling {
-    /// A view of 8 peers, 4 of which are swapped. Voulgaris et al. 2005 evaluate these values among others, and most of
-    /// Gnutella's peers had 3 to 10 neighbours (Saroiu et al. 2002, "A measurement study of peer-to-peer file sharing
-    /// systems").
+    /// A view of 8 peers, 4 of which are swapped. Voulgaris et al. 2005 evaluate these values among
+    /// others, and most of Gnutella's peers had 3 to 10 neighbours (Saroiu et al. 2002, "A
+    /// measurement study of peer-to-peer file sharing systems").
     pub const fn new(bootstrap: Vec<Node>) -> Self {
         Self { bootstrap, length: 4, period: Duration::from_secs(10), view_max: 8 }
     }
@@ -60,7 +62,11 @@ impl SearchNeighbours {
             assert!(sampling.length <= DESCRIPTORS_MAX, "a shuffle must fit into a message");
             let mut view = PartialView::new(own, sampling.view_max);
             sampling.bootstrap.iter().for_each(|&node| view.add_neighbour(node, rng));
-            Box::new(SampledView { view, shuffles: TickSchedule::random(sampling.period, rng), sampling })
+            Box::new(SampledView {
+                view,
+                shuffles: TickSchedule::random(sampling.period, rng),
+                sampling,
+            })
         });
         Self { own, connections: NeighbourList::new(), sampled }
     }
@@ -73,7 +79,12 @@ impl SearchNeighbours {
     /// The neighbours, without `except`.
     pub(super) fn peers(&self, except: Option<PeerId>) -> Vec<PeerId> {
         match &self.sampled {
-            Some(sampled) => sampled.view.peers().map(|node| node.peer).filter(|peer| Some(*peer) != except).collect(),
+            Some(sampled) => sampled
+                .view
+                .peers()
+                .map(|node| node.peer)
+                .filter(|peer| Some(*peer) != except)
+                .collect(),
             None => self.connections.iter().copied().filter(|peer| Some(*peer) != except).collect(),
         }
     }
@@ -119,7 +130,10 @@ impl SearchNeighbours {
     }
 
     /// Starts a shuffle. Returns the partner and the descriptors to send it.
-    pub(super) fn begin_shuffle(&mut self, rng: &mut Rng) -> Option<(PeerId, Vec<Descriptor<Node>>)> {
+    pub(super) fn begin_shuffle(
+        &mut self,
+        rng: &mut Rng,
+    ) -> Option<(PeerId, Vec<Descriptor<Node>>)> {
         let SampledView { view, sampling, .. } = &mut **self.sampled.as_mut()?;
         let is_isolated = view.is_empty();
         if (is_isolated || rng.below(BOOTSTRAP_ONE_IN) == 0)
@@ -150,7 +164,11 @@ impl SearchNeighbours {
     }
 
     /// Takes in the answer to this peer's shuffle.
-    pub(super) fn on_shuffled(&mut self, from: PeerId, received: &[Descriptor<Node>]) -> Result<(), Reject> {
+    pub(super) fn on_shuffled(
+        &mut self,
+        from: PeerId,
+        received: &[Descriptor<Node>],
+    ) -> Result<(), Reject> {
         let sampled = self.sampled.as_mut().ok_or(Reject::Unsolicited)?;
         if received.len() > DESCRIPTORS_MAX {
             return Err(Reject::QueryList);
@@ -160,7 +178,10 @@ impl SearchNeighbours {
     }
 
     pub(super) fn check(&self) {
-        assert!(self.connections.len() <= NEIGHBOURS_MAX, "there must be at most {NEIGHBOURS_MAX} neighbours");
+        assert!(
+            self.connections.len() <= NEIGHBOURS_MAX,
+            "there must be at most {NEIGHBOURS_MAX} neighbours"
+        );
         if let Some(sampled) = &self.sampled {
             sampled.view.check();
         }

@@ -1,4 +1,5 @@
-//! The queries that a peer has seen, with the neighbour that sent each one. Hits go back along these routes.
+//! The queries that a peer has seen, with the neighbour that sent each one. Hits go back along
+//! these routes.
 
 use core::num::NonZeroU32;
 
@@ -22,13 +23,14 @@ impl QueryRoutes {
 
     /// Records a query and the neighbour that sent it, or `None` for this peer's own query.
     pub(super) fn insert(&mut self, now: Time, query: u64, sender: Option<PeerId>) {
-        // Tags start at 1 and handles at 0. The greatest handle has no tag of its own, but no host has so many peers
-        // that it is in use.
+        // Tags start at 1 and handles at 0. The greatest handle has no tag of its own, but no host
+        // has so many peers that it is in use.
         let tag = sender.map(|peer| NonZeroU32::MIN.saturating_add(peer.0));
         self.0.insert(now, &cache_key(query), tag);
     }
 
-    /// The neighbour that sent a query: `None` if the query is unknown, `Some(None)` if it is this peer's own.
+    /// The neighbour that sent a query: `None` if the query is unknown, `Some(None)` if it is this
+    /// peer's own.
     pub(super) fn sender(&mut self, now: Time, query: u64) -> Option<Option<PeerId>> {
         let tag = self.0.get(now, &cache_key(query))?;
         Some(tag.map(|tag| PeerId(tag.get() - 1)))

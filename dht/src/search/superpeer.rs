@@ -1,12 +1,14 @@
-//! Search by superpeers (Gnutella 0.6, "Ultrapeers"; Skype; Yang and Garcia-Molina 2003, "Designing a super-peer
-//! network"). The most capable peers are superpeers. They know what their leaves share and flood queries among
-//! themselves. A leaf only sends queries, to one superpeer at a time, and never receives any.
+//! Search by superpeers (Gnutella 0.6, "Ultrapeers"; Skype; Yang and Garcia-Molina 2003, "Designing
+//! a super-peer network"). The most capable peers are superpeers. They know what their leaves share
+//! and flood queries among themselves. A leaf only sends queries, to one superpeer at a time, and
+//! never receives any.
 //!
-//! A leaf attaches to k superpeers (the parameter `redundancy`) and registers its items with all of them. It sends a
-//! query to one of them, and tries the next if it gets no answer. (The k partners of Yang and Garcia-Molina share one
-//! cluster of leaves. Here each leaf has its own k superpeers, as in Gnutella 0.6.) Each peer decides by itself whether
-//! to be a superpeer (`election.rs`). The other files have the role of a leaf, the role of a superpeer, the host's
-//! searches, and the messages.
+//! A leaf attaches to k superpeers (the parameter `redundancy`) and registers its items with all of
+//! them. It sends a query to one of them, and tries the next if it gets no answer. (The k partners
+//! of Yang and Garcia-Molina share one cluster of leaves. Here each leaf has its own k superpeers,
+//! as in Gnutella 0.6.) Each peer decides by itself whether to be a superpeer (`election.rs`). The
+//! other files have the role of a leaf, the role of a superpeer, the host's searches, and the
+//! messages.
 
 mod election;
 mod leaf_role;
@@ -33,14 +35,15 @@ pub use crate::compat::search_superpeer::*;
 use crate::gossip::{Record, TickSchedule};
 use crate::overlay::{Failure, Node, QueryId};
 
-/// A command from the host. The option of a search is its TTL: the number of hops among superpeers, from 1 to
-/// `ttl_max`.
+/// A command from the host. The option of a search is its TTL: the number of hops among superpeers,
+/// from 1 to `ttl_max`.
 pub type Command = super::Command<u8>;
 
 /// The parameters of search by superpeers, checked by [`Superpeer::restore`](Protocol::restore).
 #[derive(Clone, Debug)]
 pub struct Params {
-    /// The time between two heartbeats. A leaf or superpeer is dropped after more than three without a message from it.
+    /// The time between two heartbeats. A leaf or superpeer is dropped after more than three
+    /// without a message from it.
     pub beat: Duration,
     /// The capacity of this peer, in a unit that all peers agree on, such as kilobytes a second.
     pub capacity: u32,
@@ -58,7 +61,8 @@ pub struct Params {
     pub redundancy: usize,
     /// The source of all random choices.
     pub rng: Rng,
-    /// Peer sampling, which finds peers that may know superpeers. Without it, the connected peers are asked.
+    /// Peer sampling, which finds peers that may know superpeers. Without it, the connected peers
+    /// are asked.
     pub sampling: Option<Sampling>,
     /// The greatest TTL of a query among superpeers, in hops.
     pub ttl_max: u8,
@@ -68,9 +72,11 @@ impl Params {
     /// The defaults: an election by capacity, and no peer sampling.
     pub const fn new(own: Node, capacity: u32, rng: Rng) -> Self {
         Self {
-            beat: Duration::from_secs(10), // A leaf notices a failed superpeer after 30 s, or at its next query.
+            // A leaf notices a failed superpeer after 30 s, or at its next query.
+            beat: Duration::from_secs(10),
             capacity,
-            degree: 8, // Gnutella 0.6's ultrapeers had between 6 (early LimeWire) and 30 such neighbours.
+            // Gnutella 0.6's ultrapeers had between 6 (early LimeWire) and 30 such neighbours.
+            degree: 8,
             election: Election::ByCapacity(ElectionRule::DEFAULT),
             hop_wait: Duration::from_millis(500), // The same as in `flood::Params`.
             leaves_max: 30,                       // The limit of LimeWire's ultrapeers.
@@ -84,7 +90,11 @@ impl Params {
 
     fn check(&self) {
         assert!(self.ttl_max > 0, "`ttl_max` must be more than 0");
-        assert!(self.ttl_max <= super::flood::TTL_MAX, "`ttl_max` must not exceed {}", super::flood::TTL_MAX);
+        assert!(
+            self.ttl_max <= super::flood::TTL_MAX,
+            "`ttl_max` must not exceed {}",
+            super::flood::TTL_MAX
+        );
         assert!(self.redundancy > 0, "`redundancy` must be more than 0");
         assert!(self.redundancy <= REDUNDANCY_MAX, "`redundancy` must not exceed {REDUNDANCY_MAX}");
         assert!(self.degree > 0, "`degree` must be more than 0");
@@ -167,11 +177,13 @@ impl Superpeer {
         }
     }
 
-    /// Whether this leaf has superpeers and all of them have confirmed its items. Always true for a superpeer.
+    /// Whether this leaf has superpeers and all of them have confirmed its items. Always true for a
+    /// superpeer.
     pub fn is_registered(&self) -> bool {
         match &self.role {
             Role::Leaf(attachments) => {
-                !attachments.is_empty() && attachments.iter().all(|attachment| attachment.is_registered)
+                !attachments.is_empty()
+                    && attachments.iter().all(|attachment| attachment.is_registered)
             }
             Role::Superpeer(_) => true,
         }
@@ -211,7 +223,10 @@ impl Superpeer {
             }
             Role::Superpeer(superpeer) => {
                 let items = [item].into();
-                superpeer.catalogue.register(now, node, false, items).expect("shared items have the same limit");
+                superpeer
+                    .catalogue
+                    .register(now, node, false, items)
+                    .expect("shared items have the same limit");
             }
         }
     }
@@ -232,22 +247,32 @@ impl Superpeer {
     fn on_message(&mut self, now: Time, from: PeerId, message: Message, out: &mut Out<Self>) {
         match message {
             Message::Advice(nodes) => self.on_advice(now, from, nodes, out),
-            Message::Attach { node, is_first, items } => self.on_attach(now, from, node, is_first, items, out),
+            Message::Attach { node, is_first, items } => {
+                self.on_attach(now, from, node, is_first, items, out)
+            }
             Message::Attached { digest } => self.on_attached(now, from, digest, out),
             Message::Hit { id, hops, hits } => self.on_hit(now, from, id, hops, hits, out),
             Message::Leave => self.on_leave(now, from, out),
-            Message::Link { node, capacity, free } => self.on_link(now, from, node, capacity, free, out),
+            Message::Link { node, capacity, free } => {
+                self.on_link(now, from, node, capacity, free, out)
+            }
             Message::Linked { capacity, free } => self.on_linked(now, from, capacity, free, out),
             Message::Ping => self.on_ping(now, from, out),
-            Message::Query { id, ttl, hops, question } => self.on_query(now, from, id, (ttl, hops), question, out),
+            Message::Query { id, ttl, hops, question } => {
+                self.on_query(now, from, id, (ttl, hops), question, out)
+            }
             Message::Refused(nodes) => self.on_refused(now, from, nodes, out),
             Message::Seek => out.send(from, Message::Advice(self.suggested_superpeers(from))),
-            Message::Shuffle(descriptors) => match self.contacts.on_shuffle(from, &descriptors, &mut self.params.rng) {
-                Ok(answer) => out.send(from, Message::Shuffled(answer)),
-                Err(reason) => out.reject(from, reason),
-            },
+            Message::Shuffle(descriptors) => {
+                match self.contacts.on_shuffle(from, &descriptors, &mut self.params.rng) {
+                    Ok(answer) => out.send(from, Message::Shuffled(answer)),
+                    Err(reason) => out.reject(from, reason),
+                }
+            }
             Message::Shuffled(descriptors) => {
-                self.contacts.on_shuffled(from, &descriptors).unwrap_or_else(|reason| out.reject(from, reason));
+                self.contacts
+                    .on_shuffled(from, &descriptors)
+                    .unwrap_or_else(|reason| out.reject(from, reason));
             }
             Message::Withdraw(hashes) => self.on_withdraw(from, &hashes, out),
         }
@@ -257,18 +282,26 @@ impl Superpeer {
     fn suggested_superpeers(&self, to: PeerId) -> Vec<Node> {
         let own = self.is_superpeer().then_some(self.params.own);
         let mut nodes: Vec<Node> = own.into_iter().chain(self.superpeers()).collect();
-        let others = self.known_superpeers.iter().filter(|node| !nodes.contains(node)).copied().collect::<Vec<_>>();
+        let others = self
+            .known_superpeers
+            .iter()
+            .filter(|node| !nodes.contains(node))
+            .copied()
+            .collect::<Vec<_>>();
         nodes.extend(others);
         nodes.retain(|node| node.peer != to);
         nodes.truncate(NODES_MAX);
         nodes
     }
 
-    /// Remembers superpeers, and returns those that are new. If the list is full, a new one replaces a random entry.
+    /// Remembers superpeers, and returns those that are new. If the list is full, a new one
+    /// replaces a random entry.
     fn add_known_superpeers(&mut self, nodes: impl IntoIterator<Item = Node>) -> Vec<Node> {
         let mut new = Vec::new();
         for node in nodes {
-            if node.peer == self.params.own.peer || self.known_superpeers.iter().any(|known| known.peer == node.peer) {
+            if node.peer == self.params.own.peer
+                || self.known_superpeers.iter().any(|known| known.peer == node.peer)
+            {
                 continue;
             }
             new.push(node);
@@ -294,13 +327,14 @@ impl Superpeer {
         }
     }
 
-    /// Remembers suggested superpeers. A leaf passes new ones on to its superpeers. In this way, superpeers with no
-    /// contact in common find each other.
+    /// Remembers suggested superpeers. A leaf passes new ones on to its superpeers. In this way,
+    /// superpeers with no contact in common find each other.
     fn on_advice(&mut self, now: Time, from: PeerId, nodes: Vec<Node>, out: &mut Out<Self>) {
         if nodes.len() > NODES_MAX {
             return out.reject(from, Reject::QueryList);
         }
-        let is_from_leaf = matches!(&self.role, Role::Superpeer(superpeer) if superpeer.catalogue.contains(from));
+        let is_from_leaf =
+            matches!(&self.role, Role::Superpeer(superpeer) if superpeer.catalogue.contains(from));
         if self.seek_sent_to != Some(from) && !is_from_leaf {
             return out.reject(from, Reject::Unsolicited);
         }
@@ -311,12 +345,16 @@ impl Superpeer {
         match &self.role {
             Role::Leaf(attachments) if !new.is_empty() => {
                 let accepted = attachments.iter().filter(|attachment| attachment.is_accepted);
-                out.broadcast(accepted.map(|attachment| attachment.node.peer).collect(), Message::Advice(new));
+                out.broadcast(
+                    accepted.map(|attachment| attachment.node.peer).collect(),
+                    Message::Advice(new),
+                );
                 self.attach(now, out);
             }
             Role::Leaf(_) => self.attach(now, out),
-            // Asks for one more neighbour even if there are enough. The next heartbeat then drops a random neighbour.
-            // In this way, neighbours stay random, and the two parts of a divided network find each other again.
+            // Asks for one more neighbour even if there are enough. The next heartbeat then drops a
+            // random neighbour. In this way, neighbours stay random, and the two parts of a divided
+            // network find each other again.
             Role::Superpeer(_) => self.link_superpeers(now, 1, out),
         }
     }
@@ -356,7 +394,8 @@ impl Superpeer {
         self.on_leave(now, peer, out);
     }
 
-    /// Removes a leaf's superpeer or a superpeer's neighbour. Returns `false` if the peer is neither.
+    /// Removes a leaf's superpeer or a superpeer's neighbour. Returns `false` if the peer is
+    /// neither.
     fn remove_superpeer(&mut self, peer: PeerId) -> bool {
         match &mut self.role {
             Role::Leaf(attachments) => {
@@ -384,7 +423,8 @@ impl Superpeer {
     }
 }
 
-/// Whether a superpeer has been silent for too long. Until it has accepted this peer, one heartbeat is too long.
+/// Whether a superpeer has been silent for too long. Until it has accepted this peer, one heartbeat
+/// is too long.
 fn is_silent(now: Time, last_heard: Time, is_accepted: bool, heartbeat: Duration) -> bool {
     now.since(last_heard) > if is_accepted { heartbeat * SILENT_HEARTBEATS_MAX } else { heartbeat }
 }
@@ -401,7 +441,8 @@ impl Protocol for Superpeer {
     type Event = Event;
     type Record = Record;
 
-    /// There are no records: after a restart, the host shares its items again, and the peer looks for superpeers again.
+    /// There are no records: after a restart, the host shares its items again, and the peer looks
+    /// for superpeers again.
     fn restore(mut params: Params, _: impl Iterator<Item = (Key, Record)>) -> Self {
         params.check();
         let sampling = params.sampling.take();
@@ -442,15 +483,22 @@ impl Protocol for Superpeer {
         }
     }
 
-    /// 1. The contacts, searches and known superpeers are bounded. 2. A leaf has at most `redundancy` superpeers, all
-    ///    different. 3. The leaves and neighbours of a superpeer are bounded, and no peer is both.
+    /// 1. The contacts, searches and known superpeers are bounded. 2. A leaf has at most
+    ///    `redundancy` superpeers, all different. 3. The leaves and neighbours of a superpeer are
+    ///    bounded, and no peer is both.
     fn check(&self) {
         self.contacts.check();
         self.searches.check();
-        assert!(self.known_superpeers.len() <= KNOWN_SUPERPEERS_MAX, "there are too many known superpeers");
+        assert!(
+            self.known_superpeers.len() <= KNOWN_SUPERPEERS_MAX,
+            "there are too many known superpeers"
+        );
         match &self.role {
             Role::Leaf(attachments) => {
-                assert!(attachments.len() <= self.params.redundancy, "the leaf has too many superpeers");
+                assert!(
+                    attachments.len() <= self.params.redundancy,
+                    "the leaf has too many superpeers"
+                );
                 let peers = || attachments.iter().map(|attachment| attachment.node.peer);
                 assert!(
                     peers().all(|peer| peers().filter(|other| *other == peer).count() == 1),

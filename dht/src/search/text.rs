@@ -1,10 +1,12 @@
-//! Names and keywords of shared items, in a canonical form, so that they can be compared byte by byte.
+//! Names and keywords of shared items, in a canonical form, so that they can be compared byte by
+//! byte.
 //!
-//! The same letter can have several encodings: macOS writes the "ü" of a file's name as "u" with a combining mark. Text
-//! from users is therefore brought into Unicode's Normalization Form C (UAX #15), which is what keyboards produce.
+//! The same letter can have several encodings: macOS writes the "ü" of a file's name as "u" with a
+//! combining mark. Text from users is therefore brought into Unicode's Normalization Form C (UAX
+//! #15), which is what keyboards produce.
 //!
-//! Both are immutable and reference-counted, so that a query can be flooded to 100,000 simulated peers without copying
-//! its text.
+//! Both are immutable and reference-counted, so that a query can be flooded to 100,000 simulated
+//! peers without copying its text.
 
 use alloc::string::String;
 use alloc::sync::Arc;
@@ -22,8 +24,8 @@ pub const WORDS_BYTES_MAX: usize = 250; // The greatest length that is encoded i
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Name(Arc<str>);
 
-/// A set of words, which may be empty. A word is a run of letters and digits in lower case. Words are sorted and
-/// unique.
+/// A set of words, which may be empty. A word is a run of letters and digits in lower case. Words
+/// are sorted and unique.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Words(Arc<str>);
 
@@ -55,7 +57,8 @@ impl Name {
         Self::check(&compose(text))
     }
 
-    /// Checks a name and leaves it as it is, because signatures cover the bytes of a name from another peer.
+    /// Checks a name and leaves it as it is, because signatures cover the bytes of a name from
+    /// another peer.
     fn check(text: &str) -> Result<Self, TextError> {
         if text.is_empty() {
             return Err(TextError::Empty);
@@ -81,7 +84,8 @@ impl Words {
 
     /// The words of all these texts, with composed letters.
     pub fn of(texts: &[&str]) -> Result<Self, TextError> {
-        // At the end of a word, the lower-case form of the Greek letter Σ differs from that elsewhere.
+        // At the end of a word, the lower-case form of the Greek letter Σ differs from that
+        // elsewhere.
         let texts: Vec<String> = texts.iter().map(|text| compose(text).replace('ς', "σ")).collect();
         Self::split(&texts.iter().map(String::as_str).collect::<Vec<_>>())
     }
@@ -164,33 +168,49 @@ mod tests {
 
     #[test]
     fn words_are_lower_case_sorted_and_unique() {
-        let words = Words::of(&["Zebra, ant-Ant", "BEE zebra 7"]).expect("the text is short enough");
+        let words =
+            Words::of(&["Zebra, ant-Ant", "BEE zebra 7"]).expect("the text is short enough");
         assert_eq!(words.iter().collect::<Vec<_>>(), ["7", "ant", "bee", "zebra"]);
         assert!(Words::of(&[" ,. "]).expect("the text is short enough").is_empty());
     }
 
     #[test]
     fn an_item_is_found_by_its_words_its_name_and_its_hash() {
-        let item = Item::new(Bytes([7; 32]), "Song of Songs.ogg", "choir 1920", 9).expect("the item is valid");
+        let item = Item::new(Bytes([7; 32]), "Song of Songs.ogg", "choir 1920", 9)
+            .expect("the item is valid");
         let finds = |text| Question::words(text).expect("the text has words").is_answered_by(&item);
         assert!(["song", "SONGS of", "ogg choir", "1920"].into_iter().all(finds));
         assert!(!["son", "song bird", "zzz", "a"].into_iter().any(finds));
         assert!(Question::Hash(Bytes([7; 32])).is_answered_by(&item));
         assert!(!Question::Hash(Bytes([8; 32])).is_answered_by(&item));
-        assert!(Question::Name(Name::new("Song of Songs.ogg").expect("the name is valid")).is_answered_by(&item));
-        assert!(!Question::Name(Name::new("song of songs.ogg").expect("the name is valid")).is_answered_by(&item));
+        assert!(
+            Question::Name(Name::new("Song of Songs.ogg").expect("the name is valid"))
+                .is_answered_by(&item)
+        );
+        assert!(
+            !Question::Name(Name::new("song of songs.ogg").expect("the name is valid"))
+                .is_answered_by(&item)
+        );
         assert_eq!(Question::words("--"), Err(TextError::Empty), "a search must have words");
     }
 
     #[test]
     fn composed_and_decomposed_letters_are_the_same() {
         // As macOS and as most keyboards write it.
-        let (decomposed, composed) = ("U\u{308}bersicht Ma\u{308}rz.txt", "\u{dc}bersicht M\u{e4}rz.txt");
-        let items = [decomposed, composed].map(|name| Item::new(Bytes([7; 32]), name, "", 9).expect("a valid item"));
+        let (decomposed, composed) =
+            ("U\u{308}bersicht Ma\u{308}rz.txt", "\u{dc}bersicht M\u{e4}rz.txt");
+        let items = [decomposed, composed]
+            .map(|name| Item::new(Bytes([7; 32]), name, "", 9).expect("a valid item"));
         assert_eq!(items[0], items[1]);
-        assert_eq!(items[0].keywords.iter().collect::<Vec<_>>(), ["m\u{e4}rz", "txt", "\u{fc}bersicht"]);
+        assert_eq!(
+            items[0].keywords.iter().collect::<Vec<_>>(),
+            ["m\u{e4}rz", "txt", "\u{fc}bersicht"]
+        );
         for query in ["M\u{e4}rz", "Ma\u{308}rz", "\u{fc}bersicht"] {
-            assert!(Question::words(query).expect("the text has words").is_answered_by(&items[0]), "{query}");
+            assert!(
+                Question::words(query).expect("the text has words").is_answered_by(&items[0]),
+                "{query}"
+            );
         }
         let name = Name::new(decomposed).expect("a valid name");
         assert!(Question::Name(name).is_answered_by(&items[1]));
@@ -204,7 +224,10 @@ mod tests {
         let bytes = wire::encode(&item);
         let decoded: Item = wire::decode(&bytes).expect("a valid encoding");
         assert_eq!(wire::encode(&decoded), bytes);
-        assert_eq!(decoded.composed().keywords.iter().collect::<Vec<_>>(), ["ma", "m\u{e4}rz", "rz"]);
+        assert_eq!(
+            decoded.composed().keywords.iter().collect::<Vec<_>>(),
+            ["ma", "m\u{e4}rz", "rz"]
+        );
     }
 
     #[test]
@@ -237,7 +260,8 @@ mod tests {
 
     #[test]
     fn bytes_max_is_the_length_of_the_longest_item() {
-        let (name, words) = ("n".repeat(NAME_BYTES_MAX), "w".repeat(WORDS_BYTES_MAX - NAME_BYTES_MAX - 1));
+        let (name, words) =
+            ("n".repeat(NAME_BYTES_MAX), "w".repeat(WORDS_BYTES_MAX - NAME_BYTES_MAX - 1));
         let item = Item::new(Bytes::ZERO, &name, &words, u64::MAX).expect("the item is valid");
         assert_eq!(wire::encode(&item).len(), Item::BYTES_MAX);
         assert_eq!(item.encoded_len(), Item::BYTES_MAX);

@@ -24,10 +24,11 @@ impl Raft {
         matches!(self.role, Role::Leader(_)) || self.leader.is_some_and(is_recent)
     }
 
-    /// Whether a server takes part. One that an uncommitted entry removes still does, because it may be the only one
-    /// that has that entry.
+    /// Whether a server takes part. One that an uncommitted entry removes still does, because it
+    /// may be the only one that has that entry.
     pub(crate) fn is_member(&self, server: ValidatorId) -> bool {
-        self.log.members().contains(server) || self.log.entry(&self.log.base).members.contains(server)
+        self.log.members().contains(server)
+            || self.log.entry(&self.log.base).members.contains(server)
     }
 
     pub(crate) fn start_election(&mut self, me: ValidatorId, cx: &mut Context<'_>) {
@@ -44,8 +45,15 @@ impl Raft {
         self.on_vote(me, me, cx);
     }
 
-    pub(crate) fn on_request_vote(&mut self, from: ValidatorId, term: u64, last: Position, cx: &mut Context<'_>) {
-        let is_free = term == self.ballot.term && self.ballot.voted_for.is_none_or(|chosen| chosen == from);
+    pub(crate) fn on_request_vote(
+        &mut self,
+        from: ValidatorId,
+        term: u64,
+        last: Position,
+        cx: &mut Context<'_>,
+    ) {
+        let is_free =
+            term == self.ballot.term && self.ballot.voted_for.is_none_or(|chosen| chosen == from);
         let is_up_to_date = last >= self.log.position(self.log.last());
         let is_granted = is_free && is_up_to_date;
         if is_granted {

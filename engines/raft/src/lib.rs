@@ -1,8 +1,10 @@
-//! Raft (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", extended version, 2014). Sections and
-//! figures are that paper's. It tolerates crashes only: validators believe each other.
+//! Raft (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", extended
+//! version, 2014). Sections and figures are that paper's. It tolerates crashes only: validators
+//! believe each other.
 //!
-//! An entry of the log is a block, and its index is the block's height. The state machine is the replica's chain. The
-//! leader has one block with payments under way at a time, because the next one needs the coins after it.
+//! An entry of the log is a block, and its index is the block's height. The state machine is the
+//! replica's chain. The leader has one block with payments under way at a time, because the next
+//! one needs the coins after it.
 
 #![no_std]
 
@@ -26,8 +28,9 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::{
-    About, Block, BlockTree, ChainEvent, Config, Context, Engine, EventOf, Faults, HeaderError, HeaderProof, Height,
-    Key, Oracle, Parameters, Params, Rng, SharedHeader, SwarmSetting, Time, ValidatorId, seal_of,
+    About, Block, BlockTree, ChainEvent, Config, Context, Engine, EventOf, Faults, HeaderError,
+    HeaderProof, Height, Key, Oracle, Parameters, Params, Rng, SharedHeader, SwarmSetting, Time,
+    ValidatorId, seal_of,
 };
 
 use self::log::{Entry, Log, Position};
@@ -38,10 +41,11 @@ use self::replication::{Append, AppendReply, Progress};
 /// The parameters of Raft.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RaftParams {
-    /// A follower that hears no leader starts an election after one to two times this (section 5.2). The default is
-    /// etcd's. It must be far above a round trip (section 5.6).
+    /// A follower that hears no leader starts an election after one to two times this (section
+    /// 5.2). The default is etcd's. It must be far above a round trip (section 5.6).
     pub election_timeout_ms: u64,
-    /// The changes of members (section 6), in the order of their heights. Until the first, all validators are members.
+    /// The changes of members (section 6), in the order of their heights. Until the first, all
+    /// validators are members.
     pub changes: Vec<Change>,
 }
 
@@ -55,7 +59,9 @@ impl Parameters for RaftParams {
     fn check(&self, validators: usize) -> Result<(), String> {
         if !(HEARTBEATS_PER_TIMEOUT.into()..=86_400_000).contains(&self.election_timeout_ms) {
             let got = self.election_timeout_ms;
-            return Err(format!("`election_timeout_ms` is {got}, but must be {HEARTBEATS_PER_TIMEOUT} to 86400000"));
+            return Err(format!(
+                "`election_timeout_ms` is {got}, but must be {HEARTBEATS_PER_TIMEOUT} to 86400000"
+            ));
         }
         members::check(&self.changes, validators)
     }
@@ -109,8 +115,8 @@ pub enum Message {
     Heartbeat(Append),
     /// Its result.
     HeartbeatReply(AppendReply),
-    /// The leader has discarded entries that the receiver lacks. The snapshot is the chain, which replicas fetch from
-    /// each other.
+    /// The leader has discarded entries that the receiver lacks. The snapshot is the chain, which
+    /// replicas fetch from each other.
     InstallSnapshot { term: u64 },
     /// A candidate asks for a vote, and names the last entry of its log.
     RequestVote { term: u64, last: Position },
@@ -142,7 +148,8 @@ const HEARTBEATS_PER_TIMEOUT: u32 = 5;
 impl Engine for Raft {
     const ABOUT: About = About {
         name: "raft",
-        summary: "Raft: a leader replicates final blocks to a majority; tolerates crashes, but no lies",
+        summary: "Raft: a leader replicates final blocks to a majority; tolerates crashes, but no \
+                  lies",
         proof: HeaderProof::Finality,
         faults: Faults::Crashes,
         votes: &["append_entries", "appended"],
@@ -157,12 +164,26 @@ impl Engine for Raft {
     type Record = Record;
 
     /// The word of one validator shows that a block is committed.
-    fn check_header(config: &Self::Rule, _: &BlockTree, header: &SharedHeader, _: Time) -> Result<(), HeaderError> {
+    fn check_header(
+        config: &Self::Rule,
+        _: &BlockTree,
+        header: &SharedHeader,
+        _: Time,
+    ) -> Result<(), HeaderError> {
         let is_signed = config.signers(header).is_some_and(|signers| !signers.is_empty());
-        if is_signed && seal_of::<Entry>(header).is_some() { Ok(()) } else { Err(HeaderError::Seal) }
+        if is_signed && seal_of::<Entry>(header).is_some() {
+            Ok(())
+        } else {
+            Err(HeaderError::Seal)
+        }
     }
 
-    fn restore(config: &Self::Rule, params: &Params, tree: &BlockTree, disk: Vec<(Key, Record)>) -> Self {
+    fn restore(
+        config: &Self::Rule,
+        params: &Params,
+        tree: &BlockTree,
+        disk: Vec<(Key, Record)>,
+    ) -> Self {
         let (mut ballot, mut entries) = (Ballot::default(), Vec::new());
         for (_, record) in disk {
             match record {
@@ -226,7 +247,13 @@ impl Engine for Raft {
 }
 
 impl Raft {
-    fn on_message(&mut self, me: ValidatorId, from: ValidatorId, message: Message, cx: &mut Context<'_>) {
+    fn on_message(
+        &mut self,
+        me: ValidatorId,
+        from: ValidatorId,
+        message: Message,
+        cx: &mut Context<'_>,
+    ) {
         // Section 6: a server that was removed must not depose a leader that works.
         if matches!(message, Message::RequestVote { .. }) && self.has_live_leader(cx.now) {
             return;
@@ -234,7 +261,9 @@ impl Raft {
         self.see_term(message.term(), cx);
         let is_current = message.term() == self.ballot.term;
         match message {
-            Message::AppendEntries(append) | Message::Heartbeat(append) => self.on_append(from, append, cx),
+            Message::AppendEntries(append) | Message::Heartbeat(append) => {
+                self.on_append(from, append, cx)
+            }
             Message::Appended(reply) | Message::HeartbeatReply(reply) if is_current => {
                 self.on_append_reply(from, reply, cx);
             }

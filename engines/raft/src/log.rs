@@ -1,5 +1,5 @@
-//! The log (section 5.3) and its compaction (section 7). The replica's chain is the snapshot, so the log has only the
-//! entries after the tip.
+//! The log (section 5.3) and its compaction (section 7). The replica's chain is the snapshot, so
+//! the log has only the entries after the tip.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -38,7 +38,11 @@ pub(crate) struct Log {
 impl Log {
     /// The entries must be [compacted](Self::compact) before they are used.
     pub(crate) fn new(genesis: SharedHeader, entries: Vec<Block>, validators: usize) -> Self {
-        Self { base: genesis, entries: entries.into(), first: Entry { term: 0, members: Members::all(validators) } }
+        Self {
+            base: genesis,
+            entries: entries.into(),
+            first: Entry { term: 0, members: Members::all(validators) },
+        }
     }
 
     pub(crate) fn entry(&self, header: &SharedHeader) -> Entry {
@@ -58,7 +62,8 @@ impl Log {
         self.entry(self.last()).members
     }
 
-    /// Whether the log has this entry. Those of the snapshot are committed, so every later leader has them, too.
+    /// Whether the log has this entry. Those of the snapshot are committed, so every later leader
+    /// has them, too.
     pub(crate) fn has(&self, position: Position) -> bool {
         let is_it = |block: &Block| self.position(block.shared_header()) == position;
         position.index <= self.base.height || self.entries.iter().any(is_it)
@@ -66,7 +71,8 @@ impl Log {
 
     /// The entry before `index`, unless it was discarded.
     pub(crate) fn before(&self, index: Height) -> Option<&SharedHeader> {
-        let mut headers = [&self.base].into_iter().chain(self.entries.iter().map(Block::shared_header));
+        let mut headers =
+            [&self.base].into_iter().chain(self.entries.iter().map(Block::shared_header));
         headers.find(|header| header.height.next() == index)
     }
 
@@ -79,7 +85,8 @@ impl Log {
         has_removed
     }
 
-    /// Makes `tip` the snapshot. Later entries stay only if they follow it (figure 13, steps 6 and 7).
+    /// Makes `tip` the snapshot. Later entries stay only if they follow it (figure 13, steps 6 and
+    /// 7).
     pub(crate) fn compact(&mut self, tip: &SharedHeader, cx: &mut Context<'_>) {
         let is_followed = self.entries.iter().any(|entry| entry.header().parent == tip.id());
         self.remove(|entry| entry.height() <= tip.height || !is_followed, cx);
@@ -88,7 +95,10 @@ impl Log {
 
     fn remove(&mut self, is_removed: impl Fn(&Block) -> bool, cx: &mut Context<'_>) -> bool {
         let count = self.entries.len();
-        self.entries.iter().filter(|entry| is_removed(entry)).for_each(|entry| cx.forget(entry.height().0));
+        self.entries
+            .iter()
+            .filter(|entry| is_removed(entry))
+            .for_each(|entry| cx.forget(entry.height().0));
         self.entries.retain(|entry| !is_removed(entry));
         self.entries.len() < count
     }

@@ -64,7 +64,9 @@ impl Members {
         }
         let due = changes.iter().rfind(|change| change.height <= height.0);
         Self {
-            new: due.map_or(self.old, |change| ServerSet::of(change.members.iter().copied().map(ValidatorId))),
+            new: due.map_or(self.old, |change| {
+                ServerSet::of(change.members.iter().copied().map(ValidatorId))
+            }),
             ..self
         }
     }
@@ -74,11 +76,14 @@ pub(crate) fn check(changes: &[Change], validators: usize) -> Result<(), String>
     if !changes.is_sorted_by(|one, next| one.height < next.height) {
         return Err("the heights of `changes` must ascend".into());
     }
-    let is_valid = |members: &[u8]| !members.is_empty() && members.iter().all(|index| usize::from(*index) < validators);
+    let is_valid = |members: &[u8]| {
+        !members.is_empty() && members.iter().all(|index| usize::from(*index) < validators)
+    };
     match changes.iter().find(|change| !is_valid(&change.members)) {
-        Some(Change { members, .. }) => {
-            Err(format!("`changes` has the members {members:?}, but needs one or more of 0 to {}", validators - 1))
-        }
+        Some(Change { members, .. }) => Err(format!(
+            "`changes` has the members {members:?}, but needs one or more of 0 to {}",
+            validators - 1
+        )),
         None => Ok(()),
     }
 }

@@ -49,22 +49,32 @@ impl Oracle for Figure3 {
             }
             Fact::Committed { term, index, id } => {
                 self.committed.push((term, index, id));
-                self.leaders.range(term + 1..).try_for_each(|(later, leader)| leader.check_has(*later, index, id))
+                self.leaders
+                    .range(term + 1..)
+                    .try_for_each(|(later, leader)| leader.check_has(*later, index, id))
             }
             Fact::Elected { term, base, ref entries } => {
                 let leader = Leader { id: by, base, entries: entries.clone() };
-                let mut earlier = self.committed.iter().filter(|(committed_in, ..)| *committed_in < term);
+                let mut earlier =
+                    self.committed.iter().filter(|(committed_in, ..)| *committed_in < term);
                 earlier.try_for_each(|(_, index, id)| leader.check_has(term, *index, *id))?;
                 match self.leaders.insert(term, leader) {
                     Some(_) => Err(format!("Election Safety: term {term} has two leaders")),
                     None => Ok(()),
                 }
             }
-            Fact::Overwritten { term } if self.leaders.get(&term).is_some_and(|leader| leader.id == by) => {
-                Err(format!("Leader Append-Only: the leader of term {term} has replaced its entries"))
+            Fact::Overwritten { term }
+                if self.leaders.get(&term).is_some_and(|leader| leader.id == by) =>
+            {
+                Err(format!(
+                    "Leader Append-Only: the leader of term {term} has replaced its entries"
+                ))
             }
             Fact::Stored(position, id) if *self.stored.entry(position).or_insert(id) != id => {
-                Err(format!("Log Matching: logs differ up to index {} of term {}", position.index, position.term))
+                Err(format!(
+                    "Log Matching: logs differ up to index {} of term {}",
+                    position.index, position.term
+                ))
             }
             Fact::Applied(..) | Fact::Overwritten { .. } | Fact::Stored(..) => Ok(()),
         }
@@ -77,6 +87,8 @@ impl Leader {
         if index <= self.base || self.entries.contains(&id) {
             return Ok(());
         }
-        Err(format!("Leader Completeness: the leader of term {term} lacks the committed entry {index}"))
+        Err(format!(
+            "Leader Completeness: the leader of term {term} lacks the committed entry {index}"
+        ))
     }
 }

@@ -24,7 +24,8 @@ pub struct Append {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct AppendReply {
     pub(crate) term: u64,
-    /// The index up to which the logs match, or else the index of the follower's snapshot, after which to try again.
+    /// The index up to which the logs match, or else the index of the follower's snapshot, after
+    /// which to try again.
     matched: Result<Height, Height>,
 }
 
@@ -61,7 +62,8 @@ impl Raft {
         }
         let members = last.members.next(&self.config.params.changes, self.log.base.height);
         let is_change = members != last.members;
-        let block = (is_change || !cx.mempool().is_empty()).then(|| cx.propose(&Entry { term, members }));
+        let block =
+            (is_change || !cx.mempool().is_empty()).then(|| cx.propose(&Entry { term, members }));
         match block.filter(|block| is_change || !block.payments().is_empty()) {
             Some(block) => self.append(me, block, cx),
             None if announced < self.commit => self.send_heartbeats(me, cx),
@@ -76,11 +78,19 @@ impl Raft {
         let call = self.call(self.log.position(self.log.last()), Some(block.clone()));
         self.log.put(block, cx);
         self.call_all(me, &Message::AppendEntries(call), cx);
-        self.on_append_reply(me, AppendReply { term: self.ballot.term, matched: Ok(self.log.last().height) }, cx);
+        self.on_append_reply(
+            me,
+            AppendReply { term: self.ballot.term, matched: Ok(self.log.last().height) },
+            cx,
+        );
     }
 
     pub(crate) fn send_heartbeats(&mut self, me: ValidatorId, cx: &mut Context<'_>) {
-        self.call_all(me, &Message::Heartbeat(self.call(self.log.position(self.log.last()), None)), cx);
+        self.call_all(
+            me,
+            &Message::Heartbeat(self.call(self.log.position(self.log.last()), None)),
+            cx,
+        );
     }
 
     fn call(&self, previous: Position, entry: Option<Block>) -> Append {
@@ -98,14 +108,17 @@ impl Raft {
 
     /// Figure 2, the receiver's implementation of `AppendEntries`.
     pub(crate) fn on_append(&mut self, from: ValidatorId, append: Append, cx: &mut Context<'_>) {
-        let reply = if append.entry.is_some() { Message::Appended } else { Message::HeartbeatReply };
+        let reply =
+            if append.entry.is_some() { Message::Appended } else { Message::HeartbeatReply };
         let mut matched = Err(self.log.base.height);
         if append.term == self.ballot.term {
             self.step_down(cx);
             self.leader = Some((from, cx.now));
             self.reset_election_timer(cx);
             match self.store(&append, cx) {
-                Some(index) => (matched, self.commit) = (Ok(index), self.commit.max(append.commit.min(index))),
+                Some(index) => {
+                    (matched, self.commit) = (Ok(index), self.commit.max(append.commit.min(index)))
+                }
                 None if append.entry.is_some() => self.unfit = Some((from, append)),
                 None => {}
             }
@@ -120,7 +133,9 @@ impl Raft {
         }
         let Some(block) = &append.entry else { return Some(append.previous.index) };
         if !self.log.has(self.log.position(block.shared_header())) {
-            self.log.before(block.height()).filter(|parent| parent.id() == block.header().parent)?;
+            self.log
+                .before(block.height())
+                .filter(|parent| parent.id() == block.header().parent)?;
             if self.log.put(block.clone(), cx) {
                 cx.count("overwritten entries");
                 cx.report(Fact::Overwritten { term: self.ballot.term });
@@ -129,23 +144,42 @@ impl Raft {
         Some(block.height())
     }
 
-    pub(crate) fn on_append_reply(&mut self, from: ValidatorId, reply: AppendReply, cx: &mut Context<'_>) {
+    pub(crate) fn on_append_reply(
+        &mut self,
+        from: ValidatorId,
+        reply: AppendReply,
+        cx: &mut Context<'_>,
+    ) {
         let Role::Leader(Progress { matched, .. }) = &mut self.role else { return };
         let index = match reply.matched {
             Ok(index) => index,
             Err(base) => return self.send_entries_after(base, from, cx),
         };
         matched[usize::from(from.0)] = index.max(matched[usize::from(from.0)]);
-        let holders =
-            |index| ServerSet::of(self.config.validator_ids().filter(|id| matched[usize::from(id.0)] >= index));
+        let holders = |index| {
+            ServerSet::of(
+                self.config.validator_ids().filter(|id| matched[usize::from(id.0)] >= index),
+            )
+        };
         // Section 5.4.2: a leader counts the replicas of its own term's entries only.
-        let own =
-            self.log.entries.iter().filter(|block| self.log.entry(block.shared_header()).term == self.ballot.term);
-        let committed = own.map(Block::height).rfind(|index| self.log.members().is_quorum(holders(*index)));
-        let newly =
-            self.log.entries.iter().filter(|block| self.commit < block.height() && Some(block.height()) <= committed);
+        let own = self
+            .log
+            .entries
+            .iter()
+            .filter(|block| self.log.entry(block.shared_header()).term == self.ballot.term);
+        let committed =
+            own.map(Block::height).rfind(|index| self.log.members().is_quorum(holders(*index)));
+        let newly = self
+            .log
+            .entries
+            .iter()
+            .filter(|block| self.commit < block.height() && Some(block.height()) <= committed);
         newly.for_each(|block| {
-            cx.report(Fact::Committed { term: self.ballot.term, index: block.height(), id: block.id() })
+            cx.report(Fact::Committed {
+                term: self.ballot.term,
+                index: block.height(),
+                id: block.id(),
+            })
         });
         self.commit = committed.map_or(self.commit, |index| self.commit.max(index));
     }
@@ -157,14 +191,18 @@ impl Raft {
         }
         let mut previous = &self.log.base;
         for block in &self.log.entries {
-            cx.send(to, Message::AppendEntries(self.call(self.log.position(previous), Some(block.clone()))));
+            cx.send(
+                to,
+                Message::AppendEntries(self.call(self.log.position(previous), Some(block.clone()))),
+            );
             previous = block.shared_header();
         }
     }
 
     /// Gives the next committed entry to the state machine.
     pub(crate) fn apply(&self, cx: &mut Context<'_>) {
-        if let Some(block) = self.log.entries.front().filter(|block| block.height() <= self.commit) {
+        if let Some(block) = self.log.entries.front().filter(|block| block.height() <= self.commit)
+        {
             cx.report(Fact::Applied(block.height(), block.id()));
             let block = cx.signed(block);
             cx.add_block(block);
@@ -176,12 +214,16 @@ impl Raft {
         let tip = cx.tip().shared_header();
         self.see_term(self.log.entry(tip).term, cx);
         // Only a later leader can have committed an entry that this one lacks.
-        if matches!(self.role, Role::Leader(_)) && !self.log.entries.iter().any(|entry| entry.id() == tip.id()) {
+        if matches!(self.role, Role::Leader(_))
+            && !self.log.entries.iter().any(|entry| entry.id() == tip.id())
+        {
             self.step_down(cx);
         }
         self.log.compact(tip, cx);
         self.commit = self.commit.max(tip.height);
-        if let Some((from, append)) = self.unfit.take_if(|(_, append)| append.previous.index <= tip.height) {
+        if let Some((from, append)) =
+            self.unfit.take_if(|(_, append)| append.previous.index <= tip.height)
+        {
             self.on_append(from, append, cx);
         }
     }

@@ -41,7 +41,9 @@ fn the_chain_goes_on_after_all_former_members_have_crashed() {
 #[test]
 fn wrong_members_are_refused() {
     let changes = vec![Change { height: 1, members: vec![0, 3] }];
-    let error = RaftParams { changes, ..RaftParams::default() }.check(3).expect_err("there is no validator 3");
+    let error = RaftParams { changes, ..RaftParams::default() }
+        .check(3)
+        .expect_err("there is no validator 3");
     assert_eq!(error, "`changes` has the members [0, 3], but needs one or more of 0 to 2");
 }
 

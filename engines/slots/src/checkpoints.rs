@@ -1,5 +1,6 @@
-//! Checkpoints, and the links that justify and finalize them (Buterin and Griffith, "Casper the Friendly Finality Gadget",
-//! 2017, section 2). A header has the votes, so that every peer can follow the rule.
+//! Checkpoints, and the links that justify and finalize them (Buterin and Griffith, "Casper the
+//! Friendly Finality Gadget", 2017, section 2). A header has the votes, so that every peer can
+//! follow the rule.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -50,25 +51,38 @@ impl Seal {
     }
 
     pub(crate) fn epochs_justified(&self) -> u64 {
-        self.link.as_ref().map_or(0, |(link, _)| link.target.epoch.saturating_sub(link.source.epoch))
+        self.link
+            .as_ref()
+            .map_or(0, |(link, _)| link.target.epoch.saturating_sub(link.source.epoch))
     }
 
     /// Whether a child of `parent` in this slot may have this seal.
-    pub(crate) fn follows(&self, config: &Rule, tree: &BlockTree, parent: &SharedHeader, slot: u64) -> bool {
+    pub(crate) fn follows(
+        &self,
+        config: &Rule,
+        tree: &BlockTree,
+        parent: &SharedHeader,
+        slot: u64,
+    ) -> bool {
         let is_proved = |(link, votes): &(Link, Vec<(ValidatorId, Signature)>)| {
             let message = link.digest(parent);
             let is_signed = |(by, signature): &(ValidatorId, Signature)| {
-                config.validators.get(usize::from(by.0)).is_some_and(|key| key.verify(message.as_slice(), signature))
+                config
+                    .validators
+                    .get(usize::from(by.0))
+                    .is_some_and(|key| key.verify(message.as_slice(), signature))
             };
             open_links(config, tree, parent, slot).any(|open| open == *link)
                 && votes.is_sorted_by(|one, next| one.0 < next.0)
                 && is_supermajority(config, votes)
                 && votes.iter().all(is_signed)
         };
-        *self == Self::of(parent, tree).child(self.link.clone()) && self.link.as_ref().is_none_or(is_proved)
+        *self == Self::of(parent, tree).child(self.link.clone())
+            && self.link.as_ref().is_none_or(is_proved)
     }
 
-    /// A link justifies its target. If that is in the very next epoch, it also finalizes its source.
+    /// A link justifies its target. If that is in the very next epoch, it also finalizes its
+    /// source.
     fn child(self, link: Option<(Link, Vec<(ValidatorId, Signature)>)>) -> Self {
         let Some((Link { source, target }, _)) = link else { return Self { link, ..self } };
         let is_direct = target.epoch.checked_sub(source.epoch) == Some(1);
@@ -85,9 +99,13 @@ pub(crate) fn seal_after(
     votes: &BTreeMap<ValidatorId, (Link, Signature)>,
 ) -> Seal {
     let with_votes = |link: Link| {
-        let mut votes: Vec<_> =
-            votes.iter().filter(|(_, vote)| vote.0 == link).map(|(by, vote)| (*by, vote.1)).collect();
-        // The largest stakes first, because a header has room for two thirds of the validators only.
+        let mut votes: Vec<_> = votes
+            .iter()
+            .filter(|(_, vote)| vote.0 == link)
+            .map(|(by, vote)| (*by, vote.1))
+            .collect();
+        // The largest stakes first, because a header has room for two thirds of the validators
+        // only.
         votes.sort_by_key(|(by, _)| Reverse(stake_of(config, *by)));
         votes.truncate((1..=votes.len()).find(|count| is_supermajority(config, &votes[..*count]))?);
         votes.sort_by_key(|(by, _)| *by);
@@ -97,14 +115,25 @@ pub(crate) fn seal_after(
 }
 
 /// The checkpoint of an epoch on the chain that ends with `tip`.
-pub(crate) fn checkpoint(config: &Rule, tree: &BlockTree, tip: &SharedHeader, epoch: u64) -> Checkpoint {
+pub(crate) fn checkpoint(
+    config: &Rule,
+    tree: &BlockTree,
+    tip: &SharedHeader,
+    epoch: u64,
+) -> Checkpoint {
     let first_slot = epoch * config.params.epoch_slots;
     let block = tree.ancestry(&tip.id()).find(|header| slot_at(config, header.time) <= first_slot);
     Checkpoint { epoch, id: block.map_or(tree.genesis().id(), |header| header.id()) }
 }
 
-/// The links that a child of `parent` in this slot may add: to the last checkpoint before it, or to the one before that.
-fn open_links(config: &Rule, tree: &BlockTree, parent: &SharedHeader, slot: u64) -> impl Iterator<Item = Link> {
+/// The links that a child of `parent` in this slot may add: to the last checkpoint before it, or to
+/// the one before that.
+fn open_links(
+    config: &Rule,
+    tree: &BlockTree,
+    parent: &SharedHeader,
+    slot: u64,
+) -> impl Iterator<Item = Link> {
     let (source, last) = (Seal::of(parent, tree).justified, (slot - 1) / config.params.epoch_slots);
     let epochs = (last.saturating_sub(1).max(source.epoch + 1)..=last).rev();
     epochs.map(move |epoch| Link { source, target: checkpoint(config, tree, parent, epoch) })

@@ -1,10 +1,13 @@
-//! A chain of slots with final checkpoints: a simplified Gasper (Buterin et al., "Combining GHOST and Casper", 2020).
+//! A chain of slots with final checkpoints: a simplified Gasper (Buterin et al., "Combining GHOST
+//! and Casper", 2020).
 //!
-//! Time is cut into slots of one block time, and each slot has a leader, drawn by stake. Once an epoch, all validators
-//! vote on a checkpoint (`checkpoints.rs`). The chain with the latest justified checkpoint wins, and of those the longest.
+//! Time is cut into slots of one block time, and each slot has a leader, drawn by stake. Once an
+//! epoch, all validators vote on a checkpoint (`checkpoints.rs`). The chain with the latest
+//! justified checkpoint wins, and of those the longest.
 //!
-//! Unlike Ethereum, it has fixed stakes, leaders that everybody knows in advance, no committees, the longest chain instead
-//! of LMD GHOST, and no penalties. So with a third of the stake offline the chain grows, but nothing becomes final.
+//! Unlike Ethereum, it has fixed stakes, leaders that everybody knows in advance, no committees,
+//! the longest chain instead of LMD GHOST, and no penalties. So with a third of the stake offline
+//! the chain grows, but nothing becomes final.
 
 #![no_std]
 
@@ -25,8 +28,9 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::{
-    About, BlockTree, ChainEvent, Config, Context, Engine, EventOf, Faults, Header, HeaderError, Key, Oracle,
-    Parameters, Params, Rng, SharedHeader, Signature, SwarmSetting, Time, U256, ValidatorId, digest, seal_of,
+    About, BlockTree, ChainEvent, Config, Context, Engine, EventOf, Faults, Header, HeaderError,
+    Key, Oracle, Parameters, Params, Rng, SharedHeader, Signature, SwarmSetting, Time, U256,
+    ValidatorId, digest, seal_of,
 };
 
 use self::checkpoints::{Link, Seal, checkpoint, seal_after};
@@ -35,7 +39,8 @@ use self::oracle::Fact;
 /// The parameters of a chain of slots.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SlotsParams {
-    /// The number of slots in an epoch. Ethereum has 32; with the default, a local network has final blocks in a minute.
+    /// The number of slots in an epoch. Ethereum has 32; with the default, a local network has
+    /// final blocks in a minute.
     pub epoch_slots: u64,
     /// The stake of each validator. By default, all have the same.
     pub stakes: Vec<u32>,
@@ -53,7 +58,8 @@ impl Parameters for SlotsParams {
         if !(3..=1_024).contains(&self.epoch_slots) {
             return Err(format!("`epoch_slots` is {}, but must be 3 to 1024", self.epoch_slots));
         }
-        if !self.stakes.is_empty() && (self.stakes.len() != validators || self.stakes.contains(&0)) {
+        if !self.stakes.is_empty() && (self.stakes.len() != validators || self.stakes.contains(&0))
+        {
             return Err(format!(
                 "`stakes` is {:?}, but needs a stake above 0 for each of {validators} validators",
                 self.stakes
@@ -65,7 +71,10 @@ impl Parameters for SlotsParams {
     fn for_swarm(setting: &SwarmSetting, rng: &mut Rng) -> Self {
         // The swarm counts faulty validators, not their stakes.
         let unequal = (0..setting.validators).filter(|_| setting.faulty == 0);
-        Self { stakes: unequal.map(|_| 1 + rng.below(10) as u32).collect(), epoch_slots: 3 + rng.below(3) }
+        Self {
+            stakes: unequal.map(|_| 1 + rng.below(10) as u32).collect(),
+            epoch_slots: 3 + rng.below(3),
+        }
     }
 }
 
@@ -100,7 +109,8 @@ pub enum Message {
 
 impl Engine for Slots {
     const ABOUT: About = About {
-        summary: "Slots with final checkpoints: a leader by stake for each slot, and votes of two thirds (simplified Gasper)",
+        summary: "Slots with final checkpoints: a leader by stake for each slot, and votes of two \
+                  thirds (simplified Gasper)",
         faults: Faults::Byzantine,
         votes: &["checkpoint_vote"],
         votes_formula: "n(n − 1) an epoch, a vote of each to all (Buterin and Griffith 2017)",
@@ -113,7 +123,12 @@ impl Engine for Slots {
     type Timer = ();
     type Record = LastSigned;
 
-    fn check_header(config: &Rule, tree: &BlockTree, header: &SharedHeader, now: Time) -> Result<(), HeaderError> {
+    fn check_header(
+        config: &Rule,
+        tree: &BlockTree,
+        header: &SharedHeader,
+        now: Time,
+    ) -> Result<(), HeaderError> {
         let parent = tree.get(&header.parent).expect("the parent is in the tree").shared_header();
         let slot = slot_at(config, header.time);
         if slot <= slot_at(config, parent.time) {
@@ -121,16 +136,23 @@ impl Engine for Slots {
         }
         // A block that comes early would take the slots before it from their owners.
         if header.time > now + config.block_time {
-            return Err(HeaderError::Future { expected: now + config.block_time, got: header.time });
+            return Err(HeaderError::Future {
+                expected: now + config.block_time,
+                got: header.time,
+            });
         }
-        let is_leader = config.signers(header).is_some_and(|signers| signers == [leader(config, header, slot)]);
-        let is_valid = is_leader && seal_of(header).is_some_and(|seal: Seal| seal.follows(config, tree, parent, slot));
+        let is_leader =
+            config.signers(header).is_some_and(|signers| signers == [leader(config, header, slot)]);
+        let is_valid = is_leader
+            && seal_of(header).is_some_and(|seal: Seal| seal.follows(config, tree, parent, slot));
         if is_valid { Ok(()) } else { Err(HeaderError::Seal) }
     }
 
-    /// The weights of a chain add up to the epoch of its justified checkpoint, times 2⁶⁴, plus its length.
+    /// The weights of a chain add up to the epoch of its justified checkpoint, times 2⁶⁴, plus its
+    /// length.
     fn weight(_: &Rule, header: &SharedHeader) -> U256 {
-        (U256::from(seal_of(header).map_or(0, |seal: Seal| seal.epochs_justified())) << 64) + U256::from(1)
+        (U256::from(seal_of(header).map_or(0, |seal: Seal| seal.epochs_justified())) << 64)
+            + U256::from(1)
     }
 
     fn restore(config: &Rule, _: &Params, tree: &BlockTree, disk: Vec<(Key, LastSigned)>) -> Self {
@@ -145,7 +167,10 @@ impl Engine for Slots {
         match (event, cx.me()) {
             (ChainEvent::Message(peer, Message::CheckpointVote(link, signature)), _) => {
                 let Some(from) = cx.validator_at(peer) else { return };
-                let is_newer = self.votes.get(&from).is_none_or(|(known, _)| known.target.epoch < link.target.epoch);
+                let is_newer = self
+                    .votes
+                    .get(&from)
+                    .is_none_or(|(known, _)| known.target.epoch < link.target.epoch);
                 if is_newer && cx.verify(from, &link.digest(cx.tip().header()), &signature) {
                     self.votes.insert(from, (link, signature));
                 }
@@ -184,8 +209,10 @@ impl Slots {
         let (epoch, tip) = (slot / self.config.params.epoch_slots, cx.tip().shared_header());
         let source = Seal::of(tip, cx.tree()).justified;
         let is_due = !slot.is_multiple_of(self.config.params.epoch_slots) && source.epoch < epoch;
-        // Casper's two commandments: no two votes for one epoch, and no vote that surrounds another.
-        let is_allowed = self.signed.target_epoch < epoch && self.signed.source_epoch <= source.epoch;
+        // Casper's two commandments: no two votes for one epoch, and no vote that surrounds
+        // another.
+        let is_allowed =
+            self.signed.target_epoch < epoch && self.signed.source_epoch <= source.epoch;
         if !is_due || !is_allowed {
             return;
         }
@@ -200,12 +227,15 @@ impl Slots {
 
     fn propose(&mut self, me: ValidatorId, slot: u64, cx: &mut Context<'_>) {
         let tip = cx.tip().shared_header();
-        if leader(&self.config, tip, slot) != me || slot <= self.signed.slot.max(slot_at(&self.config, tip.time)) {
+        if leader(&self.config, tip, slot) != me
+            || slot <= self.signed.slot.max(slot_at(&self.config, tip.time))
+        {
             return;
         }
         self.signed.slot = slot;
         cx.save(0, &self.signed);
-        let block = cx.signed(&cx.propose(&seal_after(&self.config, cx.tree(), tip, slot, &self.votes)));
+        let block =
+            cx.signed(&cx.propose(&seal_after(&self.config, cx.tree(), tip, slot, &self.votes)));
         cx.add_block(block);
     }
 
@@ -216,8 +246,11 @@ impl Slots {
             return cx.report(Fact::Reverted(self.finalized.height));
         }
         let newly_final = tree.ancestry(&Seal::of(tip, tree).finalized.id);
-        let newly_final: Vec<_> = newly_final.take_while(|header| header.height > self.finalized.height).collect();
-        newly_final.iter().for_each(|header| cx.report(Fact::Finalized(header.height, header.id())));
+        let newly_final: Vec<_> =
+            newly_final.take_while(|header| header.height > self.finalized.height).collect();
+        newly_final
+            .iter()
+            .for_each(|header| cx.report(Fact::Finalized(header.height, header.id())));
         if let Some(&last) = newly_final.first() {
             self.finalized = last.clone();
             cx.count("final checkpoints");
@@ -239,7 +272,8 @@ fn total_stake(config: &Rule) -> u64 {
 
 /// The leader of a slot on the chain to which `header` belongs.
 fn leader(config: &Rule, header: &Header, slot: u64) -> ValidatorId {
-    let draw = U256::from_be_bytes(digest("slot leader", &(header.chain, slot)).0) % U256::from(total_stake(config));
+    let draw = U256::from_be_bytes(digest("slot leader", &(header.chain, slot)).0)
+        % U256::from(total_stake(config));
     let mut sum = 0;
     let winner = config.validator_ids().find(|validator| {
         sum += stake_of(config, *validator);

@@ -1,4 +1,5 @@
-//! Casper's two commandments and its safety (theorem 1), checked over all honest validators of a simulated network.
+//! Casper's two commandments and its safety (theorem 1), checked over all honest validators of a
+//! simulated network.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -32,10 +33,18 @@ impl Oracle for Casper {
                 Err(format!("two blocks of height {height} are final"))
             }
             Fact::Finalized(..) => Ok(()),
-            Fact::Reverted(height) => Err(format!("validator {} has left its final block of height {height}", by.0)),
+            Fact::Reverted(height) => {
+                Err(format!("validator {} has left its final block of height {height}", by.0))
+            }
             Fact::Voted(link) => match self.last_votes.insert(by, link) {
-                Some(last) if link.target.epoch <= last.target.epoch || link.source.epoch < last.source.epoch => {
-                    Err(format!("the vote of validator {} in epoch {} is slashable", by.0, link.target.epoch))
+                Some(last)
+                    if link.target.epoch <= last.target.epoch
+                        || link.source.epoch < last.source.epoch =>
+                {
+                    Err(format!(
+                        "the vote of validator {} in epoch {} is slashable",
+                        by.0, link.target.epoch
+                    ))
                 }
                 Some(_) | None => Ok(()),
             },

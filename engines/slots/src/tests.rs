@@ -3,7 +3,8 @@ use synod_scenario::check::{measured, run, swarm};
 
 use super::*;
 
-const CHAIN: &str = "peers = 7\nchain = { block-time = '1 s', engine = { kind = 'slots', epoch-slots = 4 } }";
+const CHAIN: &str =
+    "peers = 7\nchain = { block-time = '1 s', engine = { kind = 'slots', epoch-slots = 4 } }";
 
 #[test]
 fn the_swarm_finds_no_failure() {
@@ -37,8 +38,8 @@ fn checkpoints_become_final_only_while_two_thirds_are_together() {
 #[test]
 fn leaders_are_drawn_by_stake() {
     register::<Slots>();
-    let text = "peers = 2\nchain = { block-time = '100 ms', engine = { kind = 'slots', stakes = [9, 1] } }\n\
-        adversaries = [{ peers = [0], behaviour = 'silent' }]";
+    let text = "peers = 2\nchain = { block-time = '100 ms', engine = { kind = 'slots', stakes = \
+                [9, 1] } }\nadversaries = [{ peers = [0], behaviour = 'silent' }]";
     // A tenth of 800 slots. Four standard deviations are 34.
     let height = run(text).chain.height;
     assert!((46..=114).contains(&height), "{height}");
@@ -47,6 +48,8 @@ fn leaders_are_drawn_by_stake() {
 #[test]
 fn a_validator_with_a_fast_clock_takes_no_slots_from_others() {
     register::<Slots>();
-    let outcome = run(&format!("{CHAIN}\nactions = [{{ do = 'clock', at = '1 s', peers = [3], ahead = '9 s' }}]"));
+    let outcome = run(&format!(
+        "{CHAIN}\nactions = [{{ do = 'clock', at = '1 s', peers = [3], ahead = '9 s' }}]"
+    ));
     assert!(outcome.chain.height > 55, "{}", outcome.chain.height);
 }

@@ -1,8 +1,9 @@
-//! Tendermint (Buchman, Kwon and Milosevic, "The latest gossip on BFT consensus", 2018). `rounds.rs` has its Algorithm 1.
+//! Tendermint (Buchman, Kwon and Milosevic, "The latest gossip on BFT consensus", 2018).
+//! `rounds.rs` has its Algorithm 1.
 //!
-//! The paper assumes that gossip brings every message to everybody in the end. Here validators send their messages
-//! directly. One that waits passes on all votes of its last two rounds, and a proposal carries the prevotes that it refers
-//! to. A height begins only when a payment waits.
+//! The paper assumes that gossip brings every message to everybody in the end. Here validators send
+//! their messages directly. One that waits passes on all votes of its last two rounds, and a
+//! proposal carries the prevotes that it refers to. A height begins only when a payment waits.
 
 #![no_std]
 
@@ -25,8 +26,9 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::{
-    About, Adversary, Block, BlockId, BlockTree, ChainEvent, Config, Context, Engine, EventOf, Faults, HeaderError,
-    HeaderProof, Height, Key, Oracle, Parameters, Params, Rng, SharedHeader, SwarmSetting, Time, ValidatorId, quorum,
+    About, Adversary, Block, BlockId, BlockTree, ChainEvent, Config, Context, Engine, EventOf,
+    Faults, HeaderError, HeaderProof, Height, Key, Oracle, Parameters, Params, Rng, SharedHeader,
+    SwarmSetting, Time, ValidatorId, quorum,
 };
 
 use self::votes::{Polka, Vote, Votes};
@@ -34,7 +36,8 @@ use self::votes::{Polka, Vote, Votes};
 /// The parameters of Tendermint.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TendermintParams {
-    /// Each of the three timeouts in round 0. The default is CometBFT's for prevotes and precommits.
+    /// Each of the three timeouts in round 0. The default is CometBFT's for prevotes and
+    /// precommits.
     pub timeout_ms: u64,
     /// What each further round adds to them. The default is CometBFT's.
     pub timeout_delta_ms: u64,
@@ -48,7 +51,9 @@ impl Default for TendermintParams {
 
 impl Parameters for TendermintParams {
     fn check(&self, _: usize) -> Result<(), String> {
-        let mut values = [("timeout_ms", self.timeout_ms), ("timeout_delta_ms", self.timeout_delta_ms)].into_iter();
+        let mut values =
+            [("timeout_ms", self.timeout_ms), ("timeout_delta_ms", self.timeout_delta_ms)]
+                .into_iter();
         match values.find(|(_, value)| !(1..=86_400_000).contains(value)) {
             Some((name, value)) => Err(format!("`{name}` is {value}, but must be 1 to 86400000")),
             None => Ok(()),
@@ -58,7 +63,10 @@ impl Parameters for TendermintParams {
     /// With timeouts that are too short at first, validators lock and change rounds often.
     fn for_swarm(setting: &SwarmSetting, rng: &mut Rng) -> Self {
         let unit_ms = setting.block_time.as_millis() as u64;
-        Self { timeout_ms: unit_ms / [1, 4, 20][rng.below(3) as usize], timeout_delta_ms: unit_ms / 8 }
+        Self {
+            timeout_ms: unit_ms / [1, 4, 20][rng.below(3) as usize],
+            timeout_delta_ms: unit_ms / 8,
+        }
     }
 }
 
@@ -70,7 +78,8 @@ pub struct Tendermint {
     /// `validValue` and `validRound`, with the prevotes that made them so.
     valid: Option<(Block, Polka)>,
     votes: Votes,
-    /// The proposals of this height and the next, by height and round, and whether they are valid once that is known.
+    /// The proposals of this height and the next, by height and round, and whether they are valid
+    /// once that is known.
     proposals: BTreeMap<(Height, u64), (Proposal, Option<bool>)>,
     /// The rules of this round that apply only once, and have done so.
     done: Vec<rounds::Once>,
@@ -153,11 +162,13 @@ const ROUNDS_AHEAD_MAX: u64 = 2;
 impl Engine for Tendermint {
     const ABOUT: About = About {
         name: "tendermint",
-        summary: "Tendermint: validators propose in turn and vote twice, and decided blocks are final",
+        summary: "Tendermint: validators propose in turn and vote twice, and decided blocks are \
+                  final",
         proof: HeaderProof::Finality,
         faults: Faults::Byzantine,
         votes: &["precommit", "prevote", "proposal"],
-        votes_formula: "(n − 1)(2n + 1), a proposal and two votes of each to all (Buchman et al. 2018, Algorithm 1)",
+        votes_formula: "(n − 1)(2n + 1), a proposal and two votes of each to all (Buchman et al. \
+                        2018, Algorithm 1)",
         // The payment, the proposal, prevotes and precommits.
         message_delays: Some(4),
     };
@@ -168,8 +179,15 @@ impl Engine for Tendermint {
     type Record = Record;
 
     /// A header has the precommits that decided it.
-    fn check_header(config: &Self::Rule, _: &BlockTree, header: &SharedHeader, _: Time) -> Result<(), HeaderError> {
-        let is_decided = config.signers(header).is_some_and(|signers| signers.len() >= quorum(config.validators.len()));
+    fn check_header(
+        config: &Self::Rule,
+        _: &BlockTree,
+        header: &SharedHeader,
+        _: Time,
+    ) -> Result<(), HeaderError> {
+        let is_decided = config
+            .signers(header)
+            .is_some_and(|signers| signers.len() >= quorum(config.validators.len()));
         if is_decided { Ok(()) } else { Err(HeaderError::Seal) }
     }
 
@@ -186,7 +204,17 @@ impl Engine for Tendermint {
             }
         }
         let (config, proposals, done) = (config.clone(), BTreeMap::new(), Vec::new());
-        Self { config, state, valid, votes, proposals, done, is_behind: false, is_resend_set: false, is_late: false }
+        Self {
+            config,
+            state,
+            valid,
+            votes,
+            proposals,
+            done,
+            is_behind: false,
+            is_resend_set: false,
+            is_late: false,
+        }
     }
 
     fn on_event(&mut self, event: EventOf<'_, Self>, cx: &mut Context<'_>) {
@@ -218,7 +246,8 @@ impl Engine for Tendermint {
 
     fn status(&self) -> Option<String> {
         let State { height, round, .. } = self.state;
-        self.is_late.then(|| format!("height {height} waits for the votes of two thirds, in round {round}"))
+        self.is_late
+            .then(|| format!("height {height} waits for the votes of two thirds, in round {round}"))
     }
 
     fn oracle() -> Option<Box<dyn Oracle>> {
@@ -231,7 +260,8 @@ impl Engine for Tendermint {
 }
 
 impl Tendermint {
-    /// Line 53: a new height has no lock and no valid value. After a restart, the old height goes on.
+    /// Line 53: a new height has no lock and no valid value. After a restart, the old height goes
+    /// on.
     fn on_tip(&mut self, cx: &mut Context<'_>) {
         let height = cx.tip().height().next();
         if self.state.height != height {
@@ -248,7 +278,9 @@ impl Tendermint {
             Message::Ahead => cx.request_headers(),
             Message::Precommit(vote) | Message::Prevote(vote) => self.on_vote(vote, cx),
             Message::Proposal(proposal) => self.on_proposal(from, proposal, cx),
-            Message::Votes(votes) if votes.first().is_some_and(|vote| vote.height < self.state.height) => {
+            Message::Votes(votes)
+                if votes.first().is_some_and(|vote| vote.height < self.state.height) =>
+            {
                 cx.send(from, Message::Ahead);
             }
             Message::Votes(votes) => {
@@ -262,7 +294,11 @@ impl Tendermint {
         self.is_behind |= vote.height > self.state.height;
         let Some(rounds_max) = self.rounds_max(vote.height) else { return };
         if !self.votes.has(&vote) && vote.is_signed(cx) {
-            if vote.round <= rounds_max { self.votes.insert(vote) } else { self.votes.note_round(&vote) }
+            if vote.round <= rounds_max {
+                self.votes.insert(vote)
+            } else {
+                self.votes.note_round(&vote)
+            }
         }
     }
 
@@ -294,7 +330,8 @@ impl Tendermint {
         if core::mem::take(&mut self.is_behind) {
             cx.request_headers();
         }
-        if let Some((proposal, _)) = self.proposals.get(&(height, round)).filter(|_| self.proposer(height, round) == me)
+        if let Some((proposal, _)) =
+            self.proposals.get(&(height, round)).filter(|_| self.proposer(height, round) == me)
         {
             cx.broadcast(Message::Proposal(proposal.clone()));
         }
@@ -326,7 +363,12 @@ impl State {
 struct Amnesiac;
 
 impl Adversary<Tendermint> for Amnesiac {
-    fn on_event(&mut self, engine: &mut Tendermint, event: EventOf<'_, Tendermint>, cx: &mut Context<'_>) {
+    fn on_event(
+        &mut self,
+        engine: &mut Tendermint,
+        event: EventOf<'_, Tendermint>,
+        cx: &mut Context<'_>,
+    ) {
         (engine.state.locked, engine.valid) = (None, None);
         engine.on_event(event, cx);
     }

@@ -1,4 +1,5 @@
-//! What the proof of agreement rests on (section III-B), checked over all honest validators of a simulated network.
+//! What the proof of agreement rests on (section III-B), checked over all honest validators of a
+//! simulated network.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
@@ -29,18 +30,28 @@ impl Oracle for Lemmas {
         let Voted { vote: Vote { kind, height, round, id, .. }, blocking } =
             *fact.downcast_ref().ok_or("a fact of another engine")?;
         if *self.cast.entry((height, round, kind, by)).or_insert(id) != id {
-            return Err(format!("validator {} has voted twice in round {round} of height {height}", by.0));
+            return Err(format!(
+                "validator {} has voted twice in round {round} of height {height}",
+                by.0
+            ));
         }
         let (Some(id), locks) = (id, self.locks.entry(height).or_default()) else { return Ok(()) };
         if kind == Kind::Precommit {
             locks.entry((round, id)).or_default().insert(by);
         }
         // If f + 1 honest validators lock a block, they vote for no other in later rounds.
-        let is_broken = |((locked_in, locked), lockers): (&(u64, BlockId), &BTreeSet<ValidatorId>)| {
-            *locked_in < round && *locked != id && lockers.len() >= blocking && lockers.contains(&by)
-        };
+        let is_broken =
+            |((locked_in, locked), lockers): (&(u64, BlockId), &BTreeSet<ValidatorId>)| {
+                *locked_in < round
+                    && *locked != id
+                    && lockers.len() >= blocking
+                    && lockers.contains(&by)
+            };
         if locks.iter().any(is_broken) {
-            return Err(format!("validator {} has voted against its lock in round {round} of height {height}", by.0));
+            return Err(format!(
+                "validator {} has voted against its lock in round {round} of height {height}",
+                by.0
+            ));
         }
         Ok(())
     }

@@ -1,6 +1,8 @@
 //! Algorithm 1. Line numbers are the paper's.
 
-use synod_consensus::engine::{Block, BlockId, Certificate, Context, Signature, ValidatorId, quorum};
+use synod_consensus::engine::{
+    Block, BlockId, Certificate, Context, Signature, ValidatorId, quorum,
+};
 
 use crate::oracle::Voted;
 use crate::votes::{Kind, Polka, Vote};
@@ -20,7 +22,8 @@ impl Tendermint {
         let State { height, round, step, .. } = self.state;
         if step == Step::Idle {
             let has_proposal = self.proposals.keys().any(|(of, _)| *of == height);
-            let is_needed = !cx.mempool().is_empty() || has_proposal || self.votes.has_any_of(height);
+            let is_needed =
+                !cx.mempool().is_empty() || has_proposal || self.votes.has_any_of(height);
             if is_needed {
                 self.start_round(me, 0, cx);
             }
@@ -35,10 +38,16 @@ impl Tendermint {
             return true;
         }
         // Line 47.
-        if self.votes.has_quorum(height, round, Kind::Precommit) && self.is_first(Once::AnyPrecommits) {
+        if self.votes.has_quorum(height, round, Kind::Precommit)
+            && self.is_first(Once::AnyPrecommits)
+        {
             cx.set_timer(Timer::Precommit, cx.now + self.timeout());
         }
-        if step == Step::Propose { self.on_round_proposal(me, cx) } else { self.on_prevotes(me, cx) }
+        if step == Step::Propose {
+            self.on_round_proposal(me, cx)
+        } else {
+            self.on_prevotes(me, cx)
+        }
     }
 
     /// Lines 11 to 21.
@@ -65,7 +74,9 @@ impl Tendermint {
         self.done.clear();
         self.votes.forget_before(height, round.saturating_sub(1));
         self.proposals = self.proposals.split_off(&(height, round.saturating_sub(1)));
-        [Timer::Propose, Timer::Prevote, Timer::Precommit].into_iter().for_each(|timer| cx.cancel_timer(timer));
+        [Timer::Propose, Timer::Prevote, Timer::Precommit]
+            .into_iter()
+            .for_each(|timer| cx.cancel_timer(timer));
         if step == Step::Propose {
             cx.set_timer(Timer::Propose, cx.now + self.timeout());
         }
@@ -81,7 +92,10 @@ impl Tendermint {
         *is_valid = is_valid.or_else(|| cx.validate(block));
         let Some(is_valid) = *is_valid else { return false };
         let valid_round = polka.as_ref().map(|polka| polka.round);
-        let is_free = self.state.locked.is_none_or(|(round, id)| id == block.id() || Some(round) <= valid_round);
+        let is_free = self
+            .state
+            .locked
+            .is_none_or(|(round, id)| id == block.id() || Some(round) <= valid_round);
         // A quorum has judged the time of a block that is proposed again.
         let is_timely = valid_round.is_some() || cx.is_timely(block);
         let id = (is_valid && is_free && is_timely).then(|| block.id());
@@ -101,7 +115,9 @@ impl Tendermint {
         if self.done.contains(&Once::Polka) {
             return false;
         }
-        let Some((id, signatures)) = self.votes.winner(height, round, Kind::Prevote) else { return false };
+        let Some((id, signatures)) = self.votes.winner(height, round, Kind::Prevote) else {
+            return false;
+        };
         if let Some(id) = id {
             let Some(block) = self.valid_block(id, cx) else { return false };
             let polka = Polka { round, signatures };
@@ -157,18 +173,26 @@ impl Tendermint {
     }
 
     fn save(&self, cx: &mut Context<'_>) {
-        cx.save(0, &Record::State(self.state, self.votes.recent(self.state.height, self.state.round)));
+        cx.save(
+            0,
+            &Record::State(self.state, self.votes.recent(self.state.height, self.state.round)),
+        );
     }
 
     /// The block with this id, if it was proposed and is valid.
     fn valid_block(&mut self, id: BlockId, cx: &mut Context<'_>) -> Option<Block> {
         let height = self.state.height;
-        let mut proposed = self.proposals.iter_mut().filter(|((of, _), (it, _))| *of == height && it.block.id() == id);
+        let mut proposed = self
+            .proposals
+            .iter_mut()
+            .filter(|((of, _), (it, _))| *of == height && it.block.id() == id);
         let found = proposed.find_map(|(_, (proposal, is_valid))| {
             *is_valid = is_valid.or_else(|| cx.validate(&proposal.block));
             (*is_valid)?.then(|| proposal.block.clone())
         });
-        found.or_else(|| self.valid.as_ref().map(|(block, _)| block.clone()).filter(|block| block.id() == id))
+        found.or_else(|| {
+            self.valid.as_ref().map(|(block, _)| block.clone()).filter(|block| block.id() == id)
+        })
     }
 
     fn is_first(&mut self, rule: Once) -> bool {

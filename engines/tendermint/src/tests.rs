@@ -31,10 +31,14 @@ fn two_silent_validators_of_seven_cost_rounds_and_three_stop_the_chain() {
     register::<Tendermint>();
     let with_silent = |peers: &str| {
         run(&format!(
-            "peers = 7\nchain.engine.kind = 'tendermint'\nadversaries = [{{ peers = ['{peers}'], behaviour = 'silent' }}]"
+            "peers = 7\nchain.engine.kind = 'tendermint'\nadversaries = [{{ peers = ['{peers}'], \
+             behaviour = 'silent' }}]"
         ))
     };
     let outcome = with_silent("0-1");
-    assert!(outcome.payments.confirmed > 50 && outcome.engine_events["further rounds"] > 0, "{outcome:?}");
+    assert!(
+        outcome.payments.confirmed > 50 && outcome.engine_events["further rounds"] > 0,
+        "{outcome:?}"
+    );
     assert_eq!(with_silent("0-2").payments.confirmed, 0);
 }

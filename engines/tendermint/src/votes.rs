@@ -5,7 +5,8 @@ use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::{
-    Block, BlockId, Bytes, Context, Height, Signature, ValidatorId, commit_digest, digest, faulty_max, quorum,
+    Block, BlockId, Bytes, Context, Height, Signature, ValidatorId, commit_digest, digest,
+    faulty_max, quorum,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -54,9 +55,16 @@ pub(crate) type Signatures = Vec<(u8, Signature)>;
 
 impl Polka {
     pub(crate) fn proves(&self, block: &Block, cx: &mut Context<'_>) -> bool {
-        let (kind, height, round, id) = (Kind::Prevote, block.height(), self.round, Some(block.id()));
-        let vote =
-            |&(by, signature): &(u8, Signature)| Vote { kind, height, round, id, by: ValidatorId(by), signature };
+        let (kind, height, round, id) =
+            (Kind::Prevote, block.height(), self.round, Some(block.id()));
+        let vote = |&(by, signature): &(u8, Signature)| Vote {
+            kind,
+            height,
+            round,
+            id,
+            by: ValidatorId(by),
+            signature,
+        };
         self.signatures.len() >= quorum(cx.chain().genesis().engine.validators().len())
             && self.signatures.is_sorted_by(|one, next| one.0 < next.0)
             && self.signatures.iter().all(|signature| vote(signature).is_signed(cx))
@@ -73,7 +81,8 @@ pub(crate) struct Votes {
     rounds: BTreeMap<Height, BTreeMap<ValidatorId, u64>>,
 }
 
-/// The votes of one validator that a tally keeps. A faulty one's second vote may be the one that others have counted.
+/// The votes of one validator that a tally keeps. A faulty one's second vote may be the one that
+/// others have counted.
 const EQUIVOCATIONS_MAX: usize = 2;
 
 impl Votes {
@@ -87,8 +96,13 @@ impl Votes {
     }
 
     pub(crate) fn has(&self, vote: &Vote) -> bool {
-        let known = self.tallies.get(&(vote.height, vote.round, vote.kind)).and_then(|tally| tally.get(&vote.by));
-        known.is_some_and(|known| known.len() == EQUIVOCATIONS_MAX || known.iter().any(|known| known.id == vote.id))
+        let known = self
+            .tallies
+            .get(&(vote.height, vote.round, vote.kind))
+            .and_then(|tally| tally.get(&vote.by));
+        known.is_some_and(|known| {
+            known.len() == EQUIVOCATIONS_MAX || known.iter().any(|known| known.id == vote.id)
+        })
     }
 
     pub(crate) fn insert(&mut self, vote: Vote) {
@@ -116,8 +130,12 @@ impl Votes {
 
     /// The votes of a round and the one before.
     pub(crate) fn recent(&self, height: Height, round: u64) -> Vec<Vote> {
-        let rounds = (height, round.saturating_sub(1), Kind::Prevote)..=(height, round, Kind::Precommit);
-        self.tallies.range(rounds).flat_map(|(_, tally)| tally.values().flatten().copied()).collect()
+        let rounds =
+            (height, round.saturating_sub(1), Kind::Prevote)..=(height, round, Kind::Precommit);
+        self.tallies
+            .range(rounds)
+            .flat_map(|(_, tally)| tally.values().flatten().copied())
+            .collect()
     }
 
     pub(crate) fn has_any_of(&self, height: Height) -> bool {
@@ -133,16 +151,30 @@ impl Votes {
 
     /// Whether a quorum has voted, for whatever.
     pub(crate) fn has_quorum(&self, height: Height, round: u64, kind: Kind) -> bool {
-        self.tallies.get(&(height, round, kind)).is_some_and(|tally| tally.len() >= quorum(self.validators))
+        self.tallies
+            .get(&(height, round, kind))
+            .is_some_and(|tally| tally.len() >= quorum(self.validators))
     }
 
     /// What a quorum has voted for, and its signatures.
-    pub(crate) fn winner(&self, height: Height, round: u64, kind: Kind) -> Option<(Option<BlockId>, Signatures)> {
-        let tally = self.tallies.get(&(height, round, kind)).filter(|_| self.has_quorum(height, round, kind))?;
+    pub(crate) fn winner(
+        &self,
+        height: Height,
+        round: u64,
+        kind: Kind,
+    ) -> Option<(Option<BlockId>, Signatures)> {
+        let tally = self
+            .tallies
+            .get(&(height, round, kind))
+            .filter(|_| self.has_quorum(height, round, kind))?;
         let mut by_id: BTreeMap<_, Signatures> = BTreeMap::new();
-        tally.values().flatten().for_each(|vote| by_id.entry(vote.id).or_default().push((vote.by.0, vote.signature)));
-        let (id, mut signatures) =
-            by_id.into_iter().find(|(_, signatures)| signatures.len() >= quorum(self.validators))?;
+        tally
+            .values()
+            .flatten()
+            .for_each(|vote| by_id.entry(vote.id).or_default().push((vote.by.0, vote.signature)));
+        let (id, mut signatures) = by_id
+            .into_iter()
+            .find(|(_, signatures)| signatures.len() >= quorum(self.validators))?;
         signatures.truncate(quorum(self.validators));
         Some((id, signatures))
     }

@@ -16,7 +16,11 @@ use crate::words::{self, amount, capitalised, number, percent};
 type Topics = Vec<(&'static str, String)>;
 
 /// Each topic with its text. Where cells differ, the text says which cells have which.
-pub(super) fn of(summary: &Summary, experiment: &Experiment, cells: &[GridCell]) -> Vec<(String, String)> {
+pub(super) fn of(
+    summary: &Summary,
+    experiment: &Experiment,
+    cells: &[GridCell],
+) -> Vec<(String, String)> {
     let mut by_topic: Vec<(&str, Vec<_>)> = Vec::new();
     for cell in cells {
         let topics = match &cell.workload {
@@ -32,13 +36,20 @@ pub(super) fn of(summary: &Summary, experiment: &Experiment, cells: &[GridCell])
         }
     }
     let sentence = |(text, place): (String, String)| {
-        capitalised(&if place.is_empty() { format!("{text}.") } else { format!("{place}: {text}.") })
+        capitalised(&if place.is_empty() {
+            format!("{text}.")
+        } else {
+            format!("{place}: {text}.")
+        })
     };
     let describe = |(topic, texts): (&str, Vec<_>)| {
-        let sentences: Vec<String> = words::group(&summary.axes, &texts).into_iter().map(sentence).collect();
+        let sentences: Vec<String> =
+            words::group(&summary.axes, &texts).into_iter().map(sentence).collect();
         (topic.to_owned(), sentences.join("\n"))
     };
-    let common = of_experiment(summary, experiment).into_iter().map(|(topic, text)| (topic.to_owned(), text));
+    let common = of_experiment(summary, experiment)
+        .into_iter()
+        .map(|(topic, text)| (topic.to_owned(), text));
     by_topic.into_iter().map(describe).chain(common).collect()
 }
 
@@ -47,8 +58,8 @@ fn of_experiment(summary: &Summary, experiment: &Experiment) -> Topics {
     if summary.metric("safety_time").is_some() {
         let (share, risk) = (percent(experiment.attacker.share), percent(experiment.attacker.risk));
         let text = format!(
-            "The runs have no attacker. The time until safe is calculated for one with {share} of the hash rate, stake \
-             or validators, who may succeed with a probability of {risk}."
+            "The runs have no attacker. The time until safe is calculated for one with {share} of \
+             the hash rate, stake or validators, who may succeed with a probability of {risk}."
         );
         topics.push(("Attacker", text));
     }
@@ -58,20 +69,32 @@ fn of_experiment(summary: &Summary, experiment: &Experiment) -> Topics {
             source.map(|source| format!("{text} ({source})")).unwrap_or(text)
         };
         let parts = experiment.energy.assumptions().map(describe).join("; ");
-        topics
-            .push(("Energy", format!("Mining, processor time and traffic count, and idle computers do not: {parts}.")));
+        topics.push((
+            "Energy",
+            format!(
+                "Mining, processor time and traffic count, and idle computers do not: {parts}."
+            ),
+        ));
     }
     let place = match summary.place {
         Platform::Real => "with real processes on one computer",
         Platform::Simulated => "in the simulator",
     };
     let more = experiment.precision.map(|precision| {
-        format!(", and then as often as the headline metrics need for ± {precision} (Stein's two stages)")
+        format!(
+            ", and then as often as the headline metrics need for ± {precision} (Stein's two \
+             stages)"
+        )
     });
     let text = format!(
-        "Each cell ran {} {place}, with seeds from {}{}. ± is the {} interval of the mean over runs. Rivals have the same \
-         seeds and are compared run by run; all these comparisons hold together at that level (Holm).",
-        if summary.repetitions == 1 { "once".to_owned() } else { format!("{} times", summary.repetitions) },
+        "Each cell ran {} {place}, with seeds from {}{}. ± is the {} interval of the mean over \
+         runs. Rivals have the same seeds and are compared run by run; all these comparisons hold \
+         together at that level (Holm).",
+        if summary.repetitions == 1 {
+            "once".to_owned()
+        } else {
+            format!("{} times", summary.repetitions)
+        },
         experiment.first_seed,
         more.unwrap_or_default(),
         percent(1.0 - summary.doubt),
@@ -80,13 +103,21 @@ fn of_experiment(summary: &Summary, experiment: &Experiment) -> Topics {
     topics
 }
 
-fn of_chain(scenario: &Scenario, window: Window, platform: Platform, experiment: &Experiment) -> Topics {
+fn of_chain(
+    scenario: &Scenario,
+    window: Window,
+    platform: Platform,
+    experiment: &Experiment,
+) -> Topics {
     let mut topics = vec![("Consensus", consensus(scenario)), ("Blocks", blocks(scenario))];
     topics.push(("Topology", topology(&scenario.topology)));
     topics.push(("Links", links(&scenario.links)));
     if platform == Platform::Simulated {
-        let disk = Some(scenario.disk.sync).filter(|sync| *sync > Span::ZERO).map_or("no time".to_owned(), time);
-        let processor = scenario.processor.as_ref().map_or("computing takes no time".to_owned(), processor);
+        let disk = Some(scenario.disk.sync)
+            .filter(|sync| *sync > Span::ZERO)
+            .map_or("no time".to_owned(), time);
+        let processor =
+            scenario.processor.as_ref().map_or("computing takes no time".to_owned(), processor);
         topics.push(("Computers", format!("{processor}; writing to disk takes {disk}")));
     }
     if !scenario.places.is_empty() {
@@ -99,41 +130,64 @@ fn of_chain(scenario: &Scenario, window: Window, platform: Platform, experiment:
                 place.complete.then(|| "linked to each other".to_owned()),
                 place.processor.as_ref().map(processor),
             ];
-            format!("{} ({})", place.name, parts.into_iter().flatten().collect::<Vec<_>>().join(", "))
+            format!(
+                "{} ({})",
+                place.name,
+                parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
+            )
         };
-        topics.push(("Places", scenario.places.iter().map(describe).collect::<Vec<_>>().join("; ")));
+        topics
+            .push(("Places", scenario.places.iter().map(describe).collect::<Vec<_>>().join("; ")));
     }
     topics.push(("Load", load(scenario, experiment)));
     topics.push(("Faults", faults(scenario)));
-    topics.push(("Measured", format!("{}, after a warm-up of {}", time(window.duration), time(window.warm_up))));
+    topics.push((
+        "Measured",
+        format!("{}, after a warm-up of {}", time(window.duration), time(window.warm_up)),
+    ));
     topics
 }
 
 fn consensus(scenario: &Scenario) -> String {
     let (interval, depth) = (time(scenario.chain.block_time), scenario.confirmations);
-    let lottery = format!("a block every {interval} on average, and a payment counts when it is {depth} deep");
-    let formula = scenario.chain().ok().map(|chain| chain.about().votes_formula).filter(|formula| !formula.is_empty());
-    let formula =
-        formula.map_or(String::new(), |formula| format!("; in theory, the votes of n validators are {formula}"));
+    let lottery = format!(
+        "a block every {interval} on average, and a payment counts when it is {depth} deep"
+    );
+    let formula = scenario
+        .chain()
+        .ok()
+        .map(|chain| chain.about().votes_formula)
+        .filter(|formula| !formula.is_empty());
+    let formula = formula.map_or(String::new(), |formula| {
+        format!("; in theory, the votes of n validators are {formula}")
+    });
     let described = match &scenario.chain.engine {
         EngineConfig::Other(other) => {
             let about = other.engine.about();
             let faults = match about.faults {
                 Faults::Byzantine => "fewer than a third may be faulty",
-                Faults::Crashes => "fewer than half may crash, but none may lie (crash faults only)",
+                Faults::Crashes => {
+                    "fewer than half may crash, but none may lie (crash faults only)"
+                }
                 Faults::Minority => "most of them must be honest",
             };
             let params = other.params.iter().map(|(name, value)| format!("; {name} is {value}"));
             let blocks = if about.is_final() { "blocks are final" } else { &lottery };
-            format!("known validators take part, and {faults}; {blocks}{}", params.collect::<String>())
+            format!(
+                "known validators take part, and {faults}; {blocks}{}",
+                params.collect::<String>()
+            )
         }
-        EngineConfig::Pow => format!("anybody may mine, and most of the hash rate must be honest; {lottery}"),
+        EngineConfig::Pow => {
+            format!("anybody may mine, and most of the hash rate must be honest; {lottery}")
+        }
         EngineConfig::Pos { .. } => {
             format!("owners of stake take part, and most of the stake must be honest; {lottery}")
         }
         EngineConfig::Pbft { batch_delay, view_timeout, .. } => format!(
-            "known validators vote, and fewer than a third may be faulty; blocks are final, and are proposed at most {} \
-             after a payment if the pipeline has room; the view timeout is {}",
+            "known validators vote, and fewer than a third may be faulty; blocks are final, and \
+             are proposed at most {} after a payment if the pipeline has room; the view timeout \
+             is {}",
             time(*batch_delay),
             time(*view_timeout)
         ),
@@ -150,7 +204,10 @@ fn blocks(scenario: &Scenario) -> String {
     if scenario.chain.engine.validator_count(scenario.peers) >= scenario.peers
         && scenario.chain().is_ok_and(|chain| chain.about().is_final())
     {
-        return format!("at most {}, sent by the primary to all validators", size(scenario.chain.block_bytes_max));
+        return format!(
+            "at most {}, sent by the primary to all validators",
+            size(scenario.chain.block_bytes_max)
+        );
     }
     let relay = match scenario.chain.relay {
         Relay::Announce => "announced by id and sent on request",
@@ -171,40 +228,60 @@ fn topology(topology: &Topology) -> String {
         Topology::Complete {} => "every peer is linked to all others".to_owned(),
         Topology::File { path } => format!("the links of {path}"),
         Topology::RandomRegular { degree } => format!("each peer has {degree} random neighbours"),
-        Topology::Ring { neighbours } => format!("a ring with {neighbours} neighbours on each side"),
-        Topology::ScaleFree { links } => format!("a scale-free graph in which each new peer made {links} links"),
+        Topology::Ring { neighbours } => {
+            format!("a ring with {neighbours} neighbours on each side")
+        }
+        Topology::ScaleFree { links } => {
+            format!("a scale-free graph in which each new peer made {links} links")
+        }
     }
 }
 
 fn links(links: &Links) -> String {
-    let mut parts = Vec::from_iter(links.delay.as_ref().map(|delay| format!("a delay of {} one way", spread(delay))));
-    parts.extend(links.regions.as_ref().map(|name| format!("the delays and bandwidths of the regions `{name}`")));
+    let mut parts = Vec::from_iter(
+        links.delay.as_ref().map(|delay| format!("a delay of {} one way", spread(delay))),
+    );
+    parts.extend(
+        links
+            .regions
+            .as_ref()
+            .map(|name| format!("the delays and bandwidths of the regions `{name}`")),
+    );
     parts.extend(links.jitter.as_ref().map(|jitter| format!("jitter of {}", spread(jitter))));
     parts.extend(links.upload.map(|rate| format!("{} up for each peer", bandwidth(rate))));
     parts.extend(links.download.map(|rate| format!("{} down for each peer", bandwidth(rate))));
     if links.regions.is_none() && links.upload.or(links.download).is_none() {
         parts.push("unlimited bandwidth".to_owned());
     }
-    parts.extend((links.loss > 0.0).then(|| format!("{} of the messages lost", percent(links.loss))));
+    parts.extend(
+        (links.loss > 0.0).then(|| format!("{} of the messages lost", percent(links.loss))),
+    );
     parts.join("; ")
 }
 
 fn processor(processor: &Processor) -> String {
     let owner = if processor.shared { "the peers share" } else { "each peer has" };
-    let (cores, verify, message) = (processor.cores, time(processor.verify), time(processor.message));
-    format!("{owner} {cores} cores, which need {verify} for a signature and {message} for a message")
+    let (cores, verify, message) =
+        (processor.cores, time(processor.verify), time(processor.message));
+    format!(
+        "{owner} {cores} cores, which need {verify} for a signature and {message} for a message"
+    )
 }
 
 fn load(scenario: &Scenario, experiment: &Experiment) -> String {
     let Some(load) = &scenario.load else { return "no payments".to_owned() };
-    let is_axis = experiment.axes.iter().any(|axis| axis.fields == ["load.rate"] && axis.values.len() > 1);
+    let is_axis =
+        experiment.axes.iter().any(|axis| axis.fields == ["load.rate"] && axis.values.len() > 1);
     let amount = match (&experiment.knee, load.clients, load.rate) {
         (Some(knee), ..) => format!(
-            "payments at {} of the capacity, which is the highest rate of which {} are committed in time",
+            "payments at {} of the capacity, which is the highest rate of which {} are committed \
+             in time",
             percent(knee.share),
             percent(knee.committed)
         ),
-        (None, Some(clients), _) => format!("{} clients that each wait for their last payment", clients.count),
+        (None, Some(clients), _) => {
+            format!("{} clients that each wait for their last payment", clients.count)
+        }
         (None, None, Some(rate)) if !is_axis => format!("{} payments a second", number(rate)),
         (None, None, _) => "payments".to_owned(),
     };
@@ -219,7 +296,8 @@ fn faults(scenario: &Scenario) -> String {
     let action = |action| {
         let table = toml::Table::try_from(action).unwrap_or_default();
         let field = |name: &str| table.get(name).map(crate::config::label);
-        let peers = field("peers").map(|peers| format!(" of peers {}", peers.replace(['"', '[', ']'], "")));
+        let peers =
+            field("peers").map(|peers| format!(" of peers {}", peers.replace(['"', '[', ']'], "")));
         format!(
             "{}{} at {}",
             field("do").unwrap_or_default(),
@@ -235,30 +313,42 @@ fn faults(scenario: &Scenario) -> String {
 
 fn of_search(search: &SearchConfig, platform: Platform) -> Topics {
     let content = format!(
-        "{} searches for items by name, whose popularity follows Zipf's law with exponent {}; {} of the peers share nothing",
+        "{} searches for items by name, whose popularity follows Zipf's law with exponent {}; {} \
+         of the peers share nothing",
         search.queries,
         number(search.popularity),
         percent(search.free_riders)
     );
     if platform == Platform::Real {
-        return vec![("Searches", content), ("Overlays", "the settings of real nodes, on loopback".to_owned())];
+        return vec![
+            ("Searches", content),
+            ("Overlays", "the settings of real nodes, on loopback".to_owned()),
+        ];
     }
     let settings = search.settings();
     let timeout = amount(settings.timeout.as_secs_f64(), "s");
-    let replicas = format!("{} replicas, superpeers or index servers know of each item", settings.replicas);
+    let replicas =
+        format!("{} replicas, superpeers or index servers know of each item", settings.replicas);
     let reach = match search.flood_reach() {
-        reach if reach < 10.0 * f64::from(search.peers) => format!("at most {} peers", number(reach)),
+        reach if reach < 10.0 * f64::from(search.peers) => {
+            format!("at most {} peers", number(reach))
+        }
         _ => "every peer".to_owned(),
     };
     let floods = format!(
-        "each peer has four neighbours, and a flood ends after {} hops, which reach {reach}; superpeers flood among \
-         themselves, so their number and their cost grow with the replicas",
+        "each peer has four neighbours, and a flood ends after {} hops, which reach {reach}; \
+         superpeers flood among themselves, so their number and their cost grow with the replicas",
         settings.ttl
     );
     let churn = search.churn.as_ref().map_or("none".to_owned(), |churn| {
-        let servers = if settings.stable_servers { "index servers stay" } else { "index servers too" };
-        let neighbours = if settings.replace_neighbours { "are replaced" } else { "are not replaced" };
-        format!("{}, {servers}; lost neighbours {neighbours}", churn_text(&churn.sessions, &churn.gaps))
+        let servers =
+            if settings.stable_servers { "index servers stay" } else { "index servers too" };
+        let neighbours =
+            if settings.replace_neighbours { "are replaced" } else { "are not replaced" };
+        format!(
+            "{}, {servers}; lost neighbours {neighbours}",
+            churn_text(&churn.sessions, &churn.gaps)
+        )
     });
     vec![
         ("Searches", format!("{content}; requests and answers both count as messages")),
@@ -272,18 +362,28 @@ fn of_search(search: &SearchConfig, platform: Platform) -> Topics {
 fn of_attack(attack: &AttackConfig) -> Topics {
     let AttackConfig { tries, give_up, delay, span, gamma, .. } = *attack;
     let text = match attack.kind {
-        AttackKind::Eclipse => format!("the merchant is cut off from the honest miners for {span} block times"),
+        AttackKind::Eclipse => {
+            format!("the merchant is cut off from the honest miners for {span} block times")
+        }
         AttackKind::Grinding => {
-            format!("a staker extends all its branches and tries {} variants of a block", attack.variants)
+            format!(
+                "a staker extends all its branches and tries {} variants of a block",
+                attack.variants
+            )
         }
         AttackKind::Majority => format!(
-            "a secret branch, begun with one block in hand and given up {give_up} blocks behind; honest blocks are \
-             delayed by {delay} block times"
+            "a secret branch, begun with one block in hand and given up {give_up} blocks behind; \
+             honest blocks are delayed by {delay} block times"
         ),
         AttackKind::Partition => format!("two sides mine apart for {span} block times"),
-        AttackKind::Race => format!("two conflicting payments race; blocks are delayed by {delay} block times"),
+        AttackKind::Race => {
+            format!("two conflicting payments race; blocks are delayed by {delay} block times")
+        }
         AttackKind::SelfishMining => {
-            format!("withheld blocks; {} of the honest miners join the pool's block in a tie", percent(gamma))
+            format!(
+                "withheld blocks; {} of the honest miners join the pool's block in a tie",
+                percent(gamma)
+            )
         }
         AttackKind::Stake => format!("a secret branch of stake, given up {give_up} blocks behind"),
         AttackKind::Vector76 => "a block that only the merchant sees".to_owned(),
@@ -299,9 +399,13 @@ fn churn_text(sessions: &Distribution, gaps: &Distribution) -> String {
 fn spread(distribution: &Distribution) -> String {
     match distribution {
         Distribution::Constant { value } => time(*value),
-        Distribution::LogNormal { median, sigma } => format!("{} (median; log-normal with σ = {sigma})", time(*median)),
+        Distribution::LogNormal { median, sigma } => {
+            format!("{} (median; log-normal with σ = {sigma})", time(*median))
+        }
         Distribution::Uniform { least, most } => format!("{} to {}", time(*least), time(*most)),
-        Distribution::Exponential { .. } | Distribution::Pareto { .. } | Distribution::Weibull { .. } => {
+        Distribution::Exponential { .. }
+        | Distribution::Pareto { .. }
+        | Distribution::Weibull { .. } => {
             format!("{} on average", amount(distribution.mean_secs(), "s"))
         }
     }

@@ -13,9 +13,9 @@ use crate::grid::put;
 pub struct AxisConfig {
     /// The name of the axis.
     pub name: String,
-    /// The fields that a value is written to, such as `load.rate`. A field that ends in `?`, such as
-    /// `chain.engine.validators?`, is only written if it exists in the cell. With cases, these fields take the values
-    /// that the command line adds.
+    /// The fields that a value is written to, such as `load.rate`. A field that ends in `?`, such
+    /// as `chain.engine.validators?`, is only written if it exists in the cell. With cases, these
+    /// fields take the values that the command line adds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub fields: Vec<String>,
     /// The values of the axis.
@@ -32,8 +32,9 @@ pub struct AxisConfig {
 pub struct Case {
     /// The name of the case.
     pub name: String,
-    /// The fields to set. A table is merged into the existing table, but replaces it if it sets another `kind`. A
-    /// string like `"= peers"` stands for the value of the field `peers` in the same cell.
+    /// The fields to set. A table is merged into the existing table, but replaces it if it sets
+    /// another `kind`. A string like `"= peers"` stands for the value of the field `peers` in the
+    /// same cell.
     #[serde(default)]
     pub set: Table,
 }
@@ -53,20 +54,32 @@ impl AxisConfig {
     fn select(&mut self, labels: &[String]) -> Result<(), ExperimentError> {
         if self.cases.is_empty() {
             // The axis may write the same value in another way, which names its cells.
-            let known = |text: &String| self.values.iter().find(|known| is_same(&label(known), text)).cloned();
-            self.values = labels.iter().map(|text| known(text).unwrap_or_else(|| parse(text))).collect();
+            let known = |text: &String| {
+                self.values.iter().find(|known| is_same(&label(known), text)).cloned()
+            };
+            self.values =
+                labels.iter().map(|text| known(text).unwrap_or_else(|| parse(text))).collect();
             return Ok(());
         }
         let known = self.labels();
         self.cases.retain(|case| labels.contains(&case.name));
         for name in labels.iter().filter(|label| !known.contains(label)) {
             if self.fields.is_empty() || !name.starts_with(|first: char| first.is_ascii_digit()) {
-                let or_value = self.fields.first().map(|field| format!(", or a value of {field}")).unwrap_or_default();
-                return invalid(self.name.clone(), format!("one of {}{or_value}", known.join(", ")), name);
+                let or_value = self
+                    .fields
+                    .first()
+                    .map(|field| format!(", or a value of {field}"))
+                    .unwrap_or_default();
+                return invalid(
+                    self.name.clone(),
+                    format!("one of {}{or_value}", known.join(", ")),
+                    name,
+                );
             }
             let mut set = Table::new();
             for field in &self.fields {
-                put(&mut set, field, &parse(name)).or_else(|expected| invalid(self.name.clone(), expected, field))?;
+                put(&mut set, field, &parse(name))
+                    .or_else(|expected| invalid(self.name.clone(), expected, field))?;
             }
             self.cases.push(Case { name: name.clone(), set });
         }
@@ -82,7 +95,9 @@ pub(crate) fn label(value: &Value) -> String {
 /// A value from the command line: a number, `true` or `false`, or else text.
 fn parse(text: &str) -> Value {
     let number = text.parse().map(Value::Integer).or_else(|_| text.parse().map(Value::Float));
-    number.or_else(|_| text.parse().map(Value::Boolean)).unwrap_or_else(|_| Value::String(text.to_owned()))
+    number
+        .or_else(|_| text.parse().map(Value::Boolean))
+        .unwrap_or_else(|_| Value::String(text.to_owned()))
 }
 
 fn is_same(one: &str, other: &str) -> bool {
@@ -103,8 +118,8 @@ fn lower_bound(value: &Value) -> Option<f64> {
 }
 
 impl Experiment {
-    /// Gives an axis the values with these labels, which may be new. If `name` is no axis but a field, such as
-    /// `chain.block-time`, that field becomes the last axis.
+    /// Gives an axis the values with these labels, which may be new. If `name` is no axis but a
+    /// field, such as `chain.block-time`, that field becomes the last axis.
     pub fn restrict(&mut self, name: &str, labels: &[String]) -> Result<(), ExperimentError> {
         let index = match self.axes.iter().position(|axis| axis.is_named(name)) {
             Some(index) => index,
@@ -115,7 +130,8 @@ impl Experiment {
         // A rule in `skip` must not list values that the axis no longer has.
         let remaining = axis.labels();
         for values in self.skip.iter_mut().filter_map(|rule| rule.get_mut(&axis.name)) {
-            values.retain(|value| lower_bound(value).is_some() || remaining.contains(&label(value)));
+            values
+                .retain(|value| lower_bound(value).is_some() || remaining.contains(&label(value)));
         }
         self.skip.retain(|rule| rule.values().all(|values| !values.is_empty()));
         Ok(())
@@ -127,14 +143,24 @@ impl Experiment {
         let is_known = self.workload().1.contains_key(field) || TOP_FIELDS.contains(&field);
         if !field.contains('.') && !is_known {
             let names: Vec<&str> = self.axes.iter().map(|axis| axis.name.as_str()).collect();
-            let expected = format!("one of {}, or a field such as chain.block-time", names.join(", "));
+            let expected =
+                format!("one of {}, or a field such as chain.block-time", names.join(", "));
             return Err(ExperimentError::invalid_field("axis", expected, field));
         }
         let short = field.rsplit('.').next().unwrap_or(field);
         let is_taken = RESERVED.contains(&short) || self.axes.iter().any(|axis| axis.name == short);
-        let path = if field == short { format!("{}.{field}", self.workload().0) } else { field.to_owned() };
+        let path = if field == short {
+            format!("{}.{field}", self.workload().0)
+        } else {
+            field.to_owned()
+        };
         let name = if is_taken { path.replace('.', "-") } else { short.to_owned() };
-        self.axes.push(AxisConfig { name, fields: vec![field.to_owned()], values: Vec::new(), cases: Vec::new() });
+        self.axes.push(AxisConfig {
+            name,
+            fields: vec![field.to_owned()],
+            values: Vec::new(),
+            cases: Vec::new(),
+        });
         Ok(self.axes.len() - 1)
     }
 
@@ -143,8 +169,15 @@ impl Experiment {
             let field = |name: &str| format!("axes[{index}].{name}");
             let is_taken = self.axes[..index].iter().any(|earlier| earlier.name == axis.name);
             let is_plain = axis.name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
-            if axis.name.is_empty() || !is_plain || RESERVED.contains(&axis.name.as_str()) || is_taken {
-                let expected = format!("letters, digits and -, a unique name, and none of {}", RESERVED.join(", "));
+            if axis.name.is_empty()
+                || !is_plain
+                || RESERVED.contains(&axis.name.as_str())
+                || is_taken
+            {
+                let expected = format!(
+                    "letters, digits and -, a unique name, and none of {}",
+                    RESERVED.join(", ")
+                );
                 return invalid(field("name"), expected, &axis.name);
             }
             if axis.values.is_empty() == axis.cases.is_empty() {
@@ -154,11 +187,14 @@ impl Experiment {
                 return invalid(field("fields"), "the fields that `values` are written to", "[]");
             }
             let labels = axis.labels();
-            if let Some((_, label)) = labels.iter().enumerate().find(|(at, label)| labels[..*at].contains(label)) {
+            if let Some((_, label)) =
+                labels.iter().enumerate().find(|(at, label)| labels[..*at].contains(label))
+            {
                 return invalid(field("values"), "unique values", format!("`{label}` twice"));
             }
         }
-        let cells = self.axes.iter().fold(1_usize, |cells, axis| cells.saturating_mul(axis.labels().len()));
+        let cells =
+            self.axes.iter().fold(1_usize, |cells, axis| cells.saturating_mul(axis.labels().len()));
         if cells > CELLS_MAX {
             return invalid("axes", format!("at most {CELLS_MAX} cells"), cells);
         }
@@ -166,8 +202,14 @@ impl Experiment {
         if let Some(name) = self.compare.as_ref().filter(|name| !is_axis(name)) {
             return invalid("compare", "the name of an axis", name);
         }
-        match self.plots.iter().find(|plot| !plot.split_once(" by ").is_some_and(|(_, axis)| is_axis(axis))) {
-            Some(plot) => invalid("plots", "a metric and an axis, such as \"stale_rate by peers\"", plot),
+        match self
+            .plots
+            .iter()
+            .find(|plot| !plot.split_once(" by ").is_some_and(|(_, axis)| is_axis(axis)))
+        {
+            Some(plot) => {
+                invalid("plots", "a metric and an axis, such as \"stale_rate by peers\"", plot)
+            }
             None => Ok(()),
         }
     }
@@ -180,7 +222,8 @@ impl Experiment {
                     return invalid(field, "the name of an axis", name);
                 };
                 let labels = axis.labels();
-                let mut listed = values.iter().filter(|value| lower_bound(value).is_none()).map(label);
+                let mut listed =
+                    values.iter().filter(|value| lower_bound(value).is_none()).map(label);
                 if let Some(unknown) = listed.find(|value| !labels.contains(value)) {
                     return invalid(field, format!("one of {}", labels.join(", ")), unknown);
                 }
@@ -192,8 +235,8 @@ impl Experiment {
 
 /// The maximum number of cells of an experiment.
 const CELLS_MAX: usize = 10_000;
-/// Names that axes cannot have, because tables use them for other columns. The other columns have an underscore in
-/// their names, which axes cannot have either.
+/// Names that axes cannot have, because tables use them for other columns. The other columns have
+/// an underscore in their names, which axes cannot have either.
 const RESERVED: [&str; 11] =
     ["asked", "at", "bytes", "cell", "hops", "kind", "knee", "messages", "seed", "success", "took"];
 /// The fields outside of tables that can become axes although the experiment does not set them.

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use crate::summary::{CellSummary, Growth, Metric, Summary};
 
-/// Identifies a cell in the merged grid: for each axis, the index of the cell's label, or `None` if its experiment does
-/// not have the axis.
+/// Identifies a cell in the merged grid: for each axis, the index of the cell's label, or `None` if
+/// its experiment does not have the axis.
 pub(super) type CellKey = Vec<Option<usize>>;
 
 /// Identifies a row of the growth table: the metric, the axis, and the labels on the other axes.
@@ -17,13 +17,14 @@ pub(super) struct ReportAxis<'a> {
     pub(super) labels: Vec<&'a str>,
 }
 
-/// The merged grid. `assets/report.js` builds the same grid, so that both use the same indices for labels. For each
-/// summary, the labels of its axes come first, then those that only occur in its cells and failures.
+/// The merged grid. `assets/report.js` builds the same grid, so that both use the same indices for
+/// labels. For each summary, the labels of its axes come first, then those that only occur in its
+/// cells and failures.
 pub(super) struct ReportGrid<'a> {
     pub(super) axes: Vec<ReportAxis<'a>>,
     pub(super) metrics: Vec<&'a Metric>,
-    /// The summary of each cell in each execution, or `None` if the execution does not have the cell. The last axis
-    /// changes fastest.
+    /// The summary of each cell in each execution, or `None` if the execution does not have the
+    /// cell. The last axis changes fastest.
     pub(super) cells: BTreeMap<CellKey, Vec<Option<&'a CellSummary>>>,
     /// The growths in each execution, in the order in which their keys first occur.
     pub(super) growths: Vec<(GrowthKey<'a>, Vec<Option<&'a Growth>>)>,
@@ -31,7 +32,12 @@ pub(super) struct ReportGrid<'a> {
 
 impl<'a> ReportGrid<'a> {
     pub(super) fn of(executions: &'a [(String, Summary)]) -> Self {
-        let mut grid = Self { axes: Vec::new(), metrics: Vec::new(), cells: BTreeMap::new(), growths: Vec::new() };
+        let mut grid = Self {
+            axes: Vec::new(),
+            metrics: Vec::new(),
+            cells: BTreeMap::new(),
+            growths: Vec::new(),
+        };
         // A key has an index for every axis, so all axes must be known first.
         for (_, summary) in executions {
             grid.add_axes(summary);
@@ -44,7 +50,8 @@ impl<'a> ReportGrid<'a> {
             }
             for cell in &summary.cells {
                 let key = grid.key_of(summary, &cell.values);
-                grid.cells.entry(key).or_insert_with(|| vec![None; executions.len()])[index] = Some(cell);
+                grid.cells.entry(key).or_insert_with(|| vec![None; executions.len()])[index] =
+                    Some(cell);
             }
             for growth in &summary.growths {
                 grid.add_growth(summary, growth, index, executions.len());
@@ -92,22 +99,32 @@ impl<'a> ReportGrid<'a> {
         }
     }
 
-    fn add_growth(&mut self, summary: &'a Summary, growth: &'a Growth, execution: usize, execution_count: usize) {
-        let others = summary.axes.iter().map(|axis| axis.name.as_str()).filter(|name| *name != growth.axis);
+    fn add_growth(
+        &mut self,
+        summary: &'a Summary,
+        growth: &'a Growth,
+        execution: usize,
+        execution_count: usize,
+    ) {
+        let others =
+            summary.axes.iter().map(|axis| axis.name.as_str()).filter(|name| *name != growth.axis);
         let at = others.zip(growth.at.iter().map(String::as_str)).collect();
         let growth_key: GrowthKey<'a> = (&growth.metric, &growth.axis, at);
-        let index = self.growths.iter().position(|(known, _)| *known == growth_key).unwrap_or_else(|| {
-            self.growths.push((growth_key, vec![None; execution_count]));
-            self.growths.len() - 1
-        });
+        let index =
+            self.growths.iter().position(|(known, _)| *known == growth_key).unwrap_or_else(|| {
+                self.growths.push((growth_key, vec![None; execution_count]));
+                self.growths.len() - 1
+            });
         self.growths[index].1[execution] = Some(growth);
     }
 }
 
 impl ReportAxis<'_> {
-    /// The sort key of the label with this index: its number if all labels are numbers, or else its index.
+    /// The sort key of the label with this index: its number if all labels are numbers, or else its
+    /// index.
     pub(super) fn sort_key(&self, index: usize) -> f64 {
-        let parse_number = |label: &&str| label.parse().ok().filter(|number: &f64| number.is_finite());
+        let parse_number =
+            |label: &&str| label.parse().ok().filter(|number: &f64| number.is_finite());
         let numbers: Option<Vec<f64>> = self.labels.iter().map(parse_number).collect();
         numbers.map_or(index as f64, |numbers| numbers[index])
     }

@@ -1,14 +1,19 @@
-//! Tests that a report is complete, and that no text of a summary is interpreted as markup or script.
+//! Tests that a report is complete, and that no text of a summary is interpreted as markup or
+//! script.
 
 use std::collections::BTreeMap;
 
 use super::page;
-use crate::summary::{Axis, Better, CellSummary, Estimate, Growth, Metric, Platform, RunFailure, Summary};
+use crate::summary::{
+    Axis, Better, CellSummary, Estimate, Growth, Metric, Platform, RunFailure, Summary,
+};
 
-/// A suffix that would end an HTML element, an attribute, a script or a string literal if it were not escaped.
+/// A suffix that would end an HTML element, an attribute, a script or a string literal if it were
+/// not escaped.
 const HOSTILE: &str = "</script><img src=x onerror=alert(1)>&\"'\\\n{{";
 
-/// A summary with two axes, one of them numeric, and two metrics, one of which is missing in a cell.
+/// A summary with two axes, one of them numeric, and two metrics, one of which is missing in a
+/// cell.
 pub(crate) fn sample() -> Summary {
     with_suffix("")
 }
@@ -26,7 +31,11 @@ fn with_suffix(suffix: &str) -> Summary {
         unit: String::new(),
     };
     // These labels have no suffix, so that they stay numbers.
-    let peers = Axis { name: name("peers"), values: ["100", "1000"].map(String::from).to_vec(), unit: String::new() };
+    let peers = Axis {
+        name: name("peers"),
+        values: ["100", "1000"].map(String::from).to_vec(),
+        unit: String::new(),
+    };
     let metric = |text: &str, unit: &str, better| Metric {
         name: name(text),
         unit: name(unit),
@@ -69,7 +78,10 @@ fn with_suffix(suffix: &str) -> Summary {
         doubt: 0.05,
         answer: Default::default(),
         axes: vec![peers, axis("gossip", &["mesh", "flood"])],
-        metrics: vec![metric("latency_ms", "ms", Better::Less), metric("hops", "", Better::Neither)],
+        metrics: vec![
+            metric("latency_ms", "ms", Better::Less),
+            metric("hops", "", Better::Neither),
+        ],
         cells,
         growths: vec![growth(0.75, "mesh", Some(0.5)), growth(0.25, "flood", None)],
         failures: vec![RunFailure {
@@ -86,7 +98,8 @@ fn labelled(summary: Summary) -> Vec<(String, Summary)> {
 
 /// The text between the first occurrences of `start` and `end`.
 fn between<'a>(text: &'a str, start: &str, end: &str) -> &'a str {
-    let (_, rest) = text.split_once(start).unwrap_or_else(|| panic!("the page must contain {start}"));
+    let (_, rest) =
+        text.split_once(start).unwrap_or_else(|| panic!("the page must contain {start}"));
     rest.split_once(end).unwrap_or_else(|| panic!("the page must contain {end} after {start}")).0
 }
 
@@ -97,7 +110,10 @@ fn table<'a>(html: &'a str, id: &str) -> &'a str {
 /// The summaries that the page contains for its script.
 fn data(html: &str) -> Vec<(String, Summary)> {
     let json = between(html, "<script type=\"application/json\" id=\"data\">", "</script>");
-    assert!(!json.contains('<'), "the data must not contain <, which could end its element or begin a comment");
+    assert!(
+        !json.contains('<'),
+        "the data must not contain <, which could end its element or begin a comment"
+    );
     serde_json::from_str(json).expect("the data is valid JSON")
 }
 
@@ -130,7 +146,14 @@ fn the_table_has_every_mean_with_its_interval() {
             "110.25 <small>[109.75, 110.75]</small>",
             "13.78 <small>[13.28, 14.28]</small>",
         ),
-        ("<tr data-place=\"1 1\">", "1000", "flood", "4 of 5", "111.25 <small>[110.75, 111.75]</small>", "–"),
+        (
+            "<tr data-place=\"1 1\">",
+            "1000",
+            "flood",
+            "4 of 5",
+            "111.25 <small>[110.75, 111.75]</small>",
+            "–",
+        ),
     ];
     assert_eq!(means.matches("<tr data-place").count(), rows.len());
     for (start, peers, gossip, runs, latency, hops) in rows {
@@ -167,7 +190,16 @@ fn names_with_markup_are_shown_as_text_everywhere() {
     // The page has three script elements: the data, the plot library and the report's own script.
     assert_eq!(html.matches("</script>").count(), 3, "a name must not end a script");
     let escaped = "&lt;/script&gt;&lt;img src=x onerror=alert(1)&gt;&amp;&quot;&#39;\\\n{{";
-    for name in ["run", "sample", "Made-up figures", "latency_ms", "ms", "what it is", "mesh", "the run failed"] {
+    for name in [
+        "run",
+        "sample",
+        "Made-up figures",
+        "latency_ms",
+        "ms",
+        "what it is",
+        "mesh",
+        "the run failed",
+    ] {
         assert!(html.contains(&format!("{name}{escaped}")), "{name} must be shown");
     }
 }
@@ -177,7 +209,16 @@ fn the_page_loads_nothing() {
     let html = page(&labelled(sample()));
     // Scripts must not contain calls that send requests, and the markup must not contain addresses.
     for script in [super::SCRIPT, super::PLOT_SCRIPT] {
-        for call in ["fetch(", "XMLHttpRequest", "import(", "WebSocket", "sendBeacon", ".src=", ".src =", "new Image"] {
+        for call in [
+            "fetch(",
+            "XMLHttpRequest",
+            "import(",
+            "WebSocket",
+            "sendBeacon",
+            ".src=",
+            ".src =",
+            "new Image",
+        ] {
             assert!(!script.contains(call), "a script must not contain {call}");
         }
     }
@@ -189,7 +230,9 @@ fn the_page_loads_nothing() {
     for address in ["src=", "href=", "http://", "https://", "<link", "<iframe"] {
         assert!(!markup.contains(address), "the page must not contain {address}");
     }
-    assert!(html.contains("content=\"default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'\""));
+    assert!(html.contains(
+        "content=\"default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'\""
+    ));
 }
 
 #[test]
@@ -209,7 +252,11 @@ fn executions_with_different_axes_are_shown_side_by_side() {
     other.place = Platform::Real;
     other.repetitions = 1;
     other.axes[0].values.push("50".into());
-    other.axes.push(Axis { name: "links".into(), values: vec!["slow".into()], unit: String::new() });
+    other.axes.push(Axis {
+        name: "links".into(),
+        values: vec!["slow".into()],
+        unit: String::new(),
+    });
     for cell in &mut other.cells {
         cell.values.push("slow".into());
     }
@@ -219,36 +266,52 @@ fn executions_with_different_axes_are_shown_side_by_side() {
     let means = table(&html, "means");
     assert!(means.contains("<th scope=\"colgroup\" colspan=\"2\" data-metric=\"0\""));
     assert!(means.contains("<th scope=\"col\" data-metric=\"1\" data-run=\"1\">real</th>"));
-    // The first execution has no axis `links`, so its cells are in other rows than those of the second.
+    // The first execution has no axis `links`, so its cells are in other rows than those of the
+    // second.
     let first = between(means, "<tr data-place=\"0 0 -1\">", "</tr>");
     assert!(first.contains("<td class=\"none\" data-metric=\"0\" data-run=\"1\">–</td>"));
     let second = between(means, "<tr data-place=\"0 0 0\">", "</tr>");
     assert!(second.contains("<td data-metric=\"0\" data-run=\"1\" data-value=\"10.25\""));
     assert!(table(&html, "runs").contains("<td>processes on one computer</td>"));
-    assert!(!html.contains("Each cell was run"), "the executions differ in their number of repetitions");
+    assert!(
+        !html.contains("Each cell was run"),
+        "the executions differ in their number of repetitions"
+    );
 }
 
 #[test]
 fn growths_are_compared_with_theory() {
     let html = page(&labelled(sample()));
     let growths = table(&html, "growths");
-    assert!(growths.contains("<td>gossip = mesh</td><td data-value=\"0.75\">0.75 <small>[0.62, 0.88]</small></td>"));
+    assert!(growths.contains(
+        "<td>gossip = mesh</td><td data-value=\"0.75\">0.75 <small>[0.62, 0.88]</small></td>"
+    ));
     assert!(growths.contains("<td data-value=\"0.5\">0.5000</td><td>above theory</td>"));
     let mut exact = sample();
-    exact.growths[0] =
-        Growth { exponent: 0.5, low: 0.5, high: 0.5, theory: Some(0.5 - 1e-15), ..exact.growths[0].clone() };
+    exact.growths[0] = Growth {
+        exponent: 0.5,
+        low: 0.5,
+        high: 0.5,
+        theory: Some(0.5 - 1e-15),
+        ..exact.growths[0].clone()
+    };
     let html = page(&labelled(exact));
-    assert!(html.contains("<td>as in theory</td>"), "a rounding error must not count as a difference");
-    assert!(growths.contains("[0.12, 0.38]</small></td><td></td><td class=\"none\">–</td><td class=\"none\">–</td>"));
+    assert!(
+        html.contains("<td>as in theory</td>"),
+        "a rounding error must not count as a difference"
+    );
+    assert!(growths.contains(
+        "[0.12, 0.38]</small></td><td></td><td class=\"none\">–</td><td class=\"none\">–</td>"
+    ));
 }
 
 #[test]
 fn failures_are_listed_with_their_seeds_and_reasons() {
     let html = page(&labelled(sample()));
     let failures = table(&html, "failures");
-    assert!(
-        failures.contains("<td data-value=\"18446744073709551615\">18446744073709551615</td><td>the run failed</td>")
-    );
+    assert!(failures.contains(
+        "<td data-value=\"18446744073709551615\">18446744073709551615</td><td>the run failed</td>"
+    ));
     let none = Summary { failures: Vec::new(), ..sample() };
     assert!(page(&labelled(none)).contains("<p>No run failed.</p>"));
 }

@@ -1,4 +1,5 @@
-//! Texts of the report: escaping for HTML, and numbers with as many digits as their confidence interval supports.
+//! Texts of the report: escaping for HTML, and numbers with as many digits as their confidence
+//! interval supports.
 
 use crate::summary::Estimate;
 
@@ -27,7 +28,8 @@ pub(super) fn escape(text: &str) -> String {
     escaped
 }
 
-/// JSON that is safe in a script element. `<` only occurs in strings, where it can be written as an escape sequence.
+/// JSON that is safe in a script element. `<` only occurs in strings, where it can be written as an
+/// escape sequence.
 pub(super) fn script_json(value: &impl serde::Serialize) -> String {
     let text = serde_json::to_string(value).expect("all keys are strings");
     text.replace('<', "\\u003c")
@@ -38,18 +40,27 @@ pub(super) fn format_estimate(estimate: &Estimate) -> (String, Option<String>) {
     format_interval(estimate.mean, estimate.low, estimate.high)
 }
 
-/// A value and its confidence interval, if it has one. They have as many decimals as half the interval's width needs
-/// for two significant digits, but at most [`DIGITS_MAX`] significant digits.
+/// A value and its confidence interval, if it has one. They have as many decimals as half the
+/// interval's width needs for two significant digits, but at most [`DIGITS_MAX`] significant
+/// digits.
 pub(super) fn format_interval(middle: f64, low: f64, high: f64) -> (String, Option<String>) {
     if low == high {
         return (format_value(middle), None);
     }
     let half = (high - low) / 2.0;
-    let greatest = [middle, low, high].into_iter().filter(|bound| bound.is_finite()).map(f64::abs).fold(0.0, f64::max);
+    let greatest = [middle, low, high]
+        .into_iter()
+        .filter(|bound| bound.is_finite())
+        .map(f64::abs)
+        .fold(0.0, f64::max);
     if !half.is_finite() || !is_decimal(greatest) {
-        return (format_value(middle), Some(format!("[{}, {}]", format_value(low), format_value(high))));
+        return (
+            format_value(middle),
+            Some(format!("[{}, {}]", format_value(low), format_value(high))),
+        );
     }
-    let decimals = (1 - decimal_exponent(half)).min(DIGITS_MAX - 1 - decimal_exponent(greatest)).max(0);
+    let decimals =
+        (1 - decimal_exponent(half)).min(DIGITS_MAX - 1 - decimal_exponent(greatest)).max(0);
     let show = |value: f64| format_fixed(value, decimals);
     (show(middle), Some(format!("[{}, {}]", show(low), show(high))))
 }
@@ -71,7 +82,8 @@ pub(super) fn format_value(value: f64) -> String {
     format_fixed(value, (DIGITS_WITHOUT_INTERVAL - 1 - decimal_exponent(value)).max(0))
 }
 
-/// A number with a fixed number of decimals and a typographic minus sign. A number that rounds to 0 has no sign.
+/// A number with a fixed number of decimals and a typographic minus sign. A number that rounds to 0
+/// has no sign.
 fn format_fixed(value: f64, decimals: i32) -> String {
     let decimals = usize::try_from(decimals).expect("the number of decimals is not negative");
     let text = format!("{:.decimals$}", value.abs());
@@ -119,7 +131,10 @@ mod tests {
 
     #[test]
     fn texts_are_escaped_for_html_and_scripts() {
-        assert_eq!(escape(r#"<a href="x">&'</a>"#), "&lt;a href=&quot;x&quot;&gt;&amp;&#39;&lt;/a&gt;");
+        assert_eq!(
+            escape(r#"<a href="x">&'</a>"#),
+            "&lt;a href=&quot;x&quot;&gt;&amp;&#39;&lt;/a&gt;"
+        );
         assert_eq!(script_json(&"</script><!--"), r#""\u003c/script>\u003c!--""#);
     }
 }

@@ -5,7 +5,8 @@ use std::convert::Infallible;
 use pdf_writer::{Content, Name, Pdf, Rect, Ref, Str};
 use plotters_backend::text_anchor::{HPos, VPos};
 use plotters_backend::{
-    BackendColor, BackendCoord, BackendStyle, BackendTextStyle, DrawingBackend, DrawingErrorKind, FontTransform,
+    BackendColor, BackendCoord, BackendStyle, BackendTextStyle, DrawingBackend, DrawingErrorKind,
+    FontTransform,
 };
 
 /// The size of a text style divided by the em of its font, as in plotters' SVG.
@@ -26,7 +27,8 @@ pub(super) struct PdfBackend<'a> {
 
 impl<'a> PdfBackend<'a> {
     pub(super) fn new(out: &'a mut Vec<u8>, size: (u32, u32), width_mm: f64) -> Self {
-        let (mut content, scale) = (Content::new(), (width_mm * POINTS_PER_MM / f64::from(size.0)) as f32);
+        let (mut content, scale) =
+            (Content::new(), (width_mm * POINTS_PER_MM / f64::from(size.0)) as f32);
         // The vertical axis of a drawing points down, and that of a page up.
         content.transform([scale, 0.0, 0.0, -scale, 0.0, scale * size.1 as f32]);
         Self { out, content, size, scale }
@@ -39,7 +41,9 @@ impl<'a> PdfBackend<'a> {
         is_filled: bool,
     ) -> Drawn {
         let mut points = points.into_iter();
-        let Some((x, y)) = points.next().filter(|_| style.color().alpha > 0.0) else { return Ok(()) };
+        let Some((x, y)) = points.next().filter(|_| style.color().alpha > 0.0) else {
+            return Ok(());
+        };
         let [red, green, blue] = on_white(style.color());
         self.content.set_fill_rgb(red, green, blue).set_stroke_rgb(red, green, blue);
         self.content.set_line_width(style.stroke_width() as f32).move_to(x, y);
@@ -70,7 +74,9 @@ impl DrawingBackend for PdfBackend<'_> {
         page.parent(pages).media_box(Rect::new(0.0, 0.0, width, height)).contents(content);
         page.resources().fonts().pair(FONT, font);
         drop(page);
-        pdf.type1_font(font).base_font(Name(b"Helvetica")).encoding_predefined(Name(b"WinAnsiEncoding"));
+        pdf.type1_font(font)
+            .base_font(Name(b"Helvetica"))
+            .encoding_predefined(Name(b"WinAnsiEncoding"));
         pdf.stream(content, &std::mem::replace(&mut self.content, Content::new()).finish());
         *self.out = pdf.finish();
         Ok(())
@@ -80,25 +86,51 @@ impl DrawingBackend for PdfBackend<'_> {
         self.draw_rect((x, y), (x + 1, y + 1), &color, true)
     }
 
-    fn draw_line<S: BackendStyle>(&mut self, from: BackendCoord, to: BackendCoord, style: &S) -> Drawn {
+    fn draw_line<S: BackendStyle>(
+        &mut self,
+        from: BackendCoord,
+        to: BackendCoord,
+        style: &S,
+    ) -> Drawn {
         self.draw_path([from, to], style)
     }
 
-    fn draw_rect<S: BackendStyle>(&mut self, from: BackendCoord, to: BackendCoord, style: &S, fill: bool) -> Drawn {
+    fn draw_rect<S: BackendStyle>(
+        &mut self,
+        from: BackendCoord,
+        to: BackendCoord,
+        style: &S,
+        fill: bool,
+    ) -> Drawn {
         self.paint([from, (to.0, from.1), to, (from.0, to.1), from].map(point), style, fill)
     }
 
-    fn draw_path<S: BackendStyle, I: IntoIterator<Item = BackendCoord>>(&mut self, path: I, style: &S) -> Drawn {
+    fn draw_path<S: BackendStyle, I: IntoIterator<Item = BackendCoord>>(
+        &mut self,
+        path: I,
+        style: &S,
+    ) -> Drawn {
         self.paint(path.into_iter().map(point), style, false)
     }
 
-    fn draw_circle<S: BackendStyle>(&mut self, centre: BackendCoord, radius: u32, style: &S, fill: bool) -> Drawn {
+    fn draw_circle<S: BackendStyle>(
+        &mut self,
+        centre: BackendCoord,
+        radius: u32,
+        style: &S,
+        fill: bool,
+    ) -> Drawn {
         let ((x, y), radius) = (point(centre), radius as f32);
-        let corners = (0..=24_u8).map(|step| (f32::from(step) * std::f32::consts::TAU / 24.0).sin_cos());
+        let corners =
+            (0..=24_u8).map(|step| (f32::from(step) * std::f32::consts::TAU / 24.0).sin_cos());
         self.paint(corners.map(|(sin, cos)| (x + radius * cos, y + radius * sin)), style, fill)
     }
 
-    fn fill_polygon<S: BackendStyle, I: IntoIterator<Item = BackendCoord>>(&mut self, corners: I, style: &S) -> Drawn {
+    fn fill_polygon<S: BackendStyle, I: IntoIterator<Item = BackendCoord>>(
+        &mut self,
+        corners: I,
+        style: &S,
+    ) -> Drawn {
         self.paint(corners.into_iter().map(point), style, true)
     }
 
@@ -126,9 +158,17 @@ impl DrawingBackend for PdfBackend<'_> {
         };
         let ((x, y), [red, green, blue]) = (point(at), on_white(style.color()));
         // The encoding has the letters of Latin-1.
-        let bytes: Vec<u8> = text.chars().map(|letter| u8::try_from(letter).unwrap_or(b'?')).collect();
+        let bytes: Vec<u8> =
+            text.chars().map(|letter| u8::try_from(letter).unwrap_or(b'?')).collect();
         self.content.set_fill_rgb(red, green, blue).begin_text().set_font(FONT, em);
-        self.content.set_text_matrix([dx, dy, dy, -dx, x - back * dx - down * dy, y - back * dy + down * dx]);
+        self.content.set_text_matrix([
+            dx,
+            dy,
+            dy,
+            -dx,
+            x - back * dx - down * dy,
+            y - back * dy + down * dx,
+        ]);
         self.content.show(Str(&bytes)).end_text();
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! Fits power laws to the metrics along numeric axes.
 //!
-//! The runs of one seed can share random numbers, so each seed gets a fit of its own, and the interval is Student's over
-//! these exponents.
+//! The runs of one seed can share random numbers, so each seed gets a fit of its own, and the
+//! interval is Student's over these exponents.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,8 @@ use super::{Runs, estimate};
 use crate::grid::{GridCell, Workload};
 use crate::summary::{Axis, Estimate, Growth, Metric};
 
-/// The growth of each metric along each numeric axis, for each combination of labels on the other axes.
+/// The growth of each metric along each numeric axis, for each combination of labels on the other
+/// axes.
 pub(super) fn growths(
     axes: &[Axis],
     metrics: &[Metric],
@@ -24,22 +25,28 @@ pub(super) fn growths(
     for (index, axis) in axes.iter().enumerate() {
         let Some(numbers) = axis.numbers() else { continue };
         let x_of: BTreeMap<&String, f64> = axis.values.iter().zip(numbers).collect();
-        // A line consists of the cells that differ only on this axis. It is identified by their other labels.
+        // A line consists of the cells that differ only on this axis. It is identified by their
+        // other labels.
         let mut lines: BTreeMap<Vec<String>, Vec<&GridCell>> = BTreeMap::new();
         for cell in cells.iter().filter(|cell| runs.contains_key(&cell.values[..])) {
             let mut other_labels = cell.values.clone();
             other_labels.remove(index);
             lines.entry(other_labels).or_default().push(cell);
         }
-        let mut lines: Vec<_> = lines.into_iter().map(|(at, line)| (at, of_one_law(line))).collect();
+        let mut lines: Vec<_> =
+            lines.into_iter().map(|(at, line)| (at, of_one_law(line))).collect();
         lines.retain(|(_, line)| line.len() >= GROWTH_POINTS_MIN);
         lines.sort_by_key(|(_, line)| line[0].number);
-        for (metric, (at, line)) in metrics.iter().flat_map(|metric| lines.iter().map(move |line| (metric, line))) {
+        for (metric, (at, line)) in
+            metrics.iter().flat_map(|metric| lines.iter().map(move |line| (metric, line)))
+        {
             let x = |cell: &GridCell| x_of[&cell.values[index]];
             let Some(exponent) = exponent(&metric.name, line, runs, x, doubt) else { continue };
             let expected = |cell: &&GridCell| match metric.name.as_str() {
                 "messages_per_block" => log_point(x(cell), expected_gossip_messages(cell)?),
-                "votes_per_block" => log_point(x(cell), plan(cell)?.chain.rule().votes_per_block()?),
+                "votes_per_block" => {
+                    log_point(x(cell), plan(cell)?.chain.rule().votes_per_block()?)
+                }
                 _ => None,
             };
             let theory = line.iter().map(expected).collect::<Option<Vec<_>>>();
@@ -51,25 +58,33 @@ pub(super) fn growths(
                 exponent: exponent.mean,
                 low: exponent.low,
                 high: exponent.high,
-                theory: theory.and_then(|points| stats::slope(&points, doubt)).map(|(exponent, _)| exponent),
+                theory: theory
+                    .and_then(|points| stats::slope(&points, doubt))
+                    .map(|(exponent, _)| exponent),
             });
         }
     }
     growths
 }
 
-/// The largest part of a line that can follow one law: cells with the same topology, and whose floods are complete.
+/// The largest part of a line that can follow one law: cells with the same topology, and whose
+/// floods are complete.
 fn of_one_law(mut line: Vec<&GridCell>) -> Vec<&GridCell> {
-    line.retain(|cell| !matches!(&cell.workload, Workload::Search(search) if search.is_flood_cut_short()));
-    let topology = |cell: &GridCell| cell.scenario().map(|scenario| std::mem::discriminant(&scenario.topology));
-    let count = |cell: &&GridCell| line.iter().filter(|other| topology(other) == topology(cell)).count();
+    line.retain(
+        |cell| !matches!(&cell.workload, Workload::Search(search) if search.is_flood_cut_short()),
+    );
+    let topology = |cell: &GridCell| {
+        cell.scenario().map(|scenario| std::mem::discriminant(&scenario.topology))
+    };
+    let count =
+        |cell: &&GridCell| line.iter().filter(|other| topology(other) == topology(cell)).count();
     let most_common = line.iter().copied().max_by_key(count).and_then(topology);
     line.retain(|cell| topology(cell) == most_common);
     line
 }
 
-/// The mean exponent of the seeds that have the metric in all cells of the line. `None` if there is none, or if a value has
-/// no logarithm: to leave out only the runs with a 0 would bias the fit.
+/// The mean exponent of the seeds that have the metric in all cells of the line. `None` if there is
+/// none, or if a value has no logarithm: to leave out only the runs with a 0 would bias the fit.
 fn exponent(
     metric: &str,
     line: &[&GridCell],
@@ -89,7 +104,9 @@ fn exponent(
     match &fits[..] {
         [] => None,
         // A single seed has only the scatter around its line.
-        [(mean, interval)] => Some(Estimate { mean: *mean, low: interval.low, high: interval.high, runs: 1 }),
+        [(mean, interval)] => {
+            Some(Estimate { mean: *mean, low: interval.low, high: interval.high, runs: 1 })
+        }
         _ => Some(estimate(&fits.iter().map(|(exponent, _)| *exponent).collect::<Vec<_>>(), doubt)),
     }
 }
@@ -102,7 +119,8 @@ fn log_point(x: f64, y: f64) -> Option<(f64, f64)> {
 /// The minimum number of different values on an axis for which a power law is fitted.
 const GROWTH_POINTS_MIN: usize = 3;
 
-/// The gossip of a block. The metric also counts messages for payments, but they grow in the same way.
+/// The gossip of a block. The metric also counts messages for payments, but they grow in the same
+/// way.
 fn expected_gossip_messages(cell: &GridCell) -> Option<f64> {
     gossip_messages(&plan(cell).filter(|plan| !plan.chain.about().is_final())?)
 }

@@ -34,7 +34,12 @@ impl Runner for Formula {
     }
 
     fn metrics(&self, _: &Experiment) -> Vec<Metric> {
-        vec![Metric { name: "time".into(), unit: "s".into(), about: "made up".into(), better: Better::Less }]
+        vec![Metric {
+            name: "time".into(),
+            unit: "s".into(),
+            about: "made up".into(),
+            better: Better::Less,
+        }]
     }
 
     fn jobs_max(&self) -> usize {
@@ -49,7 +54,10 @@ impl Runner for Formula {
         _: &AtomicBool,
     ) -> Result<Option<(RunRecord, RunCost)>, String> {
         let figures = [("time".to_owned(), self.0(cell, &mut Rng::new(seed, 0, "formula")))].into();
-        Ok(Some((RunRecord { cell: cell.values.clone(), seed, figures, ..RunRecord::default() }, RunCost::default())))
+        Ok(Some((
+            RunRecord { cell: cell.values.clone(), seed, figures, ..RunRecord::default() },
+            RunCost::default(),
+        )))
     }
 }
 
@@ -61,14 +69,19 @@ fn noise(rng: &mut Rng) -> f64 {
 #[test]
 fn mining_takes_the_energy_of_a_real_network_and_votes_take_some() {
     let summary = summary_of(SMALL, &SimulationRunner);
-    let joules = |summary: &Summary, cell: usize| summary.cells[cell].figures["joules_per_payment"].mean;
+    let joules =
+        |summary: &Summary, cell: usize| summary.cells[cell].figures["joules_per_payment"].mean;
     // 500 EH/s at 29.5 J/TH are 14.75 GW, for two payments a second.
     assert!((6e9..9e9).contains(&joules(&summary, 0)), "{}", joules(&summary, 0));
     assert!((0.1..100.0).contains(&joules(&summary, 1)), "{}", joules(&summary, 1));
     assert!(assumed(&summary).contains("Antminer"), "{}", assumed(&summary));
     let text = format!("headline = ['joules_per_payment']\nenergy.hash-rate = 5e17\n{SMALL}");
     let smaller = summary_of(&text, &SimulationRunner);
-    assert!(said(&smaller).contains("assumed, not measured: miners compute 0.5 EH/s"), "{}", said(&smaller));
+    assert!(
+        said(&smaller).contains("assumed, not measured: miners compute 0.5 EH/s"),
+        "{}",
+        said(&smaller)
+    );
     assert!((joules(&summary, 0) / joules(&smaller, 0) - 1_000.0).abs() < 1.0);
 }
 
@@ -76,17 +89,25 @@ fn mining_takes_the_energy_of_a_real_network_and_votes_take_some() {
 fn the_verdict_says_at_which_load_the_order_turns() {
     let loads = "[[axes]]\nname = 'load'\nfields = ['load.rate']\nvalues = [1.0, 200.0]";
     let text = format!("headline = ['messages_per_payment']\npayments-max = 500\n{SMALL}\n{loads}");
-    let text = text.replace("values = [4, 8]", "values = [8]").replace("repetitions = 2", "repetitions = 4");
+    let text = text
+        .replace("values = [4, 8]", "values = [8]")
+        .replace("repetitions = 2", "repetitions = 4");
     let said = said(&summary_of(&text, &SimulationRunner));
     assert!(said.contains("The order turns: pbft overtakes pow between"), "{said}");
 }
 
 #[test]
 fn an_overloaded_chain_carries_less_than_is_offered_and_the_report_warns() {
-    let text = SMALL.replace("rate = 2.0", "rate = 20.0").replace("maturity", "block-bytes-max = 5000\nmaturity");
+    let text = SMALL
+        .replace("rate = 2.0", "rate = 20.0")
+        .replace("maturity", "block-bytes-max = 5000\nmaturity");
     let summary = summary_of(&text.replace("values = [4, 8]", "values = [4]"), &SimulationRunner);
     let figure = |metric: &str| summary.cells[0].figures[metric].mean;
-    assert!(figure("payments_per_second") < figure("offered_per_second") / 2.0, "{:?}", summary.cells[0]);
+    assert!(
+        figure("payments_per_second") < figure("offered_per_second") / 2.0,
+        "{:?}",
+        summary.cells[0]
+    );
     assert!(said(&summary).contains("never confirmed"), "{}", said(&summary));
 }
 
@@ -104,16 +125,21 @@ fn growth_is_not_fitted_across_topologies() {
     assert!((growth.exponent - 1.0).abs() < 1e-6, "{growth:?}");
 }
 
-/// Without a correction, one of 60 comparisons at 5 % would find a winner in nineteen of twenty experiments.
+/// Without a correction, one of 60 comparisons at 5 % would find a winner in nineteen of twenty
+/// experiments.
 #[test]
 fn many_comparisons_of_equals_find_no_winner_and_pairs_find_a_small_difference() {
     let sizes = format!("values = {:?}", (4..64).collect::<Vec<_>>());
-    let text = SMALL.replace("values = [4, 8]", &sizes).replace("repetitions = 2", "repetitions = 6");
-    let equal = |cell: &GridCell, rng: &mut Rng| (0..=cell.number).map(|_| 100.0 + noise(rng)).last().unwrap_or(0.0);
+    let text =
+        SMALL.replace("values = [4, 8]", &sizes).replace("repetitions = 2", "repetitions = 6");
+    let equal = |cell: &GridCell, rng: &mut Rng| {
+        (0..=cell.number).map(|_| 100.0 + noise(rng)).last().unwrap_or(0.0)
+    };
     let verdict = said(&summary_of(&text, &Formula(equal)));
     assert!(verdict.contains("none is clearly best in all 60 settings"), "{verdict}");
     // The luck of a seed is a hundred times the difference, but both engines have it.
-    let paired = |cell: &GridCell, rng: &mut Rng| 100.0 + 10.0 * noise(rng) + 0.1 * (cell.number % 2) as f64;
+    let paired =
+        |cell: &GridCell, rng: &mut Rng| 100.0 + 10.0 * noise(rng) + 0.1 * (cell.number % 2) as f64;
     let verdict = said(&summary_of(&text, &Formula(paired)));
     assert!(verdict.contains("pow is best in all 60 settings"), "{verdict}");
 }
@@ -142,45 +168,55 @@ fn a_second_stage_makes_intervals_as_narrow_as_asked_and_they_keep_their_promise
     let times = || summary.cells.iter().map(|cell| &cell.figures["time"]);
     // The width is planned from the first stage's mean.
     assert!(times().all(|time| time.high - time.mean < 6.0));
-    assert!(summary.cells.iter().all(|cell| cell.runs >= 10) && summary.cells.iter().any(|cell| cell.runs > 30));
+    assert!(
+        summary.cells.iter().all(|cell| cell.runs >= 10)
+            && summary.cells.iter().any(|cell| cell.runs > 30)
+    );
     let missed = times().filter(|time| !(time.low..=time.high).contains(&100.0)).count();
     assert!(missed <= 11, "{missed} of 100 intervals miss the true mean");
 }
 
 #[test]
 fn a_duration_is_an_axis_with_a_plot_and_a_threshold() {
-    let text = "name = 'times'\nrepetitions = 3\nblocks = 150\nwarm-up = '1 s'\nsettle = '5 s'\n\
-        headline = ['stale_rate']\nthresholds.stale_rate = 0.1\n\
-        scenario = { peers = 8, topology.kind = 'complete', links.delay = '200 ms' }\n\
-        [[axes]]\nname = 'block-time'\nfields = ['chain.block-time']\nvalues = ['500 ms', '5 s', '1 min']";
+    let text = "name = 'times'\nrepetitions = 3\nblocks = 150\nwarm-up = '1 s'\nsettle = '5 \
+                s'\nheadline = ['stale_rate']\nthresholds.stale_rate = 0.1\nscenario = { peers = \
+                8, topology.kind = 'complete', links.delay = '200 ms' }\n[[axes]]\nname = \
+                'block-time'\nfields = ['chain.block-time']\nvalues = ['500 ms', '5 s', '1 min']";
     let runs = tempfile::tempdir().expect("a temporary directory can be created");
     let (folder, _, summary) = run(runs.path(), text, &SimulationRunner);
     assert!(said(&summary).contains("(between 500 ms and 5 s)"), "{}", said(&summary));
-    let plot = |kind: &str| fs::read(folder.path().join(format!("plots/figure-1.{kind}"))).expect(kind);
+    let plot =
+        |kind: &str| fs::read(folder.path().join(format!("plots/figure-1.{kind}"))).expect(kind);
     assert!(plot("pdf").starts_with(b"%PDF-"));
     let svg = String::from_utf8(plot("svg")).expect("SVG is text");
-    let labels: Vec<&str> = svg.split("</text>").filter_map(|part| Some(part.rsplit_once('>')?.1.trim())).collect();
+    let labels: Vec<&str> =
+        svg.split("</text>").filter_map(|part| Some(part.rsplit_once('>')?.1.trim())).collect();
     assert!(
-        labels.contains(&"block time [s]") && !labels.iter().any(|it| it.contains("e-0") || it.contains("999")),
+        labels.contains(&"block time [s]")
+            && !labels.iter().any(|it| it.contains("e-0") || it.contains("999")),
         "{labels:?}"
     );
 }
 
 #[test]
 fn floods_that_end_early_are_named_and_their_reach_can_be_set() {
-    let text = "name = 'floods'\nrepetitions = 2\nsearch = { mode = 'flood', peers = 200, queries = 20 }\n\
-        [[axes]]\nname = 'ttl'\nfields = ['ttl']\nvalues = [2, 12]";
+    let text = "name = 'floods'\nrepetitions = 2\nsearch = { mode = 'flood', peers = 200, queries \
+                = 20 }\n[[axes]]\nname = 'ttl'\nfields = ['ttl']\nvalues = [2, 12]";
     let summary = summary_of(text, &SimulationRunner);
     let messages = |cell: usize| summary.cells[cell].figures["messages_per_question"].mean;
     assert!(messages(0) < 30.0 && messages(1) > 500.0, "{} and {}", messages(0), messages(1));
-    assert!(said(&summary).contains("Floods end before they reach every peer with ttl 2"), "{}", said(&summary));
+    assert!(
+        said(&summary).contains("Floods end before they reach every peer with ttl 2"),
+        "{}",
+        said(&summary)
+    );
 }
 
 #[test]
 fn an_index_server_leaves_like_every_peer_unless_it_is_said_to_be_stable() {
-    let text = "name = 'servers'\nrepetitions = 3\n[search]\nmode = 'index'\npeers = 50\nqueries = 200\nreplicas = 1\n\
-        churn = { sessions = '10 min', gaps = '10 min' }\n\
-        [[axes]]\nname = 'stable'\nfields = ['stable-servers']\nvalues = [false, true]";
+    let text = "name = 'servers'\nrepetitions = 3\n[search]\nmode = 'index'\npeers = 50\nqueries \
+                = 200\nreplicas = 1\nchurn = { sessions = '10 min', gaps = '10 min' \
+                }\n[[axes]]\nname = 'stable'\nfields = ['stable-servers']\nvalues = [false, true]";
     let summary = summary_of(text, &SimulationRunner);
     let success = |cell: usize| summary.cells[cell].figures["success"].mean;
     assert!(success(0) < success(1) - 0.2, "{} and {}", success(0), success(1));
@@ -188,11 +224,14 @@ fn an_index_server_leaves_like_every_peer_unless_it_is_said_to_be_stable() {
 
 #[test]
 fn a_double_spend_is_an_experiment_that_names_both_theories_and_the_safe_depth() {
-    let text = "name = 'spend'\nrepetitions = 4\nattack = { share = 0.3, tries = 250 }\n\
-        [[axes]]\nname = 'confirmations'\nfields = ['confirmations']\nvalues = [1, 6]";
+    let text = "name = 'spend'\nrepetitions = 4\nattack = { share = 0.3, tries = 250 \
+                }\n[[axes]]\nname = 'confirmations'\nfields = ['confirmations']\nvalues = [1, 6]";
     let summary = summary_of(text, &SimulationRunner);
     let figure = |metric: &str| summary.cells[1].figures[metric].mean;
-    assert!((figure("success_rosenfeld") - 0.1564).abs() < 1e-4 && (figure("success_nakamoto") - 0.1321).abs() < 1e-4);
+    assert!(
+        (figure("success_rosenfeld") - 0.1564).abs() < 1e-4
+            && (figure("success_nakamoto") - 0.1321).abs() < 1e-4
+    );
     assert!((figure("attack_success") - 0.1564).abs() < 0.04, "{}", figure("attack_success"));
     let said = said(&summary);
     assert!(said.contains("below 1 % from 20 confirmations (Nakamoto: 16)"), "{said}");

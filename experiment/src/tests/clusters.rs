@@ -44,14 +44,16 @@ fn mock_cluster(commands: &Path) -> SlurmCluster {
 fn create_small_experiment(runs: &Path) -> (ExperimentFolder, Experiment, Vec<GridCell>) {
     let experiment = Experiment::parse(SMALL).expect("the experiment is valid");
     let cells = grid::cells(&experiment, SMALL).expect("the cells are valid");
-    let folder = ExperimentFolder::create(runs, &experiment, &manifest(&SimulationRunner, &experiment))
-        .expect("the directory can be created");
+    let folder =
+        ExperimentFolder::create(runs, &experiment, &manifest(&SimulationRunner, &experiment))
+            .expect("the directory can be created");
     (folder, experiment, cells)
 }
 
 fn completed(run: &pool::PlannedRun<'_>) -> RunOutcome {
     let (cell, seed) = (run.0.values.clone(), run.1);
-    let record = RunRecord { cell, seed, figures: [].into(), sent: [].into(), ..RunRecord::default() };
+    let record =
+        RunRecord { cell, seed, figures: [].into(), sent: [].into(), ..RunRecord::default() };
     RunOutcome::Done { record, cost: RunCost::default() }
 }
 
@@ -72,11 +74,18 @@ fn a_job_has_a_task_for_each_pending_run_and_a_run_without_an_outcome_counts_as_
     let slurm = mock_cluster(bin.path());
     // The first run is completed, and the third has failed before.
     folder.save(runs[0].0, runs[0].1, &completed(&runs[0])).expect("the file can be written");
-    let failure =
-        RunFailure { cell: runs[2].0.values.clone(), seed: runs[2].1, reason: "an earlier failure".to_owned() };
-    folder.save(runs[2].0, runs[2].1, &RunOutcome::Failed(failure)).expect("the file can be written");
-    let job =
-        slurm.submit(&folder, &runs, Platform::Simulated).expect("the job is submitted").expect("runs are pending");
+    let failure = RunFailure {
+        cell: runs[2].0.values.clone(),
+        seed: runs[2].1,
+        reason: "an earlier failure".to_owned(),
+    };
+    folder
+        .save(runs[2].0, runs[2].1, &RunOutcome::Failed(failure))
+        .expect("the file can be written");
+    let job = slurm
+        .submit(&folder, &runs, Platform::Simulated)
+        .expect("the job is submitted")
+        .expect("runs are pending");
     assert_eq!(job, SlurmJob { id: "42".to_owned(), cluster: Some("here".to_owned()), tasks: 8 });
     assert_eq!(SlurmJob::load(&folder).expect("the job's file can be read"), Some(job.clone()));
     let path = fs::canonicalize(folder.path()).expect("the directory exists").display().to_string();
@@ -86,15 +95,22 @@ fn a_job_has_a_task_for_each_pending_run_and_a_run_without_an_outcome_counts_as_
          --output={path}/slurm/%A-%a.log\n--cpus-per-task=1\n--partition=long\n{path}/slurm.sh\n"
     );
     assert_eq!(arguments, expected);
-    let script = fs::read_to_string(folder.path().join("slurm.sh")).expect("the job's script was written");
-    let call = format!("exec '/opt/it'\\''s synod' run --resume '{path}' --part \"$SLURM_ARRAY_TASK_ID/8\" --jobs 1\n");
+    let script =
+        fs::read_to_string(folder.path().join("slurm.sh")).expect("the job's script was written");
+    let call = format!(
+        "exec '/opt/it'\\''s synod' run --resume '{path}' --part \"$SLURM_ARRAY_TASK_ID/8\" --jobs 1\n"
+    );
     assert!(script.ends_with(&call), "{script}");
 
-    // All tasks except 3 and 4, whose runs have the indices 2 and 3, complete their runs. Only task 4 has a log.
+    // All tasks except 3 and 4, whose runs have the indices 2 and 3, complete their runs. Only task
+    // 4 has a log.
     for index in [1, 4, 5, 6, 7] {
-        folder.save(runs[index].0, runs[index].1, &completed(&runs[index])).expect("the file can be written");
+        folder
+            .save(runs[index].0, runs[index].1, &completed(&runs[index]))
+            .expect("the file can be written");
     }
-    fs::write(folder.path().join("slurm/42-4.log"), "loading\nout of memory\n\n").expect("the file can be written");
+    fs::write(folder.path().join("slurm/42-4.log"), "loading\nout of memory\n\n")
+        .expect("the file can be written");
     // The first query finds a running task. After that, Slurm no longer knows the job.
     let flag = bin.path().join("queried").display().to_string();
     write_command(
@@ -107,16 +123,24 @@ fn a_job_has_a_task_for_each_pending_run_and_a_run_without_an_outcome_counts_as_
         ),
     );
     let mut last = None;
-    let followed =
-        slurm.follow(&job, &runs, &folder, &AtomicBool::new(false), |progress| last = Some(progress.clone()));
+    let followed = slurm.follow(&job, &runs, &folder, &AtomicBool::new(false), |progress| {
+        last = Some(progress.clone())
+    });
     assert!(followed.expect("the job ends"));
     let Progress { done, total, failed, .. } = last.expect("progress was reported");
     assert_eq!((done, total, failed), (8, 8, 2));
-    let reason = |index: usize| match folder.load(runs[index].0, runs[index].1).expect("the outcome can be read") {
+    let reason = |index: usize| match folder
+        .load(runs[index].0, runs[index].1)
+        .expect("the outcome can be read")
+    {
         Some(RunOutcome::Failed(failure)) => failure.reason,
         Some(RunOutcome::Done { .. }) | None => panic!("run {index} must have failed"),
     };
-    assert_eq!(reason(2), "its task of job 42 ended without completing the run", "the old failure must be replaced");
+    assert_eq!(
+        reason(2),
+        "its task of job 42 ended without completing the run",
+        "the old failure must be replaced"
+    );
     let arguments = fs::read_to_string(format!("{flag}.arguments")).expect("`squeue` was called");
     assert_eq!(arguments, "--noheader --array --format=%T --jobs 42 --clusters=here\n");
     assert_eq!(reason(3), "its task of job 42 ended without completing the run: out of memory");
@@ -133,18 +157,39 @@ fn a_job_continues_if_no_process_follows_it_and_an_unreachable_controller_is_an_
     let (folder, experiment, cells) = create_small_experiment(runs_dir.path());
     let runs = pool::planned_runs(&experiment, &cells, &folder).expect("the runs can be planned");
     let slurm = mock_cluster(bin.path());
-    let missing = slurm.submit(&folder, &runs, Platform::Real).expect_err("there is no `sbatch`").to_string();
-    assert!(missing.contains("cannot run") && missing.contains("Slurm's commands installed"), "{missing}");
-    write_command(bin.path(), "sbatch", "echo 'sbatch: error: invalid partition specified: long' >&2; exit 1");
+    let missing =
+        slurm.submit(&folder, &runs, Platform::Real).expect_err("there is no `sbatch`").to_string();
+    assert!(
+        missing.contains("cannot run") && missing.contains("Slurm's commands installed"),
+        "{missing}"
+    );
+    write_command(
+        bin.path(),
+        "sbatch",
+        "echo 'sbatch: error: invalid partition specified: long' >&2; exit 1",
+    );
     let refused = slurm.submit(&folder, &runs, Platform::Real).expect_err("`sbatch` fails");
-    assert!(matches!(&refused, ExperimentError::Slurm(message) if message.contains("invalid partition")), "{refused}");
+    assert!(
+        matches!(&refused, ExperimentError::Slurm(message) if message.contains("invalid partition")),
+        "{refused}"
+    );
     assert_eq!(SlurmJob::load(&folder).expect("a missing file is not an error"), None);
     write_command(bin.path(), "sbatch", "echo 43");
     write_command(bin.path(), "squeue", "echo 'Unable to contact slurm controller' >&2; exit 1");
-    let job =
-        slurm.submit(&folder, &runs, Platform::Real).expect("the job is submitted").expect("all runs are pending");
-    assert!(!slurm.follow(&job, &runs, &folder, &AtomicBool::new(true), |_| {}).expect("Slurm is not queried"));
-    assert_eq!(SlurmJob::load(&folder).expect("the file can be read"), Some(job.clone()), "the job must continue");
+    let job = slurm
+        .submit(&folder, &runs, Platform::Real)
+        .expect("the job is submitted")
+        .expect("all runs are pending");
+    assert!(
+        !slurm
+            .follow(&job, &runs, &folder, &AtomicBool::new(true), |_| {})
+            .expect("Slurm is not queried")
+    );
+    assert_eq!(
+        SlurmJob::load(&folder).expect("the file can be read"),
+        Some(job.clone()),
+        "the job must continue"
+    );
     let unreachable = slurm.active_tasks(&job).expect_err("`squeue` fails").to_string();
     assert!(unreachable.contains("Unable to contact"), "{unreachable}");
     slurm
@@ -162,7 +207,8 @@ fn a_job_continues_if_no_process_follows_it_and_an_unreachable_controller_is_an_
         ..slurm.clone()
     };
     let mut failed = 0;
-    let followed = retrying.follow(&job, &runs, &folder, &AtomicBool::new(false), |progress| failed = progress.failed);
+    let followed = retrying
+        .follow(&job, &runs, &folder, &AtomicBool::new(false), |progress| failed = progress.failed);
     assert!(followed.expect("the job ends"));
     assert_eq!(failed, 8, "all runs must count as failed, because none was completed");
     // Completed runs need no task.
@@ -182,20 +228,36 @@ fn a_quota_divides_the_runs_among_fewer_tasks_and_real_peers_get_a_whole_compute
     let runs = pool::planned_runs(&experiment, &cells, &folder).expect("the runs can be planned");
     let slurm = mock_cluster(bin.path());
     write_command(bin.path(), "sbatch", "echo 'error: AssocMaxSubmitJobLimit' >&2; exit 1");
-    let refused = slurm.submit(&folder, &runs, Platform::Real).expect_err("the quota is exceeded").to_string();
+    let refused = slurm
+        .submit(&folder, &runs, Platform::Real)
+        .expect_err("the quota is exceeded")
+        .to_string();
     assert!(refused.contains("`--tasks N`"), "{refused}");
     let path = bin.path().join("arguments");
-    write_command(bin.path(), "sbatch", &format!("printf '%s\\n' \"$@\" > {}; echo 44", path.display()));
+    write_command(
+        bin.path(),
+        "sbatch",
+        &format!("printf '%s\\n' \"$@\" > {}; echo 44", path.display()),
+    );
     let mut limited = SlurmCluster { tasks_max: Some(3), ..slurm };
-    let job = limited.submit(&folder, &runs, Platform::Real).expect("the job is submitted").expect("runs are pending");
+    let job = limited
+        .submit(&folder, &runs, Platform::Real)
+        .expect("the job is submitted")
+        .expect("runs are pending");
     assert_eq!(job.tasks, 3);
     let arguments = fs::read_to_string(&path).expect("`sbatch` was called");
-    assert!(arguments.contains("--array=1-3%7\n") && arguments.contains("--exclusive\n--mem=0\n"), "{arguments}");
+    assert!(
+        arguments.contains("--array=1-3%7\n") && arguments.contains("--exclusive\n--mem=0\n"),
+        "{arguments}"
+    );
     // A user's own limit of memory takes the place of ours.
     limited.options.push("--mem-per-cpu=4G".to_owned());
     limited.submit(&folder, &runs, Platform::Real).expect("the job is submitted");
     let arguments = fs::read_to_string(&path).expect("`sbatch` was called");
-    assert!(arguments.contains("--mem-per-cpu=4G\n") && !arguments.contains("--mem=0"), "{arguments}");
+    assert!(
+        arguments.contains("--mem-per-cpu=4G\n") && !arguments.contains("--mem=0"),
+        "{arguments}"
+    );
 }
 
 #[test]
@@ -204,7 +266,10 @@ fn the_users_defaults_for_squeue_are_ignored() {
         // Only a new process can have another environment.
         let program = std::env::current_exe().expect("the test's program is known");
         let this_test = "tests::clusters::the_users_defaults_for_squeue_are_ignored";
-        let output = Command::new(program).args(["--exact", this_test]).env("SQUEUE_STATES", "PENDING").output();
+        let output = Command::new(program)
+            .args(["--exact", this_test])
+            .env("SQUEUE_STATES", "PENDING")
+            .output();
         let output = output.expect("the test can be started again");
         assert!(output.status.success(), "{output:?}");
         return;
@@ -221,7 +286,8 @@ fn a_share_waits_while_its_job_is_being_submitted() {
     let (folder, _, _) = create_small_experiment(runs_dir.path());
     let submitting = folder.lock().expect("no process runs");
     folder.lock_shared_within(Duration::ZERO).expect_err("the directory is locked");
-    let task = std::thread::spawn(move || folder.lock_shared_within(Duration::from_secs(60)).map(drop));
+    let task =
+        std::thread::spawn(move || folder.lock_shared_within(Duration::from_secs(60)).map(drop));
     drop(submitting);
     task.join().expect("the thread ends").expect("the share can run after the submission");
 }
@@ -229,10 +295,15 @@ fn a_share_waits_while_its_job_is_being_submitted() {
 #[test]
 fn every_run_belongs_to_exactly_one_share() {
     for of in 1..=9 {
-        let mut all: Vec<usize> =
-            (1..=of).flat_map(|number| RunShare { number, of }.select((0..8).collect::<Vec<_>>())).collect();
+        let mut all: Vec<usize> = (1..=of)
+            .flat_map(|number| RunShare { number, of }.select((0..8).collect::<Vec<_>>()))
+            .collect();
         all.sort_unstable();
-        assert_eq!(all, (0..8).collect::<Vec<_>>(), "each run must belong to exactly one of {of} shares");
+        assert_eq!(
+            all,
+            (0..8).collect::<Vec<_>>(),
+            "each run must belong to exactly one of {of} shares"
+        );
     }
     assert_eq!("3/8".parse(), Ok(RunShare { number: 3, of: 8 }));
     for wrong in ["0/8", "9/8", "3", "3/", "-1/8", "a/b"] {
@@ -244,8 +315,10 @@ fn every_run_belongs_to_exactly_one_share() {
 fn shares_can_run_at_the_same_time_but_not_while_the_whole_experiment_runs() {
     let runs_dir = tempfile::tempdir().expect("a temporary directory can be created");
     let (folder, _, _) = create_small_experiment(runs_dir.path());
-    let (first, second) =
-        (folder.lock_shared().expect("no process runs"), folder.lock_shared().expect("shares can run together"));
+    let (first, second) = (
+        folder.lock_shared().expect("no process runs"),
+        folder.lock_shared().expect("shares can run together"),
+    );
     folder.lock().expect_err("two shares are running");
     drop(first);
     folder.lock().expect_err("one share is running");

@@ -27,7 +27,11 @@ fn cells_are_all_combinations_of_values_and_can_refer_to_other_fields() {
     assert_eq!(scenario(&cells[0]).confirmations, 2);
     assert!(matches!(scenario(&cells[3]).chain.engine, EngineConfig::Pbft { validators: 8, .. }));
     assert_eq!((scenario(&cells[3]).confirmations, scenario(&cells[3]).peers), (1, 8));
-    let until = scenario(&cells[3]).load.as_ref().and_then(|load| load.until).map(|until| until.to_string());
+    let until = scenario(&cells[3])
+        .load
+        .as_ref()
+        .and_then(|load| load.until)
+        .map(|until| until.to_string());
     assert_eq!(until, Some("1m 10s".to_owned()), "payments must end with the measurement window");
     assert_eq!(scenario(&cells[3]).stop.time.to_string(), "2m 10s");
 }
@@ -38,10 +42,16 @@ fn a_field_with_a_question_mark_is_only_set_if_it_exists() {
         "name = \"peers\"\nfields = [\"peers\"]\nvalues = [4, 8]\n",
         "name = \"peers\"\nfields = [\"peers\"]\nvalues = [8]\n",
     );
-    let text =
-        format!("{text}\n[[axes]]\nname = \"voters\"\nfields = [\"chain.engine.validators?\"]\nvalues = [5, 6]\n");
+    let text = format!(
+        "{text}\n[[axes]]\nname = \"voters\"\nfields = [\"chain.engine.validators?\"]\nvalues = \
+         [5, 6]\n"
+    );
     let cells = cells(&text).expect("the experiment is valid");
-    assert_eq!(scenario(&cells[0]).chain.engine, EngineConfig::Pow, "proof of work must not get validators");
+    assert_eq!(
+        scenario(&cells[0]).chain.engine,
+        EngineConfig::Pow,
+        "proof of work must not get validators"
+    );
     assert!(matches!(scenario(&cells[3]).chain.engine, EngineConfig::Pbft { validators: 6, .. }));
 }
 
@@ -54,30 +64,57 @@ fn skipped_cells_are_left_out_and_an_empty_grid_is_an_error() {
         .map(|cell| cell.values.join(" "))
         .collect();
     assert_eq!(values, ["4 pow", "4 pbft", "8 pow"]);
-    assert_eq!(cells(&with_skip("peers = [4, 8]")).expect_err("no cell remains"), "`skip` leaves no cell to run");
+    assert_eq!(
+        cells(&with_skip("peers = [4, 8]")).expect_err("no cell remains"),
+        "`skip` leaves no cell to run"
+    );
 }
 
 #[test]
 fn errors_name_the_line_the_field_and_what_was_expected() {
     let error_after = |from: &str, to: &str| cells(&SMALL.replace(from, to)).expect_err(to);
     let cases = [
-        ("repetitions = 2", "repetition = 2", "line 3, column 1: unknown field `repetition`, expected one of `name`"),
-        ("repetitions = 2", "repetitions = 0", "line 3, column 15: repetitions: expected from 1 to 10000, got 0"),
-        ("\"small\"", "\"a b\"", "line 2, column 8: name: expected 1 to 48 letters, digits, - and _, got a b"),
-        ("duration = \"60 s\"", "duration = \"0 s\"", "line 5, column 12: duration: expected more than 0, got 0s"),
+        (
+            "repetitions = 2",
+            "repetition = 2",
+            "line 3, column 1: unknown field `repetition`, expected one of `name`",
+        ),
+        (
+            "repetitions = 2",
+            "repetitions = 0",
+            "line 3, column 15: repetitions: expected from 1 to 10000, got 0",
+        ),
+        (
+            "\"small\"",
+            "\"a b\"",
+            "line 2, column 8: name: expected 1 to 48 letters, digits, - and _, got a b",
+        ),
+        (
+            "duration = \"60 s\"",
+            "duration = \"0 s\"",
+            "line 5, column 12: duration: expected more than 0, got 0s",
+        ),
         (
             "duration = \"60 s\"",
             "duration = 60",
             "line 5, column 12: expected a duration of at most 100 years with its unit",
         ),
-        ("rate = 2.0", "rate = -2.0", "line 18, column 8: peers = 4, engine = pow: load.rate: expected"),
+        (
+            "rate = 2.0",
+            "rate = -2.0",
+            "line 18, column 8: peers = 4, engine = pow: load.rate: expected",
+        ),
         ("rate = 2.0", "rat = 2.0", "peers = 4, engine = pow: unknown field `rat`"),
         (
             "values = [4, 8]",
             "values = [4, 4]",
             "line 23, column 10: axes[0].values: expected unique values, got `4` twice",
         ),
-        ("values = [4, 8]", "", "axes[0].values: expected either `values` or `cases`, got both or neither"),
+        (
+            "values = [4, 8]",
+            "",
+            "axes[0].values: expected either `values` or `cases`, got both or neither",
+        ),
         ("name = \"engine\"", "name = \"en/gine\"", "axes[1].name: expected letters, digits and -"),
         ("name = \"engine\"", "name = \"hops\"", "axes[1].name: expected letters, digits and -"),
         (
@@ -85,7 +122,11 @@ fn errors_name_the_line_the_field_and_what_was_expected() {
             "name = \"peers\"",
             "line 26, column 8: axes[1].name: expected letters, digits and -, a unique name",
         ),
-        ("\"= peers\"", "\"= pears\"", "expected the path of a field after `= `, such as `= peers`, got `= pears`"),
+        (
+            "\"= peers\"",
+            "\"= pears\"",
+            "expected the path of a field after `= `, such as `= peers`, got `= pears`",
+        ),
         (
             "[scenario]",
             "[search]\nmode = \"chord\"\n[scenario]",
@@ -100,7 +141,8 @@ fn errors_name_the_line_the_field_and_what_was_expected() {
         (
             "[scenario]",
             "[knee]\nshare = 1.5\n[scenario]",
-            "line 9, column 9: knee.share: expected a share above 0 and at most 1, such as 0.7, got 1.5",
+            "line 9, column 9: knee.share: expected a share above 0 and at most 1, such as 0.7, \
+             got 1.5",
         ),
         (
             "[scenario]",
@@ -133,12 +175,19 @@ fn restricting_an_axis_also_restricts_the_skip_rules() {
     let written = experiment.to_toml();
     assert_eq!(Experiment::parse(&written).expect("a written experiment can be read"), experiment);
     assert_eq!(grid::cells(&experiment, &written).expect("the cells are valid").len(), 36);
-    experiment.restrict("peers", &["10".to_owned(), "200".to_owned()]).expect("any number of peers is a value");
+    experiment
+        .restrict("peers", &["10".to_owned(), "200".to_owned()])
+        .expect("any number of peers is a value");
     assert_eq!(grid::cells(&experiment, &written).expect("the cells are valid").len(), (3 + 2) * 4);
-    let error = experiment.restrict("engine", &["paxos".to_owned()]).expect_err("the axis has no such case");
+    let error = experiment
+        .restrict("engine", &["paxos".to_owned()])
+        .expect_err("the axis has no such case");
     assert_eq!(error.to_string(), "engine: expected one of pow, pos, pbft, got paxos");
     let error = experiment.restrict("pears", &[]).expect_err("there is no such axis");
-    assert!(error.to_string().starts_with("axis: expected one of peers, engine, network, load"), "{error}");
+    assert!(
+        error.to_string().starts_with("axis: expected one of peers, engine, network, load"),
+        "{error}"
+    );
     let mut gossip = Experiment::parse(GOSSIP.text).expect("the experiment is valid");
     gossip.restrict("peers", &["12".to_owned()]).expect("an axis without cases accepts new values");
     assert_eq!(grid::cells(&gossip, GOSSIP.text).expect("the cells are valid").len(), 3);
@@ -146,18 +195,21 @@ fn restricting_an_axis_also_restricts_the_skip_rules() {
 
 #[test]
 fn a_search_for_the_knee_needs_an_initial_rate() {
-    let knee = |load: &str| cells(&SMALL.replace("[scenario]", "[knee]\n[scenario]").replace("rate = 2.0", load));
+    let knee = |load: &str| {
+        cells(&SMALL.replace("[scenario]", "[knee]\n[scenario]").replace("rate = 2.0", load))
+    };
     assert_eq!(knee("rate = 2.0").expect("the experiment is valid").len(), 4);
     let error = knee("clients = { count = 3 }").expect_err("a load by clients has no rate");
-    let expected =
-        "peers = 4, engine = pow: load.rate: expected the rate at which the search for the knee begins, got none";
+    let expected = "peers = 4, engine = pow: load.rate: expected the rate at which the search for \
+                    the knee begins, got none";
     assert!(error.ends_with(expected), "{error}");
 }
 
 #[test]
 fn every_preset_has_a_valid_full_and_reduced_grid() {
-    let count =
-        |experiment: &Experiment| grid::cells(experiment, &experiment.to_toml()).expect("the cells are valid").len();
+    let count = |experiment: &Experiment| {
+        grid::cells(experiment, &experiment.to_toml()).expect("the cells are valid").len()
+    };
     for preset in presets::ALL {
         let mut experiment = Experiment::parse(preset.text).expect(preset.name);
         let full_count = count(&experiment);
@@ -176,15 +228,27 @@ fn every_preset_has_a_valid_full_and_reduced_grid() {
 fn faults_happen_within_the_measurement_window_and_only_the_leader_case_crashes_the_leader() {
     let cells = cells(FAULTS.text).expect("the experiment is valid");
     let experiment = Experiment::parse(FAULTS.text).expect("the experiment is valid");
-    let window = experiment.warm_up..Span::from_nanos(experiment.warm_up.nanos() + experiment.duration.nanos());
+    let window = experiment.warm_up
+        ..Span::from_nanos(experiment.warm_up.nanos() + experiment.duration.nanos());
     for cell in &cells {
-        let plan = scenario(cell).plan(1, |_| unreachable!("the scenario names no file")).expect("the plan is valid");
-        assert!(scenario(cell).actions.iter().all(|action| window.contains(&action.at())), "{:?}", cell.values);
+        let plan = scenario(cell)
+            .plan(1, |_| unreachable!("the scenario names no file"))
+            .expect("the plan is valid");
+        assert!(
+            scenario(cell).actions.iter().all(|action| window.contains(&action.at())),
+            "{:?}",
+            cell.values
+        );
         let fault = cell.values[1].as_str();
         assert_eq!(plan.deeds.is_empty(), fault == "none", "{:?}", cell.values);
         let Some((_, FaultAction::Crash { peers, .. })) = plan.deeds.first() else { continue };
         let leader = plan.power.iter().position(|power| Some(power) == plan.power.iter().max());
-        assert_eq!(peers.iter().any(|peer| Some(peer.0 as usize) == leader), fault == "leader", "{:?}", cell.values);
+        assert_eq!(
+            peers.iter().any(|peer| Some(peer.0 as usize) == leader),
+            fault == "leader",
+            "{:?}",
+            cell.values
+        );
     }
 }
 
@@ -195,13 +259,21 @@ fn errors_in_a_search_workload_name_the_field_and_what_was_expected() {
     let cases = [
         ("\"chord\"", "\"cord\"", "the only cell: "),
         ("peers = 64", "peers = 7", "the only cell: peers: expected 8 or more, got 7"),
-        ("peers = 64", "peer = 64", "the only cell: unknown field `peer`, expected one of `mode`, `peers`"),
+        (
+            "peers = 64",
+            "peer = 64",
+            "the only cell: unknown field `peer`, expected one of `mode`, `peers`",
+        ),
         (
             "name = \"find\"",
             "name = \"find\"\nwarm-up = \"1 s\"",
             "warm-up: expected no such field without a [scenario]",
         ),
-        ("name = \"find\"", "name = \"find\"\nknee = {}", "knee: expected no such field without a [scenario]"),
+        (
+            "name = \"find\"",
+            "name = \"find\"\nknee = {}",
+            "knee: expected no such field without a [scenario]",
+        ),
     ];
     for (from, to, expected) in cases {
         let error = cells(&text.replace(from, to)).expect_err(to);

@@ -27,15 +27,21 @@ pub(super) fn manifest(runner: &dyn Runner, experiment: &Experiment) -> Manifest
 }
 
 /// Runs an experiment into a new directory below `runs`.
-pub(super) fn run(runs: &Path, text: &str, runner: &dyn Runner) -> (ExperimentFolder, Vec<GridCell>, Summary) {
+pub(super) fn run(
+    runs: &Path,
+    text: &str,
+    runner: &dyn Runner,
+) -> (ExperimentFolder, Vec<GridCell>, Summary) {
     let experiment = Experiment::parse(text).expect("the experiment is valid");
     let cells = grid::cells(&experiment, text).expect("the cells are valid");
     let folder = ExperimentFolder::create(runs, &experiment, &manifest(runner, &experiment))
         .expect("the directory can be created");
     // With a precision, the first stage decides on a second.
     for _ in 0..=u8::from(experiment.precision.is_some()) {
-        let planned = pool::planned_runs(&experiment, &cells, &folder).expect("the runs can be planned");
-        let is_complete = pool::run(&experiment, &planned, &folder, (runner, 2), &AtomicBool::new(false), |_| {});
+        let planned =
+            pool::planned_runs(&experiment, &cells, &folder).expect("the runs can be planned");
+        let is_complete =
+            pool::run(&experiment, &planned, &folder, (runner, 2), &AtomicBool::new(false), |_| {});
         assert!(is_complete.expect("the outcomes can be saved"));
     }
     let summary = write_results(&folder, &cells).expect("there are results");
@@ -48,10 +54,17 @@ fn the_same_experiment_writes_the_same_bytes_and_summarises_every_cell() {
     let (first, cells, summary) = run(runs.path(), SMALL, &SimulationRunner);
     let (second, _, _) = run(runs.path(), SMALL, &SimulationRunner);
     assert_ne!(first.path(), second.path());
-    for name in
-        ["records.csv", "records.jsonl", "traffic.csv", "payments.csv", "summary.json", "summary.md", "experiment.toml"]
-    {
-        let read = |folder: &ExperimentFolder| fs::read_to_string(folder.path().join(name)).expect(name);
+    for name in [
+        "records.csv",
+        "records.jsonl",
+        "traffic.csv",
+        "payments.csv",
+        "summary.json",
+        "summary.md",
+        "experiment.toml",
+    ] {
+        let read =
+            |folder: &ExperimentFolder| fs::read_to_string(folder.path().join(name)).expect(name);
         assert_eq!(read(&first), read(&second), "{name}");
     }
     let latest = fs::canonicalize(runs.path().join("small/latest")).expect("the link exists");
@@ -62,11 +75,14 @@ fn the_same_experiment_writes_the_same_bytes_and_summarises_every_cell() {
     let figure = |cell: usize, metric: &str| summary.cells[cell].figures[metric].mean;
     assert!(figure(1, "latency_p50") < 1.0 && figure(0, "latency_p50") > 3.0, "{summary:?}");
     assert_eq!((figure(1, "stale_rate"), figure(1, "unconfirmed_share")), (0.0, 0.0));
-    let text = fs::read_to_string(first.path().join("records.csv")).expect("the records were written");
+    let text =
+        fs::read_to_string(first.path().join("records.csv")).expect("the records were written");
     assert!(text.starts_with("peers,engine,seed,payments_per_second,"), "{text}");
     assert_eq!(text.lines().count(), 1 + cells.len() * 2);
-    let lines = fs::read_to_string(first.path().join("records.jsonl")).expect("the records were written");
-    let line: serde_json::Value = serde_json::from_str(lines.lines().next().expect("a record")).expect("JSON");
+    let lines =
+        fs::read_to_string(first.path().join("records.jsonl")).expect("the records were written");
+    let line: serde_json::Value =
+        serde_json::from_str(lines.lines().next().expect("a record")).expect("JSON");
     let (peers, engine) = (&cells[0].values[0], &cells[0].values[1]);
     assert_eq!(line["cell"], serde_json::json!({ "peers": peers, "engine": engine }));
     let peers: u64 = peers.parse().expect("a number of peers");
@@ -82,7 +98,8 @@ fn the_same_experiment_writes_the_same_bytes_and_summarises_every_cell() {
     assert!(comparison.changes.is_empty() && comparison.compared > 50, "{comparison:?}");
 }
 
-/// A runner that makes up its measurements: a time that is proportional to the number of peers, with noise.
+/// A runner that makes up its measurements: a time that is proportional to the number of peers,
+/// with noise.
 struct FakeRunner {
     /// The time per peer.
     scale: f64,
@@ -104,7 +121,12 @@ impl Runner for FakeRunner {
     }
 
     fn metrics(&self, _: &Experiment) -> Vec<Metric> {
-        vec![Metric { name: "time".into(), unit: "s".into(), about: "made up".into(), better: Better::Less }]
+        vec![Metric {
+            name: "time".into(),
+            unit: "s".into(),
+            about: "made up".into(),
+            better: Better::Less,
+        }]
     }
 
     fn jobs_max(&self) -> usize {
@@ -122,10 +144,12 @@ impl Runner for FakeRunner {
         if self.failing_seed == Some(seed) && cell.number == 1 {
             return Err("this run is meant to fail".to_owned());
         }
-        // Noise of up to 2 %. It also depends on `scale`, so that two executions with the same seeds differ, as on real
-        // computers.
-        let noise = 1.0 + 0.02 * ((seed as f64 * 7.1 + self.scale * 13.7 + cell.number as f64).sin());
-        let time = f64::from(cell.scenario().map_or(1, |scenario| scenario.peers)) * self.scale * noise;
+        // Noise of up to 2 %. It also depends on `scale`, so that two executions with the same
+        // seeds differ, as on real computers.
+        let noise =
+            1.0 + 0.02 * ((seed as f64 * 7.1 + self.scale * 13.7 + cell.number as f64).sin());
+        let time =
+            f64::from(cell.scenario().map_or(1, |scenario| scenario.peers)) * self.scale * noise;
         let record = RunRecord {
             cell: cell.values.clone(),
             seed,
@@ -146,7 +170,8 @@ fn with_eight_repetitions() -> String {
 fn a_slowdown_of_ten_per_cent_is_reported_and_noise_is_not() {
     let runs = tempfile::tempdir().expect("a temporary directory can be created");
     let results = |scale: f64| {
-        let (folder, cells, _) = run(runs.path(), &with_eight_repetitions(), &FakeRunner::new(scale));
+        let (folder, cells, _) =
+            run(runs.path(), &with_eight_repetitions(), &FakeRunner::new(scale));
         folder.results(&cells).expect("the results can be read")
     };
     let (before, unchanged, slower) = (results(1.0), results(1.000_001), results(1.1));
@@ -159,7 +184,12 @@ fn a_slowdown_of_ten_per_cent_is_reported_and_noise_is_not() {
     assert_eq!(compare(&before, &run_differently, 0.05).run_differently, ["scenario", "commit"]);
     let comparison = compare(&before, &slower, 0.05);
     assert_eq!(comparison.changes.len(), 4, "{comparison:?}");
-    assert!(comparison.changes.iter().all(|change| change.is_better == Some(false) && change.after > change.before));
+    assert!(
+        comparison
+            .changes
+            .iter()
+            .all(|change| change.is_better == Some(false) && change.after > change.before)
+    );
 }
 
 #[test]
@@ -170,7 +200,8 @@ fn a_failed_run_is_saved_with_its_reason_and_repeated_by_the_next_execution() {
     assert_eq!(summary.failures.len(), 1);
     assert_eq!((summary.cells[1].runs, summary.cells[1].failed), (7, 1));
     assert_eq!(summary.failures[0].reason, "this run is meant to fail");
-    let text = fs::read_to_string(folder.path().join("summary.md")).expect("the summary was written");
+    let text =
+        fs::read_to_string(folder.path().join("summary.md")).expect("the summary was written");
     assert!(text.contains("- 4, pbft, seed 3: this run is meant to fail"), "{text}");
     let (experiment, _) = folder.experiment().expect("the experiment was written");
     let working_runner = FakeRunner::new(1.0);
@@ -183,17 +214,26 @@ fn a_failed_run_is_saved_with_its_reason_and_repeated_by_the_next_execution() {
         |_| {},
     );
     assert!(is_complete.expect("the outcomes can be saved"));
-    assert_eq!(working_runner.run_count.load(Ordering::Relaxed), 1, "completed runs must not be repeated");
+    assert_eq!(
+        working_runner.run_count.load(Ordering::Relaxed),
+        1,
+        "completed runs must not be repeated"
+    );
     assert!(write_results(&folder, &cells).expect("the results can be read").failures.is_empty());
 }
 
 #[test]
 fn an_interrupted_experiment_can_be_resumed_with_the_same_results() {
     let runs = tempfile::tempdir().expect("a temporary directory can be created");
-    let (uninterrupted, cells, summary) = run(runs.path(), &with_eight_repetitions(), &FakeRunner::new(1.0));
+    let (uninterrupted, cells, summary) =
+        run(runs.path(), &with_eight_repetitions(), &FakeRunner::new(1.0));
     let (experiment, _) = uninterrupted.experiment().expect("the experiment was written");
-    let folder = ExperimentFolder::create(runs.path(), &experiment, &manifest(&FakeRunner::new(1.0), &experiment))
-        .expect("the directory can be created");
+    let folder = ExperimentFolder::create(
+        runs.path(),
+        &experiment,
+        &manifest(&FakeRunner::new(1.0), &experiment),
+    )
+    .expect("the directory can be created");
     let stop = AtomicBool::new(false);
     let is_complete = pool::run(
         &experiment,
@@ -206,13 +246,21 @@ fn an_interrupted_experiment_can_be_resumed_with_the_same_results() {
         },
     );
     assert!(!is_complete.expect("the outcomes can be saved"));
-    let saved_count =
-        |folder: &ExperimentFolder| fs::read_dir(folder.path().join("cells")).expect("the directory exists").count();
-    assert!((5..32).contains(&saved_count(&folder)), "{} of 32 runs were saved", saved_count(&folder));
+    let saved_count = |folder: &ExperimentFolder| {
+        fs::read_dir(folder.path().join("cells")).expect("the directory exists").count()
+    };
+    assert!(
+        (5..32).contains(&saved_count(&folder)),
+        "{} of 32 runs were saved",
+        saved_count(&folder)
+    );
     let reopened = ExperimentFolder::open(folder.path()).expect("the directory exists");
     let lock = folder.lock().expect("no other process runs the experiment");
     let error = reopened.lock().expect_err("the directory is locked").to_string();
-    assert!(error.starts_with("running ") && error.ends_with(": another process is running it"), "{error}");
+    assert!(
+        error.starts_with("running ") && error.ends_with(": another process is running it"),
+        "{error}"
+    );
     drop(lock);
     reopened.lock().expect("the lock was released");
     let is_complete = pool::run(
@@ -257,36 +305,53 @@ fn all_searches_succeed_and_a_central_index_needs_two_messages_per_search() {
     let figure = |cell: usize, metric: &str| summary.cells[cell].figures[metric].mean;
     assert_eq!((figure(0, "success"), figure(1, "success")), (1.0, 1.0));
     assert_eq!(figure(1, "messages_per_question"), 2.0);
-    assert!(figure(0, "messages_per_question") > 2.0 && figure(0, "upkeep_messages_per_peer_second") > 0.0);
-    assert!(!summary.cells[1].figures.contains_key("publish_messages_per_copy"), "an index needs no provider records");
-    let text = fs::read_to_string(folder.path().join("records.csv")).expect("the records were written");
+    assert!(
+        figure(0, "messages_per_question") > 2.0
+            && figure(0, "upkeep_messages_per_peer_second") > 0.0
+    );
+    assert!(
+        !summary.cells[1].figures.contains_key("publish_messages_per_copy"),
+        "an index needs no provider records"
+    );
+    let text =
+        fs::read_to_string(folder.path().join("records.csv")).expect("the records were written");
     assert!(text.starts_with("mode,seed,asked,success,hops,"), "{text}");
 }
 
-/// Votes grow with the square of the number of validators, and gossiped messages with the number of edges.
+/// Votes grow with the square of the number of validators, and gossiped messages with the number of
+/// edges.
 #[test]
 fn messages_grow_as_theory_predicts() {
     let runs = tempfile::tempdir().expect("a temporary directory can be created");
     let text = SMALL.replace("values = [4, 8]", "values = [4, 8, 12]");
     // Proof of work finds about 120 blocks in 600 s, so random variation is small.
     let text = text.replace("duration = \"60 s\"", "duration = \"600 s\"");
-    let text = text.replace("[scenario.load]", "[scenario.gossip]\nkind = \"flood\"\n\n[scenario.load]");
+    let text =
+        text.replace("[scenario.load]", "[scenario.gossip]\nkind = \"flood\"\n\n[scenario.load]");
     let (_, _, summary) = run(runs.path(), &text, &SimulationRunner);
     for (metric, engine) in [("votes_per_block", "pbft"), ("messages_per_block", "pow")] {
         let matches = |growth: &&Growth| growth.metric == metric && growth.at == [engine];
-        let growth = summary.growths.iter().find(matches).unwrap_or_else(|| panic!("there is no growth of {metric}"));
+        let growth = summary
+            .growths
+            .iter()
+            .find(matches)
+            .unwrap_or_else(|| panic!("there is no growth of {metric}"));
         let theory = growth.theory.unwrap_or_else(|| panic!("there is no theory for {metric}"));
         // The theory leaves out the few messages that announce tips.
         assert!((growth.exponent - theory).abs() < 0.05, "{growth:?}");
     }
     let votes = summary.cells[1].figures["votes_per_block"].mean;
-    assert!((votes - 24.0).abs() < 0.5, "expected 3 pre-prepares, 9 prepares and 12 commits, found {votes} votes");
+    assert!(
+        (votes - 24.0).abs() < 0.5,
+        "expected 3 pre-prepares, 9 prepares and 12 commits, found {votes} votes"
+    );
 }
 
 #[test]
 fn a_missing_experiment_and_a_damaged_file_are_errors() {
     let runs = tempfile::tempdir().expect("a temporary directory can be created");
-    let error = ExperimentFolder::open(runs.path()).expect_err("there is no experiment").to_string();
+    let error =
+        ExperimentFolder::open(runs.path()).expect_err("there is no experiment").to_string();
     assert!(error.ends_with("experiment.toml: no experiment was run here"), "{error}");
     let (folder, cells, _) = run(runs.path(), SMALL, &FakeRunner::new(1.0));
     let outcome = folder.load(&cells[0], 1).expect("the outcome can be read");
@@ -337,26 +402,40 @@ fn the_knee_is_the_capacity_and_cells_are_measured_at_a_share_of_it() {
     let runs = tempfile::tempdir().expect("a temporary directory can be created");
     let (folder, cells, summary) = run(runs.path(), TIGHT, &SimulationRunner);
     assert!(summary.failures.is_empty(), "{:?}", summary.failures);
-    let text = fs::read_to_string(folder.path().join("records.csv")).expect("the records were written");
+    let text =
+        fs::read_to_string(folder.path().join("records.csv")).expect("the records were written");
     assert!(text.starts_with("engine,seed,knee,payments_per_second,"), "{text}");
     let results = folder.results(&cells).expect("the results can be read");
     for RunRecord { figures, cell, .. } in &results.records {
         let share_of_knee = figures["offered_per_second"] / figures["knee"];
         assert!((share_of_knee - 0.7).abs() < 0.02, "{cell:?}: {share_of_knee}");
-        assert!(figures["payments_per_second"] > 0.9 * figures["offered_per_second"], "{cell:?}: {figures:?}");
+        assert!(
+            figures["payments_per_second"] > 0.9 * figures["offered_per_second"],
+            "{cell:?}: {figures:?}"
+        );
         assert_eq!(figures["unconfirmed_share"], 0.0, "{cell:?}");
     }
-    // Under overload, a chain with proof of work commits payments at its capacity. At the knee, 95 % of the payments
-    // are committed, so the knee is the capacity divided by 0.95, up to the precision of 10 %.
+    // Under overload, a chain with proof of work commits payments at its capacity. At the knee,
+    // 95 % of the payments are committed, so the knee is the capacity divided by 0.95, up to the
+    // precision of 10 %.
     let overloaded = TIGHT.replace("knee = {}", "").replace("rate = 8.0", "rate = 40.0");
     let overloaded = Experiment::parse(&overloaded).expect("the experiment is valid");
     let pow_cell = &grid::cells(&overloaded, "").expect("the cells are valid")[0];
     let measure_cell = |experiment: &Experiment, cell: &GridCell| {
-        let outcome = SimulationRunner.run(experiment, cell, 1, &AtomicBool::new(false)).expect("the run succeeds");
+        let outcome = SimulationRunner
+            .run(experiment, cell, 1, &AtomicBool::new(false))
+            .expect("the run succeeds");
         outcome.expect("the run is not stopped").0
     };
     let capacity = measure_cell(&overloaded, pow_cell).figures["payments_per_second"];
     let ratio = results.records[0].figures["knee"] / (capacity / 0.95);
-    assert!((0.85..1.03).contains(&ratio), "the knee is {ratio} of the expected one, for a capacity of {capacity}");
-    assert_eq!(measure_cell(&results.experiment, &cells[0]), results.records[0], "the seed must determine the knee");
+    assert!(
+        (0.85..1.03).contains(&ratio),
+        "the knee is {ratio} of the expected one, for a capacity of {capacity}"
+    );
+    assert_eq!(
+        measure_cell(&results.experiment, &cells[0]),
+        results.records[0],
+        "the seed must determine the knee"
+    );
 }

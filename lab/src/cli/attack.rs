@@ -1,4 +1,5 @@
-//! `synod attack`: attacks a local network with dishonest nodes, or simulates attacks and compares them with theory.
+//! `synod attack`: attacks a local network with dishonest nodes, or simulates attacks and compares
+//! them with theory.
 
 mod double_spend;
 mod equivocation;
@@ -31,7 +32,8 @@ pub(super) enum AttackCommand {
     DoubleSpend(Box<double_spend::DoubleSpendArgs>),
     /// Make colluding validators vote for two blocks at the same height (needs pbft)
     Equivocation(equivocation::EquivocationArgs),
-    /// Flood a peer with payments, requests or connections, and measure the service for an honest client
+    /// Flood a peer with payments, requests or connections, and measure the service for an honest
+    /// client
     Flood(flood::FloodArgs),
     /// Make a peer choose its blocks such that it wins the next one, too (needs pos)
     Grinding(Box<grinding::GrindingArgs>),
@@ -49,7 +51,9 @@ pub(super) async fn run(context: &Context, command: AttackCommand) -> Result<Exi
         AttackCommand::Equivocation(args) => equivocation::run(context, args).await,
         AttackCommand::Flood(args) => flood::run(context, args).await.map(|()| Exit::Ok),
         AttackCommand::Grinding(args) => grinding::run(context, *args).await,
-        AttackCommand::NothingAtStake(args) => nothing_at_stake::run(context, args).await.map(|()| Exit::Ok),
+        AttackCommand::NothingAtStake(args) => {
+            nothing_at_stake::run(context, args).await.map(|()| Exit::Ok)
+        }
         AttackCommand::SelfishMining(args) => selfish::run(context, *args).await,
     }
 }
@@ -63,7 +67,12 @@ struct PageArg {
 }
 
 impl PageArg {
-    fn write<T: Serialize>(&self, attack: &str, sentence: &str, report: &T) -> Result<(), CommandError> {
+    fn write<T: Serialize>(
+        &self,
+        attack: &str,
+        sentence: &str,
+        report: &T,
+    ) -> Result<(), CommandError> {
         let Some(path) = &self.html else { return Ok(()) };
         Ok(files::write(path, page::report_page(attack, sentence, report).as_bytes())?)
     }
@@ -115,7 +124,8 @@ fn share(text: &str) -> Result<f64, String> {
     if share < SHARE_MAX { Ok(share) } else { Err(format!("expected a share below {SHARE_MAX}")) }
 }
 
-/// An attacker's share must be below this limit. With more, its node would use almost the whole CPU of the machine.
+/// An attacker's share must be below this limit. With more, its node would use almost the whole CPU
+/// of the machine.
 const SHARE_MAX: f64 = 0.95;
 
 fn timeline_table(shell: Shell, timeline: &[TimelineEntry]) -> String {

@@ -1,4 +1,5 @@
-//! `synod bench`: measures parts of the program on this machine, each relative to a reference measured in the same run.
+//! `synod bench`: measures parts of the program on this machine, each relative to a reference
+//! measured in the same run.
 
 use std::time::Duration;
 
@@ -18,7 +19,8 @@ pub(super) enum BenchCommand {
     /// Measure pbft with four validators: throughput and latency of payments
     #[command(after_help = "Example:\n  synod bench agree --duration 20s")]
     Agree {
-        /// The duration of each measurement: throughput, latency, and throughput with a faulty validator
+        /// The duration of each measurement: throughput, latency, and throughput with a faulty
+        /// validator
         #[arg(long, value_name = "TIME", default_value = "15s", value_parser = units::positive_duration)]
         duration: Duration,
     },
@@ -98,11 +100,21 @@ pub(super) async fn run(context: &Context, command: BenchCommand) -> Result<Exit
 }
 
 fn table(context: &Context, reports: &[BenchReport]) -> String {
-    let mut table = context.shell.table(&["BENCHMARK", "#VALUE", "UNIT", "#REFERENCE", "#RATIO", "BOUND", "", "NOTE"]);
+    let mut table = context.shell.table(&[
+        "BENCHMARK",
+        "#VALUE",
+        "UNIT",
+        "#REFERENCE",
+        "#RATIO",
+        "BOUND",
+        "",
+        "NOTE",
+    ]);
     for report in reports {
         let bound = format!("{} {}", if report.at_most { "<=" } else { ">=" }, report.promised);
         let verdict = if report.is_kept() { "ok" } else { "FAILED" };
-        let color = if report.is_kept() { comfy_table::Color::Green } else { comfy_table::Color::Red };
+        let color =
+            if report.is_kept() { comfy_table::Color::Green } else { comfy_table::Color::Red };
         table.add_row(vec![
             report.name.into(),
             format_number(report.value).into(),

@@ -1,4 +1,5 @@
-//! `synod chain`, `synod block` and `synod mempool`: show the chain and its branches, a block, and pending payments.
+//! `synod chain`, `synod block` and `synod mempool`: show the chain and its branches, a block, and
+//! pending payments.
 
 mod tree;
 
@@ -12,7 +13,9 @@ use serde_json::{Value, json};
 use synod_ledger::Height;
 use synod_localnet::block_tree::BlockTree;
 use synod_localnet::status::SafetyViolation;
-use synod_node::api::types::{BlockInfo, BlockRef, BlockSummary, ChainQuery, IdBeginning, MempoolInfo, MempoolQuery};
+use synod_node::api::types::{
+    BlockInfo, BlockRef, BlockSummary, ChainQuery, IdBeginning, MempoolInfo, MempoolQuery,
+};
 
 use super::context::{Context, PeerArg};
 use super::{layout, violation};
@@ -24,7 +27,9 @@ use crate::shell::{SHORT_DIGITS, render, short};
 #[derive(Debug, Subcommand)]
 pub(super) enum BlockCommand {
     /// Show a block with its transactions
-    #[command(after_help = "Example:\n  synod block show 12\n  synod block show 000003f1... --json")]
+    #[command(
+        after_help = "Example:\n  synod block show 12\n  synod block show 000003f1... --json"
+    )]
     Show {
         /// The block's height on the active chain, or its id or the beginning of it
         block: BlockArg,
@@ -44,11 +49,14 @@ impl FromStr for BlockArg {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        // Nobody writes a height with leading zeros, but the ids of blocks with proof of work have them.
+        // Nobody writes a height with leading zeros, but the ids of blocks with proof of work have
+        // them.
         let is_height = (text == "0" || !text.starts_with(['0', '+'])) && text.len() < SHORT_DIGITS;
         let height = text.parse().ok().filter(|_| is_height);
         height.map(|height| Ok(Self::Height(Height(height)))).unwrap_or_else(|| {
-            text.parse().map(Self::Id).map_err(|_| "expected a block's height, or its id or the beginning of it")
+            text.parse()
+                .map(Self::Id)
+                .map_err(|_| "expected a block's height, or its id or the beginning of it")
         })
     }
 }
@@ -150,12 +158,18 @@ pub(super) async fn mempool(context: &Context, args: MempoolArgs) -> Result<(), 
 fn chain_table(context: &Context, blocks: &[BlockSummary]) -> String {
     let mut rows = Vec::new();
     for (index, block) in blocks.iter().enumerate() {
-        // The time since the parent, which is the next block in the list. The parent of the last block is not listed.
-        let interval = blocks.get(index + 1).map(|parent| block.time_unix_ms as f64 - parent.time_unix_ms as f64);
+        // The time since the parent, which is the next block in the list. The parent of the last
+        // block is not listed.
+        let interval = blocks
+            .get(index + 1)
+            .map(|parent| block.time_unix_ms as f64 - parent.time_unix_ms as f64);
         let seconds = interval.map_or("-".to_owned(), |millis| format!("{:.1}", millis / 1_000.0));
         let miner = block.miner.map_or("-".to_owned(), |miner| miner.to_string());
-        let (height, payments, bytes) = (block.height.to_string(), block.payments.to_string(), block.bytes.to_string());
-        rows.push([height, short(block.id), payments, bytes, seconds, miner].map(Cell::new).to_vec());
+        let (height, payments, bytes) =
+            (block.height.to_string(), block.payments.to_string(), block.bytes.to_string());
+        rows.push(
+            [height, short(block.id), payments, bytes, seconds, miner].map(Cell::new).to_vec(),
+        );
     }
     let header = ["#HEIGHT", "ID", "#PAYMENTS", "#BYTES", "#SECONDS", "MINER"];
     layout::table(context.shell, &header, &rows, &["MINER"]).0
@@ -174,16 +188,26 @@ fn block_text(context: &Context, info: &BlockInfo) -> String {
     }
     for evidence in &info.evidence {
         let [first, second] = evidence.headers.as_slice() else { continue };
-        let _ =
-            writeln!(text, "slashes the stake of {}, who signed both {} and {}", evidence.owner, first.id, second.id);
+        let _ = writeln!(
+            text,
+            "slashes the stake of {}, who signed both {} and {}",
+            evidence.owner, first.id, second.id
+        );
     }
     if info.transactions.is_empty() {
         return text.trim_end().to_owned();
     }
     let mut table = context.shell.table(&["#INDEX", "PAYMENT", "#INPUTS", "#OUTPUTS", "#BYTES"]);
     for tx in &info.transactions {
-        let (inputs, outputs) = (tx.payment.inputs.len().to_string(), tx.payment.outputs.len().to_string());
-        table.add_row([tx.index.to_string(), tx.id.to_string(), inputs, outputs, tx.bytes.to_string()]);
+        let (inputs, outputs) =
+            (tx.payment.inputs.len().to_string(), tx.payment.outputs.len().to_string());
+        table.add_row([
+            tx.index.to_string(),
+            tx.id.to_string(),
+            inputs,
+            outputs,
+            tx.bytes.to_string(),
+        ]);
     }
     format!("{text}\n{}", render(&table))
 }
@@ -194,12 +218,26 @@ fn mempool_text(context: &Context, peer: &str, info: &MempoolInfo) -> String {
         info.payments, info.bytes, info.fee_min
     );
     if !info.entries.is_empty() {
-        let mut table = context.shell.table(&["PAYMENT", "#FEE", "#BYTES", "#INPUTS", "#OUTPUTS", "SUBMITTED TO"]);
+        let mut table = context.shell.table(&[
+            "PAYMENT",
+            "#FEE",
+            "#BYTES",
+            "#INPUTS",
+            "#OUTPUTS",
+            "SUBMITTED TO",
+        ]);
         for entry in &info.entries {
             let (inputs, outputs) = (entry.inputs.to_string(), entry.outputs.to_string());
             let submitted = if entry.pinned { "this peer" } else { "another peer" };
             let id = entry.id.to_string();
-            table.add_row([id, entry.fee.to_string(), entry.bytes.to_string(), inputs, outputs, submitted.to_owned()]);
+            table.add_row([
+                id,
+                entry.fee.to_string(),
+                entry.bytes.to_string(),
+                inputs,
+                outputs,
+                submitted.to_owned(),
+            ]);
         }
         let _ = write!(text, "\n\n{}", render(&table));
     }

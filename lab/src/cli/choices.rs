@@ -13,7 +13,9 @@ use synod_scenario::swarm::Swarm;
 /// A value, its name on the command line, and its help text.
 type Choice<T> = (T, &'static str, &'static str);
 
-fn choice<T: Copy + Send + Sync + 'static>(choices: &'static [Choice<T>]) -> impl TypedValueParser<Value = T> {
+fn choice<T: Copy + Send + Sync + 'static>(
+    choices: &'static [Choice<T>],
+) -> impl TypedValueParser<Value = T> {
     let names = choices.iter().map(|(_, name, help)| PossibleValue::new(*name).help(*help));
     PossibleValuesParser::new(names).map(|given| {
         let found = choices.iter().find(|(_, name, _)| *name == given);
@@ -22,7 +24,9 @@ fn choice<T: Copy + Send + Sync + 'static>(choices: &'static [Choice<T>]) -> imp
 }
 
 fn engine_names() -> PossibleValuesParser {
-    PossibleValuesParser::new(engine::all().map(|about| PossibleValue::new(about.name).help(about.summary)))
+    PossibleValuesParser::new(
+        engine::all().map(|about| PossibleValue::new(about.name).help(about.summary)),
+    )
 }
 
 pub(super) fn consensus() -> impl TypedValueParser<Value = Consensus> {
@@ -30,19 +34,26 @@ pub(super) fn consensus() -> impl TypedValueParser<Value = Consensus> {
 }
 
 pub(super) fn swarm() -> impl TypedValueParser<Value = Swarm> {
-    engine_names().map(|name| Swarm::named(&name).expect("the parser accepts only the program's engines"))
+    engine_names()
+        .map(|name| Swarm::named(&name).expect("the parser accepts only the program's engines"))
 }
 
 pub(super) fn overlay() -> impl TypedValueParser<Value = Overlay> {
     let summary = |name| added::find(name).map(|overlay| overlay.about().summary);
-    let value = |name| summary(name).into_iter().fold(PossibleValue::new(name), PossibleValue::help);
-    PossibleValuesParser::new(Overlay::all().map(Overlay::name).map(value)).try_map(|name| name.parse::<Overlay>())
+    let value =
+        |name| summary(name).into_iter().fold(PossibleValue::new(name), PossibleValue::help);
+    PossibleValuesParser::new(Overlay::all().map(Overlay::name).map(value))
+        .try_map(|name| name.parse::<Overlay>())
 }
 
 pub(super) fn gossip() -> impl TypedValueParser<Value = Gossip> {
     choice(&[
         (Gossip::Flood, "flood", "Each peer forwards new items to all its neighbours"),
-        (Gossip::Gossipsub, "gossipsub", "libp2p's gossipsub, compatible with other libp2p programs"),
+        (
+            Gossip::Gossipsub,
+            "gossipsub",
+            "libp2p's gossipsub, compatible with other libp2p programs",
+        ),
         (Gossip::Mesh, "mesh", "The simulator's mesh protocol, modelled on gossipsub"),
     ])
 }
@@ -52,7 +63,8 @@ pub(super) fn lottery() -> impl TypedValueParser<Value = Lottery> {
         (
             Lottery::Epoch,
             "epoch",
-            "From one seed for 64 blocks, to which each producer adds one bit; new stake counts after 192 blocks",
+            "From one seed for 64 blocks, to which each producer adds one bit; new stake counts \
+             after 192 blocks",
         ),
         (
             Lottery::Parent,
@@ -85,6 +97,10 @@ pub(super) fn flood_kind() -> impl TypedValueParser<Value = FloodKind> {
             "messages",
             "Requests for all headers of the chain, which cost more to answer than to send",
         ),
-        (FloodKind::Transactions, "transactions", "Valid payments between the attacker's own coins"),
+        (
+            FloodKind::Transactions,
+            "transactions",
+            "Valid payments between the attacker's own coins",
+        ),
     ])
 }

@@ -136,8 +136,12 @@ pub(super) async fn run(context: &Context, args: ClassicArgs) -> Result<Exit, Co
     }
     let OutputArgs { full, svg, plot, record, view } = &args.output;
     let has_output = *full || *view || [svg, plot, record].into_iter().any(Option::is_some);
-    if args.name.is_none() && (has_output || args.run.of.is_some() || !args.run.options().is_empty()) {
-        return Err(CommandError::usage("faults, sizes and outputs go with the name of one protocol"));
+    if args.name.is_none()
+        && (has_output || args.run.of.is_some() || !args.run.options().is_empty())
+    {
+        return Err(CommandError::usage(
+            "faults, sizes and outputs go with the name of one protocol",
+        ));
     }
     match (&args.name, &args.check) {
         (Some(name), _) => one(context.shell, find(name)?, &args).await,
@@ -150,11 +154,17 @@ pub(super) async fn run(context: &Context, args: ClassicArgs) -> Result<Exit, Co
     }
 }
 
-async fn one(shell: Shell, classic: &'static Classic, args: &ClassicArgs) -> Result<Exit, CommandError> {
+async fn one(
+    shell: Shell,
+    classic: &'static Classic,
+    args: &ClassicArgs,
+) -> Result<Exit, CommandError> {
     let OutputArgs { full, svg, plot, record, view } = &args.output;
     let options = args.run.options();
-    let mut setup = Setup::new(classic, args.seed, args.is_broken, &options).map_err(CommandError::usage)?;
-    let mut effort = Effort { keeps_faults: args.is_broken || !options.is_empty(), ..args.effort() };
+    let mut setup =
+        Setup::new(classic, args.seed, args.is_broken, &options).map_err(CommandError::usage)?;
+    let mut effort =
+        Effort { keeps_faults: args.is_broken || !options.is_empty(), ..args.effort() };
     if let Some(subject) = &args.run.of {
         if !classic.can_stamp() || !options.is_empty() {
             return Err(CommandError::usage(
@@ -179,8 +189,11 @@ async fn one(shell: Shell, classic: &'static Classic, args: &ClassicArgs) -> Res
         classic.name,
         args.run.of.as_ref().map_or(report.options.clone(), |of| format!("--of {of}"))
     );
-    let recorded =
-        || report.diagram.recording(classic.name, &format!("Claim: {}. Seen: {}.", classic.claim, report.seen));
+    let recorded = || {
+        report
+            .diagram
+            .recording(classic.name, &format!("Claim: {}. Seen: {}.", classic.claim, report.seen))
+    };
     svg.iter().try_for_each(|path| files::write(path, diagram.svg(&command).as_bytes()))?;
     plot.iter().try_for_each(|path| files::write(path, &report.costs[0].plot().for_file(path)))?;
     record.iter().try_for_each(|path| files::write(path, recorded().as_bytes()))?;
@@ -197,7 +210,8 @@ async fn all(shell: Shell, args: &ClassicArgs) -> Result<Exit, CommandError> {
     let (bar, mut reports) = (shell.bar(synod_classics::all().count() as u64), Vec::new());
     for classic in synod_classics::all() {
         bar.set_message(classic.name);
-        let setup = Setup::new(classic, args.seed, args.is_broken, &[]).map_err(CommandError::usage)?;
+        let setup =
+            Setup::new(classic, args.seed, args.is_broken, &[]).map_err(CommandError::usage)?;
         let report = examined(setup, args.effort()).await?;
         bar.suspend(|| shell.print_text(&print::line(classic, &report, args.is_broken)));
         bar.inc(1);
@@ -205,13 +219,18 @@ async fn all(shell: Shell, args: &ClassicArgs) -> Result<Exit, CommandError> {
     }
     bar.finish_and_clear();
     let expected = reports.iter().filter(|report| report.verdict.is_expected()).count();
-    shell.result(&json!({ "classics": reports }), || format!("{expected} of {} are as theory says", reports.len()));
+    shell.result(&json!({ "classics": reports }), || {
+        format!("{expected} of {} are as theory says", reports.len())
+    });
     Ok(exit(expected == reports.len()))
 }
 
 fn check(shell: Shell, path: &Path) -> Result<Exit, CommandError> {
     let history = History::parse(&files::read(path)?);
-    let history = history.map_err(|error| LocalnetError::Toml { path: path.to_owned(), reason: error.to_string() })?;
+    let history = history.map_err(|error| LocalnetError::Toml {
+        path: path.to_owned(),
+        reason: error.to_string(),
+    })?;
     let (operations, answers) = (history.operations().len(), history.check());
     let mut value = json!({ "operations": operations });
     answers.iter().for_each(|(property, answer)| value[property.replace(' ', "_")] = json!(answer));
@@ -228,9 +247,15 @@ async fn examined(setup: Setup, effort: Effort) -> Result<Report, CommandError> 
 fn find(name: &str) -> Result<&'static Classic, CommandError> {
     let name = name.to_lowercase().replace(['_', ' '], "-");
     synod_classics::find(&name).ok_or_else(|| {
-        let is_similar = |known: &&str| name.split('-').any(|word| word.len() > 2 && known.contains(word));
-        let similar: Vec<&str> = synod_classics::all().map(|classic| classic.name).filter(is_similar).collect();
-        let hint = if similar.is_empty() { String::new() } else { format!("similar are {}; ", similar.join(", ")) };
+        let is_similar =
+            |known: &&str| name.split('-').any(|word| word.len() > 2 && known.contains(word));
+        let similar: Vec<&str> =
+            synod_classics::all().map(|classic| classic.name).filter(is_similar).collect();
+        let hint = if similar.is_empty() {
+            String::new()
+        } else {
+            format!("similar are {}; ", similar.join(", "))
+        };
         CommandError::usage(format!("unknown classic `{name}`; {hint}`synod classic` lists all"))
     })
 }
@@ -251,15 +276,36 @@ const fn exit(is_expected: bool) -> Exit {
 
 impl ClassicArgs {
     fn effort(&self) -> Effort {
-        let jobs = self.jobs.map_or_else(|| std::thread::available_parallelism().map_or(1, usize::from), usize::from);
-        Effort { seeds: self.seeds.unwrap_or(SEEDS), jobs, keeps_faults: self.is_broken, must_fail: self.is_broken }
+        let jobs = self.jobs.map_or_else(
+            || std::thread::available_parallelism().map_or(1, usize::from),
+            usize::from,
+        );
+        Effort {
+            seeds: self.seeds.unwrap_or(SEEDS),
+            jobs,
+            keeps_faults: self.is_broken,
+            must_fail: self.is_broken,
+        }
     }
 }
 
 impl RunArgs {
     fn options(&self) -> Vec<(&str, &str)> {
-        let Self { nodes, set, crash, amnesia, omit, pause, traitors, partition, loss, delay, reorder, drift, of: _ } =
-            self;
+        let Self {
+            nodes,
+            set,
+            crash,
+            amnesia,
+            omit,
+            pause,
+            traitors,
+            partition,
+            loss,
+            delay,
+            reorder,
+            drift,
+            of: _,
+        } = self;
         let single = [
             ("nodes", nodes),
             ("omit", omit),
@@ -277,6 +323,8 @@ impl RunArgs {
             .into_iter()
             .filter(|(_, is_set)| **is_set)
             .map(|(name, _)| (name, ""));
-        all.flat_map(|(name, values)| values.iter().map(move |value| (name, value.as_str()))).chain(flags).collect()
+        all.flat_map(|(name, values)| values.iter().map(move |value| (name, value.as_str())))
+            .chain(flags)
+            .collect()
     }
 }

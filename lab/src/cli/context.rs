@@ -1,4 +1,5 @@
-//! What most commands share: the output, the network's directory and its wallets, and access to peers.
+//! What most commands share: the output, the network's directory and its wallets, and access to
+//! peers.
 
 use std::path::PathBuf;
 
@@ -23,7 +24,8 @@ pub(super) struct Context {
 /// The option that selects a peer.
 #[derive(Debug, clap::Args)]
 pub(super) struct PeerArg {
-    /// The peer to query, by name or by API address such as 127.0.0.1:8001 [default: the first that answers]
+    /// The peer to query, by name or by API address such as 127.0.0.1:8001 [default: the first that
+    /// answers]
     #[arg(long, value_name = "PEER")]
     pub(super) peer: Option<String>,
 }
@@ -53,7 +55,11 @@ impl Context {
     }
 
     /// Decrypts a wallet. Test wallets, which `synod up` creates, need no passphrase.
-    pub(super) fn unlock(&self, wallet: &str, passphrase: &PassphraseArg) -> Result<UnlockedWallet, CommandError> {
+    pub(super) fn unlock(
+        &self,
+        wallet: &str,
+        passphrase: &PassphraseArg,
+    ) -> Result<UnlockedWallet, CommandError> {
         let wallets = self.wallets();
         if let Some(unlocked) = wallets.unlock_test(wallet)? {
             return Ok(unlocked);
@@ -74,7 +80,9 @@ impl Context {
     }
 
     /// Connects to the APIs of all peers. Fails if none answers.
-    pub(super) async fn reach_all(&self) -> Result<Vec<Result<ReachablePeer, UnreachablePeer>>, CommandError> {
+    pub(super) async fn reach_all(
+        &self,
+    ) -> Result<Vec<Result<ReachablePeer, UnreachablePeer>>, CommandError> {
         Ok(self.network()?.reach_all().await?)
     }
 

@@ -1,5 +1,5 @@
-//! `synod put` shares a file. `synod find` searches for files with each overlay and search protocol, fetches them and
-//! measures the cost.
+//! `synod put` shares a file. `synod find` searches for files with each overlay and search
+//! protocol, fetches them and measures the cost.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -14,7 +14,9 @@ use synod_localnet::content::{SearchResult, fetch, search, search_modes, share, 
 use synod_localnet::files;
 use synod_localnet::ids::{question_about, shared_item};
 use synod_localnet::reach::ReachablePeer;
-use synod_node::api::types::{FindMode, FindQuestion, FindRequest, HitInfo, IdBeginning, ItemInfo, NewItem};
+use synod_node::api::types::{
+    FindMode, FindQuestion, FindRequest, HitInfo, IdBeginning, ItemInfo, NewItem,
+};
 
 use super::context::{Context, PeerArg};
 use crate::error::CommandError;
@@ -111,7 +113,9 @@ fn mode_arg(text: &str) -> Result<ModeArg, String> {
     }
     let found = FindMode::all().into_iter().find(|mode| mode.name() == text);
     let names: Vec<&str> = FindMode::all().iter().map(|mode| mode.name()).collect();
-    found.map(|mode| ModeArg(Some(mode))).ok_or_else(|| format!("expected one of: {}, all", names.join(", ")))
+    found
+        .map(|mode| ModeArg(Some(mode)))
+        .ok_or_else(|| format!("expected one of: {}, all", names.join(", ")))
 }
 
 /// The result of a search with one protocol, and the fetched content.
@@ -153,7 +157,13 @@ pub(super) async fn put(context: &Context, args: PutArgs) -> Result<(), CommandE
     let item = share(&peers, &new, &content).await?;
     let names: Vec<&str> = peers.iter().map(|peer| peer.name.as_str()).collect();
     context.shell.result(&json!({ "item": item, "peers": names }), || {
-        format!("{} ({} bytes, {}) is shared by {}", item.name, item.bytes, short(item.hash), names.join(", "))
+        format!(
+            "{} ({} bytes, {}) is shared by {}",
+            item.name,
+            item.bytes,
+            short(item.hash),
+            names.join(", ")
+        )
     });
     Ok(())
 }
@@ -189,7 +199,9 @@ fn read_content(file: &Path) -> Result<Vec<u8>, CommandError> {
     let bytes = fs::metadata(file).map_err(to_error)?.len();
     if bytes > CONTENT_BYTES_MAX {
         let file = file.display();
-        return Err(CommandError::usage(format!("{file} has {bytes} bytes; peers share at most {CONTENT_BYTES_MAX}")));
+        return Err(CommandError::usage(format!(
+            "{file} has {bytes} bytes; peers share at most {CONTENT_BYTES_MAX}"
+        )));
     }
     fs::read(file).map_err(to_error)
 }
@@ -218,22 +230,33 @@ pub(super) async fn find(context: &Context, args: FindArgs) -> Result<Exit, Comm
             read: args.read,
         };
         let result = search(&peer, &all, &request).await?;
-        let fetched = if args.no_fetch { None } else { fetch_first(&args, &peer, &result.hits, &peer_names).await? };
+        let fetched = if args.no_fetch {
+            None
+        } else {
+            fetch_first(&args, &peer, &result.hits, &peer_names).await?
+        };
         rows.push(ModeResult { result, fetched });
     }
     let value = json!({ "query": question, "peer": peer.name, "modes": rows });
     context.shell.result(&value, || table(context, &rows, &peer_names));
-    let fetch_failed = |row: &ModeResult| row.fetched.as_ref().is_some_and(|fetched| fetched.failure.is_some());
-    Ok(if rows.iter().all(|row| row.result.found && !fetch_failed(row)) { Exit::Ok } else { Exit::Generic })
+    let fetch_failed =
+        |row: &ModeResult| row.fetched.as_ref().is_some_and(|fetched| fetched.failure.is_some());
+    Ok(if rows.iter().all(|row| row.result.found && !fetch_failed(row)) {
+        Exit::Ok
+    } else {
+        Exit::Generic
+    })
 }
 
-/// What to search for. `peers` tell what an id belongs to, and complete it if only the beginning is given.
+/// What to search for. `peers` tell what an id belongs to, and complete it if only the beginning is
+/// given.
 async fn question(args: &FindArgs, peers: &[ReachablePeer]) -> Result<FindQuestion, CommandError> {
     if let Some(name) = &args.name {
         return Ok(FindQuestion::Name(name.clone()));
     }
     let text = args.query.join(" ");
-    // A shorter beginning could be a word, such as `decade`, unless it says that something is missing.
+    // A shorter beginning could be a word, such as `decade`, unless it says that something is
+    // missing.
     let is_beginning = text.ends_with(['.', '…']) || text.len() >= SHORT_DIGITS;
     let beginning = text.parse::<IdBeginning>().ok().filter(|_| is_beginning);
     let question = match &beginning {
@@ -243,7 +266,8 @@ async fn question(args: &FindArgs, peers: &[ReachablePeer]) -> Result<FindQuesti
     Ok(question.unwrap_or(FindQuestion::Words(text)))
 }
 
-/// Fetches the first hit's content, and writes it to the file that `--out` names. `peer_names` maps peer ids to names.
+/// Fetches the first hit's content, and writes it to the file that `--out` names. `peer_names` maps
+/// peer ids to names.
 async fn fetch_first(
     args: &FindArgs,
     peer: &ReachablePeer,
@@ -257,16 +281,29 @@ async fn fetch_first(
             if let Some(out) = &args.out {
                 files::write(out, &content)?;
             }
-            Fetched { item, from: peer_names.get(&holder).cloned().unwrap_or(holder), failure: None }
+            Fetched {
+                item,
+                from: peer_names.get(&holder).cloned().unwrap_or(holder),
+                failure: None,
+            }
         }
         Err(error) => Fetched { item, from: String::new(), failure: Some(error.to_string()) },
     }))
 }
 
-/// Formats the results as a table, with a line for each reason why something was not found, and for each fetched item.
+/// Formats the results as a table, with a line for each reason why something was not found, and for
+/// each fetched item.
 fn table(context: &Context, rows: &[ModeResult], peer_names: &BTreeMap<String, String>) -> String {
-    let mut table =
-        context.shell.table(&["MODE", "FOUND", "#HOPS", "#MESSAGES", "#BYTES", "#MS", "#QUERIED", "PROVIDER"]);
+    let mut table = context.shell.table(&[
+        "MODE",
+        "FOUND",
+        "#HOPS",
+        "#MESSAGES",
+        "#BYTES",
+        "#MS",
+        "#QUERIED",
+        "PROVIDER",
+    ]);
     let mut notes: Vec<String> = Vec::new();
     let optional = |value: Option<u64>| value.map_or("-".to_owned(), |value| value.to_string());
     for ModeResult { result: row, fetched } in rows {
@@ -275,11 +312,16 @@ fn table(context: &Context, rows: &[ModeResult], peer_names: &BTreeMap<String, S
             (None, 1) => "yes".to_owned(),
             (None, count) => format!("{count} results"),
         };
-        let provider =
-            row.hits.first().map(|hit| peer_names.get(&hit.holder).cloned().unwrap_or_else(|| hit.holder.clone()));
+        let provider = row
+            .hits
+            .first()
+            .map(|hit| peer_names.get(&hit.holder).cloned().unwrap_or_else(|| hit.holder.clone()));
         notes.extend(row.failure.iter().map(|failure| format!("{}: {failure}", row.mode.name())));
         notes.extend(fetched.iter().map(|fetched| match &fetched.failure {
-            None => format!("fetched {}: {} bytes, the hash is valid", fetched.item.name, fetched.item.bytes),
+            None => format!(
+                "fetched {}: {} bytes, the hash is valid",
+                fetched.item.name, fetched.item.bytes
+            ),
             Some(failure) => format!("{}: not fetched: {failure}", row.mode.name()),
         }));
         table.add_row([
@@ -296,5 +338,9 @@ fn table(context: &Context, rows: &[ModeResult], peer_names: &BTreeMap<String, S
     // Usually all protocols find the same item.
     let mut shown = BTreeSet::new();
     notes.retain(|note| shown.insert(note.clone()));
-    if notes.is_empty() { render(&table) } else { format!("{}\n\n{}", render(&table), notes.join("\n")) }
+    if notes.is_empty() {
+        render(&table)
+    } else {
+        format!("{}\n\n{}", render(&table), notes.join("\n"))
+    }
 }

@@ -1,4 +1,5 @@
-//! `synod run`, `synod compare`, `synod report` and `synod diff`: run experiments, write and compare their results.
+//! `synod run`, `synod compare`, `synod report` and `synod diff`: run experiments, write and
+//! compare their results.
 
 mod execution;
 mod recordings;
@@ -10,7 +11,9 @@ use std::sync::atomic::AtomicBool;
 
 use clap::{Args, ValueEnum};
 use synod_experiment::diff;
-use synod_experiment::folder::{ComputerInfo, ExperimentFolder, MODELS, Manifest, Origin, Results, now};
+use synod_experiment::folder::{
+    ComputerInfo, ExperimentFolder, MODELS, Manifest, Origin, Results, now,
+};
 use synod_experiment::grid::{GridCell, cells};
 use synod_experiment::pool::{RunShare, planned_runs};
 use synod_experiment::precision::Precision;
@@ -32,7 +35,8 @@ use crate::shell::Shell;
 /// The options that `synod run` and `synod compare` share.
 #[derive(Clone, Debug, Args)]
 struct GridArgs {
-    /// The values of an axis, such as engine=pow,pbft or peers=10; a field, such as chain.block-time=1s,5s, becomes an axis
+    /// The values of an axis, such as engine=pow,pbft or peers=10; a field, such as
+    /// chain.block-time=1s,5s, becomes an axis
     #[arg(long, value_name = "AXIS=VALUES", value_parser = parse_axis_values)]
     only: Vec<(String, Vec<String>)>,
     /// The number of runs per cell, each with another seed [default: the experiment's]
@@ -47,13 +51,15 @@ struct GridArgs {
     /// Use real peers on this machine instead of the simulator, one run at a time
     #[arg(long)]
     real: bool,
-    /// Where to run: on this machine, or on a Slurm cluster that has this folder and this program at the same paths
+    /// Where to run: on this machine, or on a Slurm cluster that has this folder and this program
+    /// at the same paths
     #[arg(long, value_enum, value_name = "WHERE", default_value = "here")]
     on: RunLocation,
     /// An option for Slurm's sbatch, such as --sbatch=--partition=long; can be repeated
     #[arg(long, value_name = "OPTION", allow_hyphen_values = true)]
     sbatch: Vec<String>,
-    /// With --on slurm: the maximum number of tasks of the job, which each do an equal share of the runs [default: 1000]
+    /// With --on slurm: the maximum number of tasks of the job, which each do an equal share of the
+    /// runs [default: 1000]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=4_000_000))]
     tasks: Option<u32>,
     /// The folder for the results of all experiments
@@ -93,7 +99,8 @@ Example:
   synod run --resume runs/mine/latest
   synod run mine.toml --on slurm --sbatch=--partition=short
 
-Each finished run is saved, so an interrupted experiment can be continued with --resume. If a run fails, the reason is
+Each finished run is saved, so an interrupted experiment can be continued with --resume. If a run \
+                        fails, the reason is
 saved, the other runs continue, and the exit code is 5.")]
 pub(super) struct RunArgs {
     /// The experiment file
@@ -102,7 +109,8 @@ pub(super) struct RunArgs {
     /// Continue an interrupted experiment, and repeat its failed runs
     #[arg(long, value_name = "DIR", conflicts_with_all = ["file", "only", "repetitions", "precision", "print", "real", "runs"])]
     resume: Option<PathBuf>,
-    /// Run only one part of the runs, such as 3/8, while other processes run the rest; `synod report` shows the results
+    /// Run only one part of the runs, such as 3/8, while other processes run the rest;
+    /// `synod report` shows the results
     #[arg(long, value_name = "I/N", requires = "resume", conflicts_with = "on")]
     part: Option<RunShare>,
     #[command(flatten)]
@@ -118,7 +126,8 @@ enum Comparison {
     Consensus,
     /// How many confirmations are safe against a share of the hash rate
     DoubleSpend,
-    /// The consensus engines under a crash of the busiest peer, a partition, and the loss of three of ten peers
+    /// The consensus engines under a crash of the busiest peer, a partition, and the loss of three
+    /// of ten peers
     Faults,
     /// Stale blocks by block time, block size and the way in which blocks travel
     Forks,
@@ -147,7 +156,8 @@ Example:
   synod compare consensus --real --only peers=4,8
   synod compare search --real
 
-By default a small grid runs, which takes less than two minutes; `consensus --real` takes half an hour. Simulations are
+By default a small grid runs, which takes less than two minutes; `consensus --real` takes half an \
+                        hour. Simulations are
 deterministic: the same command produces the same records, byte for byte.")]
 pub(super) struct CompareArgs {
     /// What to compare
@@ -186,8 +196,10 @@ pub(super) struct ReportArgs {
 Example:
   synod diff runs/consensus/2026-01-31T12-00-00Z runs/consensus/latest
 
-A t-test compares each metric of each cell that both folders contain: paired if both were simulated with the same seeds,
-otherwise Welch's. Holm's procedure limits the probability of any false positive among all tests to --doubt.")]
+A t-test compares each metric of each cell that both folders contain: paired if both were \
+                        simulated with the same seeds,
+otherwise Welch's. Holm's procedure limits the probability of any false positive among all tests \
+                        to --doubt.")]
 pub(super) struct DiffArgs {
     /// The folder with the older results
     #[arg(value_name = "BEFORE")]
@@ -206,16 +218,19 @@ pub(super) struct DiffArgs {
 pub(super) async fn run(context: &Context, args: RunArgs) -> Result<Exit, CommandError> {
     let shell = context.shell;
     if let Some(folder) = args.resume {
-        return until_stopped(move |stop| resume(shell, &folder, args.part, &args.grid, stop)).await;
+        return until_stopped(move |stop| resume(shell, &folder, args.part, &args.grid, stop))
+            .await;
     }
     let file = args.file.expect("clap requires a file without --resume");
     let bytes = fs::read(&file).map_err(|error| CommandError::io(&file, error))?;
-    let text = decode(&bytes).map_err(|error| CommandError::Experiment { file: file.clone(), source: error.into() })?;
+    let text = decode(&bytes)
+        .map_err(|error| CommandError::Experiment { file: file.clone(), source: error.into() })?;
     start(shell, (file, text), None, args.grid).await
 }
 
 pub(super) async fn compare(context: &Context, args: CompareArgs) -> Result<Exit, CommandError> {
-    let what = args.what.to_possible_value().expect("no comparison is hidden").get_name().to_owned();
+    let what =
+        args.what.to_possible_value().expect("no comparison is hidden").get_name().to_owned();
     let Preset { name, text, small } = match (args.what, args.grid.real) {
         (Comparison::Bitcoin, false) => presets::BITCOIN,
         (Comparison::Consensus, false) => presets::CONSENSUS,
@@ -230,11 +245,18 @@ pub(super) async fn compare(context: &Context, args: CompareArgs) -> Result<Exit
         (Comparison::Search, true) => presets::SEARCH_REAL,
         (Comparison::SelfishMining, false) => presets::SELFISH_MINING,
         (_, true) => {
-            return Err(CommandError::usage(format!("`--real`: {what} can only be compared in the simulator")));
+            return Err(CommandError::usage(format!(
+                "`--real`: {what} can only be compared in the simulator"
+            )));
         }
     };
     let mut command = format!("synod compare {what}");
-    command.extend([(args.full, " --full"), (args.grid.real, " --real")].iter().filter(|it| it.0).map(|it| it.1));
+    command.extend(
+        [(args.full, " --full"), (args.grid.real, " --real")]
+            .iter()
+            .filter(|it| it.0)
+            .map(|it| it.1),
+    );
     for (axis, values) in &args.grid.only {
         command += &format!(" --only {}", quote(format!("{axis}={}", values.join(","))));
     }
@@ -265,8 +287,11 @@ fn choose_grid(
     let mut left_out = Vec::new();
     for axis in experiment.axes.clone() {
         let is_named = args.only.iter().any(|(name, _)| axis.is_named(name));
-        let Some((_, kept)) = small.iter().find(|(name, _)| *name == axis.name && !is_named) else { continue };
-        let (kept, others): (Vec<_>, Vec<_>) = axis.labels().into_iter().partition(|label| kept.contains(&&**label));
+        let Some((_, kept)) = small.iter().find(|(name, _)| *name == axis.name && !is_named) else {
+            continue;
+        };
+        let (kept, others): (Vec<_>, Vec<_>) =
+            axis.labels().into_iter().partition(|label| kept.contains(&&**label));
         experiment.restrict(&axis.name, &kept)?;
         left_out.push(format!("{} {}", axis.name, others.join(", ")));
     }
@@ -275,7 +300,8 @@ fn choose_grid(
     }
     experiment.repetitions = args.repetitions.unwrap_or(experiment.repetitions);
     experiment.precision = args.precision.or(experiment.precision);
-    // Validate the changed experiment like one from a file. Errors omit the line, because this text is in no file.
+    // Validate the changed experiment like one from a file. Errors omit the line, because this text
+    // is in no file.
     *experiment = Experiment::parse(&experiment.to_toml()).map_err(ExperimentError::unplaced)?;
     Ok(Origin { command, left_out, models: MODELS })
 }
@@ -299,7 +325,9 @@ async fn start(
     let manifest = Manifest {
         version: env!("CARGO_PKG_VERSION").to_owned(),
         commit: COMMIT.to_owned(),
-        command: std::env::args_os().map(|argument| argument.to_string_lossy().into_owned()).collect(),
+        command: std::env::args_os()
+            .map(|argument| argument.to_string_lossy().into_owned())
+            .collect(),
         place: execution.runner().place(),
         metrics: execution.runner().metrics(&experiment),
         machine: ComputerInfo::this(),
@@ -310,7 +338,8 @@ async fn start(
     experiment.check_metrics(&manifest.metrics).map_err(to_error)?;
     let folder = ExperimentFolder::create(&args.runs, &experiment, &manifest).map_err(to_error)?;
     execution.log_to(&folder);
-    until_stopped(move |stop| run_all(shell, (&experiment, &cells), &folder, &execution, stop)).await
+    until_stopped(move |stop| run_all(shell, (&experiment, &cells), &folder, &execution, stop))
+        .await
 }
 
 fn resume(
@@ -321,11 +350,13 @@ fn resume(
     stop: &AtomicBool,
 ) -> Result<Exit, CommandError> {
     let (folder, experiment, cells) = open(path)?;
-    let manifest = folder.manifest().map_err(|source| CommandError::Experiment { file: path.to_path_buf(), source })?;
+    let manifest = folder
+        .manifest()
+        .map_err(|source| CommandError::Experiment { file: path.to_path_buf(), source })?;
     if manifest.origin.models != MODELS {
         shell.print_progress(
-            "warning: another release began this experiment, with other models of lines, energy and searches; for \
-             figures that can be compared, run its experiment.toml anew",
+            "warning: another release began this experiment, with other models of lines, energy \
+             and searches; for figures that can be compared, run its experiment.toml anew",
         );
     }
     let mut execution = Execution::new(manifest.place == Platform::Real, args)?;
@@ -353,15 +384,22 @@ pub(super) fn report(context: &Context, args: &ReportArgs) -> Result<Exit, Comma
         let (folder, experiment, cells) = open(path)?;
         let to_error = |source| CommandError::Experiment { file: path.clone(), source };
         if args.record {
-            // Ctrl-C ends the process, which loses nothing: each page is written whole or not at all.
-            recordings::record_runs(context.shell, &folder, &cells, &AtomicBool::new(false)).map_err(to_error)?;
+            // Ctrl-C ends the process, which loses nothing: each page is written whole or not at
+            // all.
+            recordings::record_runs(context.shell, &folder, &cells, &AtomicBool::new(false))
+                .map_err(to_error)?;
         }
         let summary = write_results(&folder, &cells).map_err(to_error)?;
         summaries.push((run_label(&folder), summary.clone()));
         let planned = planned_runs(&experiment, &cells, &folder).map_err(to_error)?;
         let interrupted = !planned.iter().all(|(cell, seed)| folder.has_ended(cell, *seed));
         let resume_command = format!("synod run --resume {}", quote_path(path));
-        let results = ExperimentResults { folder: path.clone(), interrupted, resume_command, summary: Some(summary) };
+        let results = ExperimentResults {
+            folder: path.clone(),
+            interrupted,
+            resume_command,
+            summary: Some(summary),
+        };
         context.shell.print_text(&results_text(context.shell, &results));
         all_results.push(results);
     }
@@ -378,7 +416,9 @@ pub(super) fn report(context: &Context, args: &ReportArgs) -> Result<Exit, Comma
 pub(super) fn diff(context: &Context, args: &DiffArgs) -> Result<Exit, CommandError> {
     let read = |path: &Path| -> Result<Results, CommandError> {
         let (folder, _, cells) = open(path)?;
-        folder.results(&cells).map_err(|source| CommandError::Experiment { file: path.to_path_buf(), source })
+        folder
+            .results(&cells)
+            .map_err(|source| CommandError::Experiment { file: path.to_path_buf(), source })
     };
     let (before, after) = (read(&args.before)?, read(&args.after)?);
     let difference = diff::compare(&before, &after, args.doubt);

@@ -55,9 +55,8 @@ Example:
         share: f64,
     },
     /// Cut the link between two peers, or make it slow or lossy; without options it is repaired
-    #[command(
-        after_help = "Example:\n  synod fault link peer1,peer2 --cut\n  synod fault link peer1,peer2 --delay 200ms"
-    )]
+    #[command(after_help = "Example:\n  synod fault link peer1,peer2 --cut\n  synod fault link \
+                            peer1,peer2 --delay 200ms")]
     Link {
         /// The two peers, separated by a comma
         peers: String,
@@ -123,32 +122,54 @@ Example:
 pub(super) struct Limit(Option<u64>);
 
 fn parse_limit(text: &str) -> Result<Limit, ModelError> {
-    if text == "none" { Ok(Limit(None)) } else { units::byte_rate(text).map(|rate| Limit(Some(rate))) }
+    if text == "none" {
+        Ok(Limit(None))
+    } else {
+        units::byte_rate(text).map(|rate| Limit(Some(rate)))
+    }
 }
 
 pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), CommandError> {
     let mut network = context.network()?;
-    // The fault's name in JSON, the fault, the affected peers, and the start of the text that reports the result.
+    // The fault's name in JSON, the fault, the affected peers, and the start of the text that
+    // reports the result.
     let (name, fault, peers, message) = match command {
         FaultCommand::Partition { sides } => return partition(context, &network, &sides).await,
         FaultCommand::Link { peers, cut, delay, loss } => {
             let ends = <[usize; 2]>::try_from(network.parse_peers(&peers)?);
-            let ends =
-                ends.map_err(|_| CommandError::usage(format!("`{peers}`: a link has two peers, such as peer1,peer2")))?;
+            let ends = ends.map_err(|_| {
+                CommandError::usage(format!("`{peers}`: a link has two peers, such as peer1,peer2"))
+            })?;
             let delay_ms = u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
             network.set_link(ends, cut, Shape { delay_ms, loss, ..Shape::default() }).await?;
-            report(context, &network, "link", &ends, if cut { "link cut:" } else { "link changed:" });
+            report(
+                context,
+                &network,
+                "link",
+                &ends,
+                if cut { "link cut:" } else { "link changed:" },
+            );
             return Ok(());
         }
         FaultCommand::Show => return show(context, &network).await,
-        FaultCommand::Restart { peers, timeout } => return restart(context, &mut network, &peers, timeout).await,
+        FaultCommand::Restart { peers, timeout } => {
+            return restart(context, &mut network, &peers, timeout).await;
+        }
         FaultCommand::Bandwidth { peers, rate } => {
             // A rate of 0 removes the limit.
-            ("bandwidth", Fault::Bandwidth(rate.0.unwrap_or(0)), peers, "bandwidth limit changed:".to_owned())
+            (
+                "bandwidth",
+                Fault::Bandwidth(rate.0.unwrap_or(0)),
+                peers,
+                "bandwidth limit changed:".to_owned(),
+            )
         }
-        FaultCommand::Delay { peers, delay, jitter } => {
-            ("delay", Fault::Delay { delay, jitter }, peers, format!("delayed by {}:", format_duration(delay)))
-        }
+        FaultCommand::Delay { peers, delay, jitter } => (
+            "delay",
+            Fault::Delay { delay, jitter },
+            peers,
+            format!("delayed by {}:", format_duration(delay)),
+        ),
         FaultCommand::Heal { peers } => ("heal", Fault::Heal, peers, "healed".to_owned()),
         FaultCommand::Kill { peers } => ("kill", Fault::Kill, peers, "killed".to_owned()),
         FaultCommand::Loss { peers, share } => {
@@ -157,7 +178,9 @@ pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), 
         FaultCommand::Pause { peers } => ("pause", Fault::Pause, peers, "paused".to_owned()),
         FaultCommand::Rest { peers } => {
             let message = match network.manifest().settings.consensus.has_validators() {
-                true => "no effect, because validators do not mine; use `synod fault pause` to stop",
+                true => {
+                    "no effect, because validators do not mine; use `synod fault pause` to stop"
+                }
                 false => "mining suspended:",
             };
             ("rest", Fault::PauseMining, peers, message.to_owned())
@@ -170,7 +193,12 @@ pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), 
     Ok(())
 }
 
-async fn restart(context: &Context, network: &mut Network, peers: &str, timeout: Duration) -> Result<(), CommandError> {
+async fn restart(
+    context: &Context,
+    network: &mut Network,
+    peers: &str,
+    timeout: Duration,
+) -> Result<(), CommandError> {
     let indices = network.parse_peers(peers)?;
     let bar = context.shell.spinner("restarting");
     network.restart(&indices, timeout).await?;
@@ -184,9 +212,16 @@ async fn partition(context: &Context, network: &Network, text: &str) -> Result<(
     let side_of_peer = network.parse_sides(text)?;
     network.partition(&side_of_peer).await?;
     let side_count = side_of_peer.iter().max().map_or(0, |side| side + 1);
-    let members =
-        |side| names.iter().zip(&side_of_peer).filter(|(_, of)| **of == side).map(|(name, _)| *name).collect();
-    let sides: Vec<Vec<&str>> = (0..side_count).map(members).filter(|side: &Vec<&str>| !side.is_empty()).collect();
+    let members = |side| {
+        names
+            .iter()
+            .zip(&side_of_peer)
+            .filter(|(_, of)| **of == side)
+            .map(|(name, _)| *name)
+            .collect()
+    };
+    let sides: Vec<Vec<&str>> =
+        (0..side_count).map(members).filter(|side: &Vec<&str>| !side.is_empty()).collect();
     context.shell.result(&json!({ "fault": "partition", "sides": sides }), || {
         let lists: Vec<String> = sides.iter().map(|side| side.join(", ")).collect();
         format!("partitioned: {}", lists.join("  |  "))
@@ -197,7 +232,16 @@ async fn partition(context: &Context, network: &Network, text: &str) -> Result<(
 async fn show(context: &Context, network: &Network) -> Result<(), CommandError> {
     let peers = network.faults().await?;
     context.shell.result(&json!({ "peers": peers }), || {
-        let header = ["PEER", "CUT FROM", "#DELAY MS", "#JITTER MS", "#LOSS", "#BYTES/S", "#SHAPED LINKS", "MINER"];
+        let header = [
+            "PEER",
+            "CUT FROM",
+            "#DELAY MS",
+            "#JITTER MS",
+            "#LOSS",
+            "#BYTES/S",
+            "#SHAPED LINKS",
+            "MINER",
+        ];
         let mut table = context.shell.table(&header);
         for PeerFaults { peer, faults } in &peers {
             let cut = network.peers().iter().filter(|entry| faults.cut.contains(&entry.peer_id));
@@ -220,8 +264,11 @@ async fn show(context: &Context, network: &Network) -> Result<(), CommandError> 
 }
 
 fn report(context: &Context, network: &Network, fault: &str, indices: &[usize], message: &str) {
-    let names: Vec<&str> = indices.iter().map(|index| network.peers()[*index].name.as_str()).collect();
-    context.shell.result(&json!({ "fault": fault, "peers": names }), || format!("{message} {}", names.join(", ")));
+    let names: Vec<&str> =
+        indices.iter().map(|index| network.peers()[*index].name.as_str()).collect();
+    context.shell.result(&json!({ "fault": fault, "peers": names }), || {
+        format!("{message} {}", names.join(", "))
+    });
 }
 
 #[cfg(test)]

@@ -24,14 +24,24 @@ impl TerminalSize {
     }
 }
 
-/// Formats a table. If it is wider than the terminal, leaves out the `optional` columns, one by one, until it fits. Also
-/// returns how many are left out.
-pub(super) fn table(shell: Shell, header: &[&str], rows: &[Vec<Cell>], optional: &[&str]) -> (String, usize) {
+/// Formats a table. If it is wider than the terminal, leaves out the `optional` columns, one by
+/// one, until it fits. Also returns how many are left out.
+pub(super) fn table(
+    shell: Shell,
+    header: &[&str],
+    rows: &[Vec<Cell>],
+    optional: &[&str],
+) -> (String, usize) {
     table_within(shell, TerminalSize::of(shell).map(|size| size.columns), header, rows, optional)
 }
 
 /// Like [`table`], but at most [`TEXT_COLUMNS`] wide, also in a file.
-pub(super) fn narrow_table(shell: Shell, header: &[&str], rows: &[Vec<Cell>], optional: &[&str]) -> (String, usize) {
+pub(super) fn narrow_table(
+    shell: Shell,
+    header: &[&str],
+    rows: &[Vec<Cell>],
+    optional: &[&str],
+) -> (String, usize) {
     table_within(shell, Some(text_columns(shell)), header, rows, optional)
 }
 
@@ -39,7 +49,10 @@ pub(super) fn narrow_table(shell: Shell, header: &[&str], rows: &[Vec<Cell>], op
 pub(super) fn wrap(shell: Shell, paragraph: &str) -> String {
     let (mut lines, width): (Vec<String>, _) = (Vec::new(), text_columns(shell));
     for word in paragraph.split_whitespace() {
-        match lines.last_mut().filter(|line| measure_text_width(line) + measure_text_width(word) < width) {
+        match lines
+            .last_mut()
+            .filter(|line| measure_text_width(line) + measure_text_width(word) < width)
+        {
             Some(line) => *line += &format!(" {word}"),
             None => lines.push(word.to_owned()),
         }
@@ -63,14 +76,17 @@ fn table_within(
 ) -> (String, usize) {
     let mut omitted_count = 0;
     loop {
-        let is_shown = |index: &usize| !optional[..omitted_count].contains(&header[*index].trim_start_matches('#'));
+        let is_shown = |index: &usize| {
+            !optional[..omitted_count].contains(&header[*index].trim_start_matches('#'))
+        };
         let shown: Vec<usize> = (0..header.len()).filter(is_shown).collect();
         let mut table = shell.table(&shown.iter().map(|&index| header[index]).collect::<Vec<_>>());
         for row in rows {
             table.add_row(shown.iter().map(|&index| row[index].clone()));
         }
         let text = render(&table);
-        let fits = width_max.is_none_or(|width| text.lines().all(|line| measure_text_width(line) <= width));
+        let fits = width_max
+            .is_none_or(|width| text.lines().all(|line| measure_text_width(line) <= width));
         if fits || omitted_count == optional.len() {
             return (text, omitted_count);
         }
@@ -87,19 +103,21 @@ pub(super) struct Screen {
 }
 
 impl Screen {
-    /// Text that `print` writes: [`Shell::print`], or [`Shell::print_progress`] if a network has to go on.
+    /// Text that `print` writes: [`Shell::print`], or [`Shell::print_progress`] if a network has to
+    /// go on.
     pub(super) const fn new(shell: Shell, print: fn(&Shell, &str)) -> Self {
         Self { shell, print, rows: 0 }
     }
 
-    /// Replaces the previous text with `text`, or appends `text` if the output is not a terminal. The text begins with a
-    /// table, which is shortened if the terminal has too few rows.
+    /// Replaces the previous text with `text`, or appends `text` if the output is not a terminal.
+    /// The text begins with a table, which is shortened if the terminal has too few rows.
     pub(super) fn draw(&mut self, text: &str) {
         let size = TerminalSize::of(self.shell);
         let text = size.map_or(Cow::Borrowed(text), |size| Cow::Owned(shorten(text, size)));
         if self.shell.terminal && self.rows > 0 {
             let mut out = std::io::stdout().lock();
-            // ANSI escape codes: move the cursor up to the first line, then clear to the end of the screen.
+            // ANSI escape codes: move the cursor up to the first line, then clear to the end of the
+            // screen.
             let _ = write!(out, "\x1b[{}A\x1b[J", self.rows);
         }
         (self.print)(&self.shell, &text);
@@ -107,11 +125,13 @@ impl Screen {
     }
 }
 
-/// Cuts the lines of the table at the start of `text` to the terminal's width, and leaves out its last rows if the whole
-/// text has more rows than the terminal. The cursor cannot move up to lines that have left the screen.
+/// Cuts the lines of the table at the start of `text` to the terminal's width, and leaves out its
+/// last rows if the whole text has more rows than the terminal. The cursor cannot move up to lines
+/// that have left the screen.
 fn shorten(text: &str, size: TerminalSize) -> String {
     let (table, rest) = text.split_once("\n\n").unwrap_or((text, ""));
-    let mut lines: Vec<Cow<'_, str>> = table.lines().map(|line| truncate_str(line, size.columns, "…")).collect();
+    let mut lines: Vec<Cow<'_, str>> =
+        table.lines().map(|line| truncate_str(line, size.columns, "…")).collect();
     // One row is for the cursor below the text, and one for the empty line below the table.
     let rows_left = size.rows.saturating_sub(2 + count_rows(rest, Some(size)));
     if lines.len() > rows_left {
@@ -138,7 +158,12 @@ mod tests {
 
     #[test]
     fn a_narrow_terminal_gets_fewer_columns() {
-        let rows = [vec![Cell::new("peer1"), Cell::new("/ip4/127.0.0.1/tcp/40001"), Cell::new(7), Cell::new("12 s")]];
+        let rows = [vec![
+            Cell::new("peer1"),
+            Cell::new("/ip4/127.0.0.1/tcp/40001"),
+            Cell::new(7),
+            Cell::new("12 s"),
+        ]];
         let header = ["PEER", "ADDRESS", "#HEIGHT", "UP"];
         let draw = |width| table_within(PLAIN, width, &header, &rows, &["ADDRESS", "UP"]).0;
         assert!(draw(None).starts_with("PEER   ADDRESS"), "{}", draw(None));
@@ -149,8 +174,13 @@ mod tests {
 
     #[test]
     fn a_redrawn_text_is_never_higher_than_the_terminal() {
-        let table: Vec<String> = (0..50).map(|number| format!("peer{number} {}", "x".repeat(90))).collect();
-        let text = format!("{}\n\n{}\nCtrl-C stops the network.", table.join("\n"), "a long sentence ".repeat(8));
+        let table: Vec<String> =
+            (0..50).map(|number| format!("peer{number} {}", "x".repeat(90))).collect();
+        let text = format!(
+            "{}\n\n{}\nCtrl-C stops the network.",
+            table.join("\n"),
+            "a long sentence ".repeat(8)
+        );
         let size = TerminalSize { rows: 24, columns: 80 };
         let drawn = shorten(&text, size);
         assert_eq!(count_rows(&drawn, Some(size)), 23, "{drawn}");

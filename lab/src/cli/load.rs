@@ -26,8 +26,10 @@ Example:
   synod load --rate 50 --duration 60s
   synod load --rate 200 --duration 5m --clients 16 --wallets alice,bob --out acknowledged.jsonl
 
-Payments are scheduled at a fixed rate, even if the network is slow. A latency is measured from the scheduled time. A
-payment without an answer counts as `unknown`, not as `accepted`. Small coins are combined. If a wallet has fewer coins
+Payments are scheduled at a fixed rate, even if the network is slow. A latency is measured from \
+                        the scheduled time. A
+payment without an answer counts as `unknown`, not as `accepted`. Small coins are combined. If a \
+                        wallet has fewer coins
 than there are clients, a payment divides them first.")]
 pub(super) struct LoadArgs {
     /// The number of payments per second
@@ -81,7 +83,10 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
     let bar = context.shell.bar(load::Schedule::new(plan.rate, plan.duration).count());
     let on_progress = |progress: load::LoadProgress| {
         bar.set_position(progress.done);
-        bar.set_message(format!("{} accepted, {} confirmed", progress.accepted, progress.confirmed));
+        bar.set_message(format!(
+            "{} accepted, {} confirmed",
+            progress.accepted, progress.confirmed
+        ));
     };
     let reservations = context.reservations();
     let running = load::run(plan, targets, payers, &reservations, out, stop, on_progress);
@@ -118,7 +123,8 @@ fn payers(context: &Context, args: &LoadArgs) -> Result<Vec<UnlockedWallet>, Com
     let mut names = args.wallets.clone();
     if names.is_empty() {
         let network = context.network()?;
-        names = network.manifest().settings.wallets.iter().map(|wallet| wallet.name.clone()).collect();
+        names =
+            network.manifest().settings.wallets.iter().map(|wallet| wallet.name.clone()).collect();
     }
     names.sort_unstable();
     names.dedup();
@@ -137,11 +143,16 @@ fn text(context: &Context, report: &LoadReport) -> String {
         format!("refused     {refused}"),
     ];
     lines.extend(report.refused.iter().map(|(code, count)| format!("  {code}  {count}")));
-    lines.push(format!("unknown     {} ({} of them confirmed)", report.unknown, report.unknown_confirmed));
+    lines.push(format!(
+        "unknown     {} ({} of them confirmed)",
+        report.unknown, report.unknown_confirmed
+    ));
     lines.push(format!("not sent    {}", report.not_sent));
     lines.push(format!("confirmed   {}", report.confirmed));
     let mut table = context.shell.table(&["LATENCY (ms)", "#P50", "#P95", "#P99", "#MAX", "#MEAN"]);
-    for (name, latency) in [("acceptance", report.acceptance), ("confirmation", report.confirmation)] {
+    for (name, latency) in
+        [("acceptance", report.acceptance), ("confirmation", report.confirmation)]
+    {
         table.add_row(row(name, latency));
     }
     format!("{}\n\n{}", lines.join("\n"), render(&table))

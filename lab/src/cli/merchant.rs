@@ -1,4 +1,5 @@
-//! `synod merchant`: watches payments to an address, delivers after enough confirmations, and reports double spends.
+//! `synod merchant`: watches payments to an address, delivers after enough confirmations, and
+//! reports double spends.
 
 use std::time::Duration;
 
@@ -22,13 +23,15 @@ Example:
   synod merchant --address bob --confirmations 0 --peer peer5 --json
   synod merchant --address bob --confirmations auto --attacker-share 0.2 --risk 0.001
 
-While the peer is away, for example because it restarts, the merchant waits for it. With --json each line is a JSON
+While the peer is away, for example because it restarts, the merchant waits for it. With --json \
+                        each line is a JSON
 value: first the events, then the totals.")]
 pub(super) struct MerchantArgs {
     /// The merchant's wallet or address
     #[arg(long, value_name = "WALLET|ADDRESS")]
     address: String,
-    /// Deliver after N confirmations, or at once if N is 0; `auto` computes N from --attacker-share and --risk
+    /// Deliver after N confirmations, or at once if N is 0; `auto` computes N from --attacker-share
+    /// and --risk
     #[arg(long, value_name = "N|auto", default_value = "6", value_parser = parse_confirmations)]
     confirmations: Confirmations,
     /// With --confirmations auto: the attacker's assumed share of the hash rate, from 0 to 1
@@ -54,7 +57,10 @@ enum Confirmations {
 fn parse_confirmations(text: &str) -> Result<Confirmations, String> {
     match text {
         "auto" => Ok(Confirmations::Auto),
-        count => count.parse().map(Confirmations::Count).map_err(|_| "expected a number or auto".to_owned()),
+        count => count
+            .parse()
+            .map(Confirmations::Count)
+            .map_err(|_| "expected a number or auto".to_owned()),
     }
 }
 
@@ -67,7 +73,8 @@ impl MerchantArgs {
                 let (share, risk) = (self.attacker_share, self.risk);
                 theory::confirmations(Wait::Raced, share, risk).ok_or_else(|| CommandError::Usage {
                     message: format!(
-                        "`--risk {risk}`: no number of confirmations is enough for `--attacker-share {share}`"
+                        "`--risk {risk}`: no number of confirmations is enough for \
+                         `--attacker-share {share}`"
                     ),
                 })
             }
@@ -81,7 +88,8 @@ pub(super) async fn run(context: &Context, args: MerchantArgs) -> Result<(), Com
     let count = args.confirmation_count()?;
     let mut merchant = Merchant::open(peer.client.clone(), &peer.name, address, count).await?;
     let opening_message = format!(
-        "Watching payments to {address} at {}; delivering after {count} confirmations. Ctrl-C stops.",
+        "Watching payments to {address} at {}; delivering after {count} confirmations. Ctrl-C \
+         stops.",
         peer.name
     );
     context.shell.print_text(&opening_message);
@@ -102,7 +110,8 @@ pub(super) async fn run(context: &Context, args: MerchantArgs) -> Result<(), Com
     match context.shell.json {
         true => context.shell.json_line(&json!({ "event": "closed", "tally": totals })),
         false => context.shell.print(&format!(
-            "{} payments received, {} delivered, {} of them reversed by a double spend ({} coins lost)",
+            "{} payments received, {} delivered, {} of them reversed by a double spend ({} coins \
+             lost)",
             totals.seen, totals.delivered, totals.undone, totals.lost
         )),
     }
@@ -118,8 +127,12 @@ async fn trade(shell: Shell, peer: &str, merchant: &mut Merchant) -> Result<(), 
             Err(error) if is_peer_away(&error) => {
                 if !std::mem::replace(&mut is_away, true) {
                     match shell.json {
-                        true => shell.json_line(&json!({ "event": "away", "peer": peer, "error": error.to_string() })),
-                        false => shell.print(&format!("{peer} does not answer; waiting until it does")),
+                        true => shell.json_line(
+                            &json!({ "event": "away", "peer": peer, "error": error.to_string() }),
+                        ),
+                        false => {
+                            shell.print(&format!("{peer} does not answer; waiting until it does"))
+                        }
                     }
                 }
                 tokio::time::sleep(AWAY_INTERVAL).await;
@@ -152,7 +165,10 @@ fn text(event: &MerchantEvent) -> String {
             format!("seen       {}  {amount} coins, {confirmations} confirmations", short(id))
         }
         MerchantEvent::Shaken { id } => {
-            format!("shaken     {}  the chain took back its confirmations; waiting again", short(id))
+            format!(
+                "shaken     {}  the chain took back its confirmations; waiting again",
+                short(id)
+            )
         }
         MerchantEvent::Undone { id, amount } => {
             format!("UNDONE     {}  {amount} coins lost: a double spend was confirmed", short(id))

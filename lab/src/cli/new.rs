@@ -1,4 +1,5 @@
-//! `synod new`: creates a crate that adds a protocol to this program. The files come from `lab/templates`.
+//! `synod new`: creates a crate that adds a protocol to this program. The files come from
+//! `lab/templates`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -14,10 +15,12 @@ use crate::quote::quote_path;
 #[derive(Debug, Subcommand)]
 pub(super) enum NewCommand {
     /// Create a crate with a consensus engine that works, a test and a README
-    #[command(after_help = "Example:\n  synod new engine raffle\n  cd raffle && cargo run -- up --consensus raffle")]
+    #[command(after_help = "Example:\n  synod new engine raffle\n  cd raffle && cargo run -- up \
+                            --consensus raffle")]
     Engine(NewArgs),
     /// Create a crate with a search protocol that works, a test and a README
-    #[command(after_help = "Example:\n  synod new overlay whisper\n  cd whisper && cargo run -- up --search whisper")]
+    #[command(after_help = "Example:\n  synod new overlay whisper\n  cd whisper && cargo run -- \
+                            up --search whisper")]
     Overlay(NewArgs),
 }
 
@@ -26,8 +29,8 @@ pub(super) struct NewArgs {
     /// The name of the protocol and of the new folder: lower-case letters, digits and -
     #[arg(value_parser = name)]
     name: String,
-    /// The checkout of synod that the crate depends on, or the URL of its git repository [default: where this program was
-    /// built from]
+    /// The checkout of synod that the crate depends on, or the URL of its git repository [default:
+    /// where this program was built from]
     #[arg(long, value_name = "FOLDER|URL")]
     synod: Option<String>,
 }
@@ -67,7 +70,9 @@ pub(super) fn run(context: &Context, command: &NewCommand) -> Result<(), Command
     let (folder, source) = (Path::new(name), Source::find(synod.as_deref())?);
     let fill = |text: &str| {
         // Placeholders first, because the new name may contain the old one.
-        let text = text.replace(&format!("{}::", template.name), "\0").replace(&camel_case(template.name), "\u{1}");
+        let text = text
+            .replace(&format!("{}::", template.name), "\0")
+            .replace(&camel_case(template.name), "\u{1}");
         let text = text.replace(template.name, name).replace('\u{1}', &camel_case(name));
         text.replace('\0', &format!("{}::", name.replace('-', "_")))
     };
@@ -87,8 +92,9 @@ pub(super) fn run(context: &Context, command: &NewCommand) -> Result<(), Command
         }
         _ => CommandError::io(folder, error),
     })?;
-    let written = fs::create_dir(folder.join("src"))
-        .and_then(|()| files.iter().try_for_each(|(path, text)| fs::write(folder.join(path), text)));
+    let written = fs::create_dir(folder.join("src")).and_then(|()| {
+        files.iter().try_for_each(|(path, text)| fs::write(folder.join(path), text))
+    });
     if let Err(error) = written {
         // The folder is new, so nothing of the user's is in it.
         let _ = fs::remove_dir_all(folder);
@@ -98,8 +104,8 @@ pub(super) fn run(context: &Context, command: &NewCommand) -> Result<(), Command
     context.shell.result(&serde_json::json!({ "folder": name, "files": names }), || {
         let command = fill(template.first_command);
         format!(
-            "created {name}; the protocol is in {name}/src/lib.rs\n\nTry (the first build takes ten minutes or more):\n  \
-             cd {}\n  cargo run -- {command}",
+            "created {name}; the protocol is in {name}/src/lib.rs\n\nTry (the first build takes \
+             ten minutes or more):\n  cd {}\n  cargo run -- {command}",
             quote_path(folder)
         )
     });
@@ -126,7 +132,8 @@ impl Source {
                 })
             }
             None => {
-                // `cargo install --git` builds in a checkout that cargo may delete, which has this file.
+                // `cargo install --git` builds in a checkout that cargo may delete, which has this
+                // file.
                 let built_in = Path::new(env!("CARGO_MANIFEST_DIR")).parent();
                 let kept = built_in.filter(|folder| is_checkout(folder) && !folder.join(".cargo-ok").exists());
                 let commit = Some(COMMIT).filter(|commit| *commit != "unknown");
@@ -140,9 +147,13 @@ impl Source {
     fn dependency(&self) -> String {
         let quoted = |text: &str| toml::Value::from(text).to_string();
         match self {
-            Self::Checkout(folder) => format!("path = {}", quoted(&folder.join("lab").to_string_lossy())),
+            Self::Checkout(folder) => {
+                format!("path = {}", quoted(&folder.join("lab").to_string_lossy()))
+            }
             Self::Git(url, None) => format!("git = {}", quoted(url)),
-            Self::Git(url, Some(commit)) => format!("git = {}, rev = {}", quoted(url), quoted(commit)),
+            Self::Git(url, Some(commit)) => {
+                format!("git = {}, rev = {}", quoted(url), quoted(commit))
+            }
         }
     }
 
@@ -154,12 +165,17 @@ impl Source {
 
 fn name(text: &str) -> Result<String, String> {
     let is_plain = text.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-');
-    if !is_plain || !text.starts_with(|c: char| c.is_ascii_lowercase()) || text.ends_with('-') || text.len() > 32 {
-        return Err(
-            "expected up to 32 lower-case letters, digits and -, beginning with a letter, such as my-raffle".into()
-        );
+    if !is_plain
+        || !text.starts_with(|c: char| c.is_ascii_lowercase())
+        || text.ends_with('-')
+        || text.len() > 32
+    {
+        return Err("expected up to 32 lower-case letters, digits and -, beginning with a \
+                    letter, such as my-raffle"
+            .into());
     }
-    let is_built_in = synod_ledger::Engine::BUILT_IN.contains(&text) || synod_dht::added::RESERVED.contains(&text);
+    let is_built_in = synod_ledger::Engine::BUILT_IN.contains(&text)
+        || synod_dht::added::RESERVED.contains(&text);
     let is_imported = [ENGINE.lib, OVERLAY.lib]
         .iter()
         .flat_map(|lib| lib.lines().take_while(|line| !line.starts_with("///")))
@@ -173,14 +189,18 @@ fn name(text: &str) -> Result<String, String> {
 }
 
 /// Rust's keywords and prelude, the crate's dependencies, and the folders of cargo.
-const RESERVED: &str = "abstract alloc as async await become box break build const continue core crate default deps do dyn else \
-    enum err examples extern false final fn for gen if impl in incremental let loop macro match message mod move mut none ok option \
-    override priv pub ref result return self serde some static std string struct super synod test trait true try type typeof \
-    unsafe unsized use vec virtual where while yield";
+const RESERVED: &str = "abstract alloc as async await become box break build const continue core \
+                        crate default deps do dyn else enum err examples extern false final fn \
+                        for gen if impl in incremental let loop macro match message mod move mut \
+                        none ok option override priv pub ref result return self serde some static \
+                        std string struct super synod test trait true try type typeof unsafe \
+                        unsized use vec virtual where while yield";
 
 fn camel_case(name: &str) -> String {
     name.split('-')
-        .flat_map(|word| word.chars().take(1).flat_map(char::to_uppercase).chain(word.chars().skip(1)))
+        .flat_map(|word| {
+            word.chars().take(1).flat_map(char::to_uppercase).chain(word.chars().skip(1))
+        })
         .collect()
 }
 
@@ -190,8 +210,19 @@ mod tests {
 
     #[test]
     fn a_name_that_would_not_compile_is_refused() {
-        for wrong in ["", "Raffle", "2fast", "my_engine", "../up", "pow", "loop", "engine", "config", "synod", "fast-"]
-        {
+        for wrong in [
+            "",
+            "Raffle",
+            "2fast",
+            "my_engine",
+            "../up",
+            "pow",
+            "loop",
+            "engine",
+            "config",
+            "synod",
+            "fast-",
+        ] {
             assert!(name(wrong).is_err(), "{wrong}");
         }
         assert_eq!(name("my-raffle2").map(|name| camel_case(&name)), Ok("MyRaffle2".to_owned()));

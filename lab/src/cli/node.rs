@@ -1,4 +1,5 @@
-//! `synod node` runs one peer in the foreground; `synod node init` creates the files of a peer that joins a network.
+//! `synod node` runs one peer in the foreground; `synod node init` creates the files of a peer that
+//! joins a network.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -28,7 +29,8 @@ pub(super) struct NodeArgs {
     /// The peer's configuration file
     #[arg(long, value_name = "FILE", required = true)]
     config: Option<PathBuf>,
-    /// Run as a light peer: store headers only, fetch blocks and payments from others, and do not mine
+    /// Run as a light peer: store headers only, fetch blocks and payments from others, and do not
+    /// mine
     #[arg(long)]
     light: bool,
     /// Stop when the process with this id ends
@@ -46,42 +48,53 @@ Example:
 
 `synod node --help` lists all configuration fields.";
 
-/// The long help text, which lists every field of `synod_node::config::Config` but `adversary`, with its default. A
-/// test parses it.
+/// The long help text, which lists every field of `synod_node::config::Config` but `adversary`,
+/// with its default. A test parses it.
 const LONG_HELP: &str = "\
 Example:
   synod node init --out carl --name carl     # joins the network in --dir
   synod node --config carl/node.toml
 
-The configuration is a TOML file. Relative paths start at its folder. `name` and `genesis` are required, and `address`
+The configuration is a TOML file. Relative paths start at its folder. `name` and `genesis` are \
+                         required, and `address`
 and `hash_rate` too if there is a [mining] section. All other fields are shown with their defaults:
 
   name = \"carl\"                        # the peer's name
   genesis = \"genesis.toml\"             # the chain's genesis file
   data = \"data\"                        # the folder for its key, its database and run.json
-  listen = [\"/ip4/127.0.0.1/tcp/0\"]    # addresses for peers: tcp/PORT or udp/PORT/quic-v1; port 0 selects a free port
+  listen = [\"/ip4/127.0.0.1/tcp/0\"]    # addresses for peers: tcp/PORT or udp/PORT/quic-v1; port \
+                         0 selects a free port
   bootstrap = []                       # peers to connect to first: /ip4/ADDRESS/tcp/PORT/p2p/PEER
   api = \"127.0.0.1:0\"                  # the address of its HTTP API
   faults = false                       # whether the API can inject link faults
-  light = false                        # whether it stores headers only and fetches blocks and payments from others
-  prune = false                        # whether it deletes old blocks, which no reorganisation can reach
+  light = false                        # whether it stores headers only and fetches blocks and \
+                         payments from others
+  prune = false                        # whether it deletes old blocks, which no reorganisation \
+                         can reach
   [mining]                             # without this section the peer does not mine
   address = \"syn1...\"                  # receives the block rewards
-  hash_rate = 50000                    # hashes per second of all threads together; 0 disables mining
+  hash_rate = 50000                    # hashes per second of all threads together; 0 disables \
+                         mining
   threads = 1                          # the number of mining threads
   [network]
   neighbours_min = 4                   # below this number of neighbours it searches for more
   connections_max = 64                 # the maximum number of connections
   discover = true                      # whether it searches for peers that are not in `bootstrap`
-  gossip = \"gossipsub\"                 # gossip protocol, the same for all peers: gossipsub, mesh or flood
+  gossip = \"gossipsub\"                 # gossip protocol, the same for all peers: gossipsub, \
+                         mesh or flood
   gossip_signed = true                 # whether it signs its gossip messages
-  kad_public = true                    # whether it answers the public Kademlia protocol /ipfs/kad/1.0.0
+  kad_public = true                    # whether it answers the public Kademlia protocol \
+                         /ipfs/kad/1.0.0
   [overlays]
   capacity = 1000                      # its capacity as a superpeer, in kilobytes per second
-  dht = []                             # distributed hash tables to join: chord, kademlia, kademlia-lab
-  index = []                           # servers of the central index: /ip4/ADDRESS/tcp/PORT/p2p/PEER
-  ledger = true                        # whether it publishes its part of the blocks and transactions in its DHTs
-  round_ms = 1000                      # the interval of their upkeep; the same on all peers of a network
+  dht = []                             # distributed hash tables to join: chord, kademlia, \
+                         kademlia-lab
+  index = []                           # servers of the central index: \
+                         /ip4/ADDRESS/tcp/PORT/p2p/PEER
+  ledger = true                        # whether it publishes its part of the blocks and \
+                         transactions in its DHTs
+  round_ms = 1000                      # the interval of their upkeep; the same on all peers of a \
+                         network
   search = []                          # search protocols to join: flood, index, superpeer";
 
 #[derive(Debug, Subcommand)]
@@ -95,7 +108,8 @@ enum NodeCommand {
 #[command(after_help = "\
 Example:
   synod node init --out carl --name carl                       # joins the network in --dir
-  synod node init --out carl --genesis genesis.toml --bootstrap /ip4/127.0.0.1/tcp/4001/p2p/12D3KooW...
+  synod node init --out carl --genesis genesis.toml --bootstrap \
+                        /ip4/127.0.0.1/tcp/4001/p2p/12D3KooW...
   synod node --config carl/node.toml")]
 struct InitArgs {
     /// The new peer's directory
@@ -125,7 +139,8 @@ struct InitArgs {
     /// The transport protocol of the peer's connections
     #[arg(long, default_value = "tcp", value_parser = choices::transport())]
     transport: Transport,
-    /// The gossip protocol for blocks and payments [default: the network's, or gossipsub if it is unknown]
+    /// The gossip protocol for blocks and payments [default: the network's, or gossipsub if it is
+    /// unknown]
     #[arg(long, value_parser = choices::gossip())]
     gossip: Option<Gossip>,
 }
@@ -138,25 +153,35 @@ pub(super) fn run(context: &Context, args: NodeArgs) -> Result<(), CommandError>
     }
 }
 
-/// The levels that `RUST_LOG` sets, for example `info,synod_node=debug`. Without valid levels, `info`.
+/// The levels that `RUST_LOG` sets, for example `info,synod_node=debug`. Without valid levels,
+/// `info`.
 fn log_levels() -> Targets {
     let levels = std::env::var("RUST_LOG").ok().filter(|levels| !levels.is_empty());
     let levels = levels.and_then(|levels| levels.parse().ok());
     levels.unwrap_or_else(|| Targets::new().with_default(LevelFilter::INFO))
 }
 
-fn serve(context: &Context, config: &Path, light: bool, attached: Option<u32>) -> Result<(), CommandError> {
+fn serve(
+    context: &Context,
+    config: &Path,
+    light: bool,
+    attached: Option<u32>,
+) -> Result<(), CommandError> {
     if let Some(supervisor) = attached {
         process::end_with(supervisor).map_err(StartError::System)?;
     }
     process::raise_open_files();
-    let lines = tracing_subscriber::fmt::layer().with_ansi(context.shell.color).with_writer(std::io::stderr);
+    let lines = tracing_subscriber::fmt::layer()
+        .with_ansi(context.shell.color)
+        .with_writer(std::io::stderr);
     tracing_subscriber::registry().with(lines).with(log_levels()).init();
     let mut config = Config::load(config).map_err(StartError::Config)?;
     if light {
         if config.adversary.is_some() {
             return Err(CommandError::Usage {
-                message: "`--light`: a light peer cannot run the `adversary` that its configuration sets".to_owned(),
+                message: "`--light`: a light peer cannot run the `adversary` that its \
+                          configuration sets"
+                    .to_owned(),
             });
         }
         (config.light, config.mining) = (true, None);
@@ -166,7 +191,10 @@ fn serve(context: &Context, config: &Path, light: bool, attached: Option<u32>) -
             context.shell.json_line(run);
         } else {
             let listen = run.listen.join(", ");
-            context.shell.print(&format!("{} is ready: API on http://{}, peers on {listen}", run.name, run.api));
+            context.shell.print(&format!(
+                "{} is ready: API on http://{}, peers on {listen}",
+                run.name, run.api
+            ));
         }
     })?;
     Ok(())
@@ -185,12 +213,15 @@ fn init(context: &Context, args: &InitArgs) -> Result<(), CommandError> {
     };
     target.gossip = args.gossip.unwrap_or(target.gossip);
     let mining = match (&args.miner, args.hash_rate) {
-        (Some(miner), Some(hash_rate)) => {
-            Some(MiningConfig { address: context.wallets().resolve(miner)?.address, hash_rate, threads: 1 })
-        }
+        (Some(miner), Some(hash_rate)) => Some(MiningConfig {
+            address: context.wallets().resolve(miner)?.address,
+            hash_rate,
+            threads: 1,
+        }),
         _ => None,
     };
-    let new = NewPeer { name: args.name.clone(), light: args.light, mining, transport: args.transport };
+    let new =
+        NewPeer { name: args.name.clone(), light: args.light, mining, transport: args.transport };
     let peer = create_peer(&args.out, target, new)?;
     let result = json!({
         "config": peer.path.display().to_string(),
@@ -200,7 +231,9 @@ fn init(context: &Context, args: &InitArgs) -> Result<(), CommandError> {
         "listen": peer.config.listen,
         "api": peer.config.api,
     });
-    context.shell.result(&result, || format!("Start the peer with\n  synod node --config {}", quote_path(&peer.path)));
+    context.shell.result(&result, || {
+        format!("Start the peer with\n  synod node --config {}", quote_path(&peer.path))
+    });
     Ok(())
 }
 
@@ -211,17 +244,27 @@ mod tests {
     #[test]
     fn the_help_lists_every_configuration_field_with_its_default() {
         let start = LONG_HELP.find("  name = ").expect("the help shows a configuration");
-        let address = synod_localnet::wallets::new_key().expect("a key can be generated").address().to_string();
+        let address = synod_localnet::wallets::new_key()
+            .expect("a key can be generated")
+            .address()
+            .to_string();
         let shown = LONG_HELP[start..].replace("syn1...", &address);
         let path = Path::new("node.toml");
         let shown_config = Config::parse(&shown, path).expect("the configuration is valid");
         let minimal = format!(
-            "name = \"carl\"\ngenesis = \"genesis.toml\"\n[mining]\naddress = \"{address}\"\nhash_rate = 50000"
+            "name = \"carl\"\ngenesis = \"genesis.toml\"\n[mining]\naddress = \
+             \"{address}\"\nhash_rate = 50000"
         );
-        assert_eq!(shown_config, Config::parse(&minimal, path).expect("the configuration is valid"));
+        assert_eq!(
+            shown_config,
+            Config::parse(&minimal, path).expect("the configuration is valid")
+        );
         let written = toml::to_string(&shown_config).expect("the configuration can be serialised");
         for (field, _) in written.lines().filter_map(|line| line.split_once(" = ")) {
-            assert!(LONG_HELP.contains(&format!("  {field} = ")), "the help must list the field {field}");
+            assert!(
+                LONG_HELP.contains(&format!("  {field} = ")),
+                "the help must list the field {field}"
+            );
         }
     }
 }

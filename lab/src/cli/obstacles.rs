@@ -8,17 +8,24 @@ use synod_localnet::waiting;
 
 use crate::shell::Shell;
 
-/// Waits for `work`. Meanwhile, prints on standard error why `peer`'s chain does not grow, if it has a reason.
-pub(super) async fn explain_while<T>(shell: Shell, peer: &ReachablePeer, work: impl Future<Output = T>) -> T {
+/// Waits for `work`. Meanwhile, prints on standard error why `peer`'s chain does not grow, if it
+/// has a reason.
+pub(super) async fn explain_while<T>(
+    shell: Shell,
+    peer: &ReachablePeer,
+    work: impl Future<Output = T>,
+) -> T {
     let explaining = async {
         let (start, mut explained) = (Instant::now(), None);
-        let patience = PATIENCE_MIN.max(Duration::from_millis(peer.status.block_time_ms) * PATIENCE_BLOCKS);
+        let patience =
+            PATIENCE_MIN.max(Duration::from_millis(peer.status.block_time_ms) * PATIENCE_BLOCKS);
         loop {
             tokio::time::sleep(INTERVAL).await;
             let Ok(status) = peer.client.status().await else { continue };
             let has_grown = status.height > peer.status.height;
             let Some(info) = status.waiting else { continue };
-            let is_obstacle = waiting::is_halted(&info) || (!has_grown && start.elapsed() > patience);
+            let is_obstacle =
+                waiting::is_halted(&info) || (!has_grown && start.elapsed() > patience);
             if is_obstacle && explained.replace(info.reason) != Some(info.reason) {
                 note(shell, &format!("{} waits: {}", peer.name, waiting::describe(&info)));
             }
@@ -30,7 +37,8 @@ pub(super) async fn explain_while<T>(shell: Shell, peer: &ReachablePeer, work: i
     }
 }
 
-/// Prints a line for people on standard error, in place of a progress bar that is drawn again below it.
+/// Prints a line for people on standard error, in place of a progress bar that is drawn again below
+/// it.
 fn note(shell: Shell, text: &str) {
     if shell.json {
         return;
@@ -40,7 +48,8 @@ fn note(shell: Shell, text: &str) {
     let _ = writeln!(out, "{clear}{text}");
 }
 
-/// The time between two questions to the peer. A healthy pBFT network has confirmed the payment before the first.
+/// The time between two questions to the peer. A healthy pBFT network has confirmed the payment
+/// before the first.
 const INTERVAL: Duration = Duration::from_secs(2);
 /// After this many block times without a block, any reason is worth a line.
 const PATIENCE_BLOCKS: u32 = 10;

@@ -41,7 +41,8 @@ pub(super) struct OverlayArgs {
 }
 
 fn parse_mode(text: &str) -> Result<FindMode, String> {
-    const WITH_TABLES: [FindMode; 4] = [FindMode::Chord, FindMode::KademliaLab, FindMode::Flood, FindMode::Superpeer];
+    const WITH_TABLES: [FindMode; 4] =
+        [FindMode::Chord, FindMode::KademliaLab, FindMode::Flood, FindMode::Superpeer];
     let mode = WITH_TABLES.into_iter().find(|mode| mode.name() == text);
     mode.ok_or_else(|| "expected chord, kademlia-lab, flood or superpeer".to_owned())
 }
@@ -83,7 +84,11 @@ fn peer_names(context: &Context) -> BTreeMap<String, String> {
     network.peers().iter().map(|entry| (entry.peer_id.clone(), entry.name.clone())).collect()
 }
 
-fn table_text(context: &Context, overlays: &OverlaysInfo, names: &BTreeMap<String, String>) -> String {
+fn table_text(
+    context: &Context,
+    overlays: &OverlaysInfo,
+    names: &BTreeMap<String, String>,
+) -> String {
     let mut table = context.shell.table(&["OVERLAY", "ROLE", "PEER", "ID"]);
     for (overlay, role, node) in table_entries(overlays) {
         let id = node.id.to_string();
@@ -136,9 +141,11 @@ pub(super) async fn overlay(context: &Context, args: OverlayArgs) -> Result<(), 
     Ok(())
 }
 
-/// Formats the graph in the DOT language. The colour of an edge stands for its overlay, the line style for its role.
+/// Formats the graph in the DOT language. The colour of an edge stands for its overlay, the line
+/// style for its role.
 fn dot(vertices: &BTreeMap<String, OverlaysInfo>, edges: &[OverlayEdge]) -> String {
-    let mut text = String::from("digraph overlay {\n  layout = circo;\n  node [shape = ellipse];\n");
+    let mut text =
+        String::from("digraph overlay {\n  layout = circo;\n  node [shape = ellipse];\n");
     for (name, overlays) in vertices {
         let is_superpeer = overlays.superpeer.as_ref().is_some_and(|superpeer| superpeer.superpeer);
         let shape = if is_superpeer { ", shape = doubleoctagon" } else { "" };
@@ -154,8 +161,11 @@ fn dot(vertices: &BTreeMap<String, OverlaysInfo>, edges: &[OverlayEdge]) -> Stri
             FindMode::Index | FindMode::Other(_) | FindMode::Superpeer => "red",
         };
         let style = if matches!(*role, "finger" | "leaf") { "dashed" } else { "solid" };
-        writeln!(text, "  {from:?} -> {to:?} [color = {color}, style = {style}, tooltip = \"{role}\"];")
-            .expect("writing to a string cannot fail");
+        writeln!(
+            text,
+            "  {from:?} -> {to:?} [color = {color}, style = {style}, tooltip = \"{role}\"];"
+        )
+        .expect("writing to a string cannot fail");
     }
     text.push('}');
     text

@@ -1,4 +1,5 @@
-//! Commands for networks to play with: blocks on demand, reorganisations, money, time and snapshots.
+//! Commands for networks to play with: blocks on demand, reorganisations, money, time and
+//! snapshots.
 
 use std::time::Duration;
 
@@ -33,7 +34,8 @@ pub(super) struct ReorgArgs {
     /// The number of blocks to replace
     #[arg(long, value_name = "BLOCKS", value_parser = clap::value_parser!(u64).range(1..))]
     depth: u64,
-    /// Confirm a double spend of this payment, which returns its coins to the payer; the payer must be a test wallet
+    /// Confirm a double spend of this payment, which returns its coins to the payer; the payer must
+    /// be a test wallet
     #[arg(long, value_name = "PAYMENT")]
     replace: Option<IdBeginning>,
 }
@@ -73,7 +75,8 @@ pub(super) enum SnapshotCommand {
         /// The snapshot's name
         name: String,
     },
-    /// Bring all peers back to a saved state, with the chain's time; payments since then are dropped and listed
+    /// Bring all peers back to a saved state, with the chain's time; payments since then are
+    /// dropped and listed
     #[command(after_help = "Example:\n  synod snapshot revert paid")]
     Revert {
         /// The snapshot's name
@@ -91,7 +94,8 @@ pub(super) enum SnapshotCommand {
 }
 
 pub(super) async fn mine(context: &Context, args: MineArgs) -> Result<(), CommandError> {
-    let to = args.to.map(|to| context.wallets().resolve(&to)).transpose()?.map(|named| named.address);
+    let to =
+        args.to.map(|to| context.wallets().resolve(&to)).transpose()?.map(|named| named.address);
     let blocks = Some(args.blocks).filter(|blocks| *blocks > 1);
     let request = MineRequest { blocks, to, ..MineRequest::default() };
     let blocks = play::mine(&peers(context).await?, &request).await?;
@@ -115,8 +119,12 @@ pub(super) async fn fund(context: &Context, args: FundArgs) -> Result<(), Comman
     let network = context.network()?;
     let receipt = play::fund(&network, &peers(context).await?, to, args.amount).await?;
     context.shell.result(&receipt, || {
-        let height = receipt.height.map_or_else(String::new, |height| format!(" in block {height}"));
-        format!("{} coins from {} to {to}: {}{height}\n{}", receipt.amount, receipt.from, receipt.status, receipt.id)
+        let height =
+            receipt.height.map_or_else(String::new, |height| format!(" in block {height}"));
+        format!(
+            "{} coins from {} to {to}: {}{height}\n{}",
+            receipt.amount, receipt.from, receipt.status, receipt.id
+        )
     });
     Ok(())
 }
@@ -131,11 +139,16 @@ pub(super) async fn time(context: &Context, command: TimeCommand) -> Result<(), 
             peer.client.chain_time().await.map_err(|error| peer.error(error))?
         }
     };
-    context.shell.result(&time, || format!("the next block will be from {}", play::format_time(time)));
+    context
+        .shell
+        .result(&time, || format!("the next block will be from {}", play::format_time(time)));
     Ok(())
 }
 
-pub(super) async fn snapshot(context: &Context, command: SnapshotCommand) -> Result<(), CommandError> {
+pub(super) async fn snapshot(
+    context: &Context,
+    command: SnapshotCommand,
+) -> Result<(), CommandError> {
     let mut network = context.network()?;
     match command {
         SnapshotCommand::Save { name } => {
@@ -151,7 +164,11 @@ pub(super) async fn snapshot(context: &Context, command: SnapshotCommand) -> Res
             context.shell.result(&json!({ "snapshots": snapshots }), || {
                 let mut table = context.shell.table(&["NAME", "#HEIGHT", "TIP"]);
                 for snapshot in &snapshots {
-                    table.add_row([snapshot.name.clone(), snapshot.height.to_string(), short(snapshot.tip)]);
+                    table.add_row([
+                        snapshot.name.clone(),
+                        snapshot.height.to_string(),
+                        short(snapshot.tip),
+                    ]);
                 }
                 render(&table)
             });
@@ -168,7 +185,11 @@ pub(super) async fn snapshot(context: &Context, command: SnapshotCommand) -> Res
 async fn peers(context: &Context) -> Result<Vec<ReachablePeer>, CommandError> {
     context.network()?.check_play()?;
     let peers = play::same_side(context.reachable().await?).await;
-    if peers.is_empty() { Err(LocalnetError::TooFewPeers { wanted: 1, running: 0 }.into()) } else { Ok(peers) }
+    if peers.is_empty() {
+        Err(LocalnetError::TooFewPeers { wanted: 1, running: 0 }.into())
+    } else {
+        Ok(peers)
+    }
 }
 
 fn block_lines(blocks: &[MinedBlock]) -> String {

@@ -37,7 +37,8 @@ fn ignores_hangup() -> bool {
     mask.is_some_and(|mask| mask & (1 << (nix::sys::signal::Signal::SIGHUP as u32 - 1)) != 0)
 }
 
-/// Runs a command. On a signal, drops the command's future and returns [`LocalnetError::Interrupted`].
+/// Runs a command. On a signal, drops the command's future and returns
+/// [`LocalnetError::Interrupted`].
 pub(super) async fn unless_interrupted<T>(
     command: impl Future<Output = Result<T, CommandError>>,
 ) -> Result<T, CommandError> {
@@ -47,8 +48,8 @@ pub(super) async fn unless_interrupted<T>(
     }
 }
 
-/// Runs `work` on a separate thread. The first signal sets the flag that `work` receives; a second signal ends the
-/// process.
+/// Runs `work` on a separate thread. The first signal sets the flag that `work` receives; a second
+/// signal ends the process.
 pub(super) async fn until_stopped(
     work: impl FnOnce(&AtomicBool) -> Result<Exit, CommandError> + Send + 'static,
 ) -> Result<Exit, CommandError> {

@@ -36,7 +36,8 @@ pub(super) enum SimCommand {
     /// List the scenarios that are part of the program, or those in a folder
     #[command(after_help = "Example:\n  synod sim list\n  synod sim list my-scenarios")]
     List {
-        /// A folder with scenario files [default: scenarios, or the program's own if there is no such folder]
+        /// A folder with scenario files [default: scenarios, or the program's own if there is no
+        /// such folder]
         #[arg(value_name = "DIR")]
         folder: Option<PathBuf>,
     },
@@ -45,7 +46,8 @@ pub(super) enum SimCommand {
     /// Run a scenario with one or more seeds
     Run(RunArgs),
     /// Show all fields of a scenario file with their defaults; with --json as a JSON Schema
-    #[command(after_help = "Example:\n  synod sim schema | less\n  synod sim schema --json > scenario.schema.json")]
+    #[command(after_help = "Example:\n  synod sim schema | less\n  synod sim schema --json > \
+                            scenario.schema.json")]
     Schema,
     /// Reduce a failing scenario to a smaller one that fails in the same way
     Shrink(ShrinkArgs),
@@ -60,7 +62,8 @@ struct Overrides {
     /// Encode and decode every message and record, as real peers do; slower, with the same results
     #[arg(long)]
     codec: bool,
-    /// Give any field of the scenario another value, such as links.delay=80ms or chain.engine.kind=pos; can be repeated
+    /// Give any field of the scenario another value, such as links.delay=80ms or
+    /// chain.engine.kind=pos; can be repeated
     #[arg(long, value_name = "FIELD=VALUE", value_parser = crate::units::assignment)]
     set: Vec<(String, String)>,
 }
@@ -70,8 +73,9 @@ impl Overrides {
     fn options(&self) -> String {
         let peers = self.peers.map_or_else(String::new, |peers| format!(" --peers {peers}"));
         let codec = if self.codec { " --codec" } else { "" };
-        let set =
-            self.set.iter().map(|(field, value)| format!(" --set {}", crate::quote::quote(format!("{field}={value}"))));
+        let set = self.set.iter().map(|(field, value)| {
+            format!(" --set {}", crate::quote::quote(format!("{field}={value}")))
+        });
         format!("{peers}{codec}{}", set.collect::<String>())
     }
 }
@@ -83,7 +87,9 @@ pub(super) async fn run(context: &Context, command: SimCommand) -> Result<Exit, 
             let shell = context.shell;
             until_stopped(move |stop| replay::run(shell, &args, stop)).await
         }
-        SimCommand::Run(args) if args.is_real() => unless_interrupted(run::run_real(context.shell, &args)).await,
+        SimCommand::Run(args) if args.is_real() => {
+            unless_interrupted(run::run_real(context.shell, &args)).await
+        }
         SimCommand::Run(args) if args.is_viewed() => run::run_viewed(context.shell, &args).await,
         SimCommand::Run(args) => {
             let shell = context.shell;
@@ -115,8 +121,14 @@ fn list(context: &Context, folder: Option<&Path>) -> Result<Exit, CommandError> 
     context.shell.result(&rows, || {
         let mut table = context.shell.table(&["SCENARIO", "#PEERS", "#BLOCKS", "ABOUT"]);
         for ScenarioFile { scenario, .. } in &files {
-            let blocks = scenario.stop.blocks.map_or_else(|| "-".to_owned(), |blocks| blocks.to_string());
-            table.add_row([scenario.name.clone(), scenario.peers.to_string(), blocks, scenario.about.clone()]);
+            let blocks =
+                scenario.stop.blocks.map_or_else(|| "-".to_owned(), |blocks| blocks.to_string());
+            table.add_row([
+                scenario.name.clone(),
+                scenario.peers.to_string(),
+                blocks,
+                scenario.about.clone(),
+            ]);
         }
         render(&table)
     });
@@ -125,7 +137,8 @@ fn list(context: &Context, folder: Option<&Path>) -> Result<Exit, CommandError> 
 
 /// Parses a range of seeds: `A..B` excludes B, `A..=B` includes it.
 fn parse_seeds(text: &str) -> Result<RangeInclusive<u64>, String> {
-    let invalid = || format!("invalid range of seeds {text:?}; expected a range such as 1..=10 or 1..11");
+    let invalid =
+        || format!("invalid range of seeds {text:?}; expected a range such as 1..=10 or 1..11");
     let (first, rest) = text.split_once("..").ok_or_else(invalid)?;
     let first: u64 = first.parse().map_err(|_| invalid())?;
     let last: u64 = match rest.strip_prefix('=') {
@@ -136,10 +149,15 @@ fn parse_seeds(text: &str) -> Result<RangeInclusive<u64>, String> {
 }
 
 /// The beginning of a scenario's trace: the events of its first so many peers.
-pub(super) fn first_events(path: &Path, seed: u64, peers: usize) -> Result<Vec<TraceEvent>, CommandError> {
+pub(super) fn first_events(
+    path: &Path,
+    seed: u64,
+    peers: usize,
+) -> Result<Vec<TraceEvent>, CommandError> {
     let plan = ScenarioFile::read(path, &Overrides::default())?.plan(seed)?;
     let peers = (0..plan.graph.peer_count()).take(peers).map(PeerId).collect();
-    let stop_soon = |progress: Progress| if progress.events > 1_000_000 { Watch::Stop } else { Watch::GoOn };
+    let stop_soon =
+        |progress: Progress| if progress.events > 1_000_000 { Watch::Stop } else { Watch::GoOn };
     let ended = synod_scenario::run(
         plan,
         Some(TraceFilter { peers, happenings_max: 20_000, ..TraceFilter::default() }),
@@ -168,7 +186,12 @@ mod tests {
     fn overrides_are_formatted_as_options() {
         assert_eq!(Overrides::default().options(), "");
         assert_eq!(
-            Overrides { peers: Some(7), codec: true, set: vec![("links.delay".into(), "1 s".into())] }.options(),
+            Overrides {
+                peers: Some(7),
+                codec: true,
+                set: vec![("links.delay".into(), "1 s".into())]
+            }
+            .options(),
             " --peers 7 --codec --set 'links.delay=1 s'"
         );
     }

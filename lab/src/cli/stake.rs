@@ -6,7 +6,9 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use synod_ledger::Amount;
 use synod_localnet::LocalnetError;
-use synod_localnet::stake::{StakeAction, StakeOrder, StakeReceipt, StakeStatus, change_stake, stake_status};
+use synod_localnet::stake::{
+    StakeAction, StakeOrder, StakeReceipt, StakeStatus, change_stake, stake_status,
+};
 
 use super::context::{Context, PeerArg};
 use super::signals::{unless_interrupted, wait_for_signal};
@@ -26,7 +28,8 @@ Example:
 The stake becomes active a few blocks later (see `synod stake show`). It only produces blocks if a peer mints with
 the wallet's key.")]
     Lock(ChangeArgs),
-    /// Start to unlock a wallet's stake, which can be spent a few blocks later and slashed until then
+    /// Start to unlock a wallet's stake, which can be spent a few blocks later and slashed until
+    /// then
     #[command(after_help = "Example:\n  synod stake unlock --wallet alice --amount 40 --wait 1")]
     Unlock(ChangeArgs),
     /// Show the locked, active, unlocking and slashed stake of wallets
@@ -63,11 +66,17 @@ pub(super) async fn run(context: &Context, command: StakeCommand) -> Result<(), 
     match command {
         StakeCommand::Lock(args) => change(context, args, StakeAction::Lock).await,
         StakeCommand::Unlock(args) => change(context, args, StakeAction::Unlock).await,
-        StakeCommand::Show { name, peer } => unless_interrupted(show(context, name.as_deref(), &peer)).await,
+        StakeCommand::Show { name, peer } => {
+            unless_interrupted(show(context, name.as_deref(), &peer)).await
+        }
     }
 }
 
-async fn change(context: &Context, args: ChangeArgs, action: StakeAction) -> Result<(), CommandError> {
+async fn change(
+    context: &Context,
+    args: ChangeArgs,
+    action: StakeAction,
+) -> Result<(), CommandError> {
     let interrupt = wait_for_signal();
     tokio::pin!(interrupt);
     let prepare = async {
@@ -81,7 +90,9 @@ async fn change(context: &Context, args: ChangeArgs, action: StakeAction) -> Res
     let order = StakeOrder { action, amount: args.amount, fee: args.fee };
     let progress = context.shell.confirmations();
     let wait = args.submit.confirmation_wait();
-    let receipt = change_stake(&peer, &wallet, &context.reservations(), order, wait, interrupt, progress).await?;
+    let receipt =
+        change_stake(&peer, &wallet, &context.reservations(), order, wait, interrupt, progress)
+            .await?;
     context.shell.result(&receipt, || receipt_text(&receipt));
     Ok(())
 }
@@ -102,7 +113,15 @@ async fn show(context: &Context, name: Option<&str>, peer: &PeerArg) -> Result<(
 }
 
 fn show_table(context: &Context, stakes: &[StakeStatus]) -> String {
-    let mut table = context.shell.table(&["WALLET", "PEER", "#LOCKED", "#ACTIVE", "#SHARE", "#UNLOCKING", "SLASHED"]);
+    let mut table = context.shell.table(&[
+        "WALLET",
+        "PEER",
+        "#LOCKED",
+        "#ACTIVE",
+        "#SHARE",
+        "#UNLOCKING",
+        "SLASHED",
+    ]);
     for StakeStatus { wallet, address, peer, stake, .. } in stakes {
         let name = wallet.clone().unwrap_or_else(|| address.to_string());
         let share = 100.0 * stake.locked.0 as f64 / stake.total.0.max(1) as f64;
@@ -159,7 +178,8 @@ mod tests {
             height: Some(Height(7)),
         };
         let text = receipt_text(&receipt);
-        let expected = "12.5 coins of alice being unlocked, fee 0.00001: confirmed by peer1 in block 7";
+        let expected =
+            "12.5 coins of alice being unlocked, fee 0.00001: confirmed by peer1 in block 7";
         assert!(text.starts_with(expected), "{text}");
     }
 }

@@ -29,7 +29,8 @@ pub(super) struct StatusArgs {
     watch: bool,
 }
 
-/// Shows the status. Without `--watch`, the exit code is [`Exit::Check`] if the peers report a safety violation.
+/// Shows the status. Without `--watch`, the exit code is [`Exit::Check`] if the peers report a
+/// safety violation.
 pub(super) async fn run(context: &Context, args: StatusArgs) -> Result<Exit, CommandError> {
     let network = context.network()?;
     if !args.watch {
@@ -56,13 +57,16 @@ pub(super) async fn run(context: &Context, args: StatusArgs) -> Result<Exit, Com
     Ok(Exit::Ok)
 }
 
-/// Formats the network's status as a table, with a line about the chain and the reasons why it does not grow.
+/// Formats the network's status as a table, with a line about the chain and the reasons why it does
+/// not grow.
 pub(super) fn table(shell: Shell, network: &NetworkStatus) -> String {
     let rows: Vec<Vec<Cell>> = network.peers.iter().map(|peer| row(shell, peer, network)).collect();
     let (table, _) = layout::table(shell, &HEADER, &rows, &OPTIONAL_COLUMNS);
     let agreement = match (network.tip, network.height_max) {
         (Some(_), Some(height)) => format!("all peers agree on the tip at height {height}"),
-        (None, Some(_)) => "the peers have different tips; `synod chain --tree` shows the branches".to_owned(),
+        (None, Some(_)) => {
+            "the peers have different tips; `synod chain --tree` shows the branches".to_owned()
+        }
         (_, None) => "no peer answers".to_owned(),
     };
     let lines: Vec<String> = std::iter::once(agreement).chain(waiting::reasons(network)).collect();
@@ -84,7 +88,8 @@ fn row(shell: Shell, peer: &PeerStatus, network: &NetworkStatus) -> Vec<Cell> {
         true => Some("light"),
         false => status.adversary.as_deref(),
     });
-    let state = role.map_or_else(|| peer.state.to_owned(), |role| format!("{}, {role}", peer.state));
+    let state =
+        role.map_or_else(|| peer.state.to_owned(), |role| format!("{}, {role}", peer.state));
     let mut cells = vec![Cell::new(&peer.name), shell.cell(state, color)];
     let Some(status) = &peer.status else {
         // The address and the last six columns are unknown.
@@ -92,14 +97,21 @@ fn row(shell: Shell, peer: &PeerStatus, network: &NetworkStatus) -> Vec<Cell> {
         cells.extend(std::iter::repeat_with(|| Cell::new("-")).take(6));
         return cells;
     };
-    let address = status.listen.first().map_or("-", |address| address.split("/p2p/").next().unwrap_or(address));
+    let address = status
+        .listen
+        .first()
+        .map_or("-", |address| address.split("/p2p/").next().unwrap_or(address));
     // `syncing` is the height of the best known header.
     let height = if status.height < status.syncing {
         format!("{}/{}", status.height, status.syncing)
     } else {
         status.height.to_string()
     };
-    let tip = if network.agree { Cell::new(short(status.tip)) } else { shell.cell(short(status.tip), Color::Yellow) };
+    let tip = if network.agree {
+        Cell::new(short(status.tip))
+    } else {
+        shell.cell(short(status.tip), Color::Yellow)
+    };
     cells.extend([Cell::new(address), Cell::new(&peer.api), Cell::new(height), tip]);
     cells.extend([
         Cell::new(status.peers),

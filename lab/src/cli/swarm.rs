@@ -1,5 +1,5 @@
-//! `synod swarm`: simulates many small networks with random faults, one for each seed, and checks their safety and
-//! liveness.
+//! `synod swarm`: simulates many small networks with random faults, one for each seed, and checks
+//! their safety and liveness.
 
 mod overlay;
 
@@ -31,10 +31,14 @@ Example:
   synod swarm --seeds 200 --from 5000 --jobs 1 --json
   synod swarm --overlay chord --seeds 500
 
-Each seed determines a random network of a few peers, with its links, load and faults. After the faults end, the chain
-must grow and all peers must agree on its tip. An independent ledger checks every block. With validators, some runs have
-as many faulty ones as the engine tolerates. With --overlay there is no chain: after the faults end, lookups must
-find the right peers, and stored records must still exist. Each failure is printed with the command that replays it. The
+Each seed determines a random network of a few peers, with its links, load and faults. After the \
+                        faults end, the chain
+must grow and all peers must agree on its tip. An independent ledger checks every block. With \
+                        validators, some runs have
+as many faulty ones as the engine tolerates. With --overlay there is no chain: after the faults \
+                        end, lookups must
+find the right peers, and stored records must still exist. Each failure is printed with the \
+                        command that replays it. The
 exit code is 5 if a run failed.")]
 pub(super) struct SwarmArgs {
     /// The consensus engine
@@ -81,7 +85,8 @@ struct SwarmReport {
     payments: u64,
     /// The number of forged items that peers refused.
     forged_refused: u64,
-    /// The number of runs in which each kind of event occurred, such as a view change, a crash or a reorganisation.
+    /// The number of runs in which each kind of event occurred, such as a view change, a crash or a
+    /// reorganisation.
     runs_with: BTreeMap<&'static str, u64>,
     /// The failed runs.
     failures: Vec<Failure>,
@@ -135,7 +140,9 @@ fn swarm(shell: Shell, args: &SwarmArgs, stop: &AtomicBool) -> Exit {
             Ok(None) => return,
             Err(broken) => report.add(&SwarmRun::not_started(swarm, seed, broken.reason)),
         }
-        if let Some(failure) = report.failures.last().filter(|failure| failure.seed == seed && !shell.json) {
+        if let Some(failure) =
+            report.failures.last().filter(|failure| failure.seed == seed && !shell.json)
+        {
             bar.suspend(|| shell.print(&failure.text));
         }
         bar.inc(1);
@@ -174,7 +181,11 @@ impl SwarmReport {
         }
         if !run_report.verdict.is_pass() {
             let text = failure(run, COMMIT);
-            let replay = text.lines().last().and_then(|line| line.strip_prefix("replay: ")).unwrap_or_default();
+            let replay = text
+                .lines()
+                .last()
+                .and_then(|line| line.strip_prefix("replay: "))
+                .unwrap_or_default();
             self.failures.push(Failure {
                 seed: *seed,
                 step: run_report.step,
@@ -196,11 +207,11 @@ fn text(shell: Shell, report: &SwarmReport) -> String {
     let slowest = format_duration(Duration::from_secs_f64(report.slowest.1));
     let formatted = |count: u64| format_count(count as f64);
     let runs_with = report.runs_with.iter().filter(|(_, runs)| **runs > 0);
-    let runs_with: Vec<String> = runs_with.map(|(name, runs)| format!("{name}: {}", formatted(*runs))).collect();
+    let runs_with: Vec<String> =
+        runs_with.map(|(name, runs)| format!("{name}: {}", formatted(*runs))).collect();
     format!(
-        "{}\n\n{} seeds in {took}, {:.1} per second, the slowest ({}) in {slowest}\n\
-         {} events, {} blocks, {} payments, {} forged items refused\n\
-         runs by event: {}",
+        "{}\n\n{} seeds in {took}, {:.1} per second, the slowest ({}) in {slowest}\n{} events, {} \
+         blocks, {} payments, {} forged items refused\nruns by event: {}",
         render(&table),
         report.runs,
         report.seeds_per_second,
@@ -213,6 +224,6 @@ fn text(shell: Shell, report: &SwarmReport) -> String {
     )
 }
 
-/// The largest value of `--from` and of `--seeds`. Even with both, every seed fits into a signed 64-bit integer, as
-/// scenario files have them.
+/// The largest value of `--from` and of `--seeds`. Even with both, every seed fits into a signed
+/// 64-bit integer, as scenario files have them.
 const SEEDS_MAX: u64 = 1 << 62;

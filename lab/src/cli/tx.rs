@@ -28,7 +28,8 @@ Example:
   synod tx send --from alice --to bob --amount 12.5
   synod tx send --from alice --to syn1... --amount 1 --fee 0.0001 --wait 3 --json
 
-`accepted` means that the peer has stored the payment on disk. Exit code 9 means that the payment was sent, but it
+`accepted` means that the peer has stored the payment on disk. Exit code 9 means that the payment \
+                            was sent, but it
 is unknown whether it will be confirmed; check it later with `synod tx show`.")]
     Send(SendArgs),
     /// Show a payment or coinbase, and verify its Merkle proof
@@ -40,7 +41,8 @@ is unknown whether it will be confirmed; check it later with `synod tx show`.")]
         peer: PeerArg,
     },
     /// List pending payments and those of the latest blocks
-    #[command(after_help = "Example:\n  synod tx list\n  synod tx list --wallet bob --blocks 500 --limit 50")]
+    #[command(after_help = "Example:\n  synod tx list\n  synod tx list --wallet bob --blocks 500 \
+                            --limit 50")]
     List(ListArgs),
 }
 
@@ -164,7 +166,8 @@ fn receipt_text(receipt: &PaymentReceipt) -> String {
     );
     match receipt.height {
         Some(height) if !receipt.validators.is_empty() => {
-            let _ = write!(text, ", in block {height}, confirmed by {}", receipt.validators.join(", "));
+            let _ =
+                write!(text, ", in block {height}, confirmed by {}", receipt.validators.join(", "));
         }
         Some(height) => {
             let _ = write!(text, " in block {height}, {} confirmations", receipt.confirmations);
@@ -184,11 +187,16 @@ fn info_text(info: &TransactionInfo, is_proven: bool) -> String {
     };
     let _ = writeln!(text, "status         {status}");
     if let (Some(block), Some(height)) = (info.block, info.height) {
-        let _ = writeln!(text, "block          {block} at height {height}, {} confirmations", info.confirmations);
+        let _ = writeln!(
+            text,
+            "block          {block} at height {height}, {} confirmations",
+            info.confirmations
+        );
     }
     for abandoned in &info.taken_back {
         let (block, height) = (short(abandoned.block), abandoned.height);
-        let _ = writeln!(text, "taken back     its confirmation in block {block} at height {height}");
+        let _ =
+            writeln!(text, "taken back     its confirmation in block {block} at height {height}");
     }
     if is_proven {
         let _ = writeln!(text, "merkle proof   valid for the block's root");
@@ -203,7 +211,8 @@ fn info_text(info: &TransactionInfo, is_proven: bool) -> String {
         let _ = writeln!(text, "spends         {amount}{owner} in {tx}:{index}");
     }
     let payment_outputs = info.payment.iter().flat_map(|payment| &payment.outputs);
-    for output in payment_outputs.chain(info.coinbase.iter().flat_map(|coinbase| &coinbase.outputs)) {
+    for output in payment_outputs.chain(info.coinbase.iter().flat_map(|coinbase| &coinbase.outputs))
+    {
         let _ = writeln!(text, "pays           {} to {}", output.amount, output.to);
     }
     text.trim_end().to_owned()
@@ -215,11 +224,17 @@ fn list_table(context: &Context, transactions: &[ListedTransaction]) -> String {
         let height = tx.height.map_or("-".to_owned(), |height| height.to_string());
         let status = if tx.height.is_some() { "confirmed" } else { "pending" };
         // The first output is the payment. A second one is usually the change.
-        let (amount, to) = tx
-            .outputs
-            .first()
-            .map_or_else(Default::default, |output| (output.amount.to_string(), output.to.to_string()));
-        table.add_row([tx.id.to_string(), status.to_owned(), height, tx.inputs.to_string(), amount, to]);
+        let (amount, to) = tx.outputs.first().map_or_else(Default::default, |output| {
+            (output.amount.to_string(), output.to.to_string())
+        });
+        table.add_row([
+            tx.id.to_string(),
+            status.to_owned(),
+            height,
+            tx.inputs.to_string(),
+            amount,
+            to,
+        ]);
     }
     render(&table)
 }
@@ -248,6 +263,9 @@ mod tests {
         };
         let text = receipt_text(&receipt);
         assert!(text.starts_with("12.5 coins from alice to syn1"), "{text}");
-        assert!(text.contains("fee 0.00001: confirmed by peer1 in block 7, 3 confirmations"), "{text}");
+        assert!(
+            text.contains("fee 0.00001: confirmed by peer1 in block 7, 3 confirmations"),
+            "{text}"
+        );
     }
 }

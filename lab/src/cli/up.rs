@@ -16,7 +16,9 @@ use synod_localnet::network::Network;
 use synod_localnet::settings::{Consensus, Gossip, NODES_MAX, Settings, Transport};
 use synod_localnet::status::{NetworkStatus, SafetyViolation};
 use synod_localnet::waiting;
-use synod_node::config::{DhtKind, MineWhen, SearchKind, adversaries, format_hash_rate, parse_hash_rate};
+use synod_node::config::{
+    DhtKind, MineWhen, SearchKind, adversaries, format_hash_rate, parse_hash_rate,
+};
 use synod_view::{Server, Source};
 
 use super::context::{Context, program};
@@ -32,7 +34,8 @@ use crate::units;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Example:
-  synod up                                   # five peers and a live status table; Ctrl-C stops them
+  synod up                                   # five peers and a live status table; Ctrl-C stops \
+                        them
   synod up --nodes 25 --hash-rate 20k --detach
   synod up --consensus pbft --nodes 7 --validators 4
   synod up --consensus pos
@@ -42,7 +45,8 @@ Example:
   synod up --dir /tmp/fast --block-time 500ms
   synod up --nodes 1 --seed 7 --mine on-demand --api-port 8001   # for tests; see `synod help mine`
 
-The first `up` creates the network's directory; later ones continue the same chain. The wallets alice, bob,
+The first `up` creates the network's directory; later ones continue the same chain. The wallets \
+                        alice, bob,
 carol, dave and erin are for tests: everyone who can read the directory can spend their coins.")]
 pub(super) struct UpArgs {
     /// The number of peers [default: 5]
@@ -51,7 +55,8 @@ pub(super) struct UpArgs {
     /// The consensus engine [default: pow]
     #[arg(long, value_parser = choices::consensus())]
     consensus: Option<Consensus>,
-    /// The number of light peers, which store headers only and fetch blocks from others; needs --dht [default: 0]
+    /// The number of light peers, which store headers only and fetch blocks from others; needs
+    /// --dht [default: 0]
     #[arg(long, value_name = "N")]
     light: Option<usize>,
     /// Delete old blocks, which no reorganisation can reach; `--prune=false` stops that
@@ -63,16 +68,18 @@ pub(super) struct UpArgs {
     /// Disable slashing: with --consensus pos, signing two blocks of one slot costs no stake
     #[arg(long)]
     no_slasher: bool,
-    /// Set a parameter of an engine that is not built in; can be repeated. An unknown name lists the known ones
+    /// Set a parameter of an engine that is not built in; can be repeated. An unknown name lists
+    /// the known ones
     #[arg(long = "param", value_name = "NAME=VALUE", value_parser = units::assignment)]
     params: Vec<(String, String)>,
     /// The number of validators, unless --consensus is pow or pos [default: all peers, up to 128]
     #[arg(long, value_name = "N")]
     validators: Option<usize>,
-    /// Make a peer dishonest until a later `up` changes its behaviour; can be repeated. With pow: selfish-miner. With
-    /// pos: grinder, multi-minter. With pbft: colluder, equivocating-primary, equivocating-voter, equivocator, forger,
-    /// lying-changer, lying-donor, replayer, selective, silent, slow. With other engines: replayer, silent,
-    /// slow, twins, and their own. With overlays: saboteur. `honest` ends the behaviour
+    /// Make a peer dishonest until a later `up` changes its behaviour; can be repeated. With pow:
+    /// selfish-miner. With pos: grinder, multi-minter. With pbft: colluder, equivocating-primary,
+    /// equivocating-voter, equivocator, forger, lying-changer, lying-donor, replayer, selective,
+    /// silent, slow. With other engines: replayer, silent, slow, twins, and their own. With
+    /// overlays: saboteur. `honest` ends the behaviour
     #[arg(long = "adversary", value_name = "PEER=BEHAVIOUR", value_parser = adversary)]
     adversaries: Vec<(String, String)>,
     /// The hash rate of each peer in hashes per second, with --consensus pow [default: 50k]
@@ -81,17 +88,20 @@ pub(super) struct UpArgs {
     /// The average time between blocks [default: 2s]
     #[arg(long, value_name = "TIME", value_parser = units::duration)]
     block_time: Option<Duration>,
-    /// Make this a network to play with, whose blocks are made at once [default: none, or payments with --seed]
+    /// Make this a network to play with, whose blocks are made at once [default: none, or payments
+    /// with --seed]
     #[arg(long, value_name = "WHEN", value_parser = choices::mine())]
     mine: Option<MineWhen>,
-    /// Derive all keys from a number, so that payments and blocks have the same ids every time; makes this a network to
-    /// play with
+    /// Derive all keys from a number, so that payments and blocks have the same ids every time;
+    /// makes this a network to play with
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// The API's port of the first peer of a network to play with; the others have the next ones [default: random]
+    /// The API's port of the first peer of a network to play with; the others have the next ones
+    /// [default: random]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     api_port: Option<u16>,
-    /// Begin with the state of another network to play with, or of one of its snapshots, on other ports
+    /// Begin with the state of another network to play with, or of one of its snapshots, on other
+    /// ports
     #[arg(long, value_name = "FOLDER", conflicts_with_all = ["nodes", "consensus", "seed", "api_port", "config"])]
     from: Option<PathBuf>,
     /// The transport protocol; link faults need tcp [default: tcp]
@@ -100,11 +110,12 @@ pub(super) struct UpArgs {
     /// The gossip protocol for blocks and payments [default: gossipsub]
     #[arg(long, value_parser = choices::gossip())]
     gossip: Option<Gossip>,
-    /// The distributed hash tables: a list of chord, kademlia (libp2p's) and kademlia-lab (synod's), or all, or none
-    /// [default: none]
+    /// The distributed hash tables: a list of chord, kademlia (libp2p's) and kademlia-lab
+    /// (synod's), or all, or none [default: none]
     #[arg(long, value_name = "LIST", value_parser = dht)]
     dht: Option<KindList<DhtKind>>,
-    /// The search protocols: a list of flood, superpeer, index and added overlays; all, for those three; or none [default: none]
+    /// The search protocols: a list of flood, superpeer, index and added overlays; all, for those
+    /// three; or none [default: none]
     #[arg(long, value_name = "LIST", value_parser = search)]
     search: Option<KindList<SearchKind>>,
     /// A TOML file with settings; options override it
@@ -143,7 +154,9 @@ struct UpReport {
 
 pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandError> {
     let from_file = args.config.as_deref().map(Settings::load).transpose()?;
-    let choose = |current: Option<&Settings>| args.apply(from_file.as_ref().or(current).cloned().unwrap_or_default());
+    let choose = |current: Option<&Settings>| {
+        args.apply(from_file.as_ref().or(current).cloned().unwrap_or_default())
+    };
     let program = program()?;
     if let Some(from) = &args.from {
         // The lock is taken again below.
@@ -159,7 +172,9 @@ pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandEr
     };
     tokio::pin!(signal);
     let prepared = tokio::select! {
-        biased; // First install the signal handlers, so that Ctrl-C does not interrupt the creation of files.
+        // First install the signal handlers, so that Ctrl-C does not interrupt the creation of
+        // files.
+        biased;
         () = &mut signal => Err(LocalnetError::Interrupted),
         prepared = Network::prepare(&context.dir, &program, choose) => prepared,
     };
@@ -175,12 +190,21 @@ pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandEr
         return Err(error.into());
     }
     // The network is of use without its page.
-    let source = (!args.detach).then(|| view::real_network(context).ok()).flatten().map(Source::Network);
-    let server = OptionFuture::from(source.map(|source| Server::bind(source, 0))).await.and_then(Result::ok);
+    let source =
+        (!args.detach).then(|| view::real_network(context).ok()).flatten().map(Source::Network);
+    let server =
+        OptionFuture::from(source.map(|source| Server::bind(source, 0))).await.and_then(Result::ok);
     let page = server.as_ref().map(Server::url);
-    let started = UpReport { created, dir: network.dir().to_owned(), new_ports, page, network: network.status().await };
+    let started = UpReport {
+        created,
+        dir: network.dir().to_owned(),
+        new_ports,
+        page,
+        network: network.status().await,
+    };
     if args.detach {
-        // The network has started. To print can end this process, and a killed `up` would leave an abandoned network.
+        // The network has started. To print can end this process, and a killed `up` would leave an
+        // abandoned network.
         drop(lock);
         context.shell.result(&started, || welcome(context, &network, &started));
         return Ok(());
@@ -202,7 +226,8 @@ pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandEr
         }
     };
     if !lock.is_in(network.dir()) {
-        // The peers of a removed directory end on their own, and another network may have taken its place.
+        // The peers of a removed directory end on their own, and another network may have taken its
+        // place.
         return Ok(());
     }
     let stopped = network.stop_all().await;
@@ -225,7 +250,10 @@ pub(super) async fn down(context: &Context) -> Result<(), CommandError> {
     context.shell.result(&result, || match result.stopped.len() {
         0 => "no peer was running".to_owned(),
         count if result.killed.is_empty() => format!("stopped {count} peers"),
-        count => format!("stopped {count} peers; these did not react and were killed: {}", result.killed.join(", ")),
+        count => format!(
+            "stopped {count} peers; these did not react and were killed: {}",
+            result.killed.join(", ")
+        ),
     });
     Ok(())
 }
@@ -234,9 +262,13 @@ impl UpArgs {
     fn apply(&self, mut settings: Settings) -> Settings {
         settings.nodes = self.nodes.map_or(settings.nodes, usize::from);
         settings.consensus = self.consensus.unwrap_or(settings.consensus);
-        let json =
-            |text: &str| serde_json::to_value(units::toml_value(text)).expect("TOML has no value that JSON lacks");
-        settings.params.extend(self.params.iter().map(|(name, text)| (name.replace('-', "_"), json(text))));
+        let json = |text: &str| {
+            serde_json::to_value(units::toml_value(text))
+                .expect("TOML has no value that JSON lacks")
+        };
+        settings
+            .params
+            .extend(self.params.iter().map(|(name, text)| (name.replace('-', "_"), json(text))));
         settings.light = self.light.unwrap_or(settings.light);
         settings.prune = self.prune.unwrap_or(settings.prune);
         settings.slasher &= !self.no_slasher;
@@ -270,10 +302,18 @@ fn dht(text: &str) -> Result<KindList<DhtKind>, String> {
 
 fn search(text: &str) -> Result<KindList<SearchKind>, String> {
     // What `all` starts must not change when a program adds an overlay.
-    parse_kinds(text, &if text == "all" { SearchKind::ALL.to_vec() } else { SearchKind::all() }, SearchKind::name)
+    parse_kinds(
+        text,
+        &if text == "all" { SearchKind::ALL.to_vec() } else { SearchKind::all() },
+        SearchKind::name,
+    )
 }
 
-fn parse_kinds<T: Copy + Ord>(text: &str, all: &[T], name: fn(T) -> &'static str) -> Result<KindList<T>, String> {
+fn parse_kinds<T: Copy + Ord>(
+    text: &str,
+    all: &[T],
+    name: fn(T) -> &'static str,
+) -> Result<KindList<T>, String> {
     let parse = |word: &str| all.iter().copied().find(|kind| name(*kind) == word);
     let mut kinds = match text {
         "all" => all.to_vec(),
@@ -290,16 +330,24 @@ fn parse_kinds<T: Copy + Ord>(text: &str, all: &[T], name: fn(T) -> &'static str
 
 /// Parses `PEER=BEHAVIOUR`. The peer's name is checked later, when the settings are complete.
 fn adversary(text: &str) -> Result<(String, String), String> {
-    let (peer, behaviour) = text.split_once('=').ok_or("expected PEER=BEHAVIOUR, such as peer3=equivocator")?;
+    let (peer, behaviour) =
+        text.split_once('=').ok_or("expected PEER=BEHAVIOUR, such as peer3=equivocator")?;
     let known: std::collections::BTreeSet<&str> = adversaries().collect();
     if !known.contains(behaviour) {
         let known = Vec::from_iter(known);
-        return Err(format!("unknown behaviour {behaviour}; expected one of: {}", known.join(", ")));
+        return Err(format!(
+            "unknown behaviour {behaviour}; expected one of: {}",
+            known.join(", ")
+        ));
     }
     Ok((peer.to_owned(), behaviour.to_owned()))
 }
 
-async fn start(context: &Context, network: &mut Network, args: &UpArgs) -> Result<(), LocalnetError> {
+async fn start(
+    context: &Context,
+    network: &mut Network,
+    args: &UpArgs,
+) -> Result<(), LocalnetError> {
     let bar = context.shell.spinner("starting");
     let total = network.peers().len();
     let show = |progress| {
@@ -316,9 +364,14 @@ async fn start(context: &Context, network: &mut Network, args: &UpArgs) -> Resul
     Ok(())
 }
 
-/// The option that suggested commands need to find the network, after a space; nothing for the default.
+/// The option that suggested commands need to find the network, after a space; nothing for the
+/// default.
 pub(super) fn dir_option(context: &Context) -> String {
-    if context.dir.as_os_str() == DEFAULT_DIR { String::new() } else { format!(" --dir {}", quote_path(&context.dir)) }
+    if context.dir.as_os_str() == DEFAULT_DIR {
+        String::new()
+    } else {
+        format!(" --dir {}", quote_path(&context.dir))
+    }
 }
 
 fn welcome(context: &Context, network: &Network, started: &UpReport) -> String {
@@ -339,35 +392,46 @@ fn welcome(context: &Context, network: &Network, started: &UpReport) -> String {
         None => format!("See it live in a browser: synod view{dir}\n"),
     };
     if !started.new_ports.is_empty() {
-        text += &format!("New ports, because other programs use the old ones: {}.\n", started.new_ports.join(", "));
+        text += &format!(
+            "New ports, because other programs use the old ones: {}.\n",
+            started.new_ports.join(", ")
+        );
     }
-    let wallets: Vec<_> = settings.wallets.iter().filter(|wallet| wallet.amount > Amount::ZERO).collect();
+    let wallets: Vec<_> =
+        settings.wallets.iter().filter(|wallet| wallet.amount > Amount::ZERO).collect();
     if started.created && !wallets.is_empty() {
-        let names: Vec<&str> = wallets.iter().take(WALLETS_SHOWN).map(|wallet| wallet.name.as_str()).collect();
+        let names: Vec<&str> =
+            wallets.iter().take(WALLETS_SHOWN).map(|wallet| wallet.name.as_str()).collect();
         let more = if wallets.len() > WALLETS_SHOWN { ", ..." } else { "" };
         text += &format!("Wallets with coins: {}{more}.\n", names.join(", "));
     }
     text += &format!("Try next:\n  synod status{dir}\n");
     if let Some(payer) = wallets.first() {
-        let payee = wallets.get(1).map_or_else(|| miner_wallet(&network.peers()[0].name), |wallet| wallet.name.clone());
+        let payee = wallets
+            .get(1)
+            .map_or_else(|| miner_wallet(&network.peers()[0].name), |wallet| wallet.name.clone());
         let amount = Amount(payer.amount.0 / 10).min(Amount(Amount::COIN * 25 / 2));
         if settings.play.is_some() {
             text += &format!(
-                "  synod fund {payee} {amount}{dir}\n  synod mine 6 --to {payee}{dir}\n  synod snapshot save start{dir}\n"
+                "  synod fund {payee} {amount}{dir}\n  synod mine 6 --to {payee}{dir}\n  synod \
+                 snapshot save start{dir}\n"
             );
         } else {
             // Where one confirmation is final, there are no blocks without payments.
             let confirmations = if settings.consensus.about().is_final() { 1 } else { 3 };
             text += &format!(
-                "  synod tx send --from {} --to {payee} --amount {amount} --wait {confirmations}{dir}\n  \
-                 synod wallet balance {payee} --all{dir}\n  \
-                 synod load --rate 50 --duration 60s{dir}\n",
+                "  synod tx send --from {} --to {payee} --amount {amount} --wait \
+                 {confirmations}{dir}\n  synod wallet balance {payee} --all{dir}\n  synod load \
+                 --rate 50 --duration 60s{dir}\n",
                 payer.name,
             );
         }
     }
     if network.peers().len() > 2 && settings.play.is_none() {
-        text += &format!("  synod fault partition peer1,peer2{dir}, synod chain --tree{dir}, synod fault heal{dir}\n");
+        text += &format!(
+            "  synod fault partition peer1,peer2{dir}, synod chain --tree{dir}, synod fault \
+             heal{dir}\n"
+        );
     }
     text + &format!("  synod down{dir}\n")
 }
@@ -395,16 +459,23 @@ fn describe_consensus(settings: &Settings) -> String {
     format!("{makers}, a block {when}")
 }
 
-/// Shows the network's status until all peers have stopped or one reports a safety violation. A terminal gets a table
-/// that is redrawn, other outputs a line for each change.
-async fn watch_status(context: &Context, network: &mut Network, lock: &NetworkLock) -> Option<SafetyViolation> {
+/// Shows the network's status until all peers have stopped or one reports a safety violation. A
+/// terminal gets a table that is redrawn, other outputs a line for each change.
+async fn watch_status(
+    context: &Context,
+    network: &mut Network,
+    lock: &NetworkLock,
+) -> Option<SafetyViolation> {
     let shell = context.shell;
     let mut screen = layout::Screen::new(shell, Shell::print_progress);
     let mut last = None;
     let mut was_running = true;
     loop {
         if !lock.is_in(network.dir()) {
-            shell.print_text(&format!("The peers are stopping, because {} is gone.", network.dir().display()));
+            shell.print_text(&format!(
+                "The peers are stopping, because {} is gone.",
+                network.dir().display()
+            ));
             return None;
         }
         for index in network.indices() {
@@ -445,7 +516,8 @@ fn status_key(network: &NetworkStatus) -> StatusKey {
 fn summary(network: &NetworkStatus) -> String {
     let tip = network.tip.map_or("no common tip".to_owned(), |tip| format!("tip {}", short(tip)));
     let height = network.height_max.map_or("-".to_owned(), |height| height.to_string());
-    let reasons: String = waiting::reasons(network).iter().map(|reason| format!("; {reason}")).collect();
+    let reasons: String =
+        waiting::reasons(network).iter().map(|reason| format!("; {reason}")).collect();
     format!(
         "{} of {} peers, height {height}, {tip}, {} payments pending{reasons}",
         network.ready_count(),

@@ -75,10 +75,14 @@ pub(super) async fn run(context: &Context, args: ViewArgs) -> Result<(), Command
     };
     let feed = recording::read(&files::read(path)?)
         .map_err(|source| CommandError::View { path: Some(path.clone()), source })?;
-    let Some(page) = &args.export else { return show(context.shell, Source::Recording(feed), &args.page, None).await };
+    let Some(page) = &args.export else {
+        return show(context.shell, Source::Recording(feed), &args.page, None).await;
+    };
     files::write(page, synod_view::export(&feed).as_bytes())?;
     let page = page.display().to_string();
-    context.shell.result(&json!({ "page": page }), || format!("wrote {page}; it needs nothing but a browser"));
+    context.shell.result(&json!({ "page": page }), || {
+        format!("wrote {page}; it needs nothing but a browser")
+    });
     Ok(())
 }
 
@@ -116,7 +120,8 @@ pub(super) async fn show(
     record.map_or(Ok(()), |(path, feed)| save(shell, path, feed))
 }
 
-/// Reports a file that cannot be written before there is anything to lose. What the file holds stays.
+/// Reports a file that cannot be written before there is anything to lose. What the file holds
+/// stays.
 pub(super) fn check_writable(path: &Path) -> Result<(), CommandError> {
     let file = std::fs::OpenOptions::new().create(true).append(true).open(path);
     file.map(drop).map_err(|error| CommandError::io(path, error))
@@ -129,16 +134,30 @@ pub(super) fn save(shell: Shell, path: &Path, feed: &Feed) -> Result<(), Command
         0 => String::new(),
         count => format!(" It is full, and lacks its {count} oldest messages, blocks or tips."),
     };
-    shell.print_text(&format!("Recorded; `synod view {}` plays it.{dropped}", crate::quote::quote_path(path)));
+    shell.print_text(&format!(
+        "Recorded; `synod view {}` plays it.{dropped}",
+        crate::quote::quote_path(path)
+    ));
     Ok(())
 }
 
-/// Opens an address in the browser, if this is a desktop. The address has been printed, so a failure does no harm.
+/// Opens an address in the browser, if this is a desktop. The address has been printed, so a
+/// failure does no harm.
 pub(super) fn open(url: &str) {
-    let has_display = ["DISPLAY", "WAYLAND_DISPLAY"].iter().any(|name| std::env::var_os(name).is_some());
+    let has_display =
+        ["DISPLAY", "WAYLAND_DISPLAY"].iter().any(|name| std::env::var_os(name).is_some());
     if cfg!(target_os = "macos") || has_display {
-        let mut opener = tokio::process::Command::new(if cfg!(target_os = "macos") { "open" } else { "xdg-open" });
-        let _ =
-            opener.arg(url).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).process_group(0).spawn();
+        let mut opener = tokio::process::Command::new(if cfg!(target_os = "macos") {
+            "open"
+        } else {
+            "xdg-open"
+        });
+        let _ = opener
+            .arg(url)
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .process_group(0)
+            .spawn();
     }
 }

@@ -1,5 +1,5 @@
-//! Tells of a safety violation: two decided blocks at the same height. The certificates with all signatures are in the
-//! JSON output.
+//! Tells of a safety violation: two decided blocks at the same height. The certificates with all
+//! signatures are in the JSON output.
 
 use std::fmt::Write as _;
 
@@ -9,7 +9,8 @@ use synod_node::api::types::{CertifiedBlock, ViolationInfo};
 use crate::exit::Exit;
 use crate::shell::short;
 
-/// The exit code of a command that shows the state of a chain: [`Exit::Check`] if there is a safety violation.
+/// The exit code of a command that shows the state of a chain: [`Exit::Check`] if there is a safety
+/// violation.
 pub(super) const fn exit(violation: Option<&SafetyViolation>) -> Exit {
     match violation {
         Some(_) => Exit::Check,
@@ -19,17 +20,25 @@ pub(super) const fn exit(violation: Option<&SafetyViolation>) -> Exit {
 
 /// Tells who voted for which block, and who voted for both.
 pub(super) fn text(proof: &ViolationInfo) -> String {
-    let mut text = format!("The chain has forked: two blocks were decided at height {}.", proof.height);
+    let mut text =
+        format!("The chain has forked: two blocks were decided at height {}.", proof.height);
     for block in &proof.blocks {
-        let _ =
-            write!(text, "\n  block {} in view {}: votes of {}", short(block.id), block.view, names(block).join(", "));
+        let _ = write!(
+            text,
+            "\n  block {} in view {}: votes of {}",
+            short(block.id),
+            block.view,
+            names(block).join(", ")
+        );
     }
     let [first, second] = proof.blocks.as_slice() else { return text };
     let second_names = names(second);
-    let both: Vec<&str> = names(first).into_iter().filter(|name| second_names.contains(name)).collect();
+    let both: Vec<&str> =
+        names(first).into_iter().filter(|name| second_names.contains(name)).collect();
     if !both.is_empty() {
         // In different views, an honest validator can be led to vote for both.
-        let guilt = if first.view == second.view { ", which proves that they are dishonest" } else { "" };
+        let guilt =
+            if first.view == second.view { ", which proves that they are dishonest" } else { "" };
         let _ = write!(text, "\nVoted for both{guilt}: {}.", both.join(", "));
     }
     text + "\n`synod status --json` has the certificates with all signatures."
@@ -57,14 +66,20 @@ mod tests {
 
     #[test]
     fn a_fork_is_told_in_a_few_lines_without_signatures() {
-        let vote = |name: &&str| VoteInfo { validator: (*name).to_owned(), signature: Signature(Bytes([3; 64])) };
+        let vote = |name: &&str| VoteInfo {
+            validator: (*name).to_owned(),
+            signature: Signature(Bytes([3; 64])),
+        };
         let block = |number: u8, view, voters: &[&str]| CertifiedBlock {
             id: BlockId(Bytes([number; 32])),
             parent: BlockId::default(),
             view,
             votes: voters.iter().map(vote).collect(),
         };
-        let blocks = vec![block(0xaa, 0, &["peer1", "peer2", "peer3"]), block(0xbb, 0, &["peer1", "peer2", "peer4"])];
+        let blocks = vec![
+            block(0xaa, 0, &["peer1", "peer2", "peer3"]),
+            block(0xbb, 0, &["peer1", "peer2", "peer4"]),
+        ];
         let expected = "The chain has forked: two blocks were decided at height 7.\n  \
                         block aaaaaaaaaaaa in view 0: votes of peer1, peer2, peer3\n  \
                         block bbbbbbbbbbbb in view 0: votes of peer1, peer2, peer4\n\

@@ -23,7 +23,8 @@ use crate::shell::render;
 #[derive(Debug, Subcommand)]
 pub(super) enum WalletCommand {
     /// Create a wallet with a new key, which a passphrase encrypts
-    #[command(after_help = "Example:\n  synod wallet new frank\n  SYNOD_PASSPHRASE=secret synod wallet new frank")]
+    #[command(after_help = "Example:\n  synod wallet new frank\n  SYNOD_PASSPHRASE=secret synod \
+                            wallet new frank")]
     New {
         /// The wallet's name
         name: String,
@@ -63,7 +64,12 @@ Example:
         /// The name of the new wallet
         name: String,
         /// An encrypted key file; its passphrase stays the same
-        #[arg(long, value_name = "FILE", required_unless_present = "secret_file", conflicts_with = "secret_file")]
+        #[arg(
+            long,
+            value_name = "FILE",
+            required_unless_present = "secret_file",
+            conflicts_with = "secret_file"
+        )]
         key_file: Option<PathBuf>,
         /// A file with the secret key as 64 hexadecimal digits; - reads standard input
         #[arg(long, value_name = "FILE")]
@@ -75,7 +81,8 @@ Example:
     #[command(after_help = "\
 Example:
   synod wallet export alice > alice.json
-  synod wallet export alice --passphrase-file own.txt > alice.json     # a test wallet gets this passphrase
+  synod wallet export alice --passphrase-file own.txt > alice.json     # a test wallet gets this \
+                            passphrase
   synod wallet export alice --secret")]
     Export {
         /// The wallet's name
@@ -101,13 +108,17 @@ pub(super) async fn run(context: &Context, command: WalletCommand) -> Result<Exi
     let result = match command {
         // These two can print partial results. Their exit codes tell whether something is missing.
         WalletCommand::List => return list(context),
-        WalletCommand::Balance { name, peer, all } => return balance(context, name.as_deref(), &peer, all).await,
+        WalletCommand::Balance { name, peer, all } => {
+            return balance(context, name.as_deref(), &peer, all).await;
+        }
         WalletCommand::New { name, passphrase } => new(context, &name, &passphrase),
         WalletCommand::Show { name } => show(context, &name),
         WalletCommand::Import { name, key_file, secret_file, passphrase } => {
             import(context, &name, key_file.as_deref(), secret_file.as_deref(), &passphrase)
         }
-        WalletCommand::Export { name, secret, passphrase } => export(context, &name, secret, &passphrase),
+        WalletCommand::Export { name, secret, passphrase } => {
+            export(context, &name, secret, &passphrase)
+        }
     };
     result.map(|()| Exit::Ok)
 }
@@ -126,7 +137,9 @@ fn list(context: &Context) -> Result<Exit, CommandError> {
     let mut exit = Exit::Ok;
     for name in wallets.names()? {
         rows.push(match wallets.load(&name) {
-            Ok(file) => json!({ "wallet": name, "address": file.address, "public_key": file.public_key }),
+            Ok(file) => {
+                json!({ "wallet": name, "address": file.address, "public_key": file.public_key })
+            }
             // A damaged file must not hide the other wallets.
             Err(error) => {
                 exit = Exit::User;
@@ -138,7 +151,10 @@ fn list(context: &Context) -> Result<Exit, CommandError> {
         let mut table = context.shell.table(&["WALLET", "ADDRESS"]);
         for row in &rows {
             let address = if row["error"].is_null() { &row["address"] } else { &row["error"] };
-            table.add_row([&row["wallet"], address].map(|value| value.as_str().unwrap_or_default().to_owned()));
+            table.add_row(
+                [&row["wallet"], address]
+                    .map(|value| value.as_str().unwrap_or_default().to_owned()),
+            );
         }
         render(&table)
     });
@@ -161,7 +177,12 @@ fn show(context: &Context, name: &str) -> Result<(), CommandError> {
     Ok(())
 }
 
-async fn balance(context: &Context, name: Option<&str>, peer: &PeerArg, all: bool) -> Result<Exit, CommandError> {
+async fn balance(
+    context: &Context,
+    name: Option<&str>,
+    peer: &PeerArg,
+    all: bool,
+) -> Result<Exit, CommandError> {
     let named = context.wallets().resolve_or_all(name)?;
     let mut wallets = Vec::new();
     if all {
@@ -189,8 +210,16 @@ async fn balance(context: &Context, name: Option<&str>, peer: &PeerArg, all: boo
 }
 
 fn balance_table(context: &Context, wallets: &[Balances]) -> String {
-    let mut header =
-        vec!["WALLET", "PEER", "#HEIGHT", "#BALANCE", "#SPENDABLE", "#IMMATURE", "#PENDING IN", "#PENDING OUT"];
+    let mut header = vec![
+        "WALLET",
+        "PEER",
+        "#HEIGHT",
+        "#BALANCE",
+        "#SPENDABLE",
+        "#IMMATURE",
+        "#PENDING IN",
+        "#PENDING OUT",
+    ];
     let number_columns = header.len() - 2;
     let mut answers = wallets.iter().flat_map(|wallet| &wallet.peers);
     if answers.any(|answer| matches!(answer, BalanceAnswer::Missing(_))) {
@@ -203,7 +232,13 @@ fn balance_table(context: &Context, wallets: &[Balances]) -> String {
             table.add_row(match answer {
                 BalanceAnswer::Known(known) => {
                     let mut row = vec![name.clone(), known.peer.clone(), known.height.to_string()];
-                    let amounts = [known.balance, known.spendable, known.immature, known.pending_in, known.pending_out];
+                    let amounts = [
+                        known.balance,
+                        known.spendable,
+                        known.immature,
+                        known.pending_in,
+                        known.pending_out,
+                    ];
                     row.extend(amounts.map(|amount| amount.to_string()));
                     row
                 }
@@ -233,7 +268,10 @@ fn import(
             let file = parse_key_file(path, &read_key(path)?)?;
             wallets.adopt(name, &file)?;
             if is_test(&file) && wallets.unlock_test(name)?.is_none() {
-                note(context, "the passphrase of this test wallet is in its network's wallets/passphrase");
+                note(
+                    context,
+                    "the passphrase of this test wallet is in its network's wallets/passphrase",
+                );
             }
             file.address
         }
@@ -241,13 +279,20 @@ fn import(
             let secret = read_secret(path)?;
             wallets.add(name, &secret, passphrase.read_new(name)?.as_bytes())?.address
         }
-        (None, None) => return Err(CommandError::usage("missing option: --key-file or --secret-file")),
+        (None, None) => {
+            return Err(CommandError::usage("missing option: --key-file or --secret-file"));
+        }
     };
     print_wallet(context, name, address, "imported");
     Ok(())
 }
 
-fn export(context: &Context, name: &str, unencrypted: bool, passphrase: &PassphraseArg) -> Result<(), CommandError> {
+fn export(
+    context: &Context,
+    name: &str,
+    unencrypted: bool,
+    passphrase: &PassphraseArg,
+) -> Result<(), CommandError> {
     let wallets = context.wallets();
     if unencrypted {
         let key = context.unlock(name, passphrase)?.secret;
@@ -267,7 +312,9 @@ fn export(context: &Context, name: &str, unencrypted: bool, passphrase: &Passphr
     } else if let Some(given) = passphrase.read_new_from_file()?
         && wallets.unlock(name, given.as_bytes()).is_err()
     {
-        let message = format!("{name} keeps its passphrase; only a test wallet gets another one when it is exported");
+        let message = format!(
+            "{name} keeps its passphrase; only a test wallet gets another one when it is exported"
+        );
         return Err(CommandError::usage(message));
     }
     let text = serde_json::to_string_pretty(&file).expect("a key file can be written as JSON");
@@ -287,16 +334,19 @@ fn read_secret(path: &Path) -> Result<SecretKey, LocalnetError> {
     };
     let invalid = |reason| LocalnetError::KeyFormat { path: path.to_owned(), reason };
     let text = Zeroizing::new(text::decode(&bytes).map_err(|error| invalid(error.to_string()))?);
-    let key: Bytes<32> = text.trim().parse().map_err(|error| invalid(format!("not a secret key: {error}")))?;
+    let key: Bytes<32> =
+        text.trim().parse().map_err(|error| invalid(format!("not a secret key: {error}")))?;
     Ok(SecretKey::from_bytes(key.0))
 }
 
-/// Reads a file that should contain a key. If it cannot be read, the error is [`LocalnetError::KeyFormat`], as for an
-/// invalid key.
+/// Reads a file that should contain a key. If it cannot be read, the error is
+/// [`LocalnetError::KeyFormat`], as for an invalid key.
 fn read_key(path: &Path) -> Result<Zeroizing<Vec<u8>>, LocalnetError> {
     let bytes = std::fs::read(path).map(Zeroizing::new);
-    bytes
-        .map_err(|error| LocalnetError::KeyFormat { path: path.to_owned(), reason: format!("cannot be read: {error}") })
+    bytes.map_err(|error| LocalnetError::KeyFormat {
+        path: path.to_owned(),
+        reason: format!("cannot be read: {error}"),
+    })
 }
 
 /// Prints a note for people on standard error.
@@ -331,8 +381,12 @@ mod tests {
         context.wallets().add_shared("alice", &key).expect("the wallet can be added");
         let source = context.wallets().path("alice");
         let no_passphrase = PassphraseArg::default();
-        import(&context, "ally", Some(&source), None, &no_passphrase).expect("the wallet can be imported");
-        assert_eq!(context.wallets().resolve("ally").expect("the wallet exists").address, key.address());
+        import(&context, "ally", Some(&source), None, &no_passphrase)
+            .expect("the wallet can be imported");
+        assert_eq!(
+            context.wallets().resolve("ally").expect("the wallet exists").address,
+            key.address()
+        );
         let again = import(&context, "ally", Some(&source), None, &no_passphrase);
         assert_eq!(again.expect_err("the name is taken").code(), "wallet_exists");
     }
@@ -352,7 +406,8 @@ mod tests {
 
     #[test]
     fn a_missing_key_file_is_a_key_error() {
-        let error: CommandError = read_key(Path::new("/nonexistent")).expect_err("the file does not exist").into();
+        let error: CommandError =
+            read_key(Path::new("/nonexistent")).expect_err("the file does not exist").into();
         assert_eq!(error.exit(), Exit::User);
         assert!(error.hint().is_some());
     }
@@ -362,7 +417,11 @@ mod tests {
         let base = tempfile::tempdir().expect("a temporary directory can be created");
         let missing = UnreachablePeer { peer: "peer2".into(), error: "peer2 is paused".into() };
         let address = new_key().expect("a key can be generated").address();
-        let wallets = [Balances { wallet: Some("bob".into()), address, peers: vec![BalanceAnswer::Missing(missing)] }];
+        let wallets = [Balances {
+            wallet: Some("bob".into()),
+            address,
+            peers: vec![BalanceAnswer::Missing(missing)],
+        }];
         let text = balance_table(&context(base.path()), &wallets);
         let row = text.lines().nth(1).expect("the table has a row");
         assert!(row.starts_with("bob     peer2 ") && row.ends_with("  peer2 is paused"), "{text}");

@@ -1,10 +1,10 @@
-//! A consensus engine. Time is cut into slots, and a ticket is drawn for each. Its holder may make one block, and the
-//! longest chain wins.
+//! A consensus engine. Time is cut into slots, and a ticket is drawn for each. Its holder may make
+//! one block, and the longest chain wins.
 
 use serde::{Deserialize, Serialize};
 use synod::engine::{
-    About, BlockTree, ChainEvent, Config, Context, Engine, EventOf, Header, HeaderError, Key, Parameters, Params,
-    SharedHeader, Time, ValidatorId, digest,
+    About, BlockTree, ChainEvent, Config, Context, Engine, EventOf, Header, HeaderError, Key,
+    Parameters, Params, SharedHeader, Time, ValidatorId, digest,
 };
 
 /// What a genesis, a scenario or `up --param` can set.
@@ -22,7 +22,11 @@ impl Default for RaffleParams {
 
 impl Parameters for RaffleParams {
     fn check(&self, _validators: usize) -> Result<(), String> {
-        if self.tickets == 0 { Err("`tickets` is 0, but must be at least 1".to_owned()) } else { Ok(()) }
+        if self.tickets == 0 {
+            Err("`tickets` is 0, but must be at least 1".to_owned())
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -30,13 +34,16 @@ impl Parameters for RaffleParams {
 #[derive(Debug)]
 pub struct Raffle {
     config: Config<RaffleParams>,
-    /// The last slot in which this validator has made a block. It is saved, so that a restart brings no second one.
+    /// The last slot in which this validator has made a block. It is saved, so that a restart
+    /// brings no second one.
     last_slot: u64,
 }
 
 impl Engine for Raffle {
-    const ABOUT: About =
-        About { summary: "A ticket is drawn for each slot, and its holder makes the block", ..About::named("raffle") };
+    const ABOUT: About = About {
+        summary: "A ticket is drawn for each slot, and its holder makes the block",
+        ..About::named("raffle")
+    };
 
     type Rule = Config<RaffleParams>;
     /// Validators need not talk, because the replica gossips blocks and payments.
@@ -46,7 +53,8 @@ impl Engine for Raffle {
     /// The only record: `last_slot`.
     type Record = u64;
 
-    /// A header must be in a later slot than its parent, and have the signature of that slot's winner.
+    /// A header must be in a later slot than its parent, and have the signature of that slot's
+    /// winner.
     fn check_header(
         config: &Self::Rule,
         tree: &BlockTree,
@@ -60,9 +68,16 @@ impl Engine for Raffle {
         }
         // A block that comes early would take the slots before it from their owners.
         if header.time > now + config.block_time {
-            return Err(HeaderError::Future { expected: now + config.block_time, got: header.time });
+            return Err(HeaderError::Future {
+                expected: now + config.block_time,
+                got: header.time,
+            });
         }
-        if config.signers(header) == Some(vec![winner(config, header, slot)]) { Ok(()) } else { Err(HeaderError::Seal) }
+        if config.signers(header) == Some(vec![winner(config, header, slot)]) {
+            Ok(())
+        } else {
+            Err(HeaderError::Seal)
+        }
     }
 
     fn restore(config: &Self::Rule, _: &Params, _: &BlockTree, disk: Vec<(Key, u64)>) -> Self {
@@ -102,7 +117,8 @@ fn slot_at(config: &Config<RaffleParams>, time: Time) -> u64 {
 fn winner(config: &Config<RaffleParams>, header: &Header, slot: u64) -> ValidatorId {
     let [a, b, c, d, ..] = digest("raffle", &(header.chain, slot)).0;
     let extra_tickets = u32::from(config.params.tickets) - 1;
-    let ticket = u32::from_le_bytes([a, b, c, d]) % (config.validators.len() as u32 + extra_tickets);
+    let ticket =
+        u32::from_le_bytes([a, b, c, d]) % (config.validators.len() as u32 + extra_tickets);
     ValidatorId(ticket.saturating_sub(extra_tickets) as u8)
 }
 

@@ -1,5 +1,5 @@
-//! The part of a set of coins that lies on disk. Some of these coins are in memory too, and only they can be looked up:
-//! a caller loads what a block or payment names before it validates it.
+//! The part of a set of coins that lies on disk. Some of these coins are in memory too, and only
+//! they can be looked up: a caller loads what a block or payment names before it validates it.
 
 use super::tables::{CoinTable, CoinTables};
 use crate::{Coin, OutPoint, OutputKind, Snapshot};
@@ -20,17 +20,25 @@ impl CoinsOnDisk {
 
     /// Adds what was read from disk. Ignores what is known already.
     #[must_use]
-    pub(super) fn with_loaded(&self, coins: impl IntoIterator<Item = (OutPoint, Option<Coin>)>) -> Self {
-        let new: CoinTable = coins.into_iter().filter(|(outpoint, _)| self.loaded.get(outpoint).is_none()).collect();
-        let loaded = if new.is_empty() { self.loaded.clone() } else { self.loaded.with(new, false) };
+    pub(super) fn with_loaded(
+        &self,
+        coins: impl IntoIterator<Item = (OutPoint, Option<Coin>)>,
+    ) -> Self {
+        let new: CoinTable =
+            coins.into_iter().filter(|(outpoint, _)| self.loaded.get(outpoint).is_none()).collect();
+        let loaded =
+            if new.is_empty() { self.loaded.clone() } else { self.loaded.with(new, false) };
         Self { loaded, ..self.clone() }
     }
 
-    /// Forgets the loaded coins except those that `is_needed`, and except stakes, which evidence may slash.
+    /// Forgets the loaded coins except those that `is_needed`, and except stakes, which evidence
+    /// may slash.
     #[must_use]
     pub(super) fn trimmed(&self, is_needed: impl Fn(&OutPoint) -> bool) -> Self {
-        let is_stake = |coin: &Option<Coin>| coin.is_some_and(|coin| coin.output.kind != OutputKind::Plain);
-        let needed = self.loaded.iter().filter(|(outpoint, coin)| is_stake(coin) || is_needed(outpoint));
+        let is_stake =
+            |coin: &Option<Coin>| coin.is_some_and(|coin| coin.output.kind != OutputKind::Plain);
+        let needed =
+            self.loaded.iter().filter(|(outpoint, coin)| is_stake(coin) || is_needed(outpoint));
         let needed: CoinTable = needed.map(|(outpoint, coin)| (*outpoint, *coin)).collect();
         Self { loaded: CoinTables::new().with(needed, false), ..self.clone() }
     }

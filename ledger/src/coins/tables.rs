@@ -1,10 +1,11 @@
-//! A persistent map from outpoints to coins: copies share their data, and a change costs time and memory in proportion
-//! to its size.
+//! A persistent map from outpoints to coins: copies share their data, and a change costs time and
+//! memory in proportion to its size.
 //!
-//! The map is a stack of immutable hash tables with the oldest and largest at the bottom, similar to a log-structured
-//! merge tree (O'Neil et al. 1996). Each change adds a table on top. Tables are then merged until each is at least twice
-//! as large as the one above it, so both the number of tables that a lookup visits and the number of times that an entry
-//! is copied are logarithmic. Merging copies long runs of memory, which is faster than copying the paths of a persistent
+//! The map is a stack of immutable hash tables with the oldest and largest at the bottom, similar
+//! to a log-structured merge tree (O'Neil et al. 1996). Each change adds a table on top. Tables are
+//! then merged until each is at least twice as large as the one above it, so both the number of
+//! tables that a lookup visits and the number of times that an entry is copied are logarithmic.
+//! Merging copies long runs of memory, which is faster than copying the paths of a persistent
 //! search tree (`synod bench connect`).
 
 use alloc::boxed::Box;
@@ -37,7 +38,10 @@ impl IndexedTable {
 
     fn iter_of<'a>(&'a self, owner: &'a Address) -> impl Iterator<Item = (&'a OutPoint, &'a Coin)> {
         let by_owner = self.by_owner.get_or_init(|| {
-            let coins = self.coins.iter().filter_map(|(outpoint, coin)| Some((coin.as_ref()?.output.to, *outpoint)));
+            let coins = self
+                .coins
+                .iter()
+                .filter_map(|(outpoint, coin)| Some((coin.as_ref()?.output.to, *outpoint)));
             let mut sorted: Vec<_> = coins.collect();
             sorted.sort_unstable();
             Box::new(sorted)
@@ -69,11 +73,16 @@ impl CoinTables {
         })
     }
 
-    /// Returns the coins of `owner`, in no particular order. This takes time in proportion to their number, and once for
-    /// each change in proportion to its size.
-    pub(super) fn iter_of<'a>(&'a self, owner: &'a Address) -> impl Iterator<Item = (&'a OutPoint, &'a Coin)> {
+    /// Returns the coins of `owner`, in no particular order. This takes time in proportion to their
+    /// number, and once for each change in proportion to its size.
+    pub(super) fn iter_of<'a>(
+        &'a self,
+        owner: &'a Address,
+    ) -> impl Iterator<Item = (&'a OutPoint, &'a Coin)> {
         self.0.iter().enumerate().flat_map(move |(position, table)| {
-            table.iter_of(owner).filter(move |(outpoint, _)| !self.is_known_above(position, outpoint))
+            table
+                .iter_of(owner)
+                .filter(move |(outpoint, _)| !self.is_known_above(position, outpoint))
         })
     }
 
@@ -87,8 +96,9 @@ impl CoinTables {
         self.0.iter().map(|table| table.coins.len()).sum()
     }
 
-    /// Returns the map with new entries, which replace those of the same outputs. If `is_complete`, outputs without an
-    /// entry are known not to be coins, and the map drops entries that say no more than that.
+    /// Returns the map with new entries, which replace those of the same outputs. If `is_complete`,
+    /// outputs without an entry are known not to be coins, and the map drops entries that say no
+    /// more than that.
     #[must_use]
     pub(super) fn with(&self, entries: CoinTable, is_complete: bool) -> Self {
         let below = &self.0;
@@ -106,7 +116,12 @@ impl CoinTables {
 }
 
 /// Merges the tables `below` and `newest`, in this order; `total` is the sum of their lengths.
-fn merge(below: &[Arc<IndexedTable>], newest: CoinTable, total: usize, drops_spent: bool) -> CoinTable {
+fn merge(
+    below: &[Arc<IndexedTable>],
+    newest: CoinTable,
+    total: usize,
+    drops_spent: bool,
+) -> CoinTable {
     if below.is_empty() && !drops_spent {
         return newest;
     }
@@ -121,8 +136,8 @@ fn merge(below: &[Arc<IndexedTable>], newest: CoinTable, total: usize, drops_spe
     merged
 }
 
-/// A hash function without random seeds. It needs to mix little, because an [`OutPoint`] hashes as its index and eight
-/// bytes of a transaction id, which is a hash already.
+/// A hash function without random seeds. It needs to mix little, because an [`OutPoint`] hashes as
+/// its index and eight bytes of a transaction id, which is a hash already.
 #[derive(Default)]
 pub(super) struct OutPointHasher(u64);
 
@@ -138,7 +153,8 @@ impl Hasher for OutPointHasher {
     }
 
     fn write_u32(&mut self, number: u32) {
-        // The constant is 2^64 divided by the golden ratio. It spreads the outputs of one payment over the whole table.
+        // The constant is 2^64 divided by the golden ratio. It spreads the outputs of one payment
+        // over the whole table.
         self.0 ^= u64::from(number).wrapping_mul(0x9e37_79b9_7f4a_7c15);
     }
 
@@ -162,7 +178,8 @@ mod tests {
 
     #[test]
     fn the_outputs_of_one_payment_have_different_hashes() {
-        let hash = |index| BuildHasherDefault::<OutPointHasher>::default().hash_one(outpoint(index));
+        let hash =
+            |index| BuildHasherDefault::<OutPointHasher>::default().hash_one(outpoint(index));
         let mut hashes: Vec<u64> = (0..10_000).map(hash).collect();
         hashes.sort_unstable();
         hashes.dedup();
@@ -175,7 +192,8 @@ mod tests {
         let coin = Coin { output, height: Height(1), coinbase: false };
         let (mut coins, mut next_index) = (CoinTables::new(), 0);
         for length in lengths {
-            let entries = (next_index..next_index + length).map(|index| (outpoint(index), Some(coin)));
+            let entries =
+                (next_index..next_index + length).map(|index| (outpoint(index), Some(coin)));
             coins = coins.with(entries.collect(), true);
             next_index += length;
             assert!(coins.0.len() <= tables_max, "{} tables of {next_index} coins", coins.0.len());

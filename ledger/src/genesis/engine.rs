@@ -9,7 +9,8 @@ use serde::{Deserialize, Serialize};
 use super::{GenesisError, OtherParams, check_name};
 use crate::{CompactTarget, PublicKey, StakeRules, VOTES_MAX};
 
-/// The longest window of [`Retarget::Lwma`], in blocks. Bitcoin's retarget period has the same length.
+/// The longest window of [`Retarget::Lwma`], in blocks. Bitcoin's retarget period has the same
+/// length.
 pub const RETARGET_WINDOW_MAX: u32 = 2_016;
 
 /// The minimum number of validators. With four, one may be faulty (Castro and Liskov 1999: 3f + 1).
@@ -18,12 +19,12 @@ pub const VALIDATORS_MIN: usize = 4;
 /// The maximum number of validators. All of them vote on every block.
 pub const VALIDATORS_MAX: usize = VOTES_MAX;
 
-/// The highest valid `stake_depth`. Peers keep the stakes after each of the last `stake_depth` + 1 blocks in
-/// memory.
+/// The highest valid `stake_depth`. Peers keep the stakes after each of the last `stake_depth` + 1
+/// blocks in memory.
 pub const STAKE_DEPTH_MAX: u32 = 1_024;
 
-/// The shortest block time with proof of stake. Each stake gets one chance per second, so an average of one block per
-/// second would require a winner in every second.
+/// The shortest block time with proof of stake. Each stake gets one chance per second, so an
+/// average of one block per second would require a winner in every second.
 pub const STAKE_BLOCK_TIME_MIN_MS: u64 = 2_000;
 
 /// A consensus engine and its parameters.
@@ -65,7 +66,8 @@ impl Engine {
     /// Returns the validators. Proof of work and proof of stake have none.
     pub fn validators(&self) -> &[Validator] {
         match self {
-            Self::Other(OtherParams { validators, .. }) | Self::Pbft(PbftParams { validators, .. }) => validators,
+            Self::Other(OtherParams { validators, .. })
+            | Self::Pbft(PbftParams { validators, .. }) => validators,
             Self::Pos(_) | Self::Pow(_) => &[],
         }
     }
@@ -82,12 +84,15 @@ impl Engine {
 
     /// Returns the rules for stakes, if the chain uses proof of stake.
     pub const fn stake_rules(&self) -> Option<StakeRules> {
-        let Self::Pos(PosParams { stake_depth, unbonding, slasher, finder_share, .. }) = *self else { return None };
+        let Self::Pos(PosParams { stake_depth, unbonding, slasher, finder_share, .. }) = *self
+        else {
+            return None;
+        };
         Some(StakeRules { depth: stake_depth, unbonding, slasher, finder_share })
     }
 
-    /// Returns the intended time between blocks. Returns `None` for PBFT, which produces a block when there are
-    /// payments.
+    /// Returns the intended time between blocks. Returns `None` for PBFT, which produces a block
+    /// when there are payments.
     pub const fn block_time_ms(&self) -> Option<u64> {
         match self {
             Self::Other(other) => Some(other.block_time_ms),
@@ -108,7 +113,8 @@ pub struct PowParams {
     pub block_time_ms: u64,
     /// How the target adapts to the hash rate.
     pub retarget: Retarget,
-    /// Whether simulated proofs of work ([`Seal::Declared`](crate::Seal::Declared)) are valid. Only for simulations.
+    /// Whether simulated proofs of work ([`Seal::Declared`](crate::Seal::Declared)) are valid. Only
+    /// for simulations.
     #[serde(default)]
     pub declared: bool,
 }
@@ -117,14 +123,15 @@ pub struct PowParams {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PosParams {
-    /// The difficulty of the first block. A stake equal to the difficulty wins every second. The right value is the sum
-    /// of all stakes multiplied by the block time in seconds.
+    /// The difficulty of the first block. A stake equal to the difficulty wins every second. The
+    /// right value is the sum of all stakes multiplied by the block time in seconds.
     pub difficulty: u64,
     /// The intended average time between blocks.
     pub block_time_ms: u64,
     /// How the difficulty adapts to the stakes that are online.
     pub retarget: Retarget,
-    /// The number of blocks for which stake must have been locked, up to the parent, before it can win a block.
+    /// The number of blocks for which stake must have been locked, up to the parent, before it can
+    /// win a block.
     #[serde(default = "stake_depth")]
     pub stake_depth: u32,
     /// The number of blocks after which unbonding stake can be spent. Until then it can be slashed.
@@ -136,7 +143,8 @@ pub struct PosParams {
     /// Whether stake is slashed if its owner signs two blocks with the same height or time.
     #[serde(default = "slasher")]
     pub slasher: bool,
-    /// The share of a slashed stake that the producer of the block with the evidence may claim, in 256ths.
+    /// The share of a slashed stake that the producer of the block with the evidence may claim, in
+    /// 256ths.
     #[serde(default = "finder_share")]
     pub finder_share: u8,
 }
@@ -147,8 +155,8 @@ pub struct PosParams {
 pub struct PbftParams {
     /// The validators. Votes identify them by their index in this list.
     pub validators: Vec<Validator>,
-    /// How long a payment may wait before validators replace the primary. The timeout doubles with each further view
-    /// change until a primary makes progress.
+    /// How long a payment may wait before validators replace the primary. The timeout doubles with
+    /// each further view change until a primary makes progress.
     #[serde(default = "view_timeout_ms")]
     pub view_timeout_ms: u64,
     /// How long the primary waits for more payments before it proposes a small block.
@@ -157,7 +165,8 @@ pub struct PbftParams {
     /// The number of waiting payments at which the primary proposes a block at once.
     #[serde(default = "batch_max")]
     pub batch_max: u32,
-    /// The number of blocks between checkpoints, at which validators compare their states and delete older votes.
+    /// The number of blocks between checkpoints, at which validators compare their states and
+    /// delete older votes.
     #[serde(default = "checkpoint_interval")]
     pub checkpoint_interval: u64,
     /// The number of blocks after the last checkpoint that validators may vote on.
@@ -188,8 +197,8 @@ pub enum Retarget {
     Off,
 }
 
-/// The parameters of an engine in the form that is hashed. It omits the tags of enums, which only the file format
-/// needs.
+/// The parameters of an engine in the form that is hashed. It omits the tags of enums, which only
+/// the file format needs.
 #[derive(Serialize)]
 pub(super) enum Canonical<'a> {
     Pow {
@@ -227,7 +236,12 @@ impl Engine {
     pub(super) fn canonical(&self) -> Canonical<'_> {
         match self {
             Self::Other(other @ OtherParams { name, block_time_ms, validators, .. }) => {
-                Canonical::Other { name, block_time_ms: *block_time_ms, validators, params: other.canonical_params() }
+                Canonical::Other {
+                    name,
+                    block_time_ms: *block_time_ms,
+                    validators,
+                    params: other.canonical_params(),
+                }
             }
             Self::Pbft(pbft) => Canonical::Pbft(pbft),
             Self::Pos(pos) => Canonical::Pos {
@@ -277,29 +291,38 @@ impl PosParams {
         }
         check_block_time(self.block_time_ms)?;
         if self.block_time_ms < STAKE_BLOCK_TIME_MIN_MS {
-            return Err(GenesisError::BlockTimeShort { expected: STAKE_BLOCK_TIME_MIN_MS, got: self.block_time_ms });
+            return Err(GenesisError::BlockTimeShort {
+                expected: STAKE_BLOCK_TIME_MIN_MS,
+                got: self.block_time_ms,
+            });
         }
         if self.stake_depth == 0 || self.stake_depth > STAKE_DEPTH_MAX {
-            return Err(GenesisError::StakeDepth { expected: STAKE_DEPTH_MAX, got: self.stake_depth });
+            return Err(GenesisError::StakeDepth {
+                expected: STAKE_DEPTH_MAX,
+                got: self.stake_depth,
+            });
         }
         if self.unbonding <= u64::from(self.stake_depth) {
-            return Err(GenesisError::Unbonding { expected: u64::from(self.stake_depth), got: self.unbonding });
+            return Err(GenesisError::Unbonding {
+                expected: u64::from(self.stake_depth),
+                got: self.unbonding,
+            });
         }
         self.retarget.check()
     }
 }
 
-/// Returns the maximum number of faulty validators that a chain tolerates: f = ⌊(n − 1) / 3⌋ (Castro and Liskov 1999,
-/// section 3).
+/// Returns the maximum number of faulty validators that a chain tolerates: f = ⌊(n − 1) / 3⌋
+/// (Castro and Liskov 1999, section 3).
 pub const fn faulty_max(validators: usize) -> usize {
     (validators - 1) / 3
 }
 
 /// Returns the number of votes that decide: q = ⌊(n + f) / 2⌋ + 1, which is 2f + 1 if n = 3f + 1.
 ///
-/// Two quorums have at least 2q − n > f validators in common, so at least one is honest. The honest validators alone
-/// are a quorum, because n − f ≥ q. For other n, 2f + 1 votes would not be safe: with n = 8, two quorums of 5 could
-/// have only the two faulty validators in common.
+/// Two quorums have at least 2q − n > f validators in common, so at least one is honest. The honest
+/// validators alone are a quorum, because n − f ≥ q. For other n, 2f + 1 votes would not be safe:
+/// with n = 8, two quorums of 5 could have only the two faulty validators in common.
 pub const fn quorum(validators: usize) -> usize {
     (validators + faulty_max(validators)) / 2 + 1
 }
@@ -370,20 +393,20 @@ pub(super) const fn check_block_time(block_time_ms: u64) -> Result<(), GenesisEr
     if block_time_ms == 0 { Err(GenesisError::BlockTime) } else { Ok(()) }
 }
 
-/// With this many confirmations, an attacker with 30 % of the stake rewrites history less often than once in a thousand
-/// attempts (Rosenfeld 2014).
+/// With this many confirmations, an attacker with 30 % of the stake rewrites history less often
+/// than once in a thousand attempts (Rosenfeld 2014).
 const fn stake_depth() -> u32 {
     32
 }
 
-/// Eight times the default `stake_depth`, which leaves time to find and include evidence. Ethereum uses 256 epochs
-/// (`MIN_VALIDATOR_WITHDRAWABILITY_DELAY`).
+/// Eight times the default `stake_depth`, which leaves time to find and include evidence. Ethereum
+/// uses 256 epochs (`MIN_VALIDATOR_WITHDRAWABILITY_DELAY`).
 const fn unbonding() -> u64 {
     256
 }
 
-/// Ethereum's `MAXIMUM_GOSSIP_CLOCK_DISPARITY`. A higher value would let producers try seconds that are still in the
-/// future.
+/// Ethereum's `MAXIMUM_GOSSIP_CLOCK_DISPARITY`. A higher value would let producers try seconds that
+/// are still in the future.
 const fn future_max_ms() -> u64 {
     500
 }
@@ -402,13 +425,14 @@ const fn view_timeout_ms() -> u64 {
     2_000
 }
 
-/// Long enough for a primary under load to collect several payments, and short compared to three message delays in a
-/// wide-area network.
+/// Long enough for a primary under load to collect several payments, and short compared to three
+/// message delays in a wide-area network.
 const fn batch_delay_ms() -> u64 {
     10
 }
 
-/// About BFT-SMaRt's `maxbatchsize` of 1,024. A thousand payments with one input and two outputs take 250 kB.
+/// About BFT-SMaRt's `maxbatchsize` of 1,024. A thousand payments with one input and two outputs
+/// take 250 kB.
 const fn batch_max() -> u32 {
     1_000
 }
@@ -418,8 +442,8 @@ const fn checkpoint_interval() -> u64 {
     100
 }
 
-/// Twice the checkpoint interval, as in Castro and Liskov 1999, section 4.3, so that validators do not wait for a
-/// checkpoint.
+/// Twice the checkpoint interval, as in Castro and Liskov 1999, section 4.3, so that validators do
+/// not wait for a checkpoint.
 const fn watermark_window() -> u64 {
     200
 }

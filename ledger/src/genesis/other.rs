@@ -1,4 +1,5 @@
-//! The parameters of an engine that is not built in. The ledger carries them without knowing what they mean.
+//! The parameters of an engine that is not built in. The ledger carries them without knowing what
+//! they mean.
 
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -36,7 +37,8 @@ impl OtherParams {
         check_validators(&self.validators, 1)
     }
 
-    /// The engine's own parameters as JSON with sorted keys, which is what the chain's id depends on.
+    /// The engine's own parameters as JSON with sorted keys, which is what the chain's id depends
+    /// on.
     pub(super) fn canonical_params(&self) -> String {
         let mut params = FieldValue::Object(self.params.clone().into_iter().collect());
         params.sort_all_objects();
@@ -58,9 +60,12 @@ impl<'de> Deserialize<'de> for Engine {
         let table = FieldValue::Object(Deserialize::deserialize(deserializer)?);
         let engine = match table["name"].as_str().filter(|name| !Self::BUILT_IN.contains(name)) {
             None => Self::deserialize(&table),
-            Some(_) if table.get("validators").is_some() => OtherParams::deserialize(&table).map(Self::Other),
+            Some(_) if table.get("validators").is_some() => {
+                OtherParams::deserialize(&table).map(Self::Other)
+            }
             Some(name) => Err(de::Error::custom(format!(
-                "unknown engine `{name}`; expected one of {}, or an added engine with its `validators`",
+                "unknown engine `{name}`; expected one of {}, or an added engine with its \
+                 `validators`",
                 Self::BUILT_IN.join(", ")
             ))),
         };

@@ -26,7 +26,10 @@ fn a_genesis_is_restored_from_json_and_unknown_fields_are_rejected() {
     ] {
         assert!(text.contains(known), "{known} is missing in {text}");
         let changed = text.replacen(known, unknown, 1);
-        assert!(serde_json::from_str::<Genesis>(&changed).is_err(), "accepted an unknown field: {unknown}");
+        assert!(
+            serde_json::from_str::<Genesis>(&changed).is_err(),
+            "accepted an unknown field: {unknown}"
+        );
     }
     assert!(serde_json::from_str::<Genesis>(&text.replacen(r#""pow""#, r#""pou""#, 1)).is_err());
 }
@@ -65,7 +68,10 @@ fn a_change_of_any_field_changes_the_chain_id() {
         let mut genesis = testing::genesis();
         change(&mut genesis);
         genesis.check().expect("the changed genesis is valid");
-        assert!(chain_ids.insert(genesis.chain_id()), "two changes gave the same chain id: {genesis:?}");
+        assert!(
+            chain_ids.insert(genesis.chain_id()),
+            "two changes gave the same chain id: {genesis:?}"
+        );
         assert_eq!(genesis.block().header().chain, genesis.chain_id());
     }
 }
@@ -77,22 +83,37 @@ fn a_version_of_the_rules_gives_a_chain_of_its_own_except_the_first() {
     assert_eq!((first.digest(), first.chain_id()), (plain.digest(), plain.chain_id()));
     assert_eq!((first.rules().chain, first.block()), (plain.chain_id(), plain.block()));
     assert_ne!(newest.chain_id(), plain.chain_id());
-    assert_eq!((newest.rules().chain, newest.block().header().chain), (newest.chain_id(), newest.chain_id()));
+    assert_eq!(
+        (newest.rules().chain, newest.block().header().chain),
+        (newest.chain_id(), newest.chain_id())
+    );
     assert_eq!(State::genesis(&newest).tip(), newest.block().id());
 }
 
 #[test]
 fn a_genesis_file_names_the_version_of_its_rules() {
     let plain = testing::genesis();
-    let text = serde_json::to_string(&VersionedGenesis::from(&plain)).expect("a genesis serialises");
-    assert_eq!(text, serde_json::to_string(&plain).expect("a genesis serialises"), "the first version is not named");
+    let text =
+        serde_json::to_string(&VersionedGenesis::from(&plain)).expect("a genesis serialises");
+    assert_eq!(
+        text,
+        serde_json::to_string(&plain).expect("a genesis serialises"),
+        "the first version is not named"
+    );
     let newest = VersionedGenesis::newest(plain);
     let text = serde_json::to_string(&newest).expect("a genesis serialises");
     assert!(text.starts_with(r#"{"rules":2,"name":"#), "{text}");
-    assert_eq!(serde_json::from_str::<VersionedGenesis>(&text).expect("a genesis deserialises"), newest);
-    for (changed, reason) in [("0", "unknown version 0"), ("3", "knows 1 to 2"), ("2,\"tyme\":1", "unknown field")] {
+    assert_eq!(
+        serde_json::from_str::<VersionedGenesis>(&text).expect("a genesis deserialises"),
+        newest
+    );
+    for (changed, reason) in
+        [("0", "unknown version 0"), ("3", "knows 1 to 2"), ("2,\"tyme\":1", "unknown field")]
+    {
         let text = text.replacen('2', changed, 1);
-        let error = serde_json::from_str::<VersionedGenesis>(&text).expect_err("an invalid genesis").to_string();
+        let error = serde_json::from_str::<VersionedGenesis>(&text)
+            .expect_err("an invalid genesis")
+            .to_string();
         assert!(error.contains(reason), "{error}");
     }
 }
@@ -103,12 +124,16 @@ fn balances_are_split_into_nearly_equal_coins() {
     genesis.balances.truncate(1);
     genesis.balances[0].amount = Amount(11);
     genesis.balances[0].coins = 3;
-    let amounts: Vec<u64> = genesis.block().coinbase().outputs.iter().map(|output| output.amount.0).collect();
+    let amounts: Vec<u64> =
+        genesis.block().coinbase().outputs.iter().map(|output| output.amount.0).collect();
     assert_eq!(amounts, [4, 4, 3]);
     let state = State::genesis(&genesis);
     assert_eq!((state.supply(), state.audit(), state.coin_count()), (Amount(11), Amount(11), 3));
     assert_eq!(state.tip(), genesis.block().id());
-    assert!(state.coins().iter().all(|(_, coin)| !coin.coinbase), "initial coins must be spendable at once");
+    assert!(
+        state.coins().iter().all(|(_, coin)| !coin.coinbase),
+        "initial coins must be spendable at once"
+    );
 }
 
 #[test]
@@ -123,8 +148,14 @@ fn each_invalid_genesis_is_rejected_with_its_own_error() {
         (|genesis| genesis.name.clear(), name("")),
         (|genesis| genesis.name = "x".repeat(65), name(&long)),
         (|genesis| genesis.balances[2].name.clear(), name("")),
-        (|genesis| genesis.balances[2].name = "1".into(), GenesisError::NameTwice { got: "1".into() }),
-        (|genesis| pow(genesis).target.0 = 0x0300_0001, GenesisError::Target { got: CompactTarget(0x0300_0001) }),
+        (
+            |genesis| genesis.balances[2].name = "1".into(),
+            GenesisError::NameTwice { got: "1".into() },
+        ),
+        (
+            |genesis| pow(genesis).target.0 = 0x0300_0001,
+            GenesisError::Target { got: CompactTarget(0x0300_0001) },
+        ),
         (|genesis| pow(genesis).block_time_ms = 0, GenesisError::BlockTime),
         (|genesis| pow(genesis).retarget = Retarget::Lwma { window: 0 }, window(0)),
         (|genesis| pow(genesis).retarget = Retarget::Lwma { window: 2_017 }, window(2_017)),
@@ -166,9 +197,15 @@ fn check_valid_changes(genesis: &Genesis, changes: &[fn(&mut Genesis)]) {
         let mut genesis = genesis.clone();
         change(&mut genesis);
         genesis.check().expect("the changed genesis is valid");
-        assert!(chain_ids.insert(genesis.chain_id()), "two changes gave the same chain id: {genesis:?}");
+        assert!(
+            chain_ids.insert(genesis.chain_id()),
+            "two changes gave the same chain id: {genesis:?}"
+        );
         let text = serde_json::to_string(&genesis).expect("a genesis serialises");
-        assert_eq!(serde_json::from_str::<Genesis>(&text).expect("a genesis deserialises"), genesis);
+        assert_eq!(
+            serde_json::from_str::<Genesis>(&text).expect("a genesis deserialises"),
+            genesis
+        );
     }
 }
 
@@ -202,7 +239,11 @@ fn proof_of_stake_parameters_are_validated_and_part_of_the_chain_id() {
             |genesis| genesis.balances[0].stake = Amount(1_000),
         ],
     );
-    let stake = |expected, got| GenesisError::Stake { name: "1".into(), expected: Amount(expected), got: Amount(got) };
+    let stake = |expected, got| GenesisError::Stake {
+        name: "1".into(),
+        expected: Amount(expected),
+        got: Amount(got),
+    };
     check_invalid_changes(
         &genesis,
         vec![
@@ -216,13 +257,24 @@ fn proof_of_stake_parameters_are_validated_and_part_of_the_chain_id() {
                 |genesis| pos(genesis).retarget = Retarget::Lwma { window: 0 },
                 GenesisError::Window { expected: 2_016, got: 0 },
             ),
-            (|genesis| pos(genesis).stake_depth = 0, GenesisError::StakeDepth { expected: 1_024, got: 0 }),
-            (|genesis| pos(genesis).stake_depth = 1_025, GenesisError::StakeDepth { expected: 1_024, got: 1_025 }),
+            (
+                |genesis| pos(genesis).stake_depth = 0,
+                GenesisError::StakeDepth { expected: 1_024, got: 0 },
+            ),
+            (
+                |genesis| pos(genesis).stake_depth = 1_025,
+                GenesisError::StakeDepth { expected: 1_024, got: 1_025 },
+            ),
             (|genesis| pos(genesis).unbonding = 2, GenesisError::Unbonding { expected: 2, got: 2 }),
             (|genesis| genesis.balances[0].stake.0 = 1_001, stake(1_000, 1_001)),
-            (|genesis| genesis.balances[0].stake.0 = 991, GenesisError::CoinSplit { name: "1".into(), got: 10 }),
             (
-                |genesis| genesis.balances.iter_mut().for_each(|balance| balance.stake = Amount::ZERO),
+                |genesis| genesis.balances[0].stake.0 = 991,
+                GenesisError::CoinSplit { name: "1".into(), got: 10 },
+            ),
+            (
+                |genesis| {
+                    genesis.balances.iter_mut().for_each(|balance| balance.stake = Amount::ZERO)
+                },
                 GenesisError::StakeNone,
             ),
         ],
@@ -235,7 +287,9 @@ fn proof_of_stake_parameters_are_validated_and_part_of_the_chain_id() {
 #[test]
 fn optional_engine_parameters_have_defaults() {
     let text = r#"{"name":"pos","difficulty":9,"block_time_ms":2000,"retarget":{"rule":"off"}}"#;
-    let Engine::Pos(pos) = serde_json::from_str(text).expect("an engine deserialises") else { panic!("expected pos") };
+    let Engine::Pos(pos) = serde_json::from_str(text).expect("an engine deserialises") else {
+        panic!("expected pos")
+    };
     assert_eq!((pos.stake_depth, pos.unbonding, pos.future_max_ms), (32, 256, 500));
     assert_eq!((pos.slasher, pos.finder_share), (true, 10));
     assert!(serde_json::from_str::<Engine>(&text.replace("difficulty", "dificulty")).is_err());
@@ -250,7 +304,8 @@ fn optional_engine_parameters_have_defaults() {
 #[test]
 fn pbft_parameters_are_validated_and_part_of_the_chain_id() {
     let mut genesis = testing::genesis();
-    let validator = |user: u8| Validator { name: user.to_string(), key: testing::key(user).public() };
+    let validator =
+        |user: u8| Validator { name: user.to_string(), key: testing::key(user).public() };
     genesis.engine = Engine::Pbft(PbftParams {
         validators: (1..=5).map(validator).collect(),
         view_timeout_ms: 2_000,
@@ -287,11 +342,20 @@ fn pbft_parameters_are_validated_and_part_of_the_chain_id() {
                 count(130),
             ),
             (|genesis| pbft(genesis).validators[1].key = testing::key(1).public(), twice),
-            (|genesis| pbft(genesis).validators[1].name = "1".into(), GenesisError::ValidatorTwice { got: "1".into() }),
+            (
+                |genesis| pbft(genesis).validators[1].name = "1".into(),
+                GenesisError::ValidatorTwice { got: "1".into() },
+            ),
             (|genesis| pbft(genesis).view_timeout_ms = 0, GenesisError::ViewTimeout),
             (|genesis| pbft(genesis).batch_max = 0, GenesisError::BatchMax),
-            (|genesis| pbft(genesis).checkpoint_interval = 0, GenesisError::Watermarks { expected: 1, got: 0 }),
-            (|genesis| pbft(genesis).watermark_window = 99, GenesisError::Watermarks { expected: 100, got: 99 }),
+            (
+                |genesis| pbft(genesis).checkpoint_interval = 0,
+                GenesisError::Watermarks { expected: 1, got: 0 },
+            ),
+            (
+                |genesis| pbft(genesis).watermark_window = 99,
+                GenesisError::Watermarks { expected: 100, got: 99 },
+            ),
             (
                 |genesis| genesis.ledger.block_bytes_max = 4 << 20,
                 // The longest certificate has 8,458 bytes.
@@ -319,7 +383,10 @@ fn balances_and_future_subsidies_may_add_up_to_the_maximum_supply_but_not_more()
     assert_eq!(genesis.check(), Ok(()));
     genesis.balances[0].amount.0 += 1;
     let balances = Amount(Amount::MAX.0 - 969);
-    assert_eq!(genesis.check(), Err(GenesisError::Money { expected: Amount::MAX, balances, subsidies }));
+    assert_eq!(
+        genesis.check(),
+        Err(GenesisError::Money { expected: Amount::MAX, balances, subsidies })
+    );
 }
 
 #[test]
@@ -330,14 +397,30 @@ fn two_quorums_have_an_honest_validator_in_common() {
             2 * quorum - validators > faulty,
             "{validators} validators: two quorums must share an honest validator"
         );
-        assert!(quorum <= validators - faulty, "{validators} validators: the honest validators must be a quorum");
+        assert!(
+            quorum <= validators - faulty,
+            "{validators} validators: the honest validators must be a quorum"
+        );
     }
 }
 
 #[test]
 fn quorums_are_2f_plus_1_for_3f_plus_1_validators_and_larger_otherwise() {
-    let table = [(4, 1, 3), (5, 1, 4), (6, 1, 4), (7, 2, 5), (8, 2, 6), (10, 3, 7), (31, 10, 21), (64, 21, 43)];
+    let table = [
+        (4, 1, 3),
+        (5, 1, 4),
+        (6, 1, 4),
+        (7, 2, 5),
+        (8, 2, 6),
+        (10, 3, 7),
+        (31, 10, 21),
+        (64, 21, 43),
+    ];
     for (validators, faulty, votes) in table {
-        assert_eq!((faulty_max(validators), quorum(validators)), (faulty, votes), "{validators} validators");
+        assert_eq!(
+            (faulty_max(validators), quorum(validators)),
+            (faulty, votes),
+            "{validators} validators"
+        );
     }
 }

@@ -13,8 +13,8 @@ use crate::{Block, ChainId, LedgerParams, Rules, digest};
 
 /// A version of the rules by which blocks are valid.
 ///
-/// A later version corrects mistakes of an earlier one. It cannot apply to existing chains, because their blocks might
-/// not be valid by it.
+/// A later version corrects mistakes of an earlier one. It cannot apply to existing chains, because
+/// their blocks might not be valid by it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "u32", into = "u32")]
 pub struct RulesVersion(u32);
@@ -22,8 +22,8 @@ pub struct RulesVersion(u32);
 impl RulesVersion {
     /// The first version, which applies to a genesis without a version.
     pub const FIRST: Self = Self(1);
-    /// The second version. Its [retarget rule](super::Retarget::Lwma) is not misled by block times that go back, and its
-    /// [`Lottery`] can be chosen.
+    /// The second version. Its [retarget rule](super::Retarget::Lwma) is not misled by block times
+    /// that go back, and its [`Lottery`] can be chosen.
     pub const SECOND: Self = Self(2);
     /// The version for new chains.
     pub const NEWEST: Self = Self::SECOND;
@@ -54,7 +54,11 @@ impl TryFrom<u32> for RulesVersion {
     type Error = UnknownRules;
 
     fn try_from(got: u32) -> Result<Self, UnknownRules> {
-        if (Self::FIRST.0..=Self::NEWEST.0).contains(&got) { Ok(Self(got)) } else { Err(UnknownRules { got }) }
+        if (Self::FIRST.0..=Self::NEWEST.0).contains(&got) {
+            Ok(Self(got))
+        } else {
+            Err(UnknownRules { got })
+        }
     }
 }
 
@@ -64,15 +68,18 @@ impl fmt::Display for RulesVersion {
     }
 }
 
-/// From which seed the stakes of a proof-of-stake chain draw. Chains of the first version of the rules have
-/// [`Lottery::Parent`], and later ones [`Lottery::Epoch`] unless their genesis says otherwise.
+/// From which seed the stakes of a proof-of-stake chain draw. Chains of the first version of the
+/// rules have [`Lottery::Parent`], and later ones [`Lottery::Epoch`] unless their genesis says
+/// otherwise.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Lottery {
-    /// One seed for an epoch of a third of `stake_depth` blocks. Each block of the epoch before the last one adds one bit
-    /// to it, so its producer has little choice. Stakes are fixed before anybody knows the seed.
+    /// One seed for an epoch of a third of `stake_depth` blocks. Each block of the epoch before the
+    /// last one adds one bit to it, so its producer has little choice. Stakes are fixed before
+    /// anybody knows the seed.
     Epoch,
-    /// The parent's id. Its producer can try many variants of the parent until one lets it win the next block, too.
+    /// The parent's id. Its producer can try many variants of the parent until one lets it win the
+    /// next block, too.
     Parent,
 }
 
@@ -86,11 +93,12 @@ pub struct UnknownRules {
 
 /// A genesis and the version of the rules for its chain.
 ///
-/// In a genesis file, the version is the field `rules`. The version is not a field of [`Genesis`], because programs
-/// build that struct field by field. A plain `Genesis` converts into one of the [first](RulesVersion::FIRST) version.
+/// In a genesis file, the version is the field `rules`. The version is not a field of [`Genesis`],
+/// because programs build that struct field by field. A plain `Genesis` converts into one of the
+/// [first](RulesVersion::FIRST) version.
 ///
-/// The fields of the genesis are read through `Deref`. The methods of this type replace those of `Genesis` with the
-/// same names, whose results are only right for the first version.
+/// The fields of the genesis are read through `Deref`. The methods of this type replace those of
+/// `Genesis` with the same names, whose results are only right for the first version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "GenesisFile", into = "GenesisFile")]
 pub struct VersionedGenesis {
@@ -111,7 +119,8 @@ impl VersionedGenesis {
         Self::new(genesis, RulesVersion::NEWEST)
     }
 
-    /// Returns the same genesis with another lottery. The first version of the rules has [`Lottery::Parent`] only.
+    /// Returns the same genesis with another lottery. The first version of the rules has
+    /// [`Lottery::Parent`] only.
     pub const fn with_lottery(mut self, lottery: Lottery) -> Self {
         if !self.version.is_first() {
             self.lottery = lottery;
@@ -125,8 +134,8 @@ impl VersionedGenesis {
         self
     }
 
-    /// Returns whether this is a chain to play with, as tests and demonstrations do: its blocks are made when somebody asks
-    /// for them, and its time moves by its blocks instead of by a clock.
+    /// Returns whether this is a chain to play with, as tests and demonstrations do: its blocks are
+    /// made when somebody asks for them, and its time moves by its blocks instead of by a clock.
     pub const fn is_play(&self) -> bool {
         self.is_play
     }
@@ -200,7 +209,8 @@ impl From<&Self> for VersionedGenesis {
     }
 }
 
-/// The fields of a genesis file. Serde's `flatten` would accept unknown fields and lose the positions of errors.
+/// The fields of a genesis file. Serde's `flatten` would accept unknown fields and lose the
+/// positions of errors.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields, rename = "Genesis")]
 struct GenesisFile {
@@ -221,7 +231,8 @@ impl TryFrom<GenesisFile> for VersionedGenesis {
     type Error = &'static str;
 
     fn try_from(file: GenesisFile) -> Result<Self, &'static str> {
-        let GenesisFile { rules, lottery, play, name, time_unix_ms, engine, ledger, balances } = file;
+        let GenesisFile { rules, lottery, play, name, time_unix_ms, engine, ledger, balances } =
+            file;
         if rules.is_first() && lottery == Some(Lottery::Epoch) {
             return Err("`lottery = \"epoch\"` needs `rules = 2`");
         }
@@ -232,7 +243,9 @@ impl TryFrom<GenesisFile> for VersionedGenesis {
 }
 
 impl From<VersionedGenesis> for GenesisFile {
-    fn from(VersionedGenesis { genesis, version, lottery, is_play: play }: VersionedGenesis) -> Self {
+    fn from(
+        VersionedGenesis { genesis, version, lottery, is_play: play }: VersionedGenesis,
+    ) -> Self {
         let Genesis { name, time_unix_ms, engine, ledger, balances } = genesis;
         let lottery = Some(lottery).filter(|lottery| *lottery != version.lottery());
         Self { rules: version, lottery, play, name, time_unix_ms, engine, ledger, balances }

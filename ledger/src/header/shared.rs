@@ -11,11 +11,13 @@ use synod_machine::{Bytes, Time};
 
 use crate::{BlockId, CompactTarget, Header, U256};
 
-/// A shared, immutable header. A clone only increments a reference count. On the wire and on disk it is a [`Header`].
+/// A shared, immutable header. A clone only increments a reference count. On the wire and on disk
+/// it is a [`Header`].
 ///
-/// A `SharedHeader` caches its id, and values that the consensus engine derives from the header, its ancestors and the
-/// chain's rules. The cache is safe to share between replicas: the id covers the parent's id and the chain's id, which
-/// is a digest of the genesis and its rules. Simulated replicas therefore compute each value only once for all of them.
+/// A `SharedHeader` caches its id, and values that the consensus engine derives from the header,
+/// its ancestors and the chain's rules. The cache is safe to share between replicas: the id covers
+/// the parent's id and the chain's id, which is a digest of the genesis and its rules. Simulated
+/// replicas therefore compute each value only once for all of them.
 #[derive(Clone)]
 pub struct SharedHeader(Arc<Shared>);
 
@@ -54,19 +56,23 @@ impl SharedHeader {
         *self.0.limits.get_or_init(|| Box::new(compute()))
     }
 
-    /// Returns the proof-of-stake difficulty of the next block. Calls `compute` only if it is not cached.
+    /// Returns the proof-of-stake difficulty of the next block. Calls `compute` only if it is not
+    /// cached.
     pub fn next_difficulty(&self, compute: impl FnOnce() -> u64) -> u64 {
         *self.0.next_difficulty.get_or_init(|| Box::new(compute()))
     }
 
-    /// Returns the seed of the proof-of-stake epoch that ends with this block. Calls `compute` only if it is not cached.
+    /// Returns the seed of the proof-of-stake epoch that ends with this block. Calls `compute` only
+    /// if it is not cached.
     pub fn epoch_seed(&self, compute: impl FnOnce() -> Bytes<32>) -> Bytes<32> {
         *self.0.epoch_seed.get_or_init(|| Box::new(compute()))
     }
 
-    /// Returns whether the signatures in the seal are valid. Calls `compute` only if that is not cached.
+    /// Returns whether the signatures in the seal are valid. Calls `compute` only if that is not
+    /// cached.
     ///
-    /// Headers with the same id can have different certificates, and each has its own cached result.
+    /// Headers with the same id can have different certificates, and each has its own cached
+    /// result.
     pub fn has_valid_seal(&self, compute: impl FnOnce() -> bool) -> bool {
         self.0.has_valid_seal.get_or_init(compute)
     }

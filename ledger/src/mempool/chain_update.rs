@@ -12,8 +12,8 @@ use crate::{Block, Evidence, PublicKey, Rules, State, Tx, TxId};
 pub struct RemovedPayments {
     /// Payments that the block contains.
     pub confirmed: Vec<TxId>,
-    /// Payments that can no longer be confirmed: they spend a coin that the block spent or slashed, or depend on such a
-    /// payment.
+    /// Payments that can no longer be confirmed: they spend a coin that the block spent or slashed,
+    /// or depend on such a payment.
     pub conflicted: Vec<TxId>,
 }
 
@@ -52,8 +52,8 @@ impl Mempool {
         result
     }
 
-    /// Removes the payments that spend slashed stake of `key`. Stake that a payment in the mempool creates is not
-    /// slashed, because it is not confirmed yet.
+    /// Removes the payments that spend slashed stake of `key`. Stake that a payment in the mempool
+    /// creates is not slashed, because it is not confirmed yet.
     fn drop_slashed_stakes(&mut self, key: PublicKey) -> Vec<TxId> {
         let is_slashed = |id: &TxId| {
             let entry = self.entry(id);
@@ -73,10 +73,10 @@ impl Mempool {
 
     /// Updates the mempool for `state` after a reorganisation.
     ///
-    /// `disconnected` contains the payments of the disconnected blocks, in chain order. Those that are still valid are
-    /// added again, and pinned if `is_pinned` returns true. Then payments that are no longer valid are removed, for
-    /// example because the coinbase that they spend was disconnected. At the end payments are evicted until the limits
-    /// on size are met.
+    /// `disconnected` contains the payments of the disconnected blocks, in chain order. Those that
+    /// are still valid are added again, and pinned if `is_pinned` returns true. Then payments that
+    /// are no longer valid are removed, for example because the coinbase that they spend was
+    /// disconnected. At the end payments are evicted until the limits on size are met.
     pub fn revalidate(
         &mut self,
         state: &State,
@@ -88,8 +88,11 @@ impl Mempool {
         for tx in disconnected {
             let id = tx.id();
             let is_known = self.contains(&id);
-            // Errors are ignored: a payment that was valid on the previous chain may be invalid on the new one.
-            if self.admit(state, rules, tx, is_pinned(&id), Admission::Disconnected).is_ok() && !is_known {
+            // Errors are ignored: a payment that was valid on the previous chain may be invalid on
+            // the new one.
+            if self.admit(state, rules, tx, is_pinned(&id), Admission::Disconnected).is_ok()
+                && !is_known
+            {
                 added.insert(id);
             }
         }

@@ -26,9 +26,11 @@ impl Conflicts {
         Self { conflicts_max, list: VecDeque::new() }
     }
 
-    /// Records a double spend, unless it is recorded already. If there are then too many, drops the oldest.
+    /// Records a double spend, unless it is recorded already. If there are then too many, drops the
+    /// oldest.
     pub(super) fn push(&mut self, conflict: Conflict) {
-        let is_same = |known: &Conflict| known.coin == conflict.coin && known.seen.id() == conflict.seen.id();
+        let is_same =
+            |known: &Conflict| known.coin == conflict.coin && known.seen.id() == conflict.seen.id();
         if self.list.iter().any(is_same) {
             return;
         }

@@ -4,8 +4,8 @@ use core::cmp::Ordering;
 
 use crate::Amount;
 
-/// The fee rate of a payment, with its order of arrival as a tie-breaker. Higher rates are sorted first: they are less
-/// than lower rates.
+/// The fee rate of a payment, with its order of arrival as a tie-breaker. Higher rates are sorted
+/// first: they are less than lower rates.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FeeRate {
     fee: Amount,
@@ -63,6 +63,9 @@ mod tests {
         assert!(rates.is_sorted());
         assert!(rates.windows(2).all(|pair| pair[0] != pair[1]));
         let huge = FeeRate::new(Amount(u64::MAX), 1, 0);
-        assert!(huge < FeeRate::new(Amount(u64::MAX), usize::MAX, 0), "the products must fit into 128 bits");
+        assert!(
+            huge < FeeRate::new(Amount(u64::MAX), usize::MAX, 0),
+            "the products must fit into 128 bits"
+        );
     }
 }

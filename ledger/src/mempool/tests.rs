@@ -1,5 +1,6 @@
-//! Tests of each rule of the mempool, and a test that applies random operations. It checks the invariants after each
-//! operation and compares the selection for blocks with a naive implementation.
+//! Tests of each rule of the mempool, and a test that applies random operations. It checks the
+//! invariants after each operation and compares the selection for blocks with a naive
+//! implementation.
 
 use alloc::vec;
 
@@ -8,7 +9,8 @@ use synod_machine::Reject;
 
 use super::*;
 use crate::testing::{
-    address, block, chain, coin, created_coin, key, mine_empty_blocks, output, pay, payment, state_after,
+    address, block, chain, coin, created_coin, key, mine_empty_blocks, output, pay, payment,
+    state_after,
 };
 use crate::{Block, Signatures};
 
@@ -38,11 +40,19 @@ fn the_first_payment_that_spends_a_coin_stays_and_the_second_is_recorded_as_a_do
     assert_eq!(pool.insert(&state, &rules, first.clone(), false), Ok(vec![]));
     let error = TxError::Conflict { coin: spent.0, kept: first.id() };
     for _ in 0..2 {
-        assert_eq!(pool.insert(&state, &rules, second.clone(), true), Err(error), "a higher fee must not help");
+        assert_eq!(
+            pool.insert(&state, &rules, second.clone(), true),
+            Err(error),
+            "a higher fee must not help"
+        );
     }
     assert_eq!(error.reason(), Reject::TxConflict);
     let conflict = Conflict { coin: spent.0, kept: first.id(), seen: second.clone() };
-    assert_eq!(pool.conflicts().collect::<Vec<_>>(), [&conflict], "the double spend must be recorded once");
+    assert_eq!(
+        pool.conflicts().collect::<Vec<_>>(),
+        [&conflict],
+        "the double spend must be recorded once"
+    );
     assert_eq!(pool.spender(&spent.0), Some(first.id()));
     assert!(pool.contains(&first.id()));
     assert!(!pool.contains(&second.id()));
@@ -54,10 +64,13 @@ fn a_payment_without_a_valid_signature_of_the_owner_is_not_recorded_as_a_double_
     let (rules, state) = chain();
     let mut pool = pool();
     let spent = coin(&state, 1, 0);
-    pool.insert(&state, &rules, pay(&rules, 1, spent, 2, 10, 1), false).expect("the payment is valid");
+    pool.insert(&state, &rules, pay(&rules, 1, spent, 2, 10, 1), false)
+        .expect("the payment is valid");
     let mut forged = (*pay(&rules, 1, spent, 3, 10, 1)).clone();
     forged.inputs[0].signature.0.0[0] ^= 1;
-    let error = pool.insert(&state, &rules, Tx::from(forged), false).expect_err("the signature is not valid");
+    let error = pool
+        .insert(&state, &rules, Tx::from(forged), false)
+        .expect_err("the signature is not valid");
     assert_eq!(error, TxError::Signature { input: 0 });
     let stolen = payment(&rules, 3, &[spent.0], &[output(3, 10)]);
     assert_eq!(
@@ -67,7 +80,8 @@ fn a_payment_without_a_valid_signature_of_the_owner_is_not_recorded_as_a_double_
     assert_eq!(pool.conflicts().count(), 0);
 }
 
-/// Returns a copy of a payment as if received from another peer: its signatures are not marked as verified.
+/// Returns a copy of a payment as if received from another peer: its signatures are not marked as
+/// verified.
 fn unverified(tx: &Tx) -> Tx {
     Tx::from((**tx).clone())
 }
@@ -94,15 +108,28 @@ fn signatures_are_checked_ahead_only_for_payments_that_are_otherwise_valid() {
     let valid = [1, 3].map(|user| unverified(&pay(&rules, user, coin(&state, user, 0), 2, 10, 1)));
     let missing = (OutPoint { index: 77, ..coin(&state, 1, 0).0 }, coin(&state, 1, 0).1);
     let without_coin = unverified(&pay(&rules, 1, missing, 2, 10, 1));
-    pool.check_signatures_ahead(&state, &rules, &[valid[0].clone(), without_coin.clone(), valid[1].clone()]);
-    assert!(valid.iter().all(Tx::has_verified_signatures), "both valid payments must be marked as verified");
-    assert!(!without_coin.has_verified_signatures(), "a payment that spends a missing coin must not be verified");
+    pool.check_signatures_ahead(
+        &state,
+        &rules,
+        &[valid[0].clone(), without_coin.clone(), valid[1].clone()],
+    );
+    assert!(
+        valid.iter().all(Tx::has_verified_signatures),
+        "both valid payments must be marked as verified"
+    );
+    assert!(
+        !without_coin.has_verified_signatures(),
+        "a payment that spends a missing coin must not be verified"
+    );
 
     let mut forged = (*valid[0]).clone();
     forged.inputs[0].signature.0.0[0] ^= 1;
     let forged = Tx::from(forged);
     pool.check_signatures_ahead(&state, &rules, &[forged.clone(), unverified(&valid[1])]);
-    assert!(!forged.has_verified_signatures(), "an invalid signature must not be marked as verified");
+    assert!(
+        !forged.has_verified_signatures(),
+        "an invalid signature must not be marked as verified"
+    );
 }
 
 #[test]
@@ -148,7 +175,8 @@ fn a_payment_below_the_minimum_fee_is_rejected() {
     let low = pay(&rules, 1, coin(&state, 1, 0), 2, 10, 2);
     assert_eq!(pool.insert(&state, &rules, low, false), Err(error));
     assert_eq!(error.reason(), Reject::TxFeeTooLow);
-    pool.insert(&state, &rules, pay(&rules, 1, coin(&state, 1, 0), 2, 10, 3), false).expect("the fee is high enough");
+    pool.insert(&state, &rules, pay(&rules, 1, coin(&state, 1, 0), 2, 10, 3), false)
+        .expect("the fee is high enough");
 }
 
 #[test]
@@ -156,8 +184,9 @@ fn a_payment_may_depend_on_a_limited_number_of_unconfirmed_payments() {
     let (rules, state) = chain();
     let mut pool = Mempool::new(MempoolLimits { ancestors_max: 2, ..HIGH_LIMITS });
     let txs = payment_chain(&rules, &state, 1, 4);
-    let error =
-        pool.insert(&state, &rules, txs[1].clone(), false).expect_err("the mempool does not contain its parent");
+    let error = pool
+        .insert(&state, &rules, txs[1].clone(), false)
+        .expect_err("the mempool does not contain its parent");
     assert_eq!(error, TxError::MissingCoin { coin: txs[1].inputs[0].coin });
     for tx in &txs[..3] {
         assert_eq!(pool.insert(&state, &rules, tx.clone(), false), Ok(vec![]));
@@ -169,7 +198,10 @@ fn a_payment_may_depend_on_a_limited_number_of_unconfirmed_payments() {
     // Confirmed payments do not count towards the limit.
     let block = block(&rules, &state, 4, 50, vec![txs[0].clone()]);
     let after = state_after(&rules, &state, &block);
-    assert_eq!(pool.remove_for_block(&block), RemovedPayments { confirmed: vec![txs[0].id()], conflicted: vec![] });
+    assert_eq!(
+        pool.remove_for_block(&block),
+        RemovedPayments { confirmed: vec![txs[0].id()], conflicted: vec![] }
+    );
     assert_eq!(pool.insert(&after, &rules, txs[3].clone(), false), Ok(vec![]));
     pool.check();
 }
@@ -189,7 +221,10 @@ fn a_full_mempool_evicts_the_payment_with_the_lowest_fee_rate_and_its_descendant
     assert_eq!(pool.insert(&state, &rules, worse, false), Err(error));
     assert_eq!(error.reason(), Reject::TxPoolFull);
     let better = pay(&rules, 3, coin(&state, 3, 0), 2, 10, 3);
-    assert_eq!(pool.insert(&state, &rules, better.clone(), false), Ok(vec![parent.id(), child.id()]));
+    assert_eq!(
+        pool.insert(&state, &rules, better.clone(), false),
+        Ok(vec![parent.id(), child.id()])
+    );
     assert_eq!(pool.ids().collect::<Vec<_>>(), [other.id(), better.id()]);
     pool.check();
 }
@@ -197,7 +232,8 @@ fn a_full_mempool_evicts_the_payment_with_the_lowest_fee_rate_and_its_descendant
 #[test]
 fn payments_are_evicted_only_if_they_exceed_the_byte_limit() {
     let (rules, state) = chain();
-    let [first, second] = [1, 2].map(|user| pay(&rules, user, coin(&state, user, 0), 4, 10, u64::from(user)));
+    let [first, second] =
+        [1, 2].map(|user| pay(&rules, user, coin(&state, user, 0), 4, 10, u64::from(user)));
     let both = first.len() + second.len();
     for (bytes_max, evicted) in [(both, vec![]), (both - 1, vec![first.id()])] {
         let mut pool = Mempool::new(MempoolLimits { bytes_max, ..HIGH_LIMITS });
@@ -283,7 +319,8 @@ fn payments_of_disconnected_blocks_return_to_the_mempool_if_they_are_still_valid
     let new_block = block(&rules, &state, 3, 50, vec![conflicting]);
     let after_new = state_after(&rules, &state, &new_block);
     pool.remove_for_block(&new_block);
-    let result = pool.revalidate(&after_new, &rules, old_block.payments().to_vec(), |id| *id == parent.id());
+    let result =
+        pool.revalidate(&after_new, &rules, old_block.payments().to_vec(), |id| *id == parent.id());
     assert_eq!(result, Revalidated { returned: vec![parent.id()], dropped: vec![lost_child.id()] });
     assert!(pool.is_pinned(&parent.id()));
     assert_eq!(pool.len(), 2, "the mempool must contain the parent and its child");
@@ -304,36 +341,51 @@ fn payments_that_spend_a_disconnected_or_immature_coinbase_are_removed() {
     pool.insert(&mature, &rules, child.clone(), false).expect("the payment is valid");
     let original = pool.clone();
     // One block earlier, the same coinbase exists but is not mature.
-    let result = pool.revalidate(&mine_empty_blocks(&rules, &state, 9, 2), &rules, vec![], |_| false);
+    let result =
+        pool.revalidate(&mine_empty_blocks(&rules, &state, 9, 2), &rules, vec![], |_| false);
     assert_eq!(result, Revalidated { returned: vec![], dropped: vec![spend.id(), child.id()] });
     assert!(pool.is_empty());
     pool.check();
     pool = original;
-    let result = pool.revalidate(&mine_empty_blocks(&rules, &state, 8, 5), &rules, vec![], |_| false);
-    assert_eq!(result.dropped, [spend.id(), child.id()], "the coinbase does not exist on the other chain");
+    let result =
+        pool.revalidate(&mine_empty_blocks(&rules, &state, 8, 5), &rules, vec![], |_| false);
+    assert_eq!(
+        result.dropped,
+        [spend.id(), child.id()],
+        "the coinbase does not exist on the other chain"
+    );
     pool.check();
 }
 
 /// Returns the coin that `user` earned for the block at `height`.
 fn coin_at(state: &State, user: u8, height: u64) -> (OutPoint, Coin) {
     let coins = state.coins_of(&address(user));
-    *coins.iter().find(|(_, coin)| coin.height == Height(height)).expect("the user produced this block")
+    *coins
+        .iter()
+        .find(|(_, coin)| coin.height == Height(height))
+        .expect("the user produced this block")
 }
 
 #[test]
 fn returned_payments_are_evicted_beyond_the_limits_on_size_unless_they_are_pinned() {
     let (rules, state) = chain();
-    let txs: Vec<Tx> = (0..4).map(|index| pay(&rules, 1, coin(&state, 1, index), 2, 10, 1 + index as u64)).collect();
+    let txs: Vec<Tx> = (0..4)
+        .map(|index| pay(&rules, 1, coin(&state, 1, index), 2, 10, 1 + index as u64))
+        .collect();
     let limits = MempoolLimits { payments_max: 2, ancestors_max: 1, ..HIGH_LIMITS };
     let mut pool = Mempool::new(limits);
-    pool.insert(&state, &rules, pay(&rules, 2, coin(&state, 2, 0), 2, 10, 1), false).expect("the payment is valid");
+    pool.insert(&state, &rules, pay(&rules, 2, coin(&state, 2, 0), 2, 10, 1), false)
+        .expect("the payment is valid");
     let result = pool.revalidate(&state, &rules, txs.clone(), |id| *id == txs[0].id());
     assert!(result.returned.contains(&txs[0].id()), "the pinned payment must return");
-    assert!(result.returned.contains(&txs[3].id()), "the payment with the highest fee rate must return");
+    assert!(
+        result.returned.contains(&txs[3].id()),
+        "the payment with the highest fee rate must return"
+    );
     assert_eq!((result.returned.len(), result.dropped.len(), pool.len()), (2, 1, 2));
     pool.check();
-    // The limit on ancestors does not apply to returned payments. All five stay, because the last one is pinned and
-    // depends on the others.
+    // The limit on ancestors does not apply to returned payments. All five stay, because the last
+    // one is pinned and depends on the others.
     let payments = payment_chain(&rules, &state, 3, 5);
     let result = pool.revalidate(&state, &rules, payments.clone(), |id| *id == payments[4].id());
     assert_eq!(result.returned.len(), 5);
@@ -361,7 +413,11 @@ fn payments_are_selected_by_fee_rate_but_never_before_their_parents() {
     assert_eq!(pool.select(middle.len() - 1), []);
     let all: Vec<TxId> = pool.iter().map(Tx::id).collect();
     assert_eq!(all, pool.ids().collect::<Vec<_>>());
-    assert_eq!(all[..2], [grandchild.id(), child.id()], "the order by fee rate must ignore dependencies");
+    assert_eq!(
+        all[..2],
+        [grandchild.id(), child.id()],
+        "the order by fee rate must ignore dependencies"
+    );
 }
 
 #[test]
@@ -376,13 +432,16 @@ fn the_coin_view_includes_outputs_of_unconfirmed_payments() {
     assert_eq!(state.coin(&outpoint), None);
 }
 
-/// A slow version of [`Mempool::select`] that searches all payments again for each payment that it selects.
+/// A slow version of [`Mempool::select`] that searches all payments again for each payment that it
+/// selects.
 fn naive_selection(pool: &Mempool, bytes_max: usize) -> Vec<TxId> {
     let (mut chosen, mut skipped, mut bytes) = (Vec::new(), Vec::new(), 0);
     loop {
         let available = pool.ids().find(|id| {
             let parents = &pool.entry(id).parents;
-            !chosen.contains(id) && !skipped.contains(id) && parents.iter().all(|parent| chosen.contains(parent))
+            !chosen.contains(id)
+                && !skipped.contains(id)
+                && parents.iter().all(|parent| chosen.contains(parent))
         });
         let Some(id) = available else { return chosen };
         if bytes + pool.entry(&id).tx.len() > bytes_max {
@@ -434,10 +493,16 @@ impl Peer {
     fn pay(&mut self, user: u8, pick: u16, to: u8, fee: u8, pinned: bool) {
         let state = self.state().clone();
         let mut coins = state.coins_of(&address(user));
-        let unconfirmed =
-            self.pool.iter().flat_map(Tx::created_outputs).filter(|(_, output)| output.to == address(user));
+        let unconfirmed = self
+            .pool
+            .iter()
+            .flat_map(Tx::created_outputs)
+            .filter(|(_, output)| output.to == address(user));
         let height = state.height().next();
-        coins.extend(unconfirmed.map(|(outpoint, output)| (outpoint, Coin { output, height, coinbase: false })));
+        coins.extend(
+            unconfirmed
+                .map(|(outpoint, output)| (outpoint, Coin { output, height, coinbase: false })),
+        );
         if coins.is_empty() {
             return;
         }
@@ -445,22 +510,32 @@ impl Peer {
         let owner = key(user);
         let amount = Amount(coin.output.amount.0 / 3 + 1);
         let builder = crate::PaymentBuilder::new(self.rules.chain).spend(outpoint, coin, &owner);
-        let Ok(tx) = builder.pay(address(to), amount).fee(Amount(u64::from(fee))).build(owner.address()) else {
+        let Ok(tx) =
+            builder.pay(address(to), amount).fee(Amount(u64::from(fee))).build(owner.address())
+        else {
             return;
         };
         let len_before = self.pool.len();
         match self.pool.insert(&state, &self.rules, tx.clone(), pinned) {
             Ok(evicted) => {
-                assert!(evicted.iter().all(|id| !self.pinned.contains(id)), "pinned payments must not be evicted");
+                assert!(
+                    evicted.iter().all(|id| !self.pinned.contains(id)),
+                    "pinned payments must not be evicted"
+                );
                 self.pinned.extend(Some(tx.id()).filter(|_| pinned));
             }
-            Err(_) => assert_eq!(self.pool.len(), len_before, "a rejected payment must change nothing"),
+            Err(_) => {
+                assert_eq!(self.pool.len(), len_before, "a rejected payment must change nothing")
+            }
         }
     }
 
     fn mine(&mut self, bytes_max: usize) {
         let payments = self.pool.select(bytes_max);
-        assert_eq!(payments.iter().map(Tx::id).collect::<Vec<_>>(), naive_selection(&self.pool, bytes_max));
+        assert_eq!(
+            payments.iter().map(Tx::id).collect::<Vec<_>>(),
+            naive_selection(&self.pool, bytes_max)
+        );
         // The producer changes, so that a block differs from the one that it replaces.
         self.producer = 5 + (self.producer + 1) % 200;
         let block = block(&self.rules, self.state(), self.producer, 0, payments);
@@ -476,12 +551,18 @@ impl Peer {
         let keep = self.blocks.len().saturating_sub(block_count);
         let disconnected = self.blocks.split_off(keep);
         self.states.truncate(keep + 1);
-        let payments: Vec<Tx> = disconnected.iter().flat_map(|block| block.payments().to_vec()).collect();
+        let payments: Vec<Tx> =
+            disconnected.iter().flat_map(|block| block.payments().to_vec()).collect();
         let all_ids: BTreeSet<TxId> = self.pool.ids().chain(payments.iter().map(Tx::id)).collect();
         let state = self.state().clone();
-        let result = self.pool.revalidate(&state, &self.rules, payments, |id| self.pinned.contains(id));
+        let result =
+            self.pool.revalidate(&state, &self.rules, payments, |id| self.pinned.contains(id));
         let lost = all_ids.iter().filter(|id| self.pinned.contains(*id) && !self.pool.contains(id));
-        assert_eq!(lost.count(), 0, "all pinned payments must return, because no other blocks conflict with them");
+        assert_eq!(
+            lost.count(),
+            0,
+            "all pinned payments must return, because no other blocks conflict with them"
+        );
         assert!(result.dropped.iter().all(|id| !self.pool.contains(id)));
         assert!(result.returned.iter().all(|id| self.pool.contains(id)));
         self.mine(bytes_max);

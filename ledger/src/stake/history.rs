@@ -9,18 +9,19 @@ use serde::{Deserialize, Serialize};
 use super::{Stakes, old_amounts};
 use crate::{Address, Amount, Height, State};
 
-/// The number of blocks whose stakes are kept. Nobody can judge a branch that begins further below the tip, so this is
-/// the maximum depth of a reorganisation. With a block every ten seconds, both sides of a partition of eleven hours can
-/// still join.
+/// The number of blocks whose stakes are kept. Nobody can judge a branch that begins further below
+/// the tip, so this is the maximum depth of a reorganisation. With a block every ten seconds, both
+/// sides of a partition of eleven hours can still join.
 pub const STAKE_HISTORY_BLOCKS: usize = 4_096;
 
 /// Every so many blocks, the amounts from before the first known block are removed.
 const SWEEP_INTERVAL: u64 = 64;
 
-/// The stakes after each of the last [`STAKE_HISTORY_BLOCKS`] blocks of a chain. Empty unless the chain uses proof of
-/// stake.
+/// The stakes after each of the last [`STAKE_HISTORY_BLOCKS`] blocks of a chain. Empty unless the
+/// chain uses proof of stake.
 ///
-/// Only changes are stored, so an address that keeps its stake has one entry however long the history is.
+/// Only changes are stored, so an address that keeps its stake has one entry however long the
+/// history is.
 #[derive(Debug)]
 pub struct StakeHistory {
     /// What each address had staked: its first known amount and each later change, oldest first.
@@ -50,7 +51,8 @@ impl StakeHistory {
 
     /// Returns the history for storing.
     pub fn to_stored(&self) -> StoredStakeHistory {
-        let amounts = self.amounts.iter().map(|(owner, amounts)| (*owner, amounts.iter().copied().collect()));
+        let amounts =
+            self.amounts.iter().map(|(owner, amounts)| (*owner, amounts.iter().copied().collect()));
         StoredStakeHistory { first: self.first, amounts: amounts.collect() }
     }
 
@@ -58,11 +60,13 @@ impl StakeHistory {
     pub fn restore(stored: StoredStakeHistory, state: &State) -> Self {
         let StoredStakeHistory { first, amounts } = stored;
         let amounts = amounts.into_iter().map(|(owner, amounts)| (owner, VecDeque::from(amounts)));
-        let (amounts, last): (BTreeMap<_, _>, _) = (amounts.collect(), state.stake_tables().cloned());
+        let (amounts, last): (BTreeMap<_, _>, _) =
+            (amounts.collect(), state.stake_tables().cloned());
         Self { amounts, first, last, blocks_max: STAKE_HISTORY_BLOCKS }
     }
 
-    /// Updates the history after a block was connected or disconnected. `state` is the state after that step.
+    /// Updates the history after a block was connected or disconnected. `state` is the state after
+    /// that step.
     pub fn set_tip(&mut self, state: &State) {
         let Some(stakes) = state.stake_tables() else { return };
         let height = stakes.height();
@@ -109,10 +113,16 @@ impl StakeHistory {
         self.last.as_ref().is_some_and(|last| (self.first..=last.height()).contains(&height))
     }
 
-    /// Returns an upper bound of the eligible stake of `owner` for a block whose parent has the height `parent`. That
-    /// block may be on another branch, which has the blocks up to the height `shared` in common with this chain.
-    /// Returns `None` if no known stakes are relevant for the block.
-    pub fn eligible_stake_max(&self, owner: &Address, shared: Height, parent: Height) -> Option<Amount> {
+    /// Returns an upper bound of the eligible stake of `owner` for a block whose parent has the
+    /// height `parent`. That block may be on another branch, which has the blocks up to the height
+    /// `shared` in common with this chain. Returns `None` if no known stakes are relevant for the
+    /// block.
+    pub fn eligible_stake_max(
+        &self,
+        owner: &Address,
+        shared: Height,
+        parent: Height,
+    ) -> Option<Amount> {
         let last = self.last.as_ref().filter(|_| self.covers(shared))?;
         let oldest = Height(parent.0.saturating_sub(u64::from(last.rules.depth))).max(self.first);
         if oldest > shared {
@@ -140,23 +150,31 @@ mod tests {
         let rules = genesis.rules();
         let mut states = vec![State::genesis(&genesis)];
         let mut history = StakeHistory { blocks_max: 3, ..StakeHistory::new(&states[0]) };
-        let covered =
-            |history: &StakeHistory| (0..9).filter(|height| history.covers(Height(*height))).collect::<Vec<_>>();
+        let covered = |history: &StakeHistory| {
+            (0..9).filter(|height| history.covers(Height(*height))).collect::<Vec<_>>()
+        };
         for _ in 0..5 {
             let state = &states[states.len() - 1];
             let block = stake_block(&rules, state, 1, 0, vec![], vec![]);
-            states.push(state.connect(&rules, &block, Signatures::Check).expect("the block is valid").0);
+            states.push(
+                state.connect(&rules, &block, Signatures::Check).expect("the block is valid").0,
+            );
             history.set_tip(&states[states.len() - 1]);
         }
         assert_eq!(covered(&history), [3, 4, 5]);
         history.set_tip(&states[4]);
         assert_eq!(covered(&history), [3, 4]);
-        let stake_at = |user, shared| history.eligible_stake_max(&address(user), Height(shared), Height(shared));
-        assert_eq!([stake_at(1, 3), stake_at(4, 3), stake_at(1, 2)], [Some(Amount(400)), Some(Amount::ZERO), None]);
+        let stake_at = |user, shared| {
+            history.eligible_stake_max(&address(user), Height(shared), Height(shared))
+        };
+        assert_eq!(
+            [stake_at(1, 3), stake_at(4, 3), stake_at(1, 2)],
+            [Some(Amount(400)), Some(Amount::ZERO), None]
+        );
     }
 
-    /// A state after each block of a chain in which user 4 locks and unlocks a coin in turns, with an empty block after
-    /// each.
+    /// A state after each block of a chain in which user 4 locks and unlocks a coin in turns, with
+    /// an empty block after each.
     fn chain_with_changing_stakes(rules: &Rules, genesis: State, count: usize) -> Vec<State> {
         let mut states = vec![genesis];
         for height in 1..=count {
@@ -165,14 +183,23 @@ mod tests {
                 1 => (OutputKind::Plain, OutputKind::Stake),
                 3 => (OutputKind::Stake, OutputKind::Unbonding),
                 _ => {
-                    states.push(state_after(rules, parent, &stake_block(rules, parent, 1, 0, vec![], vec![])));
+                    states.push(state_after(
+                        rules,
+                        parent,
+                        &stake_block(rules, parent, 1, 0, vec![], vec![]),
+                    ));
                     continue;
                 }
             };
-            let index = parent.coins_of(&address(4)).iter().position(|(_, coin)| coin.output.kind == from);
+            let index =
+                parent.coins_of(&address(4)).iter().position(|(_, coin)| coin.output.kind == from);
             let (outpoint, coin) = coin(parent, 4, index.expect("user 4 has such a coin"));
             let tx = payment(rules, 4, &[outpoint], &[Output { kind: to, ..coin.output }]);
-            states.push(state_after(rules, parent, &stake_block(rules, parent, 1, 0, vec![tx], vec![])));
+            states.push(state_after(
+                rules,
+                parent,
+                &stake_block(rules, parent, 1, 0, vec![tx], vec![]),
+            ));
         }
         states
     }
@@ -188,12 +215,18 @@ mod tests {
             history.forget_old_amounts();
             for (shared, state) in states.iter().enumerate().take(tip + 1) {
                 for parent in shared..=tip + 3 {
-                    let (owner, shared, parent) = (address(4), Height(shared as u64), Height(parent as u64));
-                    let expected = state.eligible_stake_max(&owner, shared, parent).filter(|_| history.covers(shared));
+                    let (owner, shared, parent) =
+                        (address(4), Height(shared as u64), Height(parent as u64));
+                    let expected = state
+                        .eligible_stake_max(&owner, shared, parent)
+                        .filter(|_| history.covers(shared));
                     let got = history.eligible_stake_max(&owner, shared, parent);
                     // At the lower end of the history, fewer blocks are known than the state had.
                     let is_at_end = parent.0 < history.first.0 + 2;
-                    assert!(got == expected || is_at_end && got > expected, "{tip}: {shared:?}, {parent:?}");
+                    assert!(
+                        got == expected || is_at_end && got > expected,
+                        "{tip}: {shared:?}, {parent:?}"
+                    );
                 }
             }
         }

@@ -1,8 +1,10 @@
-//! The kernel: the hash that decides whether a stake wins the right to produce a block in a certain second.
+//! The kernel: the hash that decides whether a stake wins the right to produce a block in a certain
+//! second.
 //!
-//! A stake wins if `sha256(seed ‖ address ‖ second) <= 2^256 · stake / difficulty`. The hash is read as a big-endian
-//! number, and the second is the time since the genesis in whole seconds, as eight bytes in little endian. The
-//! comparison is exact. The chain's [`Lottery`](crate::Lottery) determines the seed.
+//! A stake wins if `sha256(seed ‖ address ‖ second) <= 2^256 · stake
+//! / difficulty`. The hash is read as a big-endian number, and the second is the time since the
+//! genesis in whole seconds, as eight bytes in little endian. The comparison is exact. The chain's
+//! [`Lottery`](crate::Lottery) determines the seed.
 
 use sha2::{Digest, Sha256};
 use synod_machine::Bytes;
@@ -18,8 +20,9 @@ pub fn stake_draw(seed: &Bytes<32>, owner: &Address, second: u64) -> U256 {
     U256::from_be_bytes(Sha256::digest(bytes).into())
 }
 
-/// Returns the largest kernel that wins with this stake: 2^256 · stake / difficulty, rounded down, at most
-/// `U256::MAX`. Returns `None` if the stake or the difficulty is zero, because then no kernel wins.
+/// Returns the largest kernel that wins with this stake: 2^256 · stake / difficulty, rounded down,
+/// at most `U256::MAX`. Returns `None` if the stake or the difficulty is zero, because then no
+/// kernel wins.
 pub fn stake_threshold(stake: Amount, difficulty: u64) -> Option<U256> {
     if stake == Amount::ZERO || difficulty == 0 {
         return None;
@@ -98,12 +101,17 @@ mod tests {
     fn thresholds_for_small_and_large_stakes_are_exact() {
         assert_eq!(stake_threshold(Amount::ZERO, 1), None);
         assert_eq!(stake_threshold(Amount(1), 0), None);
-        assert_eq!(stake_threshold(Amount(1), 1), Some(U256::MAX), "a stake equal to the difficulty must always win");
+        assert_eq!(
+            stake_threshold(Amount(1), 1),
+            Some(U256::MAX),
+            "a stake equal to the difficulty must always win"
+        );
         assert_eq!(stake_threshold(Amount(1), 2), Some(U256::from(1) << 255));
         assert_eq!(stake_threshold(Amount(3), 4), Some(U256::from(3) << 254));
         assert_eq!(stake_threshold(Amount(1), 3), Some(U256::MAX / U256::from(3)));
         // 2^256 / (2^64 - 1) is 2^192 + 2^128 + 2^64 + 1 and a fraction.
-        let powers = [0, 64, 128, 192].iter().fold(U256::ZERO, |sum, &power| sum + (U256::from(1) << power));
+        let powers =
+            [0, 64, 128, 192].iter().fold(U256::ZERO, |sum, &power| sum + (U256::from(1) << power));
         assert_eq!(stake_threshold(Amount(u64::MAX - 1), u64::MAX), Some(U256::MAX - powers));
     }
 
@@ -111,6 +119,9 @@ mod tests {
     fn a_kernel_is_the_hash_of_the_seed_the_address_and_the_second() {
         let (seed, owner) = (Bytes([7; 32]), Address(Bytes([9; 20])));
         let bytes = [[7; 32].as_slice(), &[9; 20], &[5, 1, 0, 0, 0, 0, 0, 0]].concat();
-        assert_eq!(stake_draw(&seed, &owner, 261), U256::from_be_bytes(Sha256::digest(&bytes).into()));
+        assert_eq!(
+            stake_draw(&seed, &owner, 261),
+            U256::from_be_bytes(Sha256::digest(&bytes).into())
+        );
     }
 }

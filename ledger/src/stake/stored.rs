@@ -34,7 +34,11 @@ impl Stakes {
         let changes = self.tables.windows(2).map(|pair| old_amounts(&pair[1], &pair[0]));
         StoredStakes {
             tables: core::iter::once(first).chain(changes).collect(),
-            slash_heights: self.slash_heights.iter().map(|(owner, heights)| (*owner, heights.clone())).collect(),
+            slash_heights: self
+                .slash_heights
+                .iter()
+                .map(|(owner, heights)| (*owner, heights.clone()))
+                .collect(),
             slashed_coins: self.slashed_coins,
             locked: self.locked.iter().map(|(_, outpoint)| (*outpoint, coin(outpoint))).collect(),
         }
@@ -54,7 +58,9 @@ impl Stakes {
             tables: changes.into_iter().map(apply).collect(),
             slash_heights: Arc::new(slash_heights.into_iter().collect()),
             slashed_coins,
-            locked: Arc::new(locked.into_iter().map(|(outpoint, coin)| (coin.output.to, outpoint)).collect()),
+            locked: Arc::new(
+                locked.into_iter().map(|(outpoint, coin)| (coin.output.to, outpoint)).collect(),
+            ),
         }
     }
 }

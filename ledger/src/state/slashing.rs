@@ -1,4 +1,5 @@
-//! Proof of stake in a state: who may produce the next block, and how evidence of double signing slashes stakes.
+//! Proof of stake in a state: who may produce the next block, and how evidence of double signing
+//! slashes stakes.
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -9,8 +10,8 @@ use super::{Coin, State};
 use crate::coins::Coins;
 use crate::stake::{Stakes, StakesEdit};
 use crate::{
-    Address, Amount, Block, BlockError, EVIDENCE_MAX, Evidence, EvidenceError, Height, Rules, Seal, SlashedStake,
-    stake_draw, stake_threshold,
+    Address, Amount, Block, BlockError, EVIDENCE_MAX, Evidence, EvidenceError, Height, Rules, Seal,
+    SlashedStake, stake_draw, stake_threshold,
 };
 
 impl State {
@@ -19,19 +20,25 @@ impl State {
         self.stakes.as_ref().map_or(Amount::ZERO, |stakes| stakes.staked(owner))
     }
 
-    /// Returns the stake with which `owner` can win the next block: the lowest amount that the owner had staked after
-    /// any of the last `stake_depth` + 1 blocks.
+    /// Returns the stake with which `owner` can win the next block: the lowest amount that the
+    /// owner had staked after any of the last `stake_depth` + 1 blocks.
     pub fn eligible_stake(&self, owner: &Address) -> Amount {
         self.stakes.as_ref().map_or(Amount::ZERO, |stakes| stakes.eligible(owner))
     }
 
-    /// Returns an upper bound of the eligible stake of `owner` for a block whose parent has the height `parent`. That
-    /// block may be on another branch, which has the blocks up to the height `shared` in common with this branch.
-    /// Returns `None` if this state does not know the relevant stakes.
+    /// Returns an upper bound of the eligible stake of `owner` for a block whose parent has the
+    /// height `parent`. That block may be on another branch, which has the blocks up to the height
+    /// `shared` in common with this branch. Returns `None` if this state does not know the relevant
+    /// stakes.
     ///
-    /// The bound exists even for blocks above this state, because stake must be locked for `stake_depth` blocks before
-    /// it can win a block.
-    pub fn eligible_stake_max(&self, owner: &Address, shared: Height, parent: Height) -> Option<Amount> {
+    /// The bound exists even for blocks above this state, because stake must be locked for
+    /// `stake_depth` blocks before it can win a block.
+    pub fn eligible_stake_max(
+        &self,
+        owner: &Address,
+        shared: Height,
+        parent: Height,
+    ) -> Option<Amount> {
         self.stakes.as_ref()?.eligible_max(owner, shared, parent)
     }
 
@@ -51,14 +58,20 @@ impl State {
     }
 
     /// Validates evidence for the next block. Returns the amount that the evidence would slash.
-    pub fn check_evidence(&self, rules: &Rules, evidence: &Evidence) -> Result<Amount, EvidenceError> {
+    pub fn check_evidence(
+        &self,
+        rules: &Rules,
+        evidence: &Evidence,
+    ) -> Result<Amount, EvidenceError> {
         let edit = self.stakes.as_ref().map(|stakes| stakes.edit());
-        let slashed = self.slashed_stake(rules, &self.coins, edit.as_ref(), evidence, self.height.next())?;
+        let slashed =
+            self.slashed_stake(rules, &self.coins, edit.as_ref(), evidence, self.height.next())?;
         Ok(slashed.amount)
     }
 
-    /// Selects valid evidence for the next block: at most one piece for each owner and at most [`EVIDENCE_MAX`] pieces.
-    /// Also returns the reward that the block's producer may claim for the selected evidence.
+    /// Selects valid evidence for the next block: at most one piece for each owner and at most
+    /// [`EVIDENCE_MAX`] pieces. Also returns the reward that the block's producer may claim for the
+    /// selected evidence.
     pub fn usable_evidence<'a>(
         &self,
         rules: &Rules,
@@ -93,8 +106,13 @@ impl State {
         self.stakes.as_ref().is_some_and(|stakes| stakes.is_slashed(coin))
     }
 
-    /// Validates that the stake of a block's producer has won the block, if the chain uses proof of stake.
-    pub(super) fn check_stake_seal(&self, block: &Block, seed: &Bytes<32>) -> Result<(), BlockError> {
+    /// Validates that the stake of a block's producer has won the block, if the chain uses proof of
+    /// stake.
+    pub(super) fn check_stake_seal(
+        &self,
+        block: &Block,
+        seed: &Bytes<32>,
+    ) -> Result<(), BlockError> {
         let Some(stakes) = &self.stakes else { return Ok(()) };
         let header = block.header();
         let Seal::Stake { key, difficulty, .. } = header.seal else {
@@ -107,8 +125,8 @@ impl State {
         if has_won { Ok(()) } else { Err(BlockError::Stake { difficulty, got }) }
     }
 
-    /// Validates a block's evidence and returns the stakes that it slashes. `coins` and `stakes` are those after the
-    /// block's payments.
+    /// Validates a block's evidence and returns the stakes that it slashes. `coins` and `stakes`
+    /// are those after the block's payments.
     pub(super) fn slashed_by(
         &self,
         rules: &Rules,
@@ -125,28 +143,34 @@ impl State {
             let slashed = self.slashed_stake(rules, coins, stakes, evidence, block.height());
             let slashed = slashed.map_err(|error| BlockError::Evidence { index, error })?;
             if losses.iter().any(|other| other.owner == slashed.owner) {
-                return Err(BlockError::Evidence { index, error: EvidenceError::Used { got: block.height() } });
+                return Err(BlockError::Evidence {
+                    index,
+                    error: EvidenceError::Used { got: block.height() },
+                });
             }
             losses.push(slashed);
         }
         Ok(losses)
     }
 
-    /// Returns the stakes after a block at `height`, and the entries for [`Undo::forgotten`](super::Undo::forgotten).
+    /// Returns the stakes after a block at `height`, and the entries for
+    /// [`Undo::forgotten`](super::Undo::forgotten).
     pub(super) fn stakes_after(
         &self,
         height: Height,
         edit: Option<StakesEdit>,
         losses: &[SlashedStake],
     ) -> (Option<Arc<Stakes>>, Vec<(Address, Amount)>) {
-        let Some((stakes, mut edit)) = self.stakes.as_ref().zip(edit) else { return (None, Vec::new()) };
+        let Some((stakes, mut edit)) = self.stakes.as_ref().zip(edit) else {
+            return (None, Vec::new());
+        };
         losses.iter().for_each(|slashed| edit.slash(slashed, height));
         let (after, forgotten) = stakes.connect(edit);
         (Some(Arc::new(after)), forgotten)
     }
 
-    /// Validates evidence for a block at `height` and returns the stake that it slashes. Anybody can make up evidence
-    /// against a new key, so the checks that cost most come last.
+    /// Validates evidence for a block at `height` and returns the stake that it slashes. Anybody
+    /// can make up evidence against a new key, so the checks that cost most come last.
     fn slashed_stake(
         &self,
         rules: &Rules,
@@ -155,8 +179,12 @@ impl State {
         evidence: &Evidence,
         height: Height,
     ) -> Result<SlashedStake, EvidenceError> {
-        let Some(stake) = rules.stake.filter(|stake| stake.slasher) else { return Err(EvidenceError::Off) };
-        let (Some(stakes), Some(edit)) = (&self.stakes, edit) else { return Err(EvidenceError::Off) };
+        let Some(stake) = rules.stake.filter(|stake| stake.slasher) else {
+            return Err(EvidenceError::Off);
+        };
+        let (Some(stakes), Some(edit)) = (&self.stakes, edit) else {
+            return Err(EvidenceError::Off);
+        };
         let signed_at = evidence.height();
         if signed_at > height {
             return Err(EvidenceError::Early { expected: height, got: signed_at });
@@ -166,13 +194,20 @@ impl State {
             return Err(EvidenceError::Expired { expected: last_valid, got: signed_at });
         }
         let owner = evidence.key().ok_or(EvidenceError::Form)?.address();
-        if let Some(got) = stakes.last_slashed_at(&owner).filter(|slashed_at| *slashed_at >= signed_at) {
+        if let Some(got) =
+            stakes.last_slashed_at(&owner).filter(|slashed_at| *slashed_at >= signed_at)
+        {
             return Err(EvidenceError::Used { got });
         }
         let mut slashed = SlashedStake { owner, amount: Amount::ZERO, coins: 0 };
         let locked = edit.locked_by(owner).filter_map(|outpoint| coins.get(outpoint));
-        for coin in locked.filter(|coin| stakes.is_slashable(coin, height) && !stakes.is_slashed(coin)) {
-            slashed.amount = slashed.amount.checked_add(coin.output.amount).expect("stakes are part of the supply");
+        for coin in
+            locked.filter(|coin| stakes.is_slashable(coin, height) && !stakes.is_slashed(coin))
+        {
+            slashed.amount = slashed
+                .amount
+                .checked_add(coin.output.amount)
+                .expect("stakes are part of the supply");
             slashed.coins += 1;
         }
         if slashed.coins == 0 {

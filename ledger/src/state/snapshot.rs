@@ -1,8 +1,9 @@
-//! States whose coins are on disk, for nodes: memory is bounded, and a restart begins at the last snapshot.
+//! States whose coins are on disk, for nodes: memory is bounded, and a restart begins at the last
+//! snapshot.
 //!
-//! A [`Snapshot`] and the coins of the same moment are on disk. The state in memory has the changes since then, until
-//! [`State::write_snapshot`] moves them to disk. Only coins that were loaded can be looked up ([`State::is_loaded`],
-//! [`State::load`]).
+//! A [`Snapshot`] and the coins of the same moment are on disk. The state in memory has the changes
+//! since then, until [`State::write_snapshot`] moves them to disk. Only coins that were loaded can
+//! be looked up ([`State::is_loaded`], [`State::load`]).
 
 use alloc::sync::Arc;
 use alloc::vec::Vec;
@@ -50,12 +51,17 @@ impl State {
     /// Returns the state of a snapshot, whose coins are on disk.
     pub fn on_disk(rules: &Rules, snapshot: Snapshot, stakes: Option<StoredStakes>) -> Self {
         let Snapshot { tip, height, supply, coin_count } = snapshot;
-        let len = usize::try_from(coin_count).expect("the number of coins fits into an address space");
+        let len =
+            usize::try_from(coin_count).expect("the number of coins fits into an address space");
         let mut coins = Coins::on_disk(snapshot, len);
         let locked = stakes.iter().flat_map(StoredStakes::locked);
         coins.load(locked.map(|(outpoint, coin)| (*outpoint, Some(*coin))));
         let stakes = rules.stake.map(|rules| {
-            Arc::new(Stakes::restore(rules, height, stakes.expect("the stakes are written with their snapshot")))
+            Arc::new(Stakes::restore(
+                rules,
+                height,
+                stakes.expect("the stakes are written with their snapshot"),
+            ))
         });
         Self { coins, height, supply, tip, stakes }
     }
@@ -63,7 +69,11 @@ impl State {
     /// Returns what has to be written to an empty disk to keep the coins there.
     pub fn first_snapshot(&self) -> SnapshotUpdate {
         let coins = self.coins().into_iter().map(|(outpoint, coin)| (outpoint, Some(coin)));
-        SnapshotUpdate { snapshot: self.describe(), coins: coins.collect(), stakes: self.stored_stakes() }
+        SnapshotUpdate {
+            snapshot: self.describe(),
+            coins: coins.collect(),
+            stakes: self.stored_stakes(),
+        }
     }
 
     /// Returns the snapshot that is on disk, or `None` if all coins are in memory.
@@ -71,19 +81,21 @@ impl State {
         self.coins.snapshot()
     }
 
-    /// Returns whether [`coin`](Self::coin) can be called for this output. It always can if all coins are in memory.
+    /// Returns whether [`coin`](Self::coin) can be called for this output. It always can if all
+    /// coins are in memory.
     pub fn is_loaded(&self, outpoint: &OutPoint) -> bool {
         self.coins.is_loaded(outpoint)
     }
 
-    /// Adds what is on disk at some outpoints: a coin, or none. What is known already stays, because changes in memory are
-    /// newer.
+    /// Adds what is on disk at some outpoints: a coin, or none. What is known already stays,
+    /// because changes in memory are newer.
     pub fn load(&mut self, coins: impl IntoIterator<Item = (OutPoint, Option<Coin>)>) {
         self.coins.load(coins);
     }
 
-    /// Knows the coins on disk as `latest` does. `latest` must have the same [`snapshot`](Self::snapshot), or a newer one
-    /// and be an ancestor of this state. Has no effect if all coins are in memory.
+    /// Knows the coins on disk as `latest` does. `latest` must have the same
+    /// [`snapshot`](Self::snapshot), or a newer one and be an ancestor of this state. Has no effect
+    /// if all coins are in memory.
     pub fn build_on(&mut self, latest: &Self) {
         self.coins.build_on(&latest.coins);
     }
@@ -103,8 +115,8 @@ impl State {
         self.coins.changes_len_max()
     }
 
-    /// Returns what replaces the snapshot on disk by this state. From here on, the state builds on the new snapshot. Older
-    /// states must no longer load coins.
+    /// Returns what replaces the snapshot on disk by this state. From here on, the state builds on
+    /// the new snapshot. Older states must no longer load coins.
     pub fn write_snapshot(&mut self) -> SnapshotUpdate {
         let (snapshot, stakes) = (self.describe(), self.stored_stakes());
         SnapshotUpdate { snapshot, coins: self.coins.write(snapshot), stakes }
@@ -112,9 +124,14 @@ impl State {
 
     /// Returns all coins of `owner`, sorted by outpoint. `stored` are those on the disk of the
     /// [`snapshot`](Self::snapshot). Takes time in proportion to their number.
-    pub fn all_coins_of(&self, owner: &Address, stored: Vec<(OutPoint, Coin)>) -> Vec<(OutPoint, Coin)> {
-        let unchanged =
-            stored.into_iter().filter(|(outpoint, coin)| !self.is_loaded(outpoint) && !self.is_slashed(coin));
+    pub fn all_coins_of(
+        &self,
+        owner: &Address,
+        stored: Vec<(OutPoint, Coin)>,
+    ) -> Vec<(OutPoint, Coin)> {
+        let unchanged = stored
+            .into_iter()
+            .filter(|(outpoint, coin)| !self.is_loaded(outpoint) && !self.is_slashed(coin));
         let mut coins: Vec<_> = unchanged.chain(self.coins_of(owner)).collect();
         coins.sort_unstable_by_key(|(outpoint, _)| *outpoint);
         coins
@@ -122,7 +139,8 @@ impl State {
 
     /// Returns the stakes for storing, if the chain uses proof of stake.
     pub fn stored_stakes(&self) -> Option<StoredStakes> {
-        let coin = |outpoint: &OutPoint| *self.coins.get(outpoint).expect("a locked coin is unspent");
+        let coin =
+            |outpoint: &OutPoint| *self.coins.get(outpoint).expect("a locked coin is unspent");
         self.stakes.as_ref().map(|stakes| stakes.to_stored(coin))
     }
 
@@ -186,9 +204,18 @@ pub(super) mod tests {
             self.state.load([(outpoint, self.disk.get(&outpoint).copied())]);
         }
 
-        pub(in crate::state) fn connect(&mut self, rules: &Rules, block: &Block) -> alloc::sync::Arc<Undo> {
-            block.payments().iter().flat_map(|tx| &tx.inputs).for_each(|input| self.load(input.coin));
-            let (state, undo) = self.state.connect(rules, block, Signatures::Check).expect("the block is valid");
+        pub(in crate::state) fn connect(
+            &mut self,
+            rules: &Rules,
+            block: &Block,
+        ) -> alloc::sync::Arc<Undo> {
+            block
+                .payments()
+                .iter()
+                .flat_map(|tx| &tx.inputs)
+                .for_each(|input| self.load(input.coin));
+            let (state, undo) =
+                self.state.connect(rules, block, Signatures::Check).expect("the block is valid");
             self.state = state;
             undo
         }
@@ -198,7 +225,10 @@ pub(super) mod tests {
             let mut state = self.state.clone();
             state.load(self.disk.iter().map(|(outpoint, coin)| (*outpoint, Some(*coin))));
             assert!(state == *expected, "{state:?} must equal {expected:?}");
-            assert_eq!((state.coin_count(), state.audit()), (expected.coin_count(), expected.audit()));
+            assert_eq!(
+                (state.coin_count(), state.audit()),
+                (expected.coin_count(), expected.audit())
+            );
         }
     }
 
@@ -210,7 +240,12 @@ pub(super) mod tests {
             let state = &states[index];
             let payment = pay(&rules, 1, coin(&genesis, 1, index), 2, 60, 5);
             chain.push(block(&rules, state, 4, 55, vec![payment]));
-            states.push(state.connect(&rules, &chain[index], Signatures::Check).expect("the block is valid").0);
+            states.push(
+                state
+                    .connect(&rules, &chain[index], Signatures::Check)
+                    .expect("the block is valid")
+                    .0,
+            );
         }
         (rules, states, chain)
     }
@@ -231,7 +266,9 @@ pub(super) mod tests {
                 let mut restarted = node.restarted();
                 let first = node.snapshot.height().0 as usize;
                 restarted.assert_equals(&states[first]);
-                blocks[first..=index].iter().for_each(|block| drop(restarted.connect(&rules, block)));
+                blocks[first..=index]
+                    .iter()
+                    .for_each(|block| drop(restarted.connect(&rules, block)));
                 restarted.assert_equals(&states[index + 1]);
             }
         }
@@ -279,7 +316,10 @@ pub(super) mod tests {
         node.write(ancestor.write_snapshot());
         node.state.build_on(&ancestor);
         node.assert_equals(&states[4]);
-        assert!(node.state.change_count_max() < 10, "the changes on disk must not be written again");
+        assert!(
+            node.state.change_count_max() < 10,
+            "the changes on disk must not be written again"
+        );
         let update = node.state.write_snapshot();
         node.write(update);
         node.assert_equals(&states[4]);

@@ -1,4 +1,5 @@
-//! Tests of the state: each kind of invalid block or payment, and random blocks compared with a simple model.
+//! Tests of the state: each kind of invalid block or payment, and random blocks compared with a
+//! simple model.
 
 mod stakes;
 
@@ -10,10 +11,13 @@ use synod_machine::{Bytes, Reject};
 
 use super::*;
 use crate::testing::{
-    address, block, block_with_root, chain, coin, created_coin, header, key, mine_empty_blocks, output, pay, payment,
-    state_after,
+    address, block, block_with_root, chain, coin, created_coin, header, key, mine_empty_blocks,
+    output, pay, payment, state_after,
 };
-use crate::{Certificate, ChainId, Coinbase, Header, Payment, Seal, Signature, Tx, TxError, TxInput, check_payment};
+use crate::{
+    Certificate, ChainId, Coinbase, Header, Payment, Seal, Signature, Tx, TxError, TxInput,
+    check_payment,
+};
 
 fn error_of(rules: &Rules, state: &State, block: &Block) -> BlockError {
     state.connect(rules, block, Signatures::Check).expect_err("the block is not valid")
@@ -26,7 +30,8 @@ fn connecting_a_block_updates_the_coins_and_disconnecting_it_restores_them() {
     // Spends the change of 35 in the same block.
     let second = pay(&rules, 1, created_coin(&first, 1, 1), 3, 30, 2);
     let block = block(&rules, &state, 4, 57, vec![first.clone(), second.clone()]);
-    let (after, undo) = state.connect(&rules, &block, Signatures::Check).expect("the block is valid");
+    let (after, undo) =
+        state.connect(&rules, &block, Signatures::Check).expect("the block is valid");
     assert_eq!((after.tip(), after.height()), (block.id(), Height(1)));
     assert_eq!(after.supply(), Amount(4_050));
     assert_eq!(after.audit(), Amount(4_050));
@@ -35,9 +40,15 @@ fn connecting_a_block_updates_the_coins_and_disconnecting_it_restores_them() {
     assert_eq!(after.coin(&first.inputs[0].coin), None);
     assert_eq!(after.coin(&second.inputs[0].coin), None);
     let paid = OutPoint { tx: first.id(), index: 0 };
-    assert_eq!(after.coin(&paid), Some(Coin { output: output(2, 60), height: Height(1), coinbase: false }));
+    assert_eq!(
+        after.coin(&paid),
+        Some(Coin { output: output(2, 60), height: Height(1), coinbase: false })
+    );
     let reward = OutPoint { tx: block.coinbase().id(), index: 0 };
-    assert_eq!(after.coin(&reward), Some(Coin { output: output(4, 57), height: Height(1), coinbase: true }));
+    assert_eq!(
+        after.coin(&reward),
+        Some(Coin { output: output(4, 57), height: Height(1), coinbase: true })
+    );
     assert_eq!(undo.spent.len(), 2);
     assert_eq!(after.coins_of(&address(2)).len(), 11);
     assert!(after.coins_of(&address(2)).is_sorted_by_key(|(outpoint, _)| *outpoint));
@@ -50,7 +61,8 @@ fn a_coinbase_can_be_spent_after_the_maturity_period() {
     let state = mine_empty_blocks(&rules, &state, 9, 1);
     let reward = coin(&state, 9, 0);
     let spend = pay(&rules, 9, reward, 1, 50, 0);
-    // The coinbase was created at height 1 and the maturity is 3 blocks, so it is spendable at height 4.
+    // The coinbase was created at height 1 and the maturity is 3 blocks, so it is spendable at
+    // height 4.
     let early = mine_empty_blocks(&rules, &state, 8, 1);
     let error = TxError::Immature { coin: reward.0, expected: Height(4), got: Height(3) };
     assert_eq!(error.reason(), Reject::TxImmature);
@@ -139,7 +151,11 @@ fn each_invalid_header_or_coinbase_is_rejected_with_its_own_error() {
         assert_eq!(error_of(&rules, &state, &block), expected);
         assert_eq!(expected.reason(), reason, "{expected}");
     }
-    state_after(&rules, &state, &with_coinbase(|coinbase| coinbase.outputs = vec![output(1, 1); 50]));
+    state_after(
+        &rules,
+        &state,
+        &with_coinbase(|coinbase| coinbase.outputs = vec![output(1, 1); 50]),
+    );
 }
 
 #[test]
@@ -180,7 +196,11 @@ fn each_invalid_payment_is_rejected_with_its_own_error() {
             TxError::ForeignChain { expected: rules.chain, got: foreign },
             Reject::TxForeignChain,
         ),
-        (re_signed(&|payment| payment.inputs.clear()), TxError::InputCount { expected: 512, got: 0 }, Reject::TxForm),
+        (
+            re_signed(&|payment| payment.inputs.clear()),
+            TxError::InputCount { expected: 512, got: 0 },
+            Reject::TxForm,
+        ),
         (
             changed(&|payment| payment.inputs = vec![TxInput::default(); 513]),
             TxError::InputCount { expected: 512, got: 513 },
@@ -197,7 +217,11 @@ fn each_invalid_payment_is_rejected_with_its_own_error() {
             Reject::TxForm,
         ),
         (long.clone(), TxError::Size { expected: 100 * 1024, got: long.len() }, Reject::TxSize),
-        (re_signed(&|payment| payment.outputs.push(output(1, 0))), TxError::ZeroOutput { output: 1 }, Reject::TxForm),
+        (
+            re_signed(&|payment| payment.outputs.push(output(1, 0))),
+            TxError::ZeroOutput { output: 1 },
+            Reject::TxForm,
+        ),
         (
             changed(&|payment| payment.inputs[1].signature = Signature::NONE),
             TxError::Signature { input: 1 },
@@ -208,8 +232,16 @@ fn each_invalid_payment_is_rejected_with_its_own_error() {
             TxError::Signature { input: 1 },
             Reject::TxSignature,
         ),
-        (changed(&|payment| payment.outputs[0].amount.0 += 1), TxError::Signature { input: 0 }, Reject::TxSignature),
-        (payment(&rules, 1, &[first, second, first], &[output(2, 1)]), TxError::Twice { coin: first }, Reject::TxTwice),
+        (
+            changed(&|payment| payment.outputs[0].amount.0 += 1),
+            TxError::Signature { input: 0 },
+            Reject::TxSignature,
+        ),
+        (
+            payment(&rules, 1, &[first, second, first], &[output(2, 1)]),
+            TxError::Twice { coin: first },
+            Reject::TxTwice,
+        ),
         (
             payment(&rules, 1, &[first, missing], &[output(2, 1)]),
             TxError::MissingCoin { coin: missing },
@@ -271,8 +303,8 @@ fn trusted_signatures_are_not_verified() {
     let trusted = block.connect(&state, &rules, Signatures::Trust);
     assert!(trusted.is_ok());
     assert!(block.connected().is_some());
-    // A result without verified signatures is not reused when they must be verified. A result with verified signatures
-    // is always reused.
+    // A result without verified signatures is not reused when they must be verified. A result with
+    // verified signatures is always reused.
     let error = BlockError::Payment { index: 0, error: TxError::Signature { input: 0 } };
     assert_eq!(block.connect(&state, &rules, Signatures::Check), Err(error));
     assert_eq!(block.connect(&state, &rules, Signatures::Trust), Err(error));
@@ -296,17 +328,24 @@ fn the_result_of_connecting_a_block_is_shared_by_its_clones_but_not_by_blocks_wi
     let (rules, state) = chain();
     let block = block(&rules, &state, 1, 50, vec![unrelated_payment(&rules, &state)]);
     let first = block.connect(&state, &rules, Signatures::Check).expect("the block is valid");
-    let again = block.clone().connect(&state, &rules, Signatures::Check).expect("the block is valid");
+    let again =
+        block.clone().connect(&state, &rules, Signatures::Check).expect("the block is valid");
     assert!(Arc::ptr_eq(&first, &again), "the second result must come from the cache");
     // The cached result is dropped with the last reference to it.
     assert!(block.connected().is_some());
     drop((first, again));
     assert!(block.connected().is_none());
-    assert!(block.connect(&state, &rules, Signatures::Check).is_ok(), "the block must connect again");
+    assert!(
+        block.connect(&state, &rules, Signatures::Check).is_ok(),
+        "the block must connect again"
+    );
     // A block with the same header but other content has the same id and its own result.
     let other = Block::new(block.header().clone(), block.coinbase().clone(), vec![]);
     assert_eq!(other.id(), block.id());
-    assert!(matches!(other.connect(&state, &rules, Signatures::Check), Err(BlockError::Root { .. })));
+    assert!(matches!(
+        other.connect(&state, &rules, Signatures::Check),
+        Err(BlockError::Root { .. })
+    ));
 }
 
 #[test]
@@ -321,7 +360,10 @@ fn a_block_can_only_be_connected_to_the_state_of_its_parent() {
 fn adding_a_certificate_to_a_proposal_keeps_its_cached_result() {
     let (rules, state) = chain();
     let block_with_root = block(&rules, &state, 1, 50, vec![]);
-    let header = Header { seal: Seal::Agreed { certificate: Certificate::none() }, ..block_with_root.header().clone() };
+    let header = Header {
+        seal: Seal::Agreed { certificate: Certificate::none() },
+        ..block_with_root.header().clone()
+    };
     let proposal = Block::new(header, block_with_root.coinbase().clone(), vec![]);
     let not_connected = proposal.with_certificate(Certificate::new(1, vec![(0, Signature::NONE)]));
     assert!(not_connected.connected().is_none());
@@ -358,9 +400,14 @@ fn an_invalid_signature_is_found_in_every_batch() {
     }
     let split = builder.build(address(1)).expect("the coins suffice");
     let mut payments = vec![split.clone()];
-    payments.extend((0..1_000).map(|index| pay(&rules, 1, created_coin(&split, index, 1), 2, 1, 0)));
+    payments
+        .extend((0..1_000).map(|index| pay(&rules, 1, created_coin(&split, index, 1), 2, 1, 0)));
     let connect = |payments: &[Tx]| {
-        state.connect(&with_larger_blocks(rules), &block(&rules, &state, 1, 50, payments.to_vec()), Signatures::Check)
+        state.connect(
+            &with_larger_blocks(rules),
+            &block(&rules, &state, 1, 50, payments.to_vec()),
+            Signatures::Check,
+        )
     };
     for index in [0, 1, 500, 1_000] {
         // A new `Tx` does not remember that its signatures were verified.
@@ -370,7 +417,10 @@ fn an_invalid_signature_is_found_in_every_batch() {
         payment.inputs[last].signature.0.0[40] ^= 1;
         changed[index] = Tx::from(payment);
         let error = TxError::Signature { input: last };
-        assert_eq!(connect(&changed).expect_err("a signature is not valid"), BlockError::Payment { index, error });
+        assert_eq!(
+            connect(&changed).expect_err("a signature is not valid"),
+            BlockError::Payment { index, error }
+        );
     }
     connect(&payments).expect("all signatures are valid");
 }
@@ -413,7 +463,10 @@ impl Model {
         let mut paid_out = 0;
         for (index, output) in tx.outputs.iter().enumerate() {
             let outpoint = OutPoint { tx: tx.id(), index: index as u32 };
-            coins.insert(outpoint, Coin { output: *output, height: Height(self.height), coinbase: false });
+            coins.insert(
+                outpoint,
+                Coin { output: *output, height: Height(self.height), coinbase: false },
+            );
             paid_out += output.amount.0;
         }
         let fee = u64::checked_sub(paid_in, paid_out)?;
@@ -428,13 +481,18 @@ impl Model {
     }
 }
 
-/// The random numbers for a payment: which coin it spends, the number of outputs, the recipients, the fee and the
-/// fault.
+/// The random numbers for a payment: which coin it spends, the number of outputs, the recipients,
+/// the fee and the fault.
 type PaymentChoice = (u16, u8, u8, u8, u8);
 
-/// Creates a payment, which is invalid if the fault is below 4. `spent` are the coins that the block has already spent.
-/// Returns `None` if there is no coin for the payment.
-fn chosen_payment(rules: &Rules, model: &Model, spent: &[OutPoint], choice: PaymentChoice) -> Option<Tx> {
+/// Creates a payment, which is invalid if the fault is below 4. `spent` are the coins that the
+/// block has already spent. Returns `None` if there is no coin for the payment.
+fn chosen_payment(
+    rules: &Rules,
+    model: &Model,
+    spent: &[OutPoint],
+    choice: PaymentChoice,
+) -> Option<Tx> {
     let (pick, outputs, to, fee, fault) = choice;
     let outpoints: Vec<OutPoint> = model.coins.keys().copied().collect();
     let outpoint = *outpoints.get(usize::from(pick) % outpoints.len().max(1))?;
@@ -448,7 +506,11 @@ fn chosen_payment(rules: &Rules, model: &Model, spent: &[OutPoint], choice: Paym
     }
     let rest = amount - fee - each * outputs;
     let outputs_with = |extra: u64| -> Vec<Output> {
-        (0..outputs).map(|n| output(1 + (to % 6 + n as u8) % 6, each + if n == 0 { rest + extra } else { 0 })).collect()
+        (0..outputs)
+            .map(|n| {
+                output(1 + (to % 6 + n as u8) % 6, each + if n == 0 { rest + extra } else { 0 })
+            })
+            .collect()
     };
     Some(match fault {
         0 => payment(rules, owner, &[outpoint], &outputs_with(fee + 1)),
@@ -503,7 +565,8 @@ proptest! {
                 model.coins.insert(outpoint, Coin { output, height: after.height(), coinbase: true });
             }
             model.claimed += reward;
-            // The model's `fees` do not include those of rejected blocks, because the model was reset after them.
+            // The model's `fees` do not include those of rejected blocks, because the model was
+            // reset after them.
             prop_assert_eq!(after.coins(), model.coins.clone().into_iter().collect::<Vec<_>>());
             let supply = Amount(4_000 + model.claimed - model.fees);
             prop_assert_eq!(after.supply(), supply);

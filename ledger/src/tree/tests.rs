@@ -1,4 +1,5 @@
-//! Tests of the block tree: each rule, and random changes compared with a simple model that searches all blocks.
+//! Tests of the block tree: each rule, and random changes compared with a simple model that
+//! searches all blocks.
 
 use alloc::vec;
 
@@ -56,7 +57,10 @@ fn known_orphaned_and_invalid_headers_are_rejected() {
     assert_eq!(tree.insert(header(genesis, 1, 1), weight(1)), Err(TreeError::Known { id: first }));
     let unknown = BlockId(synod_machine::Bytes([9; 32]));
     let id = header(unknown, 1, 1).id();
-    assert_eq!(tree.insert(header(unknown, 1, 1), weight(1)), Err(TreeError::UnknownParent { id, parent: unknown }));
+    assert_eq!(
+        tree.insert(header(unknown, 1, 1), weight(1)),
+        Err(TreeError::UnknownParent { id, parent: unknown })
+    );
     let error = TreeError::Height { expected: Height(2), got: Height(3) };
     assert_eq!(tree.insert(header(first, 3, 1), weight(1)), Err(error));
     tree.invalidate(&first);
@@ -78,7 +82,11 @@ fn a_chain_can_be_the_best_only_when_all_its_bodies_are_stored() {
     assert_eq!(tree.best().weight(), weight(3));
     tree.set_status(&two, BlockStatus::Valid);
     tree.set_status(&two, BlockStatus::Body);
-    assert_eq!(tree.best().status(), BlockStatus::Valid, "an earlier status must not replace a later one");
+    assert_eq!(
+        tree.best().status(),
+        BlockStatus::Valid,
+        "an earlier status must not replace a later one"
+    );
 }
 
 #[test]
@@ -88,7 +96,11 @@ fn the_heaviest_chain_is_the_best_and_among_equals_the_first_complete_one() {
     let early_body = insert_block(&mut tree, genesis, 2, 5);
     assert_eq!((tree.best().id(), tree.best_header().id()), (early_body, early_header));
     tree.set_status(&early_header, BlockStatus::Body);
-    assert_eq!(tree.best().id(), early_body, "a chain of equal weight must not replace the best one");
+    assert_eq!(
+        tree.best().id(),
+        early_body,
+        "a chain of equal weight must not replace the best one"
+    );
     let long = insert_block(&mut tree, early_header, 3, 1);
     assert_eq!(tree.best().id(), long);
     let heavy = insert_block(&mut tree, genesis, 4, 7);
@@ -124,7 +136,9 @@ fn a_restored_tree_keeps_the_order_of_arrival() {
     for id in [two, one] {
         let node = tree.get(&id).expect("the block is in the tree");
         let header = node.shared_header().clone();
-        restored.insert_with_arrival(header, weight(1), node.arrival()).expect("the header is valid");
+        restored
+            .insert_with_arrival(header, weight(1), node.arrival())
+            .expect("the header is valid");
     }
     assert_eq!(restored.best_header().id(), one, "the first header to arrive must stay the best");
     let next = insert_header(&mut restored, genesis, 3, 1);
@@ -153,8 +167,10 @@ fn a_locator_has_the_last_blocks_and_then_blocks_at_doubling_distances() {
     let (mut tree, genesis) = tree();
     let ids = chain(&mut tree, genesis, 100, 0);
     let locator = tree.locator(&ids[99]);
-    let heights: Vec<u64> =
-        locator.iter().map(|id| tree.get(id).expect("the block is in the tree").height().0).collect();
+    let heights: Vec<u64> = locator
+        .iter()
+        .map(|id| tree.get(id).expect("the block is in the tree").height().0)
+        .collect();
     assert_eq!(heights, [100, 99, 98, 97, 96, 95, 94, 93, 92, 91, 89, 85, 77, 61, 29, 0]);
 }
 
@@ -165,14 +181,21 @@ fn headers_after_a_locator_start_above_the_highest_common_block_in_it() {
     let branch = chain(&mut tree, main[9], 15, 1);
     let locator = tree.locator(&branch[14]);
     let headers = tree.headers_after(&locator, &main[29], 5);
-    // The fork is at height 10, and the highest common block in the locator may be some blocks below it.
+    // The fork is at height 10, and the highest common block in the locator may be some blocks
+    // below it.
     let first = headers.first().expect("the tip is above the fork").height.0;
     assert!((1..=11).contains(&first), "the headers start at height {first}");
     assert_eq!(headers.len(), 5);
-    assert_eq!(headers.iter().map(SharedHeader::id).collect::<Vec<_>>(), main[first as usize - 1..][..5]);
+    assert_eq!(
+        headers.iter().map(SharedHeader::id).collect::<Vec<_>>(),
+        main[first as usize - 1..][..5]
+    );
     assert_eq!(tree.headers_after(&[main[27]], &main[29], 5).len(), 2);
     assert_eq!(tree.headers_after(&[main[29]], &main[29], 5), []);
-    assert_eq!(tree.headers_after(&[], &main[29], 3).first().map(|header| header.height), Some(Height(1)));
+    assert_eq!(
+        tree.headers_after(&[], &main[29], 3).first().map(|header| header.height),
+        Some(Height(1))
+    );
     assert_eq!(tree.headers_after(&[], &main[29], 0), []);
     assert_eq!(tree.headers_after(&[], &BlockId::default(), 3), []);
 }
@@ -193,7 +216,10 @@ fn walks_to_distant_ancestors_take_a_logarithmic_number_of_steps() {
         }
         // The bound is 2.5 times the binary logarithm of the greatest distance.
         assert!(steps <= 30, "{steps} steps to height {height}");
-        assert_eq!(tree.ancestor(&ids[4_095], Height(height)).map(BlockNode::height), Some(Height(height)));
+        assert_eq!(
+            tree.ancestor(&ids[4_095], Height(height)).map(BlockNode::height),
+            Some(Height(height))
+        );
     }
 }
 
@@ -238,11 +264,12 @@ impl Model {
         self.0[at].has_body && (at == 0 || self.is_complete(self.0[at].parent))
     }
 
-    /// Returns the block with the greatest total weight among those that are not invalid and have a position. Among
-    /// blocks of equal weight, the lowest position wins.
+    /// Returns the block with the greatest total weight among those that are not invalid and have a
+    /// position. Among blocks of equal weight, the lowest position wins.
     fn best(&self, position: impl Fn(usize) -> Option<u64>) -> BlockId {
         let candidates = (0..self.0.len()).filter(|&at| !self.is_invalid(at));
-        let ranked = candidates.filter_map(|at| Some((core::cmp::Reverse(self.weight(at)), position(at)?, at)));
+        let ranked = candidates
+            .filter_map(|at| Some((core::cmp::Reverse(self.weight(at)), position(at)?, at)));
         self.0[ranked.min().expect("the genesis is always valid").2].id
     }
 
@@ -252,7 +279,8 @@ impl Model {
         assert_eq!(tree.best().id(), self.best(|at| self.0[at].completed));
         let (left, right) = (self.chain(one), self.chain(other));
         let (from, to) = (self.0[one].id, self.0[other].id);
-        let common_count = left.iter().zip(&right).take_while(|(left, right)| left == right).count();
+        let common_count =
+            left.iter().zip(&right).take_while(|(left, right)| left == right).count();
         assert_eq!(tree.common_ancestor(&from, &to).id(), left[common_count - 1]);
         let down: Vec<BlockId> = left[common_count..].iter().rev().copied().collect();
         assert_eq!(tree.path(&from, &to), (down, right[common_count..].to_vec()));
@@ -268,10 +296,17 @@ impl Model {
             assert_eq!(node.status() == BlockStatus::Invalid, self.is_invalid(at));
             let children = (1..self.0.len()).filter(|&child| self.0[child].parent == at);
             let children: Vec<BlockId> = children.map(|child| self.0[child].id).collect();
-            assert_eq!(tree.children(&expected.id).map(BlockNode::id).collect::<Vec<_>>(), children);
+            assert_eq!(
+                tree.children(&expected.id).map(BlockNode::id).collect::<Vec<_>>(),
+                children
+            );
             let is_tip = !self.is_invalid(at)
                 && children.iter().all(|id| {
-                    let child = self.0.iter().position(|node| node.id == *id).expect("the block is in the model");
+                    let child = self
+                        .0
+                        .iter()
+                        .position(|node| node.id == *id)
+                        .expect("the block is in the model");
                     self.is_invalid(child)
                 });
             assert_eq!(tree.tips().any(|tip| tip.id() == expected.id), is_tip);

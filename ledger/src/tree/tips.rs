@@ -1,4 +1,5 @@
-//! The tips of all chains. They are updated with every change of the tree, so finding the best chain needs no search.
+//! The tips of all chains. They are updated with every change of the tree, so finding the best
+//! chain needs no search.
 
 use alloc::vec::Vec;
 use core::cmp::Reverse;
@@ -15,8 +16,8 @@ pub(super) enum TieBreaker {
     Completion,
 }
 
-/// A set of tips, sorted by weight and then by the tie-breaker. The best tip has a field of its own, because most of
-/// the time it is the only one.
+/// A set of tips, sorted by weight and then by the tie-breaker. The best tip has a field of its
+/// own, because most of the time it is the only one.
 #[derive(Clone, Debug)]
 pub(super) struct Tips {
     tie_breaker: TieBreaker,
@@ -73,8 +74,8 @@ impl Tips {
         self.others.binary_search_by_key(&rank, |&other| self.rank(nodes, other))
     }
 
-    /// Returns the sort key of a tip, which is greatest for the best tip. The key is unique, because no two nodes have
-    /// the same position in the order of arrival or completion.
+    /// Returns the sort key of a tip, which is greatest for the best tip. The key is unique,
+    /// because no two nodes have the same position in the order of arrival or completion.
     fn rank(&self, nodes: &[BlockNode], index: NodeIndex) -> (U256, Reverse<u64>) {
         let node = &nodes[index.to_usize()];
         let number = match self.tie_breaker {
@@ -86,8 +87,8 @@ impl Tips {
 }
 
 impl BlockTree {
-    /// Marks a block as complete if its body is stored and its parent is complete. Then does the same for its children,
-    /// and so on.
+    /// Marks a block as complete if its body is stored and its parent is complete. Then does the
+    /// same for its children, and so on.
     pub(super) fn mark_complete_from(&mut self, first: NodeIndex) {
         // The stack starts empty, so that a block without children needs no allocation.
         let (mut next, mut stack) = (Some(first), Vec::new());
@@ -95,12 +96,14 @@ impl BlockTree {
             let node = self.at(index);
             let has_body = matches!(node.status, BlockStatus::Body | BlockStatus::Valid);
             let parent = node.parent;
-            if !has_body || node.completed != INCOMPLETE || self.at(parent).completed == INCOMPLETE {
+            if !has_body || node.completed != INCOMPLETE || self.at(parent).completed == INCOMPLETE
+            {
                 continue;
             }
             self.nodes[index.to_usize()].completed = self.next_completion;
             self.next_completion += 1;
-            // The stack is last in, first out: reversing the siblings completes them in order of arrival.
+            // The stack is last in, first out: reversing the siblings completes them in order of
+            // arrival.
             let start = stack.len();
             stack.extend(self.children_of(index));
             stack[start..].reverse();
@@ -109,8 +112,8 @@ impl BlockTree {
         }
     }
 
-    /// Makes a block a tip again if all its children are invalid. For the tips of complete chains, the block must be
-    /// complete, and incomplete children do not count.
+    /// Makes a block a tip again if all its children are invalid. For the tips of complete chains,
+    /// the block must be complete, and incomplete children do not count.
     pub(super) fn restore_tips(&mut self, index: NodeIndex) {
         let node = self.at(index);
         if node.status == BlockStatus::Invalid {

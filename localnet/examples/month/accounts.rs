@@ -1,4 +1,5 @@
-//! An account of the main chain that is kept apart from synod's ledger: which payments it has, and whose coins they leave.
+//! An account of the main chain that is kept apart from synod's ledger: which payments it has, and
+//! whose coins they leave.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -11,7 +12,8 @@ use synod_node::api::types::{BlockInfo, BlockRef, BlockSummary, ChainQuery, Coin
 pub(crate) struct ChainCopy {
     /// The blocks by height.
     blocks: Vec<CopiedBlock>,
-    /// The accounts when they were last asked for. They are counted anew only after a reorganisation.
+    /// The accounts when they were last asked for. They are counted anew only after a
+    /// reorganisation.
     accounts: Accounts,
 }
 
@@ -51,12 +53,16 @@ impl Accounts {
         for transaction in &block.transactions {
             let id = transaction.id;
             if let Some(before) = self.heights.insert(id, height) {
-                return Err(format!("payment {id} is on the chain twice, in the blocks {before} and {height}"));
+                return Err(format!(
+                    "payment {id} is on the chain twice, in the blocks {before} and {height}"
+                ));
             }
             for point in &transaction.spent {
                 let Some((owner, amount)) = self.coins.remove(point) else {
                     let (tx, index) = (point.tx, point.index);
-                    return Err(format!("payment {id} in block {height} spends coin {index} of {tx} a second time"));
+                    return Err(format!(
+                        "payment {id} in block {height} spends coin {index} of {tx} a second time"
+                    ));
                 };
                 *self.balances.entry(owner).or_default() -= amount.0;
             }
@@ -84,7 +90,8 @@ impl ChainCopy {
     /// Reads what is new on the main chain of the peer.
     pub(crate) async fn update(&mut self, client: &Client) -> Result<(), ClientError> {
         let (common, new) = loop {
-            // The chain changed between two pages if they do not fit together. Then the next attempt reads it again.
+            // The chain changed between two pages if they do not fit together. Then the next
+            // attempt reads it again.
             if let Some(found) = self.find_new(client).await? {
                 break found;
             }
@@ -96,8 +103,12 @@ impl ChainCopy {
         Ok(())
     }
 
-    /// The number of blocks that the copy and the peer's chain have in common, and the peer's other blocks, newest first.
-    async fn find_new(&self, client: &Client) -> Result<Option<(usize, Vec<BlockSummary>)>, ClientError> {
+    /// The number of blocks that the copy and the peer's chain have in common, and the peer's other
+    /// blocks, newest first.
+    async fn find_new(
+        &self,
+        client: &Client,
+    ) -> Result<Option<(usize, Vec<BlockSummary>)>, ClientError> {
         let mut new: Vec<BlockSummary> = Vec::new();
         loop {
             let before = new.last().map(|block| block.height.0);
@@ -117,7 +128,8 @@ impl ChainCopy {
         }
     }
 
-    /// The accounts after the last block. Fails if a payment is on the chain twice, or spends a coin that is not there.
+    /// The accounts after the last block. Fails if a payment is on the chain twice, or spends a
+    /// coin that is not there.
     pub(crate) fn accounts(&mut self) -> Result<&Accounts, String> {
         // A failure leaves no accounts, so the next call begins at the genesis and finds it again.
         let mut accounts = std::mem::take(&mut self.accounts);
@@ -134,10 +146,14 @@ impl ChainCopy {
 }
 
 fn copy(block: BlockInfo) -> CopiedBlock {
-    let outputs = |outputs: &[OutputInfo]| outputs.iter().map(|output| (output.to, output.amount)).collect();
+    let outputs =
+        |outputs: &[OutputInfo]| outputs.iter().map(|output| (output.to, output.amount)).collect();
     let point = |coin: CoinRef| OutPoint { tx: coin.tx, index: coin.index };
-    let coinbase =
-        CopiedTransaction { id: block.coinbase.id, spent: Vec::new(), outputs: outputs(&block.coinbase.outputs) };
+    let coinbase = CopiedTransaction {
+        id: block.coinbase.id,
+        spent: Vec::new(),
+        outputs: outputs(&block.coinbase.outputs),
+    };
     let payments = block.transactions.iter().map(|transaction| CopiedTransaction {
         id: transaction.id,
         spent: transaction.payment.inputs.iter().map(|input| point(input.coin)).collect(),
@@ -174,20 +190,28 @@ mod tests {
     fn balances_are_what_payments_leave() {
         let mut chain = chain(vec![
             vec![transaction(1, &[], &[(ALICE, 10)])],
-            vec![transaction(2, &[], &[(BOB, 5)]), transaction(3, &[(1, 0)], &[(BOB, 7), (ALICE, 3)])],
+            vec![
+                transaction(2, &[], &[(BOB, 5)]),
+                transaction(3, &[(1, 0)], &[(BOB, 7), (ALICE, 3)]),
+            ],
         ]);
         let accounts = chain.accounts().expect("a valid chain");
         assert_eq!(accounts.balances, BTreeMap::from([(ALICE, 3), (BOB, 12)]));
         assert_eq!((accounts.supply(), chain.height()), (15, 1));
         // A reorganisation takes the payment back.
         chain.blocks[1] = CopiedBlock { id: BlockId(Bytes([9; 32])), transactions: vec![] };
-        assert_eq!(chain.accounts().expect("a valid chain").balances, BTreeMap::from([(ALICE, 10)]));
+        assert_eq!(
+            chain.accounts().expect("a valid chain").balances,
+            BTreeMap::from([(ALICE, 10)])
+        );
     }
 
     #[test]
     fn a_payment_that_is_on_the_chain_twice_is_found() {
         let coinbase = |id| transaction(id, &[], &[(ALICE, 10)]);
-        let error = chain(vec![vec![coinbase(1)], vec![coinbase(1)]]).accounts().expect_err("a repeated transaction");
+        let error = chain(vec![vec![coinbase(1)], vec![coinbase(1)]])
+            .accounts()
+            .expect_err("a repeated transaction");
         assert!(error.ends_with("is on the chain twice, in the blocks 0 and 1"), "{error}");
     }
 

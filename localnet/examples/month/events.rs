@@ -37,11 +37,17 @@ impl Outcome {
 }
 
 /// Lets an event happen. The caller checks the network afterwards.
-pub(crate) async fn happen(event: &Event, network: &LoadedNetwork<'_>, journal: &Journal) -> Result<Outcome, String> {
+pub(crate) async fn happen(
+    event: &Event,
+    network: &LoadedNetwork<'_>,
+    journal: &Journal,
+) -> Result<Outcome, String> {
     let all = network.open()?;
-    let names: Vec<&str> = event.peers.iter().map(|&index| all.peers()[index].name.as_str()).collect();
+    let names: Vec<&str> =
+        event.peers.iter().map(|&index| all.peers()[index].name.as_str()).collect();
     let names = names.join(",");
-    let fault = async |arguments: &[&str]| network.program.run(&[&["fault"], arguments].concat()).await;
+    let fault =
+        async |arguments: &[&str]| network.program.run(&[&["fault"], arguments].concat()).await;
     match event.kind {
         Kind::Clock => step_clock(event, network, journal).await,
         Kind::Delay => {
@@ -110,7 +116,11 @@ const SETTINGS: [(&str, &str); 8] = [
 ];
 
 /// Runs one peer with a clock that is first right, then wrong, and then right again.
-async fn step_clock(event: &Event, network: &LoadedNetwork<'_>, journal: &Journal) -> Result<Outcome, String> {
+async fn step_clock(
+    event: &Event,
+    network: &LoadedNetwork<'_>,
+    journal: &Journal,
+) -> Result<Outcome, String> {
     let fake_time = FakeTime::find().ok_or("libfaketime is no longer installed")?;
     let file = journal.path("clock");
     let index = event.peers[0];
@@ -125,25 +135,35 @@ async fn step_clock(event: &Event, network: &LoadedNetwork<'_>, journal: &Journa
         set_clock(&file, ahead)?;
         let shows = async || {
             let status = client.status().await.map_err(|error| format!("{name}: {error}"))?;
-            let now = i64::try_from(crate::network::unix_ms()).expect("a clock before the year 292,000,000");
+            let now = i64::try_from(crate::network::unix_ms())
+                .expect("a clock before the year 292,000,000");
             Ok((status.time_unix_ms as i64 - now - ahead * 1_000).abs() < 5_000)
         };
         network.wait(&format!("the clock of {name} was not set"), shows).await?;
         network.wait_blocks(BLOCKS).await?;
     }
-    Ok(Outcome { text: format!("{name}: a clock that is {step:+} s off for {BLOCKS} blocks"), restart_seconds })
+    Ok(Outcome {
+        text: format!("{name}: a clock that is {step:+} s off for {BLOCKS} blocks"),
+        restart_seconds,
+    })
 }
 
 /// Seconds: a second, a minute, two hours, and a day and a half, forward or back.
 const CLOCK_STEPS: [i64; 8] = [1, -1, 60, -60, 7_200, -7_200, 130_000, -130_000];
 
 /// Runs one peer on a disk that becomes full. Then there is room again, and the peer restarts.
-async fn fill_disk(event: &Event, network: &LoadedNetwork<'_>, journal: &Journal) -> Result<Outcome, String> {
+async fn fill_disk(
+    event: &Event,
+    network: &LoadedNetwork<'_>,
+    journal: &Journal,
+) -> Result<Outcome, String> {
     let index = event.peers[0];
     let all = network.open()?;
     let name = all.peers()[index].name.as_str();
     network.program.run(&["fault", "kill", name]).await?;
-    let disk = SmallDisk::mount(&all.data_path(index), &journal.path("small-disk"), DISK_BYTES_FREE).await?;
+    let disk =
+        SmallDisk::mount(&all.data_path(index), &journal.path("small-disk"), DISK_BYTES_FREE)
+            .await?;
     journal.set_small_disk(Some(&disk))?;
     network.program.run_by(&disk.runner(), &["fault", "restart", name]).await?;
     disk.fill().await?;
@@ -161,7 +181,8 @@ async fn fill_disk(event: &Event, network: &LoadedNetwork<'_>, journal: &Journal
     Ok(Outcome::restarted(&format!("{text}, and with more space it is back"), seconds))
 }
 
-/// The free space before the disk is filled. A store grows by more than that at once, but not at each block.
+/// The free space before the disk is filled. A store grows by more than that at once, but not at
+/// each block.
 const DISK_BYTES_FREE: u64 = 16 << 20;
 
 /// Runs `synod up` in the foreground and kills it. Its peers end with it.
@@ -172,8 +193,13 @@ async fn kill_supervisor(network: &LoadedNetwork<'_>) -> Result<Outcome, String>
     network.wait_blocks(BLOCKS).await?;
     up.kill().await.map_err(|error| format!("`synod up`: {error}"))?;
     let all = network.open()?;
-    network.wait("the peers of a killed `synod up` did not end", async || Ok(all.running_count() == 0)).await?;
-    Ok(Outcome::restarted("`synod up`: killed, its peers ended, and are back", network.up(&[]).await?))
+    network
+        .wait("the peers of a killed `synod up` did not end", async || Ok(all.running_count() == 0))
+        .await?;
+    Ok(Outcome::restarted(
+        "`synod up`: killed, its peers ended, and are back",
+        network.up(&[]).await?,
+    ))
 }
 
 /// A new peer reads the whole chain and leaves.
@@ -186,14 +212,22 @@ async fn join(network: &LoadedNetwork<'_>, journal: &Journal) -> Result<Outcome,
     let start = Instant::now();
     let config = format!("{path}/node.toml");
     let mut node = network.program.spawn(&["node", "--config", &config], Stdio::piped())?;
-    let api = first_line(&mut node).await?["api"].as_str().ok_or("`synod node` does not name its API")?.to_owned();
+    let api = first_line(&mut node).await?["api"]
+        .as_str()
+        .ok_or("`synod node` does not name its API")?
+        .to_owned();
     let client = Client::new(&api);
     let height = network.status().await?.height_max.unwrap_or_default();
-    let has_all =
-        async || Ok(client.status().await.map_err(|error| format!("the newcomer: {error}"))?.height >= height);
+    let has_all = async || {
+        Ok(client.status().await.map_err(|error| format!("the newcomer: {error}"))?.height
+            >= height)
+    };
     network.wait("a new peer did not read the chain", has_all).await?;
     let seconds = start.elapsed().as_secs_f64();
-    let pid = node.id().and_then(|pid| i32::try_from(pid).ok()).ok_or("the new peer has ended by itself")?;
+    let pid = node
+        .id()
+        .and_then(|pid| i32::try_from(pid).ok())
+        .ok_or("the new peer has ended by itself")?;
     kill(Pid::from_raw(pid), Signal::SIGTERM).map_err(|error| format!("the new peer: {error}"))?;
     let status = node.wait().await.map_err(|error| format!("the new peer: {error}"))?;
     if !status.success() {
@@ -213,7 +247,8 @@ async fn first_line(process: &mut Child) -> Result<Value, String> {
     serde_json::from_str(&line).map_err(|_| format!("a command ended early: {line}"))
 }
 
-/// The end of a run: the last payments are confirmed, each peer restarts, and the wallets hold what the chain says.
+/// The end of a run: the last payments are confirmed, each peer restarts, and the wallets hold what
+/// the chain says.
 pub(crate) async fn finish(network: &mut LoadedNetwork<'_>) -> Result<Outcome, String> {
     network.stop_load().await?;
     network.settle().await?;
@@ -221,12 +256,18 @@ pub(crate) async fn finish(network: &mut LoadedNetwork<'_>) -> Result<Outcome, S
     let all = network.open()?;
     for (index, name) in all.names().into_iter().enumerate() {
         let seconds = network.timed(&["fault", "restart", name]).await?;
-        let usage = all.state(index).pid().and_then(ResourceUsage::of).ok_or(format!("{name} has stopped"))?;
-        // On a busy machine, a peer waits for a processor. What can grow with its chain is what it computes.
+        let usage = all
+            .state(index)
+            .pid()
+            .and_then(ResourceUsage::of)
+            .ok_or(format!("{name} has stopped"))?;
+        // On a busy machine, a peer waits for a processor. What can grow with its chain is what it
+        // computes.
         if seconds > RESTART_SECONDS_MAX && usage.cpu_seconds > COMPUTING_SECONDS_MAX {
             let computing = usage.cpu_seconds;
             return Err(format!(
-                "{name} took {seconds:.1} s to restart, {computing:.1} s of them computing; it may take {RESTART_SECONDS_MAX} s"
+                "{name} took {seconds:.1} s to restart, {computing:.1} s of them computing; it \
+                 may take {RESTART_SECONDS_MAX} s"
             ));
         }
         restart_seconds.push(seconds);
@@ -236,16 +277,18 @@ pub(crate) async fn finish(network: &mut LoadedNetwork<'_>) -> Result<Outcome, S
     for _ in 0..WALLET_ATTEMPTS {
         if let Some(wallets) = check_wallets(network).await? {
             let payments = network.acknowledgements.payments.len();
-            let text =
-                format!("all {payments} acknowledged payments are on the chain once, and {wallets} wallets add up");
+            let text = format!(
+                "all {payments} acknowledged payments are on the chain once, and {wallets} \
+                 wallets add up"
+            );
             return Ok(Outcome { text, restart_seconds });
         }
     }
     Err("the peers did not agree on the balances of the wallets".to_owned())
 }
 
-/// Compares the wallets and the supply with the chain. Returns the number of wallets, or `None` if there was a new block
-/// meanwhile.
+/// Compares the wallets and the supply with the chain. Returns the number of wallets, or `None` if
+/// there was a new block meanwhile.
 async fn check_wallets(network: &mut LoadedNetwork<'_>) -> Result<Option<usize>, String> {
     network.settle().await?;
     let Some(tip) = network.chain.block(network.chain.height()) else { return Ok(None) };
@@ -258,7 +301,8 @@ async fn check_wallets(network: &mut LoadedNetwork<'_>) -> Result<Option<usize>,
         if peer["tip"].as_str() != Some(tip.to_string().as_str()) {
             return Ok(None);
         }
-        let address: Address = wallet["address"].as_str().unwrap_or_default().parse().map_err(|_| "no address")?;
+        let address: Address =
+            wallet["address"].as_str().unwrap_or_default().parse().map_err(|_| "no address")?;
         let expected = accounts.balances.get(&address).copied().unwrap_or_default();
         if peer["balance"].as_u64() != Some(expected) {
             let (name, got) = (&wallet["wallet"], &peer["balance"]);
@@ -268,7 +312,10 @@ async fn check_wallets(network: &mut LoadedNetwork<'_>) -> Result<Option<usize>,
     let Some(status) = statuses.find(|status| status.tip == tip) else { return Ok(None) };
     if status.supply != Some(Amount(accounts.supply())) {
         let (got, expected) = (status.supply.unwrap_or_default(), Amount(accounts.supply()));
-        return Err(format!("{} has a supply of {got} coins, and by the chain {expected}", status.name));
+        return Err(format!(
+            "{} has a supply of {got} coins, and by the chain {expected}",
+            status.name
+        ));
     }
     Ok(Some(wallets.len()))
 }

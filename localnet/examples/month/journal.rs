@@ -1,4 +1,5 @@
-//! The folder of a run: what was asked for, and what has happened. A run that was interrupted goes on from there.
+//! The folder of a run: what was asked for, and what has happened. A run that was interrupted goes
+//! on from there.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -25,7 +26,10 @@ impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { seed, consensus, nodes, rate, seconds } = self;
         let minutes = seconds / 60;
-        write!(f, "{minutes} minutes of {consensus} with {nodes} peers and {rate} payments/s, seed {seed}")
+        write!(
+            f,
+            "{minutes} minutes of {consensus} with {nodes} peers and {rate} payments/s, seed {seed}"
+        )
     }
 }
 
@@ -48,7 +52,13 @@ impl Entry {
     /// The end of a run, without anything to tell yet.
     pub(crate) const fn end(elapsed: Duration) -> Self {
         let seconds = elapsed.as_secs_f64();
-        Self { kind: None, seconds, text: String::new(), failed: false, restart_seconds: Vec::new() }
+        Self {
+            kind: None,
+            seconds,
+            text: String::new(),
+            failed: false,
+            restart_seconds: Vec::new(),
+        }
     }
 }
 
@@ -68,9 +78,11 @@ impl Journal {
         let folder = folder.canonicalize().map_err(failed)?;
         let path = folder.join("plan.json");
         let plan = match fs::read_to_string(&path) {
-            Ok(text) => serde_json::from_str(&text).map_err(|error| format!("{}: {error}", path.display()))?,
+            Ok(text) => serde_json::from_str(&text)
+                .map_err(|error| format!("{}: {error}", path.display()))?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                fs::write(&path, serde_json::to_string(plan).expect("a plan is JSON")).map_err(failed)?;
+                fs::write(&path, serde_json::to_string(plan).expect("a plan is JSON"))
+                    .map_err(failed)?;
                 plan.clone()
             }
             Err(error) => return Err(failed(error)),
@@ -102,10 +114,14 @@ impl Journal {
 
     pub(crate) fn append(&mut self, entry: Entry) -> Result<(), String> {
         self.entries.push(entry);
-        let lines = self.entries.iter().map(|entry| serde_json::to_string(entry).expect("an entry is JSON") + "\n");
+        let lines = self
+            .entries
+            .iter()
+            .map(|entry| serde_json::to_string(entry).expect("an entry is JSON") + "\n");
         // The file is replaced at once, so that an interruption leaves no part of a line.
         let (new, path) = (self.path("events.new"), self.path(EVENTS));
-        let written = fs::write(&new, lines.collect::<String>()).and_then(|()| fs::rename(&new, &path));
+        let written =
+            fs::write(&new, lines.collect::<String>()).and_then(|()| fs::rename(&new, &path));
         written.map_err(|error| format!("{}: {error}", path.display()))
     }
 
@@ -118,7 +134,9 @@ impl Journal {
     pub(crate) fn set_small_disk(&self, disk: Option<&SmallDisk>) -> Result<(), String> {
         let path = self.folder.join(SMALL_DISK);
         let changed = match disk {
-            Some(disk) => fs::write(&path, serde_json::to_string(disk).expect("a small disk is JSON")),
+            Some(disk) => {
+                fs::write(&path, serde_json::to_string(disk).expect("a small disk is JSON"))
+            }
             None => fs::remove_file(&path),
         };
         changed.map_err(|error| format!("{}: {error}", path.display()))
@@ -137,7 +155,13 @@ mod tests {
     }
 
     fn entry(kind: Option<Kind>, seconds: f64) -> Entry {
-        Entry { kind, seconds, text: "peer1 is back".to_owned(), failed: false, restart_seconds: vec![0.8] }
+        Entry {
+            kind,
+            seconds,
+            text: "peer1 is back".to_owned(),
+            failed: false,
+            restart_seconds: vec![0.8],
+        }
     }
 
     #[test]

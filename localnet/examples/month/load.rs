@@ -55,7 +55,8 @@ impl Acknowledgements {
             Some(follower) => follower.new_lines().map_err(failed)?,
             None if !self.file.exists() => return Ok(()),
             None => {
-                let (follower, lines) = LogFollower::after_tail(&self.file, usize::MAX - 1).map_err(failed)?;
+                let (follower, lines) =
+                    LogFollower::after_tail(&self.file, usize::MAX - 1).map_err(failed)?;
                 self.follower = Some(follower);
                 lines
             }
@@ -78,8 +79,8 @@ pub(crate) struct Load {
 }
 
 impl Load {
-    /// Starts `rate` payments per second. The load ends by itself after `duration`, in case that nobody stops it. It writes
-    /// its report beside the acknowledgements.
+    /// Starts `rate` payments per second. The load ends by itself after `duration`, in case that
+    /// nobody stops it. It writes its report beside the acknowledgements.
     pub(crate) fn start(
         program: &Program,
         rate: f64,
@@ -88,7 +89,8 @@ impl Load {
     ) -> Result<Self, String> {
         let file = &acknowledgements.file;
         let report = file.with_extension("json");
-        let report = File::create(&report).map_err(|error| format!("{}: {error}", report.display()))?;
+        let report =
+            File::create(&report).map_err(|error| format!("{}: {error}", report.display()))?;
         let (rate, duration) = (rate.to_string(), format!("{}s", duration.as_secs()));
         let file = file.to_str().ok_or("the folder's path must be UTF-8")?;
         let arguments = ["load", "--rate", &rate, "--duration", &duration, "--out", file];
@@ -106,8 +108,11 @@ impl Load {
 
     /// Ends the load as Ctrl-C does.
     pub(crate) async fn stop(mut self) -> Result<(), String> {
-        let pid =
-            self.process.id().and_then(|pid| i32::try_from(pid).ok()).ok_or("`synod load` has ended by itself")?;
+        let pid = self
+            .process
+            .id()
+            .and_then(|pid| i32::try_from(pid).ok())
+            .ok_or("`synod load` has ended by itself")?;
         // It may end by itself at this moment.
         let _ = kill(Pid::from_raw(pid), Signal::SIGINT);
         match tokio::time::timeout(STOP_MAX, self.process.wait()).await {

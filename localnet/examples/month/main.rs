@@ -1,8 +1,10 @@
-//! Drives a real network through what a month brings: restarts, kills, power cuts, wrong clocks, full disks, other
-//! settings, partitions and delays, one after the other and under a steady load. `scripts/month` runs it.
+//! Drives a real network through what a month brings: restarts, kills, power cuts, wrong clocks,
+//! full disks, other settings, partitions and delays, one after the other and under a steady load.
+//! `scripts/month` runs it.
 //!
-//! After each event the peers must agree on a chain that has every acknowledged payment exactly once, and the coins must
-//! add up. No peer may use more memory or disk space than its limits allow.
+//! After each event the peers must agree on a chain that has every acknowledged payment exactly
+//! once, and the coins must add up. No peer may use more memory or disk space than its limits
+//! allow.
 
 mod accounts;
 mod events;
@@ -109,7 +111,8 @@ async fn run(options: &Options) -> Result<ExitCode, String> {
     remove_small_disk(&journal).await?;
     let resources = Resources::new(program.dir.clone(), journal.path(""), journal.elapsed());
     let acknowledgements = Acknowledgements::open(&journal.path("acknowledged"))?;
-    let mut network = LoadedNetwork::new(program.clone(), acknowledgements, &resources, &journal.plan);
+    let mut network =
+        LoadedNetwork::new(program.clone(), acknowledgements, &resources, &journal.plan);
     let story = Story::new(options.json, journal.plan.seconds);
     let possible = possible_kinds().await;
     story.begin(&journal, &possible);
@@ -170,7 +173,13 @@ async fn go_on(
         };
         let failed = outcome.is_err();
         let Outcome { text, restart_seconds } = outcome.unwrap_or_else(Outcome::new);
-        let entry = Entry { kind: Some(event.kind), seconds: elapsed().as_secs_f64(), text, failed, restart_seconds };
+        let entry = Entry {
+            kind: Some(event.kind),
+            seconds: elapsed().as_secs_f64(),
+            text,
+            failed,
+            restart_seconds,
+        };
         story.tell(&entry);
         journal.append(entry)?;
         tell_exceeded(network, journal, story)?;
@@ -189,9 +198,13 @@ async fn go_on(
     Ok(End::Finished)
 }
 
-/// Tells which peers have used too much memory or disk space since the last call. The run goes on, because other events can
-/// show more.
-fn tell_exceeded(network: &LoadedNetwork<'_>, journal: &mut Journal, story: &Story) -> Result<(), String> {
+/// Tells which peers have used too much memory or disk space since the last call. The run goes on,
+/// because other events can show more.
+fn tell_exceeded(
+    network: &LoadedNetwork<'_>,
+    journal: &mut Journal,
+    story: &Story,
+) -> Result<(), String> {
     for text in network.resources.take_exceeded() {
         let entry = Entry { failed: true, text, ..Entry::end(network.resources.elapsed()) };
         story.tell(&entry);
@@ -200,12 +213,15 @@ fn tell_exceeded(network: &LoadedNetwork<'_>, journal: &mut Journal, story: &Sto
     Ok(())
 }
 
-/// The longest time that the last event may take after the end of the run. The load ends by itself then.
+/// The longest time that the last event may take after the end of the run. The load ends by itself
+/// then.
 const LATE_MAX: Duration = Duration::from_secs(600);
 
 fn open_journal(options: &Options) -> Result<Journal, String> {
     let plan = Plan {
-        seed: options.seed.unwrap_or_else(|| Rng::new(network::unix_ms(), 0, "month-seed").next_u64() % 1_000_000),
+        seed: options.seed.unwrap_or_else(|| {
+            Rng::new(network::unix_ms(), 0, "month-seed").next_u64() % 1_000_000
+        }),
         consensus: options.consensus.clone(),
         nodes: usize::from(options.nodes),
         rate: options.rate,
@@ -215,10 +231,15 @@ fn open_journal(options: &Options) -> Result<Journal, String> {
     let out = options.out.display();
     let plan = Plan { seed: options.seed.unwrap_or(journal.plan.seed), ..plan };
     if journal.plan != plan {
-        return Err(format!("{out} has a run with other options: {}; choose another --out", journal.plan));
+        return Err(format!(
+            "{out} has a run with other options: {}; choose another --out",
+            journal.plan
+        ));
     }
     if journal.is_finished() {
-        return Err(format!("the run in {out} is finished; remove the folder or choose another --out"));
+        return Err(format!(
+            "the run in {out} is finished; remove the folder or choose another --out"
+        ));
     }
     Ok(journal)
 }
@@ -229,7 +250,9 @@ fn program_path(options: &Options) -> Result<PathBuf, String> {
     // This is target/PROFILE/examples/month.
     let built = || own.ancestors().nth(2).map(|folder| folder.join("synod"));
     let path = options.program.clone().or_else(built).unwrap_or_default();
-    path.canonicalize().map_err(|error| format!("{}: {error}; build it, or name it with --program", path.display()))
+    path.canonicalize().map_err(|error| {
+        format!("{}: {error}; build it, or name it with --program", path.display())
+    })
 }
 
 /// The kinds of events for which this system has the tools.
@@ -243,12 +266,14 @@ async fn possible_kinds() -> Vec<Kind> {
     Kind::ALL.into_iter().filter(is_possible).collect()
 }
 
-/// Copies back the data of a peer whose disk was full when the run was interrupted. The peer must be stopped.
+/// Copies back the data of a peer whose disk was full when the run was interrupted. The peer must
+/// be stopped.
 async fn remove_small_disk(journal: &Journal) -> Result<(), String> {
     let Some(disk) = journal.small_disk() else { return Ok(()) };
     let lost = |error| {
         format!(
-            "{error}\nThe data of a peer were in memory, and are lost if the machine has restarted: choose another --out"
+            "{error}\nThe data of a peer were in memory, and are lost if the machine has \
+             restarted: choose another --out"
         )
     };
     disk.unmount().await.map_err(lost)?;

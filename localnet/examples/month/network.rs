@@ -38,7 +38,14 @@ impl<'a> LoadedNetwork<'a> {
     ) -> Self {
         // Blocks that validators have certified are final.
         let open_blocks = if plan.consensus == "pbft" { 0 } else { OPEN_BLOCKS };
-        Self { program, acknowledgements, chain: ChainCopy::default(), load: None, resources, open_blocks }
+        Self {
+            program,
+            acknowledgements,
+            chain: ChainCopy::default(),
+            load: None,
+            resources,
+            open_blocks,
+        }
     }
 
     /// Starts the peers and the load, which lasts for `duration` at most.
@@ -71,8 +78,8 @@ impl<'a> LoadedNetwork<'a> {
         }
     }
 
-    /// Waits until all peers have the same blocks, and in them all payments that were acknowledged until now. Under load, a
-    /// payment must also be acknowledged after now.
+    /// Waits until all peers have the same blocks, and in them all payments that were acknowledged
+    /// until now. Under load, a payment must also be acknowledged after now.
     pub(crate) async fn settle(&mut self) -> Result<(), String> {
         let (start, now_ms) = (Instant::now(), unix_ms());
         loop {
@@ -105,7 +112,8 @@ impl<'a> LoadedNetwork<'a> {
         self.acknowledgements.update()?;
         let payments = || self.acknowledgements.payments.values();
         let is_missing = |payment: &&Acknowledged| {
-            payment.time_unix_ms <= now_ms && accounts.heights.get(&payment.id).is_none_or(|at| *at > common)
+            payment.time_unix_ms <= now_ms
+                && accounts.heights.get(&payment.id).is_none_or(|at| *at > common)
         };
         if let Some(Acknowledged { id, peer, .. }) = payments().find(is_missing) {
             return Err(format!("payment {id}, which {peer} acknowledged, is not on the chain"));
@@ -116,8 +124,8 @@ impl<'a> LoadedNetwork<'a> {
         Ok(())
     }
 
-    /// Checks that all peers run and that their coins add up. Returns the clients of those that have all blocks, and the
-    /// height below which they must agree.
+    /// Checks that all peers run and that their coins add up. Returns the clients of those that
+    /// have all blocks, and the height below which they must agree.
     async fn check_peers(&self) -> Result<(Vec<(String, Client)>, u64), String> {
         let mut clients = Vec::new();
         let mut height_min = u64::MAX;
@@ -130,7 +138,10 @@ impl<'a> LoadedNetwork<'a> {
             let Some(supply) = status.supply else { continue };
             if supply != status.supply_scheduled {
                 let scheduled = status.supply_scheduled;
-                return Err(format!("{} has coins worth {supply}, and {scheduled} were issued", peer.name));
+                return Err(format!(
+                    "{} has coins worth {supply}, and {scheduled} were issued",
+                    peer.name
+                ));
             }
             clients.push((peer.name, Client::new(&peer.api)));
         }
@@ -180,7 +191,8 @@ pub(crate) async fn stop_all(program: &Program, folder: &Path) {
         let command = std::fs::read(entry.path().join("cmdline")).unwrap_or_default();
         let command = String::from_utf8_lossy(&command);
         let pid = entry.file_name().to_str().and_then(|name| name.parse().ok());
-        if let Some(pid) = pid.filter(|_| command.contains("\0load\0") && command.contains(&folder)) {
+        if let Some(pid) = pid.filter(|_| command.contains("\0load\0") && command.contains(&folder))
+        {
             // It may end by itself at this moment.
             let _ = kill(Pid::from_raw(pid), Signal::SIGINT);
         }
@@ -193,7 +205,8 @@ pub(crate) fn unix_ms() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).expect("a clock after 1970").as_millis() as u64
 }
 
-/// The longest time until a state is reached. Generous, because other programs may keep the machine busy.
+/// The longest time until a state is reached. Generous, because other programs may keep the machine
+/// busy.
 const PATIENCE: Duration = Duration::from_secs(300);
 const POLL: Duration = Duration::from_millis(200);
 /// Peers of a busy machine are often a few blocks apart.

@@ -1,4 +1,5 @@
-//! The memory and disk space of each peer over time, and the bounds that follow from the limits that nodes state.
+//! The memory and disk space of each peer over time, and the bounds that follow from the limits
+//! that nodes state.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -58,7 +59,8 @@ const HEADER: &str = "seconds,peer,memory_bytes,memory_bytes_max,disk_bytes,disk
 const INTERVAL: Duration = Duration::from_secs(2);
 
 impl Resources {
-    /// Measures the network in `dir` and writes to `folder`. The earlier parts of the run took `before`.
+    /// Measures the network in `dir` and writes to `folder`. The earlier parts of the run took
+    /// `before`.
     pub(crate) fn new(dir: PathBuf, folder: PathBuf, before: Duration) -> Self {
         Self { dir, folder, before, start: Instant::now(), exceeded: RefCell::default() }
     }
@@ -99,7 +101,9 @@ impl Resources {
         let Ok(network) = Network::open(&self.dir, Path::new("synod")) else { return Vec::new() };
         let mut samples = Vec::new();
         for (index, peer) in network.peers().iter().enumerate() {
-            let Some(usage) = network.state(index).pid().and_then(ResourceUsage::of) else { continue };
+            let Some(usage) = network.state(index).pid().and_then(ResourceUsage::of) else {
+                continue;
+            };
             let stored = stored.entry(peer.name.clone()).or_default();
             // A peer that does not answer stores nothing new.
             if let Ok(page) = Client::with_timeout(&peer.api_address(), INTERVAL).metrics().await {
@@ -147,8 +151,10 @@ impl Resources {
     /// Draws the table as `memory.svg` and `disk.svg`.
     pub(crate) fn draw(&self) -> std::io::Result<()> {
         let samples = self.samples();
-        let memory = plot("Memory of each peer", &samples, |sample| (sample.memory, sample.memory_max));
-        let disk = plot("Disk space of each peer", &samples, |sample| (sample.disk, sample.disk_max));
+        let memory =
+            plot("Memory of each peer", &samples, |sample| (sample.memory, sample.memory_max));
+        let disk =
+            plot("Disk space of each peer", &samples, |sample| (sample.disk, sample.disk_max));
         fs::write(self.folder.join("memory.svg"), memory.svg())?;
         fs::write(self.folder.join("disk.svg"), disk.svg())
     }
@@ -161,7 +167,10 @@ impl Stored {
             let value = page.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok());
             value.unwrap_or_default()
         };
-        Self { blocks: value("synod_chain_header_height "), payments: value("synod_store_index_entries ") }
+        Self {
+            blocks: value("synod_chain_header_height "),
+            payments: value("synod_store_index_entries "),
+        }
     }
 }
 
@@ -176,29 +185,43 @@ impl Sample {
         let mut fields = line.split(',');
         let (seconds, peer) = (fields.next()?.parse().ok()?, fields.next()?.to_owned());
         let mut number = || fields.next()?.parse().ok();
-        Some(Self { seconds, peer, memory: number()?, memory_max: number()?, disk: number()?, disk_max: number()? })
+        Some(Self {
+            seconds,
+            peer,
+            memory: number()?,
+            memory_max: number()?,
+            disk: number()?,
+            disk_max: number()?,
+        })
     }
 
     fn check(&self) -> Result<(), String> {
         let Self { peer, memory, memory_max, disk, disk_max, .. } = self;
         if memory > memory_max {
             let (memory, max) = (megabytes(*memory), megabytes(*memory_max));
-            return Err(format!("{peer} uses {memory:.0} MB of memory; by its limits it may use {max:.0} MB"));
+            return Err(format!(
+                "{peer} uses {memory:.0} MB of memory; by its limits it may use {max:.0} MB"
+            ));
         }
         if disk > disk_max {
             let (disk, max) = (megabytes(*disk), megabytes(*disk_max));
-            return Err(format!("{peer} uses {disk:.0} MB of disk space; for what it stores it may use {max:.0} MB"));
+            return Err(format!(
+                "{peer} uses {disk:.0} MB of disk space; for what it stores it may use {max:.0} MB"
+            ));
         }
         Ok(())
     }
 }
 
-/// The most memory that a peer may use: that of an idle one, its limits on pending payments, on blocks and coins in memory and on
-/// the store's cache, the overlays, and the headers of all blocks. It does not grow with the number of payments.
+/// The most memory that a peer may use: that of an idle one, its limits on pending payments, on
+/// blocks and coins in memory and on the store's cache, the overlays, and the headers of all
+/// blocks. It does not grow with the number of payments.
 fn memory_max(stored: Stored) -> u64 {
     let limits = Limits::default();
-    // Recent blocks, orphans and changed coins may take as much as the longest block each, coins that were read twice that.
-    let limited = limits.mempool.bytes_max + 5 * BLOCK_BYTES_MAX + STORE_CACHE_BYTES + OVERLAY_BYTES;
+    // Recent blocks, orphans and changed coins may take as much as the longest block each, coins
+    // that were read twice that.
+    let limited =
+        limits.mempool.bytes_max + 5 * BLOCK_BYTES_MAX + STORE_CACHE_BYTES + OVERLAY_BYTES;
     IDLE_BYTES + limited as u64 + stored.blocks * HEADER_BYTES
 }
 
@@ -220,7 +243,8 @@ fn disk_max(stored: Stored) -> u64 {
 const EMPTY_DISK_BYTES: u64 = 16 << 20;
 /// A block without payments, and what undoes it.
 const BLOCK_DISK_BYTES: u64 = 1_000;
-/// A payment, what undoes it, its coins, and the entries that find them, on pages that are two thirds full.
+/// A payment, what undoes it, its coins, and the entries that find them, on pages that are two
+/// thirds full.
 const PAYMENT_DISK_BYTES: u64 = 600;
 
 /// The size of all files in a folder and its subfolders.
@@ -274,7 +298,14 @@ mod tests {
     use super::*;
 
     fn sample() -> Sample {
-        Sample { seconds: 2.5, peer: "peer1".to_owned(), memory: 30, memory_max: 40, disk: 50, disk_max: 50 }
+        Sample {
+            seconds: 2.5,
+            peer: "peer1".to_owned(),
+            memory: 30,
+            memory_max: 40,
+            disk: 50,
+            disk_max: 50,
+        }
     }
 
     #[test]
@@ -288,15 +319,21 @@ mod tests {
     fn a_peer_may_use_what_its_limits_allow_and_no_more() {
         assert_eq!(sample().check(), Ok(()));
         let memory = Sample { memory: 41_000_000, memory_max: 40_000_000, ..sample() }.check();
-        assert_eq!(memory, Err("peer1 uses 41 MB of memory; by its limits it may use 40 MB".to_owned()));
+        assert_eq!(
+            memory,
+            Err("peer1 uses 41 MB of memory; by its limits it may use 40 MB".to_owned())
+        );
         let disk = Sample { disk: 9_000_000, disk_max: 1_000_000, ..sample() }.check();
-        assert_eq!(disk, Err("peer1 uses 9 MB of disk space; for what it stores it may use 1 MB".to_owned()));
+        assert_eq!(
+            disk,
+            Err("peer1 uses 9 MB of disk space; for what it stores it may use 1 MB".to_owned())
+        );
     }
 
     #[test]
     fn the_number_of_stored_payments_is_read_from_the_metrics() {
-        let page =
-            "# TYPE synod_chain_header_height gauge\nsynod_chain_header_height 606\nsynod_store_index_entries 51507\n";
+        let page = "# TYPE synod_chain_header_height gauge\nsynod_chain_header_height \
+                    606\nsynod_store_index_entries 51507\n";
         assert_eq!(Stored::parse(page), Stored { blocks: 606, payments: 51_507 });
     }
 

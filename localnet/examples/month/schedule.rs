@@ -1,7 +1,8 @@
 //! What happens to the network, and in which order.
 //!
-//! The schedule is a deck of cards: each round has every kind of event once, in an order and with details that the seed
-//! determines. So a short run sees every kind, and a long one sees them in many orders.
+//! The schedule is a deck of cards: each round has every kind of event once, in an order and with
+//! details that the seed determines. So a short run sees every kind, and a long one sees them in
+//! many orders.
 
 use std::fmt;
 
@@ -88,7 +89,8 @@ impl fmt::Display for Kind {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Event {
     pub(crate) kind: Kind,
-    /// The indices of the peers that it concerns, in ascending order. Events of the whole network ignore them.
+    /// The indices of the peers that it concerns, in ascending order. Events of the whole network
+    /// ignore them.
     pub(crate) peers: Vec<usize>,
     /// A random number for other details.
     pub(crate) detail: u64,
@@ -128,7 +130,9 @@ mod tests {
     #[test]
     fn every_round_has_every_kind_once_in_another_order() {
         let round = |number: usize| -> Vec<Kind> {
-            (0..12).map(|position| SCHEDULE.event(12 * number + position, &Kind::ALL).kind).collect()
+            (0..12)
+                .map(|position| SCHEDULE.event(12 * number + position, &Kind::ALL).kind)
+                .collect()
         };
         for number in 0..20 {
             assert!(Kind::ALL.iter().all(|kind| round(number).contains(kind)), "round {number}");
@@ -139,8 +143,9 @@ mod tests {
     #[test]
     fn a_seed_repeats_its_schedule() {
         let other = Schedule { seed: 8, ..SCHEDULE };
-        let events =
-            |schedule: &Schedule| -> Vec<Event> { (0..50).map(|index| schedule.event(index, &Kind::ALL)).collect() };
+        let events = |schedule: &Schedule| -> Vec<Event> {
+            (0..50).map(|index| schedule.event(index, &Kind::ALL)).collect()
+        };
         assert_eq!(events(&SCHEDULE), events(&SCHEDULE));
         assert_ne!(events(&SCHEDULE), events(&other));
     }

@@ -68,18 +68,32 @@ impl Story {
     }
 
     /// Writes the result and returns the exit code.
-    pub(crate) fn end(&self, journal: &Journal, end: End, network: &LoadedNetwork<'_>, peaks: Peaks) -> ExitCode {
-        let failures: Vec<&str> =
-            journal.entries.iter().filter(|entry| entry.failed).map(|entry| entry.text.as_str()).collect();
+    pub(crate) fn end(
+        &self,
+        journal: &Journal,
+        end: End,
+        network: &LoadedNetwork<'_>,
+        peaks: Peaks,
+    ) -> ExitCode {
+        let failures: Vec<&str> = journal
+            .entries
+            .iter()
+            .filter(|entry| entry.failed)
+            .map(|entry| entry.text.as_str())
+            .collect();
         let (verdict, code) = match end {
             End::Failed => ("failed", 5),
             _ if !failures.is_empty() => ("failed", 5),
             End::Finished => ("passed", 0),
             End::Interrupted => ("unfinished", 8),
         };
-        let restarts = || journal.entries.iter().flat_map(|entry| entry.restart_seconds.iter().copied());
+        let restarts =
+            || journal.entries.iter().flat_map(|entry| entry.restart_seconds.iter().copied());
         let last = journal.entries.last().filter(|entry| entry.kind.is_none());
-        let restart_last = last.into_iter().flat_map(|entry| entry.restart_seconds.iter().copied()).reduce(f64::max);
+        let restart_last = last
+            .into_iter()
+            .flat_map(|entry| entry.restart_seconds.iter().copied())
+            .reduce(f64::max);
         let (blocks, payments) = (network.chain.height(), network.acknowledgements.payments.len());
         if self.is_json {
             let result = json!({
@@ -100,7 +114,10 @@ impl Story {
             return ExitCode::from(code);
         }
         println!();
-        println!("{verdict}: {} events, {blocks} blocks, {payments} acknowledged payments", journal.events());
+        println!(
+            "{verdict}: {} events, {blocks} blocks, {payments} acknowledged payments",
+            journal.events()
+        );
         let (memory, disk) = (peaks.memory as f64 / 1e6, peaks.disk as f64 / 1e6);
         println!("at most {memory:.0} MB of memory and {disk:.0} MB of disk space a peer");
         if let Some(seconds) = restart_last {
@@ -109,7 +126,8 @@ impl Story {
         println!("events, table and plots: {}", journal.path("").display());
         match end {
             End::Failed => println!(
-                "The network still runs: synod status --dir {0}\nThe same command stops it and goes on",
+                "The network still runs: synod status --dir {0}\nThe same command stops it and \
+                 goes on",
                 network.program.dir.display()
             ),
             End::Finished => {}

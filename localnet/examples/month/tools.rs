@@ -1,4 +1,5 @@
-//! Wrong clocks and small disks, with tools of Linux. Where a tool is missing, its kind of event is left out.
+//! Wrong clocks and small disks, with tools of Linux. Where a tool is missing, its kind of event is
+//! left out.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -26,8 +27,8 @@ impl FakeTime {
         libraries.into_iter().find(|library| library.exists()).map(|library| Self { library })
     }
 
-    /// What starts a program whose clock is ahead by the number of seconds in `file`, now and whenever it changes. As with
-    /// a real clock that is set, timers go on as before.
+    /// What starts a program whose clock is ahead by the number of seconds in `file`, now and
+    /// whenever it changes. As with a real clock that is set, timers go on as before.
     pub(crate) fn runner(&self, file: &Path) -> Vec<String> {
         let (library, file) = (self.library.display(), file.display());
         [
@@ -45,12 +46,14 @@ impl FakeTime {
 pub(crate) fn set_clock(file: &Path, ahead_seconds: i64) -> Result<(), String> {
     // The file is replaced at once, because the library may read it at any time.
     let new = file.with_extension("new");
-    let written = fs::write(&new, format!("{ahead_seconds:+}\n")).and_then(|()| fs::rename(&new, file));
+    let written =
+        fs::write(&new, format!("{ahead_seconds:+}\n")).and_then(|()| fs::rename(&new, file));
     written.map_err(|error| format!("{}: {error}", file.display()))
 }
 
-/// A small file system in memory in place of a peer's data folder. Only programs that are started through
-/// [`runner`](Self::runner) see it. It outlives this process, so that an interrupted run can copy the data back.
+/// A small file system in memory in place of a peer's data folder. Only programs that are started
+/// through [`runner`](Self::runner) see it. It outlives this process, so that an interrupted run
+/// can copy the data back.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SmallDisk {
     /// The process that keeps the name spaces.
@@ -77,8 +80,8 @@ impl SmallDisk {
     pub(crate) async fn mount(data: &Path, mount: &Path, bytes_free: u64) -> Result<Self, String> {
         let failed = |error: std::io::Error| format!("a small disk cannot be mounted: {error}");
         fs::create_dir_all(mount).map_err(failed)?;
-        let script = "mount -t tmpfs -o size=$3 tmpfs \"$2\" && cp -a \"$1/.\" \"$2\" && mount --bind \"$2\" \"$1\" \
-            && echo ready && exec sleep infinity > /dev/null";
+        let script = "mount -t tmpfs -o size=$3 tmpfs \"$2\" && cp -a \"$1/.\" \"$2\" && mount \
+                      --bind \"$2\" \"$1\" && echo ready && exec sleep infinity > /dev/null";
         let mut command = Command::new(UNSHARE[0]);
         command.args(&UNSHARE[1..]).args(["sh", "-c", script, "sh"]).args([data, mount]);
         command.arg((bytes_free + folder_bytes(data)).to_string());
@@ -87,7 +90,9 @@ impl SmallDisk {
         let output = keeper.stdout.take().expect("the output is a pipe");
         BufReader::new(output).read_line(&mut line).await.map_err(failed)?;
         match keeper.id() {
-            Some(keeper) if line == "ready\n" => Ok(Self { keeper, data: data.to_owned(), mount: mount.to_owned() }),
+            Some(keeper) if line == "ready\n" => {
+                Ok(Self { keeper, data: data.to_owned(), mount: mount.to_owned() })
+            }
             _ => Err("a small disk cannot be mounted".to_owned()),
         }
     }
@@ -102,13 +107,16 @@ impl SmallDisk {
         self.shell("rm \"$2/ballast\"").await
     }
 
-    /// Copies the data of the peer, which must be stopped, to where it was before. The threads of a killed process hold
-    /// its files for a moment longer.
+    /// Copies the data of the peer, which must be stopped, to where it was before. The threads of a
+    /// killed process hold its files for a moment longer.
     pub(crate) async fn unmount(&self) -> Result<(), String> {
-        let unmount = "for _ in $(seq 50); do umount \"$1\" && break; sleep 0.1; done; ! mountpoint -q \"$1\"";
-        self.shell(&format!("rm -f \"$2/ballast\" && {{ {unmount}; }} && cp -a \"$2/.\" \"$1\"")).await?;
+        let unmount = "for _ in $(seq 50); do umount \"$1\" && break; sleep 0.1; done; ! \
+                       mountpoint -q \"$1\"";
+        self.shell(&format!("rm -f \"$2/ballast\" && {{ {unmount}; }} && cp -a \"$2/.\" \"$1\""))
+            .await?;
         let pid = i32::try_from(self.keeper).map_err(|error| error.to_string())?;
-        kill(Pid::from_raw(pid), Signal::SIGKILL).map_err(|error| format!("the small disk is still there: {error}"))
+        kill(Pid::from_raw(pid), Signal::SIGKILL)
+            .map_err(|error| format!("the small disk is still there: {error}"))
     }
 
     /// What starts a program that sees the small disk.
@@ -117,14 +125,18 @@ impl SmallDisk {
         options.map(str::to_owned).into_iter().chain([self.keeper.to_string()]).collect()
     }
 
-    /// Runs a script that sees the small disk. Its arguments are the data folder and the file system.
+    /// Runs a script that sees the small disk. Its arguments are the data folder and the file
+    /// system.
     async fn shell(&self, script: &str) -> Result<(), String> {
         let runner = self.runner();
         let mut command = Command::new(&runner[0]);
         command.args(&runner[1..]).args(["sh", "-c", script, "sh"]).args([&self.data, &self.mount]);
         match command.output().await {
             Ok(output) if output.status.success() => Ok(()),
-            Ok(output) => Err(format!("the small disk failed: {}", String::from_utf8_lossy(&output.stderr).trim())),
+            Ok(output) => Err(format!(
+                "the small disk failed: {}",
+                String::from_utf8_lossy(&output.stderr).trim()
+            )),
             Err(error) => Err(format!("the small disk failed: {error}")),
         }
     }

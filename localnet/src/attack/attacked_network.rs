@@ -10,7 +10,9 @@ use std::time::{Duration, Instant};
 use futures::future::join_all;
 use synod_ledger::{Address, BlockId, Tx, TxId, U256, VersionedGenesis};
 use synod_node::api::client::{Client, ClientError};
-use synod_node::api::types::{AddressQuery, ChainQuery, Faults, MempoolQuery, StakeInfo, Status, TransactionStatus};
+use synod_node::api::types::{
+    AddressQuery, ChainQuery, Faults, MempoolQuery, StakeInfo, Status, TransactionStatus,
+};
 use synod_node::config::load_genesis;
 
 pub(super) use self::conflicting_payments::{ConflictingPayments, PRICE};
@@ -59,12 +61,19 @@ pub struct AttackedNetwork {
 }
 
 impl AttackedNetwork {
-    /// Opens a network for an attack. Fails unless it has at least two full peers, all of them run and none is
-    /// partitioned, and all peers listen on loopback only.
+    /// Opens a network for an attack. Fails unless it has at least two full peers, all of them run
+    /// and none is partitioned, and all peers listen on loopback only.
     pub async fn open(network: Network, roles: Roles) -> Result<Self, LocalnetError> {
         let genesis = load_genesis(&network.genesis_path())?;
         let full_peers: Vec<usize> = (0..network.manifest().settings.full_count()).collect();
-        let mut target = Self { merchant_peer: 0, full_peers, paused_miners: BTreeSet::new(), roles, genesis, network };
+        let mut target = Self {
+            merchant_peer: 0,
+            full_peers,
+            paused_miners: BTreeSet::new(),
+            roles,
+            genesis,
+            network,
+        };
         target.check_loopback()?;
         if target.full_peers.len() < 2 {
             return Err(LocalnetError::TooFewPeers { wanted: 2, running: target.full_peers.len() });
@@ -74,9 +83,14 @@ impl AttackedNetwork {
             if !matches!(target.network.state(index), PeerState::Ready(_)) {
                 return Err(LocalnetError::NotRunning { peer });
             }
-            let faults = target.client(index).faults().await.map_err(|error| LocalnetError::api(&peer, error))?;
+            let faults = target
+                .client(index)
+                .faults()
+                .await
+                .map_err(|error| LocalnetError::api(&peer, error))?;
             if !faults.cut.is_empty() {
-                let message = format!("{peer} is partitioned from other peers; run `synod fault heal` first");
+                let message =
+                    format!("{peer} is partitioned from other peers; run `synod fault heal` first");
                 return Err(LocalnetError::InvalidRequest { message });
             }
             if faults.resting {
@@ -110,15 +124,16 @@ impl AttackedNetwork {
         match file.try_lock() {
             Ok(()) => Ok(file),
             Err(TryLockError::WouldBlock) => {
-                let message = "another attack is running on this network; wait until it ends".to_owned();
+                let message =
+                    "another attack is running on this network; wait until it ends".to_owned();
                 Err(LocalnetError::InvalidRequest { message })
             }
             Err(TryLockError::Error(error)) => Err(LocalnetError::io(&path, error)),
         }
     }
 
-    /// Restarts peers with a dishonest behaviour, runs `work` until it ends or `stop` completes, and restarts the
-    /// peers as honest ones, even if `work` failed.
+    /// Restarts peers with a dishonest behaviour, runs `work` until it ends or `stop` completes,
+    /// and restarts the peers as honest ones, even if `work` failed.
     pub(super) async fn with_adversaries<T>(
         &mut self,
         indices: &[usize],
@@ -126,17 +141,21 @@ impl AttackedNetwork {
         work: impl AsyncFnOnce(&mut Self) -> Result<T, LocalnetError>,
         stop: impl Future<Output = ()>,
     ) -> Result<T, LocalnetError> {
-        // A `synod up` in the foreground holds this lock. It would end when the peers stop for their restart.
+        // A `synod up` in the foreground holds this lock. It would end when the peers stop for
+        // their restart.
         let _lock = self.network.lock().map_err(|error| match error {
             LocalnetError::AlreadyRunning { .. } => {
-                let message = "a `synod up` in the foreground supervises this network; start it with `--detach`";
+                let message = "a `synod up` in the foreground supervises this network; start it \
+                               with `--detach`";
                 LocalnetError::InvalidRequest { message: message.to_owned() }
             }
             error => error,
         })?;
         let honest_settings = self.network.manifest().settings.clone();
         let mut dishonest_settings = honest_settings.clone();
-        dishonest_settings.adversaries.extend(indices.iter().map(|&index| (peer_name(index), behaviour.to_owned())));
+        dishonest_settings
+            .adversaries
+            .extend(indices.iter().map(|&index| (peer_name(index), behaviour.to_owned())));
         let attack = async {
             // If this process is killed, the next `synod up` makes the peers honest again.
             self.network.reconfigure_for_now(dishonest_settings)?;
@@ -187,7 +206,10 @@ impl AttackedNetwork {
 
     /// A peer's status.
     pub async fn status(&self, index: usize) -> Result<Status, LocalnetError> {
-        self.client(index).status().await.map_err(|error| LocalnetError::api(self.name(index), error))
+        self.client(index)
+            .status()
+            .await
+            .map_err(|error| LocalnetError::api(self.name(index), error))
     }
 
     /// Submits a payment to a peer.
@@ -196,15 +218,20 @@ impl AttackedNetwork {
         submitted.map(|_| ()).map_err(|error| LocalnetError::api(self.name(index), error))
     }
 
-    /// Submits a payment to several peers at once and returns how many accepted it. A peer that already has a
-    /// conflicting payment refuses it.
-    pub async fn submit_everywhere(&self, indices: &[usize], tx: &Tx) -> Result<usize, LocalnetError> {
+    /// Submits a payment to several peers at once and returns how many accepted it. A peer that
+    /// already has a conflicting payment refuses it.
+    pub async fn submit_everywhere(
+        &self,
+        indices: &[usize],
+        tx: &Tx,
+    ) -> Result<usize, LocalnetError> {
         let results = join_all(indices.iter().map(|&index| self.submit(index, tx))).await;
         let mut accepted = 0;
         for result in results {
             match result {
                 Ok(()) => accepted += 1,
-                Err(LocalnetError::Api { source: ClientError::Api(error), .. }) if is_temporary(&error.code) => {}
+                Err(LocalnetError::Api { source: ClientError::Api(error), .. })
+                    if is_temporary(&error.code) => {}
                 Err(error) => return Err(error),
             }
         }
@@ -212,7 +239,10 @@ impl AttackedNetwork {
     }
 
     /// The status of both payments at each of `full_peers`.
-    pub async fn pair_statuses(&self, pair: &ConflictingPayments) -> Result<Vec<PairStatus>, LocalnetError> {
+    pub async fn pair_statuses(
+        &self,
+        pair: &ConflictingPayments,
+    ) -> Result<Vec<PairStatus>, LocalnetError> {
         let (payment, rival) = (pair.payment.id(), pair.rival.id());
         let statuses = join_all(self.full_peers.iter().map(|&index| async move {
             let peer = self.name(index).to_owned();
@@ -230,7 +260,9 @@ impl AttackedNetwork {
                 TransactionStatus::Pending => PaymentStatus::Pending,
             }),
             // The peer does not know the payment, or is reorganising.
-            Err(ClientError::Api(error)) if ["unknown_transaction", "unsettled"].contains(&error.code.as_str()) => {
+            Err(ClientError::Api(error))
+                if ["unknown_transaction", "unsettled"].contains(&error.code.as_str()) =>
+            {
                 Ok(PaymentStatus::Unknown)
             }
             Err(error) => Err(LocalnetError::api(self.name(index), error)),
@@ -238,13 +270,19 @@ impl AttackedNetwork {
     }
 
     /// Waits until all `full_peers` and the nodes in `others` have the same tip.
-    pub async fn wait_for_common_tip(&self, others: &[&Client], limit: Duration) -> Result<BlockId, LocalnetError> {
+    pub async fn wait_for_common_tip(
+        &self,
+        others: &[&Client],
+        limit: Duration,
+    ) -> Result<BlockId, LocalnetError> {
         let mut common = None;
         wait_until("all peers to have the same tip", limit, async || {
             let clients = self.full_peers.iter().map(|&index| self.client(index));
-            let all: Vec<Client> = clients.chain(others.iter().map(|client| (*client).clone())).collect();
+            let all: Vec<Client> =
+                clients.chain(others.iter().map(|client| (*client).clone())).collect();
             let statuses = join_all(all.iter().map(Client::status)).await;
-            let tips: BTreeSet<Option<BlockId>> = statuses.into_iter().map(|status| Some(status.ok()?.tip)).collect();
+            let tips: BTreeSet<Option<BlockId>> =
+                statuses.into_iter().map(|status| Some(status.ok()?.tip)).collect();
             common = tips.first().copied().flatten().filter(|_| tips.len() == 1);
             Ok(common.is_some())
         })
@@ -252,19 +290,25 @@ impl AttackedNetwork {
         Ok(common.expect("the wait ends only when there is a common tip"))
     }
 
-    /// The number of blocks of a peer's chain that are not on the chain of `other`: the depth of the peer's
-    /// reorganisation if it switches to that chain.
-    pub async fn reorganisation_depth(&self, index: usize, other: &Client) -> Result<u64, LocalnetError> {
+    /// The number of blocks of a peer's chain that are not on the chain of `other`: the depth of
+    /// the peer's reorganisation if it switches to that chain.
+    pub async fn reorganisation_depth(
+        &self,
+        index: usize,
+        other: &Client,
+    ) -> Result<u64, LocalnetError> {
         let query = ChainQuery { before: None, limit: Some(BRANCH_DEPTH_MAX) };
         let own = self.client(index).chain(query).await;
         let own = own.map_err(|error| LocalnetError::api(self.name(index), error))?;
-        let other_chain = other.chain(query).await.map_err(|error| LocalnetError::api(other.base(), error))?;
-        let other_chain: BTreeSet<BlockId> = other_chain.into_iter().map(|block| block.id).collect();
+        let other_chain =
+            other.chain(query).await.map_err(|error| LocalnetError::api(other.base(), error))?;
+        let other_chain: BTreeSet<BlockId> =
+            other_chain.into_iter().map(|block| block.id).collect();
         Ok(own.iter().take_while(|block| !other_chain.contains(&block.id)).count() as u64)
     }
 
-    /// Counts the blocks on a node's chain that are higher than `above` and whose reward goes to an address in
-    /// `payees`.
+    /// Counts the blocks on a node's chain that are higher than `above` and whose reward goes to an
+    /// address in `payees`.
     pub async fn count_blocks_paying(
         &self,
         node: &Client,
@@ -274,25 +318,29 @@ impl AttackedNetwork {
         let blocks = node.chain(ChainQuery { before: None, limit: Some(BRANCH_DEPTH_MAX) }).await;
         let blocks = blocks.map_err(|error| LocalnetError::api("the attacker's node", error))?;
         let higher = blocks.iter().filter(|block| block.height.0 > above);
-        Ok(higher.filter(|block| block.miner.is_some_and(|miner| payees.contains(&miner))).count() as u64)
+        Ok(higher.filter(|block| block.miner.is_some_and(|miner| payees.contains(&miner))).count()
+            as u64)
     }
 
-    /// Selects peers other than the merchant's, in order, until together they have at least `share` of all stake.
-    /// Returns their indices and their actual share.
+    /// Selects peers other than the merchant's, in order, until together they have at least `share`
+    /// of all stake. Returns their indices and their actual share.
     pub async fn peers_with_stake(&self, share: f64) -> Result<(Vec<usize>, f64), LocalnetError> {
         let (mut indices, mut selected_stake, mut selected_share) = (Vec::new(), 0, 0.0);
         for index in self.full_peers.iter().copied().filter(|index| *index != self.merchant_peer) {
             if selected_share >= share && !indices.is_empty() {
                 break;
             }
-            let Some(stake) = self.stake(index).await?.filter(|stake| stake.locked.0 > 0) else { continue };
+            let Some(stake) = self.stake(index).await?.filter(|stake| stake.locked.0 > 0) else {
+                continue;
+            };
             indices.push(index);
             selected_stake += stake.locked.0;
             selected_share = selected_stake as f64 / stake.total.0 as f64;
         }
         if indices.is_empty() || selected_share < share {
             let message = format!(
-                "all peers except the merchant's have {selected_share:.3} of all stake; choose a smaller --share"
+                "all peers except the merchant's have {selected_share:.3} of all stake; choose a \
+                 smaller --share"
             );
             return Err(LocalnetError::InvalidRequest { message });
         }
@@ -310,24 +358,36 @@ impl AttackedNetwork {
     }
 
     /// A peer's stake as `witness` reports it.
-    pub async fn stake_reported_by(&self, witness: usize, index: usize) -> Result<Option<StakeInfo>, LocalnetError> {
+    pub async fn stake_reported_by(
+        &self,
+        witness: usize,
+        index: usize,
+    ) -> Result<Option<StakeInfo>, LocalnetError> {
         let address = self.network.peers()[index].miner;
         let info = self.client(witness).address(address, AddressQuery { coins: Some(1) }).await;
         Ok(info.map_err(|error| LocalnetError::api(self.name(witness), error))?.stake)
     }
 
     /// The evidence of the double spend at each of `full_peers` that has seen both payments.
-    pub async fn evidence(&self, pair: &ConflictingPayments) -> Result<Vec<DoubleSpendEvidence>, LocalnetError> {
+    pub async fn evidence(
+        &self,
+        pair: &ConflictingPayments,
+    ) -> Result<Vec<DoubleSpendEvidence>, LocalnetError> {
         let ids = [pair.payment.id(), pair.rival.id()];
         let evidence = join_all(self.full_peers.iter().map(|&index| async move {
             let query = MempoolQuery { limit: Some(CONFLICTS_MAX) };
             let pool = self.client(index).mempool(query).await;
             let pool = pool.map_err(|error| LocalnetError::api(self.name(index), error))?;
             let conflicts = pool.conflicts.into_iter();
-            let ours = conflicts.filter(|conflict| ids.contains(&conflict.kept) && ids.contains(&conflict.seen));
+            let ours = conflicts
+                .filter(|conflict| ids.contains(&conflict.kept) && ids.contains(&conflict.seen));
             let peer = self.name(index);
             Ok(ours
-                .map(|conflict| DoubleSpendEvidence { peer: peer.to_owned(), kept: conflict.kept, seen: conflict.seen })
+                .map(|conflict| DoubleSpendEvidence {
+                    peer: peer.to_owned(),
+                    kept: conflict.kept,
+                    seen: conflict.seen,
+                })
                 .collect::<Vec<_>>())
         }));
         let evidence: Result<Vec<_>, LocalnetError> = evidence.await.into_iter().collect();
@@ -341,8 +401,13 @@ impl AttackedNetwork {
     }
 
     /// Waits until a node is connected to all peers.
-    pub async fn wait_until_connected(&self, name: &str, node: &Client) -> Result<(), LocalnetError> {
-        let expected: BTreeSet<String> = self.full_peers.iter().map(|&index| self.peer_id(index)).collect();
+    pub async fn wait_until_connected(
+        &self,
+        name: &str,
+        node: &Client,
+    ) -> Result<(), LocalnetError> {
+        let expected: BTreeSet<String> =
+            self.full_peers.iter().map(|&index| self.peer_id(index)).collect();
         wait_until("the attacker's node to join", JOIN_TIMEOUT, async || {
             let peers = node.peers().await.map_err(|error| LocalnetError::api(name, error))?;
             let connected: BTreeSet<String> = peers.into_iter().map(|peer| peer.peer_id).collect();
@@ -351,8 +416,8 @@ impl AttackedNetwork {
         .await
     }
 
-    /// Partitions the network. `cut_from` maps the index of each of `full_peers` to the ids of the peers that it can
-    /// no longer communicate with.
+    /// Partitions the network. `cut_from` maps the index of each of `full_peers` to the ids of the
+    /// peers that it can no longer communicate with.
     pub async fn cut(&self, cut_from: impl Fn(usize) -> Vec<String>) -> Result<(), LocalnetError> {
         self.set_cuts(&self.full_peers, cut_from).await
     }
@@ -363,11 +428,16 @@ impl AttackedNetwork {
         self.set_cuts(&all, |_| Vec::new()).await
     }
 
-    async fn set_cuts(&self, indices: &[usize], cut_from: impl Fn(usize) -> Vec<String>) -> Result<(), LocalnetError> {
+    async fn set_cuts(
+        &self,
+        indices: &[usize],
+        cut_from: impl Fn(usize) -> Vec<String>,
+    ) -> Result<(), LocalnetError> {
         let set = join_all(indices.iter().map(|&index| {
             let cut = cut_from(index);
             async move {
-                let (client, failed) = (self.client(index), |error| LocalnetError::api(self.name(index), error));
+                let (client, failed) =
+                    (self.client(index), |error| LocalnetError::api(self.name(index), error));
                 // Keep the delays and losses that the network had before the attack.
                 let faults = client.faults().await.map_err(failed)?;
                 client.set_faults(&Faults { cut, ..faults }).await.map(|_| ()).map_err(failed)
@@ -387,8 +457,8 @@ pub(super) fn work(status: &Status) -> U256 {
     U256::from_str_radix(&status.work, 16).unwrap_or(U256::ZERO)
 }
 
-/// Whether an API error code means that a peer refuses a payment only for now: it has a conflicting payment (in its
-/// mempool or on its chain), or is reorganising.
+/// Whether an API error code means that a peer refuses a payment only for now: it has a conflicting
+/// payment (in its mempool or on its chain), or is reorganising.
 pub(super) fn is_temporary(code: &str) -> bool {
     ["tx_conflict", "tx_missing_coin", "unsettled"].contains(&code)
 }
@@ -402,7 +472,11 @@ pub(super) async fn wait_until(
     let started_at = Instant::now();
     while !is_met().await? {
         if started_at.elapsed() > limit {
-            return Err(LocalnetError::TimedOut { what: format!("waiting for {what}"), limit, log: Vec::new() });
+            return Err(LocalnetError::TimedOut {
+                what: format!("waiting for {what}"),
+                limit,
+                log: Vec::new(),
+            });
         }
         tokio::time::sleep(POLL).await;
     }

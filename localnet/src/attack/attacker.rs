@@ -1,8 +1,8 @@
-//! The attacker of a double spend: an additional node with its own hash power, or some of the network's peers
-//! with their stakes.
+//! The attacker of a double spend: an additional node with its own hash power, or some of the
+//! network's peers with their stakes.
 //!
-//! The attacker's nodes run the honest program. While they are partitioned from all others, their blocks form a
-//! private branch; ending the partition publishes it.
+//! The attacker's nodes run the honest program. While they are partitioned from all others, their
+//! blocks form a private branch; ending the partition publishes it.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -52,20 +52,28 @@ impl ControlledNode {
         LocalnetError::api(&self.name, error)
     }
 
-    /// Partitions the node from exactly the peers with these ids. Delays and losses of its links stay as they are.
+    /// Partitions the node from exactly the peers with these ids. Delays and losses of its links
+    /// stay as they are.
     async fn cut(&self, cut: Vec<String>) -> Result<(), LocalnetError> {
         let faults = self.client.faults().await.map_err(|error| self.api_error(error))?;
         let result = self.client.set_faults(&Faults { cut, ..faults }).await;
         result.map(|_| ()).map_err(|error| self.api_error(error))
     }
 
-    async fn resources(&self, target: &AttackedNetwork) -> Result<AttackerResources, LocalnetError> {
+    async fn resources(
+        &self,
+        target: &AttackedNetwork,
+    ) -> Result<AttackerResources, LocalnetError> {
         let page = self.client.metrics().await.map_err(|error| self.api_error(error))?;
         let stake = match self.peer_index {
             Some(index) => target.stake(index).await?.map_or(Amount::ZERO, |stake| stake.locked),
             None => Amount::ZERO,
         };
-        Ok(AttackerResources { hashes: self.status().await?.hashes_total, sent: crate::measure::sent(&page), stake })
+        Ok(AttackerResources {
+            hashes: self.status().await?.hashes_total,
+            sent: crate::measure::sent(&page),
+            stake,
+        })
     }
 
     async fn status(&self) -> Result<Status, LocalnetError> {
@@ -74,15 +82,24 @@ impl ControlledNode {
 }
 
 impl Attacker {
-    /// Starts an additional node that mines with `share` of the total hash power. The total includes the node's own.
-    pub(super) async fn with_work(target: &AttackedNetwork, program: &Path, share: f64) -> Result<Self, LocalnetError> {
+    /// Starts an additional node that mines with `share` of the total hash power. The total
+    /// includes the node's own.
+    pub(super) async fn with_work(
+        target: &AttackedNetwork,
+        program: &Path,
+        share: f64,
+    ) -> Result<Self, LocalnetError> {
         let miner = AttackerNode::start(target, program, target.attacker(), share).await?;
         let controlled = ControlledNode {
             name: super::attacker_node::NAME.to_owned(),
             client: miner.client().clone(),
             peer_index: None,
         };
-        Ok(Self { nodes: vec![controlled], payees: BTreeSet::from([target.attacker()]), additional_node: Some(miner) })
+        Ok(Self {
+            nodes: vec![controlled],
+            payees: BTreeSet::from([target.attacker()]),
+            additional_node: Some(miner),
+        })
     }
 
     /// Takes control of some of the network's peers.
@@ -116,7 +133,10 @@ impl Attacker {
     }
 
     /// The attacker's resources now.
-    pub(super) async fn resources(&self, target: &AttackedNetwork) -> Result<AttackerResources, LocalnetError> {
+    pub(super) async fn resources(
+        &self,
+        target: &AttackedNetwork,
+    ) -> Result<AttackerResources, LocalnetError> {
         let mut all = AttackerResources::default();
         for resources in try_join_all(self.nodes.iter().map(|node| node.resources(target))).await? {
             let AttackerResources { hashes, sent, stake } = resources;
@@ -128,20 +148,30 @@ impl Attacker {
         Ok(all)
     }
 
-    /// Ends the partition, waits until all the attacker's nodes have the network's tip, and resumes their mining.
-    pub(super) async fn join(&self, target: &AttackedNetwork, limit: Duration) -> Result<(), LocalnetError> {
+    /// Ends the partition, waits until all the attacker's nodes have the network's tip, and resumes
+    /// their mining.
+    pub(super) async fn join(
+        &self,
+        target: &AttackedNetwork,
+        limit: Duration,
+    ) -> Result<(), LocalnetError> {
         self.reconnect().await?;
         if let Some(node) = &self.additional_node {
             target.wait_until_connected(super::attacker_node::NAME, node.client()).await?;
         }
         let clients: Vec<&Client> = self.nodes.iter().map(|node| &node.client).collect();
         target.wait_for_common_tip(&clients, limit).await?;
-        // If mining resumed earlier, it could extend the private branch and change the result of the attack.
+        // If mining resumed earlier, it could extend the private branch and change the result of
+        // the attack.
         self.pause_mining(false).await
     }
 
     /// Partitions the attacker from all honest full peers except those in `except`.
-    pub(super) async fn isolate(&self, target: &AttackedNetwork, except: &[usize]) -> Result<(), LocalnetError> {
+    pub(super) async fn isolate(
+        &self,
+        target: &AttackedNetwork,
+        except: &[usize],
+    ) -> Result<(), LocalnetError> {
         let cut_off = target.full_peers.iter().filter(|index| !except.contains(index));
         let cut: Vec<String> = cut_off.map(|&index| target.peer_id(index)).collect();
         try_join_all(self.nodes.iter().map(|node| node.cut(cut.clone()))).await.map(|_| ())
@@ -165,10 +195,12 @@ impl Attacker {
     /// Submits a payment to all the attacker's nodes. Waits while a node reorganises.
     pub(super) async fn submit(&self, tx: &Tx) -> Result<(), LocalnetError> {
         let requests = self.nodes.iter().map(async |node| {
-            wait_until("the attacker's node to reorganise", JOIN_TIMEOUT, async || match node.client.submit(tx).await {
-                Ok(_) => Ok(true),
-                Err(ClientError::Api(error)) if error.code == "unsettled" => Ok(false),
-                Err(error) => Err(node.api_error(error)),
+            wait_until("the attacker's node to reorganise", JOIN_TIMEOUT, async || {
+                match node.client.submit(tx).await {
+                    Ok(_) => Ok(true),
+                    Err(ClientError::Api(error)) if error.code == "unsettled" => Ok(false),
+                    Err(error) => Err(node.api_error(error)),
+                }
             })
             .await
         });

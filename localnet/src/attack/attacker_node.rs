@@ -40,14 +40,15 @@ struct NodeFolder(PathBuf);
 
 impl Drop for NodeFolder {
     fn drop(&mut self) {
-        // If this fails, the files that remain do no harm: each attacking process uses its own folder.
+        // If this fails, the files that remain do no harm: each attacking process uses its own
+        // folder.
         let _ = std::fs::remove_dir_all(&self.0);
     }
 }
 
 impl AttackerNode {
-    /// Starts a node that joins the network and mines with `share` of the total hash power. The total includes the
-    /// node's own. Waits until the node has the network's tip.
+    /// Starts a node that joins the network and mines with `share` of the total hash power. The
+    /// total includes the node's own. Waits until the node has the network's tip.
     pub(super) async fn start(
         target: &AttackedNetwork,
         program: &Path,
@@ -59,8 +60,8 @@ impl AttackerNode {
         Ok(miner)
     }
 
-    /// Like [`Self::start`], with an optional dishonest behaviour. Does not wait for a common tip, because a dishonest
-    /// node may have a private one.
+    /// Like [`Self::start`], with an optional dishonest behaviour. Does not wait for a common tip,
+    /// because a dishonest node may have a private one.
     pub(super) async fn start_as(
         adversary: Option<&str>,
         target: &AttackedNetwork,
@@ -68,18 +69,25 @@ impl AttackerNode {
         address: Address,
         share: f64,
     ) -> Result<Self, LocalnetError> {
-        let honest_hash_rate = target.network.manifest().settings.hash_rate.saturating_mul(target.miner_count() as u64);
+        let honest_hash_rate = target
+            .network
+            .manifest()
+            .settings
+            .hash_rate
+            .saturating_mul(target.miner_count() as u64);
         let hash_rate = (honest_hash_rate as f64 * share / (1.0 - share)).round() as u64;
         let mining = Some(MiningConfig { address, hash_rate, threads: 1 });
-        let folder = NodeFolder(target.network.dir().join(FOLDER).join(std::process::id().to_string()));
+        let folder =
+            NodeFolder(target.network.dir().join(FOLDER).join(std::process::id().to_string()));
         let (process, client) = launch(&folder.0, target, program, mining, adversary).await?;
         let miner = Self { client, process: Some(process), folder };
         target.wait_until_connected(NAME, &miner.client).await?;
         Ok(miner)
     }
 
-    /// Restarts the node with its stored chain as an honest node that does not mine. This publishes the blocks that
-    /// it withheld. Waits until the node and all honest full peers have the same tip.
+    /// Restarts the node with its stored chain as an honest node that does not mine. This publishes
+    /// the blocks that it withheld. Waits until the node and all honest full peers have the same
+    /// tip.
     pub(super) async fn restart_honest(
         &mut self,
         target: &AttackedNetwork,
@@ -114,7 +122,11 @@ impl AttackerNode {
     /// Pauses or resumes mining.
     pub(super) async fn pause_mining(&self, paused: bool) -> Result<(), LocalnetError> {
         let faults = self.client.faults().await.map_err(Self::api_error)?;
-        self.client.set_faults(&Faults { resting: paused, ..faults }).await.map(|_| ()).map_err(Self::api_error)
+        self.client
+            .set_faults(&Faults { resting: paused, ..faults })
+            .await
+            .map(|_| ())
+            .map_err(Self::api_error)
     }
 
     /// The messages that the node has sent.
@@ -124,7 +136,8 @@ impl AttackerNode {
     }
 }
 
-/// Starts the node's process with its files in `folder`. A store that is already there is used again.
+/// Starts the node's process with its files in `folder`. A store that is already there is used
+/// again.
 async fn launch(
     folder: &Path,
     target: &AttackedNetwork,
@@ -133,8 +146,10 @@ async fn launch(
     adversary: Option<&str>,
 ) -> Result<(StandaloneNode, Client), LocalnetError> {
     let settings = &target.network.manifest().settings;
-    let bootstrap =
-        target.full_peers.iter().flat_map(|&index| target.network.peers()[index].addresses(settings.transport));
+    let bootstrap = target
+        .full_peers
+        .iter()
+        .flat_map(|&index| target.network.peers()[index].addresses(settings.transport));
     let options = NodeOptions {
         adversary: adversary.map(str::to_owned),
         bootstrap: bootstrap.collect(),

@@ -1,5 +1,5 @@
-//! Double spends on a running network: the attacker pays a merchant, and later replaces this payment by a
-//! conflicting one to itself, after the merchant has delivered the goods.
+//! Double spends on a running network: the attacker pays a merchant, and later replaces this
+//! payment by a conflicting one to itself, after the merchant has delivered the goods.
 
 mod strategies;
 
@@ -14,8 +14,8 @@ use super::attacker::{Attacker, AttackerResources};
 use super::journal::{AttackStep, journal_path};
 use super::params::{DoubleSpendParams, Strategy};
 use super::report::{
-    AttackCosts, DoubleSpendEvidence, DoubleSpendOutcome, DoubleSpendReport, DoubleSpendRun, PairStatus, PaymentStatus,
-    Timeline,
+    AttackCosts, DoubleSpendEvidence, DoubleSpendOutcome, DoubleSpendReport, DoubleSpendRun,
+    PairStatus, PaymentStatus, Timeline,
 };
 use crate::error::LocalnetError;
 use crate::merchant::{Merchant, MerchantEvent};
@@ -40,11 +40,13 @@ struct Attack<'a> {
     blocks: u64,
 }
 
-/// Repeats the attack [`DoubleSpendParams::tries`] times, or until `stop` completes. Calls `on_run` after each attack.
-/// The report does not include an attack that was stopped or exceeded its time limit.
+/// Repeats the attack [`DoubleSpendParams::tries`] times, or until `stop` completes. Calls `on_run`
+/// after each attack. The report does not include an attack that was stopped or exceeded its time
+/// limit.
 ///
 /// # Errors
-/// If no attack was completed, or if an attack failed for a reason other than `stop` or its time limit.
+/// If no attack was completed, or if an attack failed for a reason other than `stop` or its time
+/// limit.
 pub async fn double_spend(
     mut target: AttackedNetwork,
     program: &Path,
@@ -56,12 +58,16 @@ pub async fn double_spend(
     let settings = &target.network.manifest().settings;
     let consensus = settings.consensus;
     let refusal = match consensus {
-        Consensus::Other(_) => Some("a double spend needs proof of work or proof of stake; try `synod up --adversary`"),
+        Consensus::Other(_) => {
+            Some("a double spend needs proof of work or proof of stake; try `synod up --adversary`")
+        }
         Consensus::Pbft => Some(
-            "a double spend needs proof of work or proof of stake; on a pbft chain, use `synod attack equivocation`",
+            "a double spend needs proof of work or proof of stake; on a pbft chain, use `synod \
+             attack equivocation`",
         ),
         Consensus::Pos if strategy != Strategy::Majority => Some(
-            "proof of stake supports only `--strategy majority`; for other strategies, use `synod up --consensus pow`",
+            "proof of stake supports only `--strategy majority`; for other strategies, use `synod \
+             up --consensus pow`",
         ),
         Consensus::Pos | Consensus::Pow => None,
     };
@@ -72,7 +78,9 @@ pub async fn double_spend(
         return Err(LocalnetError::FaultsNeedTcp);
     }
     if strategy == Strategy::Vector76 && params.confirmations == 0 {
-        let message = "vector76 needs a merchant that waits for a block; use `--confirmations 1` or more".to_owned();
+        let message = "vector76 needs a merchant that waits for a block; use `--confirmations 1` \
+                       or more"
+            .to_owned();
         return Err(LocalnetError::InvalidRequest { message });
     }
     target.check_honest()?;
@@ -123,13 +131,23 @@ async fn run_all(
         let started_at = Instant::now();
         loop {
             let pair = target.conflicting_payments(params.limit).await?;
-            let run = run_once(target, attacker.as_ref(), corrupted_peers, pair, strategy, params, number).await?;
+            let run = run_once(
+                target,
+                attacker.as_ref(),
+                corrupted_peers,
+                pair,
+                strategy,
+                params,
+                number,
+            )
+            .await?;
             if let Some(run) = run {
                 on_run(run);
                 break;
             }
             if started_at.elapsed() > params.limit {
-                let what = "starting the private branch before the other peers find a block".to_owned();
+                let what =
+                    "starting the private branch before the other peers find a block".to_owned();
                 return Err(LocalnetError::TimedOut { what, limit: params.limit, log: Vec::new() });
             }
         }
@@ -190,14 +208,16 @@ async fn run_once(
         Strategy::Race => attack.race().await?,
         Strategy::Vector76 => attack.vector76().await?,
     };
-    // Measure before the payments settle: the attacker's nodes mine honestly while the network settles.
+    // Measure before the payments settle: the attacker's nodes mine honestly while the network
+    // settles.
     let hashes = resources(target, attacker).await?.hashes.saturating_sub(before.hashes);
     if end == End::NotStarted {
         return Ok(None);
     }
     let pair_statuses = attack.settle().await?;
     let evidence = target.evidence(&attack.pair).await?;
-    // Measure the stake and the messages only after the partition has ended and the branch is published.
+    // Measure the stake and the messages only after the partition has ended and the branch is
+    // published.
     let after = resources(target, attacker).await?;
     let costs = AttackCosts {
         hashes,
@@ -228,7 +248,10 @@ impl End {
 }
 
 /// The attacker's resources; zero if it has no nodes.
-async fn resources(target: &AttackedNetwork, attacker: Option<&Attacker>) -> Result<AttackerResources, LocalnetError> {
+async fn resources(
+    target: &AttackedNetwork,
+    attacker: Option<&Attacker>,
+) -> Result<AttackerResources, LocalnetError> {
     match attacker {
         Some(attacker) => attacker.resources(target).await,
         None => Ok(AttackerResources::default()),
@@ -245,8 +268,10 @@ impl Attack<'_> {
     /// Updates the number of blocks that the attacker has found since the start.
     async fn count_blocks(&mut self) -> Result<(), LocalnetError> {
         if let Some(attacker) = self.attacker {
-            self.blocks =
-                self.target.count_blocks_paying(attacker.client(), self.start_height, attacker.payees()).await?;
+            self.blocks = self
+                .target
+                .count_blocks_paying(attacker.client(), self.start_height, attacker.payees())
+                .await?;
         }
         Ok(())
     }
@@ -262,7 +287,12 @@ impl Attack<'_> {
 
     /// The full peers other than the merchant's.
     fn others(&self) -> Vec<usize> {
-        self.target.full_peers.iter().copied().filter(|index| *index != self.target.merchant_peer).collect()
+        self.target
+            .full_peers
+            .iter()
+            .copied()
+            .filter(|index| *index != self.target.merchant_peer)
+            .collect()
     }
 
     /// The peer at which the chain of all peers other than the merchant's is observed.
@@ -275,13 +305,21 @@ impl Attack<'_> {
         let payment = self.pair.payment.id();
         for event in self.merchant.poll().await? {
             match event {
-                MerchantEvent::Seen { id, .. } if id == payment => self.record("the merchant sees the payment"),
+                MerchantEvent::Seen { id, .. } if id == payment => {
+                    self.record("the merchant sees the payment")
+                }
                 MerchantEvent::Delivered { id, confirmations, .. } if id == payment => {
                     self.record(format!("the merchant delivers at {confirmations} confirmations"));
                 }
-                MerchantEvent::Warned { id, .. } if id == payment => self.record("the merchant sees the double spend"),
-                MerchantEvent::Undone { id, .. } if id == payment => self.record("the payment is reverted"),
-                MerchantEvent::Shaken { id } if id == payment => self.record("the payment has lost its confirmations"),
+                MerchantEvent::Warned { id, .. } if id == payment => {
+                    self.record("the merchant sees the double spend")
+                }
+                MerchantEvent::Undone { id, .. } if id == payment => {
+                    self.record("the payment is reverted")
+                }
+                MerchantEvent::Shaken { id } if id == payment => {
+                    self.record("the payment has lost its confirmations")
+                }
                 MerchantEvent::Delivered { .. }
                 | MerchantEvent::Seen { .. }
                 | MerchantEvent::Shaken { .. }
@@ -292,8 +330,8 @@ impl Attack<'_> {
         Ok(())
     }
 
-    /// Waits until the merchant delivers. Returns false if the conflicting payment is confirmed at the merchant's peer,
-    /// or after the time limit.
+    /// Waits until the merchant delivers. Returns false if the conflicting payment is confirmed at
+    /// the merchant's peer, or after the time limit.
     async fn wait_delivered(&mut self) -> Result<bool, LocalnetError> {
         let id = self.pair.payment.id();
         loop {
@@ -317,14 +355,17 @@ impl Attack<'_> {
         }))
     }
 
-    /// Waits until the attacker's private branch has more work than the chain of the merchant's peer. Returns false if
-    /// the attacker gave up.
+    /// Waits until the attacker's private branch has more work than the chain of the merchant's
+    /// peer. Returns false if the attacker gave up.
     async fn mine_private_chain(&mut self) -> Result<bool, LocalnetError> {
         let merchant = self.target.merchant_peer;
         loop {
             self.poll_merchant().await?;
-            let (secret, public) = (self.attacker().status().await?, self.target.status(merchant).await?);
-            if work(&secret) > work(&public) && self.attacker().has_confirmed(&self.pair.rival).await? {
+            let (secret, public) =
+                (self.attacker().status().await?, self.target.status(merchant).await?);
+            if work(&secret) > work(&public)
+                && self.attacker().has_confirmed(&self.pair.rival).await?
+            {
                 return Ok(true);
             }
             let behind = public.height.0.saturating_sub(secret.height.0);
@@ -336,19 +377,27 @@ impl Attack<'_> {
         }
     }
 
-    /// Waits until `far_peer` has confirmed the conflicting payment and its chain has more work than that of the
-    /// merchant's peer. Returns false if the attacker gave up.
+    /// Waits until `far_peer` has confirmed the conflicting payment and its chain has more work
+    /// than that of the merchant's peer. Returns false if the attacker gave up.
     async fn wait_for_more_work(&mut self, far_peer: usize) -> Result<bool, LocalnetError> {
         let rival = self.pair.rival.id();
         loop {
             self.poll_merchant().await?;
-            let (near, far) =
-                (self.target.status(self.target.merchant_peer).await?, self.target.status(far_peer).await?);
-            let confirmed =
-                self.target.client(far_peer).transaction(rival).await.is_ok_and(|info| info.confirmations > 0);
+            let (near, far) = (
+                self.target.status(self.target.merchant_peer).await?,
+                self.target.status(far_peer).await?,
+            );
+            let confirmed = self
+                .target
+                .client(far_peer)
+                .transaction(rival)
+                .await
+                .is_ok_and(|info| info.confirmations > 0);
             if confirmed && work(&far) > work(&near) {
-                self.reorganisation =
-                    self.target.reorganisation_depth(self.target.merchant_peer, &self.target.client(far_peer)).await?;
+                self.reorganisation = self
+                    .target
+                    .reorganisation_depth(self.target.merchant_peer, &self.target.client(far_peer))
+                    .await?;
                 return Ok(true);
             }
             let behind = near.height.0.saturating_sub(far.height.0);
@@ -360,11 +409,12 @@ impl Attack<'_> {
         }
     }
 
-    /// Publishes the private branch. The merchant's peer has the blocks that confirmed the payment; the others may not
-    /// have received them yet.
+    /// Publishes the private branch. The merchant's peer has the blocks that confirmed the payment;
+    /// the others may not have received them yet.
     async fn publish_branch(&mut self) -> Result<(), LocalnetError> {
         let merchant = self.target.merchant_peer;
-        self.reorganisation = self.target.reorganisation_depth(merchant, self.attacker().client()).await?;
+        self.reorganisation =
+            self.target.reorganisation_depth(merchant, self.attacker().client()).await?;
         self.count_blocks().await?;
         self.attacker().reconnect().await?;
         let (published, replaced) = (self.blocks, self.reorganisation);
@@ -372,8 +422,9 @@ impl Attack<'_> {
         Ok(())
     }
 
-    /// Ends all partitions and waits until all peers have confirmed the same one of the two payments. Returns their
-    /// statuses. The attack is over by then, so this has a time limit of its own.
+    /// Ends all partitions and waits until all peers have confirmed the same one of the two
+    /// payments. Returns their statuses. The attack is over by then, so this has a time limit of
+    /// its own.
     async fn settle(&mut self) -> Result<Vec<PairStatus>, LocalnetError> {
         self.target.cut(|_| Vec::new()).await?;
         if let Some(attacker) = self.attacker {
@@ -386,10 +437,13 @@ impl Attack<'_> {
             let pair_statuses = self.target.pair_statuses(&self.pair).await?;
             let first = pair_statuses.first().cloned();
             let is_settled = pair_statuses.iter().all(|status| {
-                let confirmed =
-                    [status.payment, status.rival].iter().filter(|of| **of == PaymentStatus::Confirmed).count();
+                let confirmed = [status.payment, status.rival]
+                    .iter()
+                    .filter(|of| **of == PaymentStatus::Confirmed)
+                    .count();
                 let agrees = first.as_ref().is_some_and(|first| {
-                    (first.payment == PaymentStatus::Confirmed) == (status.payment == PaymentStatus::Confirmed)
+                    (first.payment == PaymentStatus::Confirmed)
+                        == (status.payment == PaymentStatus::Confirmed)
                 });
                 confirmed == 1 && agrees
             });
@@ -397,8 +451,13 @@ impl Attack<'_> {
                 return Ok(pair_statuses);
             }
             if started_at.elapsed() > self.params.limit {
-                let what = "waiting for all peers to confirm the same one of the two payments".to_owned();
-                return Err(LocalnetError::TimedOut { what, limit: self.params.limit, log: Vec::new() });
+                let what =
+                    "waiting for all peers to confirm the same one of the two payments".to_owned();
+                return Err(LocalnetError::TimedOut {
+                    what,
+                    limit: self.params.limit,
+                    log: Vec::new(),
+                });
             }
             tokio::time::sleep(POLL).await;
         }
@@ -425,13 +484,16 @@ impl Attack<'_> {
             DoubleSpendOutcome::GaveUp | DoubleSpendOutcome::Kept => {
                 "the attack has failed: the merchant keeps the payment"
             }
-            DoubleSpendOutcome::Undelivered => "the attack has failed: the merchant has not delivered",
+            DoubleSpendOutcome::Undelivered => {
+                "the attack has failed: the merchant has not delivered"
+            }
             DoubleSpendOutcome::Undone => {
                 "the attack has succeeded: the merchant has neither the goods nor the payment"
             }
         };
         let is_undone = Some(outcome == DoubleSpendOutcome::Undone);
-        AttackStep { text: text.to_owned(), is_undone, ..self.step }.write(self.target.network.dir());
+        AttackStep { text: text.to_owned(), is_undone, ..self.step }
+            .write(self.target.network.dir());
         DoubleSpendRun {
             number,
             payment: id,

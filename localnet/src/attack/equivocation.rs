@@ -1,6 +1,6 @@
-//! Equivocation: colluding validators vote for two blocks at the same height. PBFT tolerates f faulty validators out
-//! of 3f + 1 (Castro and Liskov 1999, section 3). With f colluders the chain cannot fork. With f + 1 it can, and then
-//! the certificates of the two blocks prove it.
+//! Equivocation: colluding validators vote for two blocks at the same height. PBFT tolerates f
+//! faulty validators out of 3f + 1 (Castro and Liskov 1999, section 3). With f colluders the chain
+//! cannot fork. With f + 1 it can, and then the certificates of the two blocks prove it.
 
 use std::time::{Duration, Instant};
 
@@ -46,9 +46,9 @@ pub struct EquivocationReport {
     pub timeline: Vec<TimelineEntry>,
 }
 
-/// Makes the first `colluders` validators collude, and submits conflicting payments until the chain forks or
-/// `duration` has passed. Then makes the validators honest again. With `None`, f + 1 validators collude, one more than
-/// the protocol tolerates.
+/// Makes the first `colluders` validators collude, and submits conflicting payments until the chain
+/// forks or `duration` has passed. Then makes the validators honest again. With `None`, f + 1
+/// validators collude, one more than the protocol tolerates.
 pub async fn equivocate(
     mut target: AttackedNetwork,
     colluders: Option<usize>,
@@ -58,15 +58,17 @@ pub async fn equivocate(
     let settings = target.network.manifest().settings.clone();
     let validators = settings.validator_count();
     if settings.consensus != Consensus::Pbft {
-        let message =
-            "equivocation needs a chain with validators; create one with `synod up --consensus pbft`".to_owned();
+        let message = "equivocation needs a chain with validators; create one with `synod up \
+                       --consensus pbft`"
+            .to_owned();
         return Err(LocalnetError::InvalidRequest { message });
     }
     let faulty_max = (validators - 1) / 3;
     let count = colluders.unwrap_or(faulty_max + 1);
     if count == 0 || count >= validators {
         let message = format!(
-            "--colluders: expected 1 to {} of {validators} validators, because at least one must stay honest",
+            "--colluders: expected 1 to {} of {validators} validators, because at least one must \
+             stay honest",
             validators - 1
         );
         return Err(LocalnetError::InvalidRequest { message });
@@ -82,7 +84,9 @@ pub async fn equivocate(
     let _lock = target.lock()?;
     let mut timeline = Timeline::start();
     let attack = async |target: &mut AttackedNetwork| {
-        timeline.record(format!("{count} of {validators} validators collude; the protocol tolerates {faulty_max}"));
+        timeline.record(format!(
+            "{count} of {validators} validators collude; the protocol tolerates {faulty_max}"
+        ));
         fork_chain(target, &mut timeline, duration).await
     };
     let ForkAttempt { pairs, pair_statuses, violation } =
@@ -115,8 +119,9 @@ struct ForkAttempt {
     violation: Option<SafetyViolation>,
 }
 
-/// Submits pairs of conflicting payments until the chain forks or `duration` has passed. One pair may not be enough:
-/// which validators receive which of the two blocks varies, and not every division lets both blocks be decided.
+/// Submits pairs of conflicting payments until the chain forks or `duration` has passed. One pair
+/// may not be enough: which validators receive which of the two blocks varies, and not every
+/// division lets both blocks be decided.
 async fn fork_chain(
     target: &mut AttackedNetwork,
     timeline: &mut Timeline,
@@ -126,7 +131,10 @@ async fn fork_chain(
     let mut pairs = 0;
     let mut pair_statuses = Vec::new();
     loop {
-        let pair = match target.conflicting_payments(duration.saturating_sub(started_at.elapsed())).await {
+        let pair = match target
+            .conflicting_payments(duration.saturating_sub(started_at.elapsed()))
+            .await
+        {
             Ok(pair) => pair,
             Err(LocalnetError::Funds { .. }) if pairs > 0 => {
                 timeline.record("the attacker has no coin left that no other payment spends");
@@ -134,14 +142,20 @@ async fn fork_chain(
             }
             Err(error) => return Err(error),
         };
-        let others: Vec<usize> =
-            target.full_peers.iter().copied().filter(|index| *index != target.merchant_peer).collect();
+        let others: Vec<usize> = target
+            .full_peers
+            .iter()
+            .copied()
+            .filter(|index| *index != target.merchant_peer)
+            .collect();
         let merchant_peer = [target.merchant_peer];
         let to_merchant = target.submit_everywhere(&merchant_peer, &pair.payment);
-        let (merchant_result, _) = tokio::join!(to_merchant, target.submit_everywhere(&others, &pair.rival));
+        let (merchant_result, _) =
+            tokio::join!(to_merchant, target.submit_everywhere(&others, &pair.rival));
         match merchant_result {
             // The last pair has forked the chain meanwhile.
-            Err(LocalnetError::Api { source: ClientError::Api(error), .. }) if error.code == "halted" => {}
+            Err(LocalnetError::Api { source: ClientError::Api(error), .. })
+                if error.code == "halted" => {}
             result => _ = result?,
         }
         pairs += 1;
@@ -150,7 +164,10 @@ async fn fork_chain(
             let violation = target.network.status().await.violation();
             pair_statuses = target.pair_statuses(&pair).await?;
             if let Some(violation) = violation {
-                timeline.record(format!("{} stopped after {pairs} pairs of payments", violation.peers.join(", ")));
+                timeline.record(format!(
+                    "{} stopped after {pairs} pairs of payments",
+                    violation.peers.join(", ")
+                ));
                 return Ok(ForkAttempt { pairs, pair_statuses, violation: Some(violation) });
             }
             if started_at.elapsed() > duration {
@@ -169,5 +186,6 @@ async fn fork_chain(
     }
 }
 
-/// The maximum time to wait until one payment of a pair is confirmed, before the next pair is submitted.
+/// The maximum time to wait until one payment of a pair is confirmed, before the next pair is
+/// submitted.
 const PAIR_TIMEOUT: Duration = Duration::from_secs(5);

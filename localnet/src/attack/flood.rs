@@ -1,4 +1,5 @@
-//! Floods a peer with payments, requests or connections, and measures the service that an honest client still gets.
+//! Floods a peer with payments, requests or connections, and measures the service that an honest
+//! client still gets.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
@@ -75,10 +76,11 @@ pub struct FloodReport {
     pub before: LoadReport,
     /// The honest client's load during the flood.
     pub during: LoadReport,
-    /// The number of payments that the attacker's node accepted, of requests sent, or of connections opened.
+    /// The number of payments that the attacker's node accepted, of requests sent, or of
+    /// connections opened.
     pub taken: u64,
-    /// The number of payments that the attacker's node refused or for which the attacker had no coin, of requests that
-    /// could not be sent, or of refused connections.
+    /// The number of payments that the attacker's node refused or for which the attacker had no
+    /// coin, of requests that could not be sent, or of refused connections.
     pub refused: u64,
     /// The answers to a flood of requests.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -136,8 +138,10 @@ async fn flood_until(
         }
         FloodKind::Messages => {
             let requester = HeaderRequester::connect(target).await?;
-            let (during, counts) = tokio::join!(paying, requester.send_requests(params.rate, params.duration, stop));
-            let RequestCounts { sent, unsent, answers: MessageCount { messages, bytes }, hung_up } = counts;
+            let (during, counts) =
+                tokio::join!(paying, requester.send_requests(params.rate, params.duration, stop));
+            let RequestCounts { sent, unsent, answers: MessageCount { messages, bytes }, hung_up } =
+                counts;
             (during?, (sent, unsent), Some(FloodAnswers { messages, bytes, hung_up }))
         }
         FloodKind::Transactions => {
@@ -183,7 +187,8 @@ async fn pay(
     load::run(plan, vec![peer], vec![payer], &reservations, None, stop, |_| {}).await
 }
 
-/// Submits the attacker's payments to the attacker's own node. Returns the numbers of accepted and refused payments.
+/// Submits the attacker's payments to the attacker's own node. Returns the numbers of accepted and
+/// refused payments.
 async fn spend(
     target: &AttackedNetwork,
     node: &AttackerNode,
@@ -200,8 +205,10 @@ async fn spend(
         settle: Duration::ZERO,
     };
     let own_node = Target { name: "the attacker's node".to_owned(), client: node.client().clone() };
-    let (wallet, reservations) = (target.attacker_wallet().clone(), Reservations::of(target.network.dir()));
-    let report = load::run(plan, vec![own_node], vec![wallet], &reservations, None, stop, |_| {}).await?;
+    let (wallet, reservations) =
+        (target.attacker_wallet().clone(), Reservations::of(target.network.dir()));
+    let report =
+        load::run(plan, vec![own_node], vec![wallet], &reservations, None, stop, |_| {}).await?;
     Ok((report.accepted, report.scheduled - report.accepted))
 }
 
@@ -209,15 +216,21 @@ async fn spend(
 fn listen_address(target: &AttackedNetwork) -> Result<SocketAddr, LocalnetError> {
     let port = target.network.peers()[target.merchant_peer].port;
     if target.network.manifest().settings.transport == crate::settings::Transport::Quic {
-        let message = "a flood of connections needs TCP; create a network with `synod up --transport tcp`".to_owned();
+        let message =
+            "a flood of connections needs TCP; create a network with `synod up --transport tcp`"
+                .to_owned();
         return Err(LocalnetError::InvalidRequest { message });
     }
     Ok(SocketAddr::from(([127, 0, 0, 1], port)))
 }
 
-/// Opens connections that send nothing, at the given rate, and closes the oldest when there are too many. Returns the
-/// numbers of opened and refused connections.
-async fn connect(address: SocketAddr, params: FloodParams, stop: watch::Receiver<bool>) -> (u64, u64) {
+/// Opens connections that send nothing, at the given rate, and closes the oldest when there are too
+/// many. Returns the numbers of opened and refused connections.
+async fn connect(
+    address: SocketAddr,
+    params: FloodParams,
+    stop: watch::Receiver<bool>,
+) -> (u64, u64) {
     let (mut opened, mut refused) = (0, 0);
     let mut connections = VecDeque::new();
     let mut ticks = tokio::time::interval(Duration::from_secs_f64(1.0 / params.rate));

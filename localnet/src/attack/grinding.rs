@@ -1,5 +1,6 @@
-//! Grinding: a staker tries many variants of each block, and publishes the one after which its stake wins again first.
-//! On a chain whose stakes draw from the parent's id, it soon makes almost all blocks. A seed for an epoch prevents that.
+//! Grinding: a staker tries many variants of each block, and publishes the one after which its
+//! stake wins again first. On a chain whose stakes draw from the parent's id, it soon makes almost
+//! all blocks. A seed for an epoch prevents that.
 
 use std::time::Duration;
 
@@ -34,7 +35,8 @@ pub struct GrindingReport {
     pub blocks: u64,
     /// The number of these blocks that the attacking peer produced.
     pub minted: u64,
-    /// The 95 per cent confidence interval of the peer's share of the blocks; absent without blocks.
+    /// The 95 per cent confidence interval of the peer's share of the blocks; absent without
+    /// blocks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub interval: Option<Interval>,
     /// The events of the attack.
@@ -55,7 +57,9 @@ pub async fn grind(
     let minting = async |target: &mut AttackedNetwork| {
         let start_height = target.status(target.merchant_peer).await?.height;
         let name = target.name(index);
-        timeline.record(format!("{name} tries variants of its blocks with {stake} of {total_stake} staked coins"));
+        timeline.record(format!(
+            "{name} tries variants of its blocks with {stake} of {total_stake} staked coins"
+        ));
         tokio::time::sleep(duration).await;
         count_blocks(target, index, start_height).await
     };

@@ -1,7 +1,8 @@
 //! A peer that requests all headers of the chain repeatedly, built on the node's own network layer.
 //!
-//! No other request has a larger answer in proportion to its own size: about forty bytes request up to two thousand
-//! headers. The requests are valid, so the flooded peer cannot distinguish the sender from a peer that synchronises.
+//! No other request has a larger answer in proportion to its own size: about forty bytes request up
+//! to two thousand headers. The requests are valid, so the flooded peer cannot distinguish the
+//! sender from a peer that synchronises.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +12,9 @@ use synod_consensus::Message as ReplicaMessage;
 use synod_ledger::{BLOCK_BYTES_MAX, TX_BYTES_MAX};
 use synod_machine::{MessageCount, Wire, wire};
 use synod_node::config::NetworkConfig;
-use synod_node::net::{self, Identity, MessageAcceptance, Multiaddr, NetCommand, NetConfig, NetEvent, Network, PeerId};
+use synod_node::net::{
+    self, Identity, MessageAcceptance, Multiaddr, NetCommand, NetConfig, NetEvent, Network, PeerId,
+};
 use synod_peer::Message;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
@@ -42,7 +45,8 @@ pub(super) struct HeaderRequester {
 pub(super) struct RequestCounts {
     /// The number of requests sent.
     pub(super) sent: u64,
-    /// The number of requests that could not be sent, because the connection was closed or its queue was full.
+    /// The number of requests that could not be sent, because the connection was closed or its
+    /// queue was full.
     pub(super) unsent: u64,
     /// The answers received.
     pub(super) answers: MessageCount,
@@ -83,17 +87,29 @@ impl HeaderRequester {
         let network = net::start(config, sender, &mut Registry::default()).await;
         let network = network.map_err(|error| LocalnetError::Check { what: error.to_string() })?;
         let genesis = target.genesis().block().id();
-        let request = Message::<synod_dht::Contact>::Replica(ReplicaMessage::GetHeaders(vec![genesis]));
+        let request =
+            Message::<synod_dht::Contact>::Replica(ReplicaMessage::GetHeaders(vec![genesis]));
         let request = wire::encode(&request).into();
         let last_dial_at = Instant::now();
-        let mut requester =
-            Self { network, events, target_peer, addresses, request, is_connected: false, last_dial_at };
+        let mut requester = Self {
+            network,
+            events,
+            target_peer,
+            addresses,
+            request,
+            is_connected: false,
+            last_dial_at,
+        };
         let mut counts = RequestCounts::default();
         let end = Instant::now() + JOIN_TIMEOUT;
         while !requester.is_connected {
             let event = tokio::time::timeout_at(end, requester.events.recv()).await.ok().flatten();
             let what = "the attacker's connection".to_owned();
-            let event = event.ok_or(LocalnetError::TimedOut { what, limit: JOIN_TIMEOUT, log: Vec::new() })?;
+            let event = event.ok_or(LocalnetError::TimedOut {
+                what,
+                limit: JOIN_TIMEOUT,
+                log: Vec::new(),
+            })?;
             requester.on_event(event, &mut counts).await;
         }
         Ok(requester)
@@ -129,7 +145,8 @@ impl HeaderRequester {
     fn send_request(&mut self, counts: &mut RequestCounts) {
         let commands = self.network.commands();
         if self.is_connected {
-            let command = NetCommand::Send { to: vec![self.target_peer], frame: Arc::clone(&self.request) };
+            let command =
+                NetCommand::Send { to: vec![self.target_peer], frame: Arc::clone(&self.request) };
             match commands.try_send(command) {
                 Ok(()) => counts.sent += 1,
                 Err(_) => counts.unsent += 1,
@@ -140,7 +157,10 @@ impl HeaderRequester {
         if self.last_dial_at.elapsed() > REDIAL_INTERVAL {
             self.last_dial_at = Instant::now();
             // If the command channel is full, a later tick dials again.
-            let _ = commands.try_send(NetCommand::Dial { peer: self.target_peer, addresses: self.addresses.clone() });
+            let _ = commands.try_send(NetCommand::Dial {
+                peer: self.target_peer,
+                addresses: self.addresses.clone(),
+            });
         }
     }
 
@@ -153,14 +173,18 @@ impl HeaderRequester {
             }
             // Count only headers: the peer also sends messages that are not answers.
             NetEvent::Frame { bytes, .. } => {
-                if let Ok(Message::<synod_dht::Contact>::Replica(ReplicaMessage::Headers(_))) = wire::decode(&bytes) {
+                if let Ok(Message::<synod_dht::Contact>::Replica(ReplicaMessage::Headers(_))) =
+                    wire::decode(&bytes)
+                {
                     counts.answers.messages += 1;
                     counts.answers.bytes += bytes.len() as u64;
                 }
             }
             NetEvent::Gossip { id, source, .. } => {
-                let verdict = NetCommand::Verdict { id, source, acceptance: MessageAcceptance::Ignore };
-                // This cannot fail: the network layer runs until `self.network` is stopped or dropped.
+                let verdict =
+                    NetCommand::Verdict { id, source, acceptance: MessageAcceptance::Ignore };
+                // This cannot fail: the network layer runs until `self.network` is stopped or
+                // dropped.
                 let _ = self.network.commands().send(verdict).await;
             }
             NetEvent::Closest { .. }

@@ -1,5 +1,5 @@
-//! The journal of double spends: a file in the network's directory with a line of JSON for each step, from which the
-//! live page tells an attack while it runs.
+//! The journal of double spends: a file in the network's directory with a line of JSON for each
+//! step, from which the live page tells an attack while it runs.
 
 use std::fs::OpenOptions;
 use std::io::Write as _;
@@ -38,7 +38,8 @@ pub struct AttackStep {
 }
 
 impl AttackStep {
-    /// Adds the step to the journal of the network in `dir`. An attack goes on without its journal, so errors are ignored.
+    /// Adds the step to the journal of the network in `dir`. An attack goes on without its journal,
+    /// so errors are ignored.
     pub(super) fn write(&self, dir: &Path) {
         let line = serde_json::to_string(self).expect("a step can be written as JSON") + "\n";
         let file = OpenOptions::new().create(true).append(true).open(journal_path(dir));

@@ -1,6 +1,6 @@
-//! Nothing at stake: a staker produces blocks on every branch, because this costs nothing (Buterin 2014, "Slasher"). On
-//! a chain with slashing, two headers that the staker signed at the same height are evidence against it, and it loses
-//! its stake.
+//! Nothing at stake: a staker produces blocks on every branch, because this costs nothing (Buterin
+//! 2014, "Slasher"). On a chain with slashing, two headers that the staker signed at the same
+//! height are evidence against it, and it loses its stake.
 
 use std::time::{Duration, Instant};
 
@@ -47,8 +47,8 @@ pub struct NothingAtStakeReport {
     pub timeline: Vec<TimelineEntry>,
 }
 
-/// Makes a peer produce blocks on every branch until its stake is slashed or `duration` has passed. Then makes the peer
-/// honest again.
+/// Makes a peer produce blocks on every branch until its stake is slashed or `duration` has passed.
+/// Then makes the peer honest again.
 pub async fn mint_on_every_branch(
     mut target: AttackedNetwork,
     index: usize,
@@ -62,12 +62,16 @@ pub async fn mint_on_every_branch(
     let start_height = target.status(target.merchant_peer).await?.height;
     let minting = async |target: &mut AttackedNetwork| {
         let name = target.name(index);
-        timeline.record(format!("{name} produces blocks on every branch with {stake} of {total_stake} staked coins"));
+        timeline.record(format!(
+            "{name} produces blocks on every branch with {stake} of {total_stake} staked coins"
+        ));
         wait_until_slashed(target, index, start_height, duration).await
     };
     let lost_at = target.with_adversaries(&[index], MULTI_MINTER, minting, stop).await?;
     match lost_at {
-        Some(height) => timeline.record(format!("block {height} slashes its stake at every other peer")),
+        Some(height) => {
+            timeline.record(format!("block {height} slashes its stake at every other peer"))
+        }
         None => timeline.record("its stake was not slashed"),
     }
     let evidence = match lost_at {
@@ -92,9 +96,14 @@ pub async fn mint_on_every_branch(
 }
 
 /// The evidence against the peer in the block at this height.
-async fn evidence(target: &AttackedNetwork, index: usize, height: Height) -> Result<Vec<EvidenceInfo>, LocalnetError> {
+async fn evidence(
+    target: &AttackedNetwork,
+    index: usize,
+    height: Height,
+) -> Result<Vec<EvidenceInfo>, LocalnetError> {
     let block = target.client(target.merchant_peer).block(BlockRef::Height(height)).await;
-    let block = block.map_err(|error| LocalnetError::api(target.name(target.merchant_peer), error))?;
+    let block =
+        block.map_err(|error| LocalnetError::api(target.name(target.merchant_peer), error))?;
     let owner = target.network.peers()[index].miner;
     Ok(block.evidence.into_iter().filter(|evidence| evidence.owner == owner).collect())
 }
@@ -102,11 +111,16 @@ async fn evidence(target: &AttackedNetwork, index: usize, height: Height) -> Res
 /// Checks that the chain uses proof of stake and that the peer does not observe the attack.
 pub(super) fn check_minter(target: &AttackedNetwork, index: usize) -> Result<(), LocalnetError> {
     if target.network.manifest().settings.consensus != Consensus::Pos {
-        let message = "this attack needs proof of stake; create a chain with `synod up --consensus pos`".to_owned();
+        let message = "this attack needs proof of stake; create a chain with `synod up \
+                       --consensus pos`"
+            .to_owned();
         return Err(LocalnetError::InvalidRequest { message });
     }
     if index == target.merchant_peer {
-        let message = format!("{} is the peer that observes the attack; choose another --peer", target.name(index));
+        let message = format!(
+            "{} is the peer that observes the attack; choose another --peer",
+            target.name(index)
+        );
         return Err(LocalnetError::InvalidRequest { message });
     }
     Ok(())
@@ -123,7 +137,8 @@ pub(super) async fn count_blocks(
     loop {
         let query = ChainQuery { before, limit: Some(PAGE) };
         let page = target.client(target.merchant_peer).chain(query).await;
-        let page = page.map_err(|error| LocalnetError::api(target.name(target.merchant_peer), error))?;
+        let page =
+            page.map_err(|error| LocalnetError::api(target.name(target.merchant_peer), error))?;
         let above: Vec<_> = page.iter().filter(|block| block.height > start_height).collect();
         blocks += above.len() as u64;
         minted += above.iter().filter(|block| block.miner == Some(address)).count() as u64;
@@ -139,8 +154,12 @@ const PAGE: u32 = 200;
 /// The maximum number of blocks to count.
 const BLOCKS_MAX: u64 = 1_000;
 
-/// The peer's stake and the total stake, as the merchant's peer reports them. A peer without stake is an error.
-pub(super) async fn stakes(target: &AttackedNetwork, index: usize) -> Result<(Amount, Amount), LocalnetError> {
+/// The peer's stake and the total stake, as the merchant's peer reports them. A peer without stake
+/// is an error.
+pub(super) async fn stakes(
+    target: &AttackedNetwork,
+    index: usize,
+) -> Result<(Amount, Amount), LocalnetError> {
     match target.stake(index).await?.filter(|stake| stake.locked > Amount::ZERO) {
         Some(stake) => Ok((stake.locked, stake.total)),
         None => {
@@ -150,8 +169,8 @@ pub(super) async fn stakes(target: &AttackedNetwork, index: usize) -> Result<(Am
     }
 }
 
-/// Waits until every other peer reports that the stake was slashed in a block above `start_height`. Returns the
-/// height of that block, or `None` after `duration`.
+/// Waits until every other peer reports that the stake was slashed in a block above `start_height`.
+/// Returns the height of that block, or `None` after `duration`.
 async fn wait_until_slashed(
     target: &AttackedNetwork,
     index: usize,
@@ -159,11 +178,13 @@ async fn wait_until_slashed(
     duration: Duration,
 ) -> Result<Option<Height>, LocalnetError> {
     let started_at = Instant::now();
-    let others: Vec<usize> = target.full_peers.iter().copied().filter(|other| *other != index).collect();
+    let others: Vec<usize> =
+        target.full_peers.iter().copied().filter(|other| *other != index).collect();
     while started_at.elapsed() < duration {
         let mut reported = Vec::new();
         for &witness in &others {
-            let lost_at = target.stake_reported_by(witness, index).await?.and_then(|stake| stake.lost_at);
+            let lost_at =
+                target.stake_reported_by(witness, index).await?.and_then(|stake| stake.lost_at);
             reported.push(lost_at.filter(|height| *height > start_height));
         }
         if reported.iter().all(Option::is_some) {

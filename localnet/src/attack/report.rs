@@ -1,4 +1,5 @@
-//! The report of a double spend: its events, its costs and the success probability that theory predicts.
+//! The report of a double spend: its events, its costs and the success probability that theory
+//! predicts.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -175,14 +176,15 @@ pub struct DoubleSpendReport {
     /// The parameters.
     #[serde(flatten)]
     pub params: DoubleSpendParams,
-    /// Whether all requested attacks were completed; false if the command was stopped or an attack exceeded
-    /// its time limit.
+    /// Whether all requested attacks were completed; false if the command was stopped or an attack
+    /// exceeded its time limit.
     pub is_complete: bool,
     /// The number of completed attacks.
     pub tried: u64,
     /// The number of attacks that reverted a payment after delivery.
     pub undone: u64,
-    /// The lower end of the 95 per cent confidence interval of the success probability (Clopper and Pearson 1934).
+    /// The lower end of the 95 per cent confidence interval of the success probability (Clopper and
+    /// Pearson 1934).
     pub probability_low: f64,
     /// The upper end of this interval.
     pub probability_high: f64,
@@ -195,9 +197,13 @@ pub struct DoubleSpendReport {
     pub runs: Vec<DoubleSpendRun>,
 }
 
-/// The success probability that theory predicts; `None` if there is no closed formula. There is one for
-/// [`Strategy::Majority`] and, if all honest full peers mine, for [`Strategy::Vector76`].
-fn expected(strategy: Strategy, params: &DoubleSpendParams, target: &AttackedNetwork) -> Option<f64> {
+/// The success probability that theory predicts; `None` if there is no closed formula. There is one
+/// for [`Strategy::Majority`] and, if all honest full peers mine, for [`Strategy::Vector76`].
+fn expected(
+    strategy: Strategy,
+    params: &DoubleSpendParams,
+    target: &AttackedNetwork,
+) -> Option<f64> {
     let attacker = (params.share * SHARE_PARTS).round() as u64;
     let race = duel::DuelParams {
         honest: SHARE_PARTS as u64 - attacker,
@@ -222,16 +228,19 @@ fn expected(strategy: Strategy, params: &DoubleSpendParams, target: &AttackedNet
     }
 }
 
-/// The success probability of [`Strategy::Vector76`] against `peers` honest peers of equal hash rate. The attacker
-/// stops mining once it has its blocks, so an honest peer finds the block that decides between the branches.
+/// The success probability of [`Strategy::Vector76`] against `peers` honest peers of equal hash
+/// rate. The attacker stops mining once it has its blocks, so an honest peer finds the block that
+/// decides between the branches.
 fn vector76_success(share: f64, peers: usize, confirmations: u64) -> f64 {
     let merchant = (1.0 - share) / peers as f64;
-    // The theory lets the attacker mine the deciding block too: it has the factor `1 - merchant` for that block.
+    // The theory lets the attacker mine the deciding block too: it has the factor `1 - merchant`
+    // for that block.
     let correction = (1.0 - 1.0 / peers as f64) / (1.0 - merchant);
     theory::vector76(share, merchant, confirmations) * correction
 }
 
-/// The total hash power in [`duel::DuelParams`], which has integers: shares are rounded to a millionth.
+/// The total hash power in [`duel::DuelParams`], which has integers: shares are rounded to a
+/// millionth.
 const SHARE_PARTS: f64 = 1e6;
 
 impl DoubleSpendReport {
@@ -243,7 +252,8 @@ impl DoubleSpendReport {
         params: DoubleSpendParams,
         runs: Vec<DoubleSpendRun>,
     ) -> Self {
-        let undone = runs.iter().filter(|run| run.outcome == DoubleSpendOutcome::Undone).count() as u64;
+        let undone =
+            runs.iter().filter(|run| run.outcome == DoubleSpendOutcome::Undone).count() as u64;
         let tried = runs.len() as u64;
         let interval = stats::probability(undone, tried, SIGNIFICANCE);
         Self {
@@ -281,8 +291,8 @@ mod tests {
 
     #[test]
     fn vector76_with_one_confirmation_needs_one_block_of_the_attacker_and_then_two_of_the_others() {
-        // The attacker has the share q of the hash power, and there are n honest peers. The probability is
-        // q (1 - 1/n)^2: neither of the two blocks is found by the merchant's peer.
+        // The attacker has the share q of the hash power, and there are n honest peers. The
+        // probability is q (1 - 1/n)^2: neither of the two blocks is found by the merchant's peer.
         for (share, peers) in [(0.4, 5), (0.6, 5), (0.1, 2)] {
             let others = 1.0 - 1.0 / peers as f64;
             assert!((vector76_success(share, peers, 1) - share * others * others).abs() < 1e-12);

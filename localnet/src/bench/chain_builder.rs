@@ -1,13 +1,14 @@
-//! Builds a valid chain without running any peers. Its proof of work is easy, and each payment has one input and two
-//! outputs.
+//! Builds a valid chain without running any peers. Its proof of work is easy, and each payment has
+//! one input and two outputs.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use synod_consensus::{Chain, PowRule};
 use synod_ledger::{
-    Address, Amount, Balance, Block, BlockTree, Coin, Coinbase, CompactTarget, Engine, Genesis, Header, LedgerParams,
-    OutPoint, Output, PaymentBuilder, PowParams, Retarget, Seal, SecretKey, State, Tx, U256, VersionedGenesis,
+    Address, Amount, Balance, Block, BlockTree, Coin, Coinbase, CompactTarget, Engine, Genesis,
+    Header, LedgerParams, OutPoint, Output, PaymentBuilder, PowParams, Retarget, Seal, SecretKey,
+    State, Tx, U256, VersionedGenesis,
 };
 
 /// The time between two blocks' timestamps.
@@ -25,10 +26,12 @@ pub(super) struct ChainBuilder {
 }
 
 impl ChainBuilder {
-    /// Starts a chain whose genesis block was created `age` ago and gives `coins` coins to one owner.
+    /// Starts a chain whose genesis block was created `age` ago and gives `coins` coins to one
+    /// owner.
     pub(super) fn new(coins: u32, age: Duration) -> Self {
         let owner = SecretKey::from_bytes([7; 32]);
-        let chain = Chain::real(genesis(owner.address(), coins, age)).expect("the genesis is valid");
+        let chain =
+            Chain::real(genesis(owner.address(), coins, age)).expect("the genesis is valid");
         let state = chain.state().clone();
         let coins = state.coins_of(&owner.address()).into();
         let tree = BlockTree::new(chain.block().header().clone(), U256::ZERO);
@@ -48,30 +51,43 @@ impl ChainBuilder {
         let root = Block::root_of(&coinbase, &payments);
         let parent = self.tip.id();
         let time = self.tip.header().time + BLOCK_TIME;
-        let target = self.chain.pow().expect("a chain of proof of work").target_after(&self.tree, &parent);
+        let target =
+            self.chain.pow().expect("a chain of proof of work").target_after(&self.tree, &parent);
         let target_value = target.to_target().expect("the rule gives targets");
-        let header =
-            |nonce| Header { chain: rules.chain, parent, height, time, root, seal: Seal::Work { target, nonce } };
-        let sealed = (0..).map(header).find(|header| U256::from_be_bytes(header.id().0.0) <= target_value);
+        let header = |nonce| Header {
+            chain: rules.chain,
+            parent,
+            height,
+            time,
+            root,
+            seal: Seal::Work { target, nonce },
+        };
+        let sealed =
+            (0..).map(header).find(|header| U256::from_be_bytes(header.id().0.0) <= target_value);
         let header = sealed.expect("an easy target is met after few attempts");
-        self.tree.insert(header.clone(), PowRule::weight(&header)).expect("the block extends the tip");
+        self.tree
+            .insert(header.clone(), PowRule::weight(&header))
+            .expect("the block extends the tip");
         let block = Block::new(header, coinbase, payments);
         self.tip = block.clone();
         block
     }
 
-    /// Spends the oldest coin: pays half of it to the owner, who also gets the change. `height` is the height of the
-    /// block that will contain the payment.
+    /// Spends the oldest coin: pays half of it to the owner, who also gets the change. `height` is
+    /// the height of the block that will contain the payment.
     fn pay(&mut self, height: synod_ledger::Height) -> Tx {
-        let (outpoint, coin) = self.coins.pop_front().expect("each payment leaves at least one coin");
+        let (outpoint, coin) =
+            self.coins.pop_front().expect("each payment leaves at least one coin");
         let half = Amount(coin.output.amount.0 / 2);
         let to = self.owner.address();
-        let builder = PaymentBuilder::new(self.chain.rules().chain).spend(outpoint, coin, &self.owner).pay(to, half);
+        let builder = PaymentBuilder::new(self.chain.rules().chain)
+            .spend(outpoint, coin, &self.owner)
+            .pay(to, half);
         let tx = builder.fee(FEE).build(to).expect("half of the coin covers the fee");
         for (index, output) in (0..).zip(&tx.outputs) {
             let coin = Coin { output: *output, height, coinbase: false };
-            // If there are too many coins, keep only the first output. It is the larger one, because the change is
-            // reduced by the fee, so the amounts suffice for a long chain.
+            // If there are too many coins, keep only the first output. It is the larger one,
+            // because the change is reduced by the fee, so the amounts suffice for a long chain.
             if index == 0 || self.coins.len() < COINS_MAX {
                 self.coins.push_back((OutPoint { tx: tx.id(), index }, coin));
             }
@@ -96,7 +112,8 @@ pub(super) fn state_after(chain: &Chain, blocks: &[Block]) -> State {
 }
 
 fn genesis(owner: Address, coins: u32, age: Duration) -> VersionedGenesis {
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
+    let now =
+        std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
     let started_at = now.saturating_sub(age);
     VersionedGenesis::newest(Genesis {
         name: "bench".into(),

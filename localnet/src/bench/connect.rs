@@ -16,7 +16,8 @@ const COINS: u32 = 100_000;
 /// The number of measured blocks.
 const ROUNDS: usize = 9;
 
-/// Payments per second in `State::connect` with all checks, relative to signatures per second in batches of 1,024.
+/// Payments per second in `State::connect` with all checks, relative to signatures per second in
+/// batches of 1,024.
 pub fn connect() -> BenchReport {
     let mut builder = ChainBuilder::new(COINS, Duration::from_secs(3_600));
     let warm: Vec<Block> = (0..2).map(|_| builder.next(PAYMENTS)).collect();
@@ -26,7 +27,8 @@ pub fn connect() -> BenchReport {
     for _ in 0..ROUNDS {
         // A decoded block has no cached hashes.
         let built = builder.next(PAYMENTS);
-        let block: Block = synod_machine::wire::decode(&synod_machine::wire::encode(&built)).expect("our own block");
+        let block: Block = synod_machine::wire::decode(&synod_machine::wire::encode(&built))
+            .expect("our own block");
         let signatures = first_signatures(&block);
         let (is_valid, verify_time) = timed(|| verify_batch(&signatures));
         assert!(is_valid, "the builder's signatures must be valid");
@@ -45,20 +47,25 @@ pub fn connect() -> BenchReport {
         ratio: value / reference,
         promised: 0.70,
         at_most: false,
-        note: format!("{ROUNDS} blocks of {PAYMENTS} one-input-two-output payments on {} coins", state.coin_count()),
+        note: format!(
+            "{ROUNDS} blocks of {PAYMENTS} one-input-two-output payments on {} coins",
+            state.coin_count()
+        ),
     }
 }
 
 /// The state after `block`, which is checked completely.
 fn connect_block(state: &State, builder: &ChainBuilder, block: &Block) -> State {
-    let (next, _) =
-        state.connect(builder.chain.rules(), block, Signatures::Check).expect("the builder's blocks are valid");
+    let (next, _) = state
+        .connect(builder.chain.rules(), block, Signatures::Check)
+        .expect("the builder's blocks are valid");
     next
 }
 
 /// The first [`BATCH`] signatures in `block`, each with its public key and the signed message.
 fn first_signatures(block: &Block) -> Vec<(PublicKey, Signature, [u8; 32])> {
-    let inputs = block.payments().iter().flat_map(|tx| tx.inputs.iter().map(|input| (input, tx.id())));
+    let inputs =
+        block.payments().iter().flat_map(|tx| tx.inputs.iter().map(|input| (input, tx.id())));
     inputs.map(|(input, id)| (input.key, input.signature, id.0.0)).take(BATCH).collect()
 }
 

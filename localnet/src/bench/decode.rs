@@ -21,7 +21,8 @@ pub fn decode() -> BenchReport {
     let mut builder = ChainBuilder::new(4_000, Duration::from_secs(3_600));
     let bytes = wire::encode(&builder.next(PAYMENTS));
     let rates = (0..ROUNDS).map(|_| {
-        let (block, time) = timed(|| codec::decode_block(black_box(&bytes)).expect("our own block"));
+        let (block, time) =
+            timed(|| codec::decode_block(black_box(&bytes)).expect("our own block"));
         black_box(block);
         bytes.len() as f64 / 1e6 / time.as_secs_f64()
     });

@@ -18,8 +18,8 @@ use crate::settings::Settings;
 const PEERS: usize = 20;
 /// The number of shared items. The searches look for each of them in turn.
 const ITEMS: usize = 60;
-/// The number of searches that all peers together start per second. A search starts when it is due, whether or not
-/// earlier searches were answered.
+/// The number of searches that all peers together start per second. A search starts when it is due,
+/// whether or not earlier searches were answered.
 const RATE: u32 = 240;
 /// The minimum number of successful searches per second.
 const RATE_MIN: f64 = 200.0;
@@ -30,14 +30,16 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// The interval between two attempts to find an item that was just shared.
 const POLL: Duration = Duration::from_millis(100);
 
-/// The rate and the 99th percentile latency of searches in each kind of hash table. Each kind is measured for
-/// `duration`.
+/// The rate and the 99th percentile latency of searches in each kind of hash table. Each kind is
+/// measured for `duration`.
 pub async fn find(duration: Duration, program: &Path) -> Result<Vec<BenchReport>, LocalnetError> {
     let mut reports = Vec::new();
     for table in DhtKind::ALL {
-        let settings = Settings { nodes: PEERS, hash_rate: 0, dht: vec![table], ..Settings::default() };
+        let settings =
+            Settings { nodes: PEERS, hash_rate: 0, dht: vec![table], ..Settings::default() };
         let measured = with_network(&settings, program, async |network| {
-            let clients: Vec<Client> = network.indices().into_iter().map(|index| network.client(index)).collect();
+            let clients: Vec<Client> =
+                network.indices().into_iter().map(|index| network.client(index)).collect();
             measure(table, duration, &clients).await
         });
         reports.extend(measured.await?);
@@ -45,21 +47,32 @@ pub async fn find(duration: Duration, program: &Path) -> Result<Vec<BenchReport>
     Ok(reports)
 }
 
-async fn measure(table: DhtKind, duration: Duration, clients: &[Client]) -> Result<[BenchReport; 2], LocalnetError> {
-    // Wait for the overlays before sharing items, so that no peer has to hand over records to a peer that joins later.
+async fn measure(
+    table: DhtKind,
+    duration: Duration,
+    clients: &[Client],
+) -> Result<[BenchReport; 2], LocalnetError> {
+    // Wait for the overlays before sharing items, so that no peer has to hand over records to a
+    // peer that joins later.
     wait_published(clients).await?;
     for item in 0..ITEMS {
         let new = NewItem { name: format!("item {item}"), keywords: String::new() };
         let client = &clients[item % clients.len()];
-        client.add_item(&new, vec![item as u8; 100]).await.map_err(|error| LocalnetError::api("a peer", error))?;
+        client
+            .add_item(&new, vec![item as u8; 100])
+            .await
+            .map_err(|error| LocalnetError::api("a peer", error))?;
     }
     wait_published(clients).await?;
     let (mode, names) = match table {
         DhtKind::Chord => (FindMode::Chord, ["find-chord", "find-chord-p99"]),
         DhtKind::Kademlia => (FindMode::Kademlia, ["find-kademlia", "find-kademlia-p99"]),
-        DhtKind::KademliaLab => (FindMode::KademliaLab, ["find-kademlia-lab", "find-kademlia-lab-p99"]),
+        DhtKind::KademliaLab => {
+            (FindMode::KademliaLab, ["find-kademlia-lab", "find-kademlia-lab-p99"])
+        }
     };
-    // libp2p's Kademlia does not report when records are published, so check that the items are found.
+    // libp2p's Kademlia does not report when records are published, so check that the items are
+    // found.
     wait_found(mode, clients).await?;
     Ok(search(mode, duration, clients).await.reports(names, clients.len()))
 }
@@ -70,7 +83,9 @@ async fn wait_found(mode: FindMode, clients: &[Client]) -> Result<(), LocalnetEr
     for item in 0..ITEMS {
         while !is_found(mode, item, &clients[(item + 1) % clients.len()]).await {
             if started_at.elapsed() > TIMEOUT {
-                return Err(LocalnetError::Check { what: format!("item {item} was not found within a minute") });
+                return Err(LocalnetError::Check {
+                    what: format!("item {item} was not found within a minute"),
+                });
             }
             tokio::time::sleep(POLL).await;
         }
@@ -99,7 +114,8 @@ async fn search(mode: FindMode, duration: Duration, clients: &[Client]) -> Searc
     let started_at = Instant::now();
     let search_once = |search_index: usize| {
         let due = started_at + Duration::from_secs(1) * search_index as u32 / RATE;
-        // Vary the distance between the searching peer and the peer that shares the item. Sometimes they are the same.
+        // Vary the distance between the searching peer and the peer that shares the item. Sometimes
+        // they are the same.
         let client = &clients[(search_index * 7 + search_index / ITEMS + 1) % clients.len()];
         async move {
             tokio::time::sleep_until(due.into()).await;
@@ -114,7 +130,12 @@ async fn search(mode: FindMode, duration: Duration, clients: &[Client]) -> Searc
         latencies.push(latency);
     }
     latencies.sort_unstable();
-    SearchResults { found_count, not_found_count: count - found_count, elapsed: started_at.elapsed(), latencies }
+    SearchResults {
+        found_count,
+        not_found_count: count - found_count,
+        elapsed: started_at.elapsed(),
+        latencies,
+    }
 }
 
 impl SearchResults {
@@ -134,7 +155,10 @@ impl SearchResults {
             ratio: rate / RATE_MIN,
             promised: 1.0,
             at_most: false,
-            note: format!("{peer_count} peers, {RATE} searches due each second, {} not found", self.not_found_count),
+            note: format!(
+                "{peer_count} peers, {RATE} searches due each second, {} not found",
+                self.not_found_count
+            ),
         };
         let p99 = BenchReport {
             name: names[1],

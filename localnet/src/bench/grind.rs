@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use super::BenchReport;
 
-/// Measures how many hashes the miner computes per second on one core, relative to the compressions alone.
+/// Measures how many hashes the miner computes per second on one core, relative to the compressions
+/// alone.
 pub fn grind(duration: Duration) -> BenchReport {
     let rates = synod_node::miner::bench(duration);
     BenchReport {

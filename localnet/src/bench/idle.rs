@@ -16,8 +16,8 @@ const CORE_SHARE_MAX: f64 = 0.01;
 /// The time after which the peers have connected and finished their first lookups.
 const SETTLE_TIME: Duration = Duration::from_secs(10);
 
-/// Measures an idle network of five peers for `duration`. Reports the highest memory use and the highest processor time
-/// of a single peer.
+/// Measures an idle network of five peers for `duration`. Reports the highest memory use and the
+/// highest processor time of a single peer.
 pub async fn idle(duration: Duration, program: &Path) -> Result<[BenchReport; 2], LocalnetError> {
     let settings = Settings { hash_rate: 0, ..Settings::default() };
     with_network(&settings, program, async |network| {
@@ -34,13 +34,18 @@ async fn measure(network: &Network, duration: Duration) -> Result<[BenchReport; 
     let elapsed_secs = started_at.elapsed().as_secs_f64();
     let after = network.resource_usage();
     if after.len() < before.len() {
-        return Err(LocalnetError::Check { what: "a peer stopped during the measurement".to_owned() });
+        return Err(LocalnetError::Check {
+            what: "a peer stopped during the measurement".to_owned(),
+        });
     }
-    let core_share =
-        |(before, after): (&ResourceUsage, &ResourceUsage)| (after.cpu_seconds - before.cpu_seconds) / elapsed_secs;
+    let core_share = |(before, after): (&ResourceUsage, &ResourceUsage)| {
+        (after.cpu_seconds - before.cpu_seconds) / elapsed_secs
+    };
     let core_share_max = before.iter().zip(&after).map(core_share).fold(0.0, f64::max);
-    let megabytes_max = after.iter().map(|usage| usage.memory_bytes as f64 / 1e6).fold(0.0, f64::max);
-    let note = format!("the highest of {} peers without mining, over {elapsed_secs:.0} s", after.len());
+    let megabytes_max =
+        after.iter().map(|usage| usage.memory_bytes as f64 / 1e6).fold(0.0, f64::max);
+    let note =
+        format!("the highest of {} peers without mining, over {elapsed_secs:.0} s", after.len());
     let report = |name, value, unit, reference| BenchReport {
         name,
         value,

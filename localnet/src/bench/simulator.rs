@@ -1,4 +1,5 @@
-//! The speed and memory use of the simulator, with complete replicas and with a minimal averaging protocol.
+//! The speed and memory use of the simulator, with complete replicas and with a minimal averaging
+//! protocol.
 
 use synod_scenario::averaging::average;
 use synod_scenario::{Outcome, Plan, Scenario, Stop, Watch, bundled};
@@ -9,17 +10,20 @@ use super::{BenchReport, timed};
 /// The bundled scenario of the runs with complete replicas.
 const SCENARIO: &str = "pow-speed";
 const SEED: u64 = 1;
-/// The speed of rust-jabs with 10,000 peers on a similar machine, in node-blocks per second: the number of peers times
-/// the number of blocks, divided by the time. rust-jabs simulates neither real blocks nor signatures.
+/// The speed of rust-jabs with 10,000 peers on a similar machine, in node-blocks per second: the
+/// number of peers times the number of blocks, divided by the time. rust-jabs simulates neither
+/// real blocks nor signatures.
 const JABS_NODE_BLOCKS: f64 = 37_000.0;
 /// The maximum memory for 10,000 peers and 100 blocks.
 const MEMORY_BYTES_MAX: f64 = 2e9;
-/// The sizes of the runs with the averaging protocol: the number of peers, the number of rounds, and the events per
-/// second that PeerSim handles with as many peers on a similar machine.
-const PEERSIM: [(u32, u32, f64); 3] = [(10_000, 400, 2.9e6), (100_000, 40, 1.5e6), (1_000_000, 4, 0.7e6)];
+/// The sizes of the runs with the averaging protocol: the number of peers, the number of rounds,
+/// and the events per second that PeerSim handles with as many peers on a similar machine.
+const PEERSIM: [(u32, u32, f64); 3] =
+    [(10_000, 400, 2.9e6), (100_000, 40, 1.5e6), (1_000_000, 4, 0.7e6)];
 
-/// Measures the simulator with complete replicas: its speed, its memory use, how the cost of a message grows with the
-/// number of peers, and two runs in parallel. Also measures the averaging protocol.
+/// Measures the simulator with complete replicas: its speed, its memory use, how the cost of a
+/// message grows with the number of peers, and two runs in parallel. Also measures the averaging
+/// protocol.
 pub fn simulator() -> Vec<BenchReport> {
     let large = replicas(10_000, 100, SEED);
     let mut reports = vec![node_blocks(&large), memory(&large)];
@@ -69,7 +73,8 @@ fn memory(outcome: &Outcome) -> BenchReport {
 /// Compares the cost of a message among 100,000 peers with the cost of a message among 1,000 peers.
 fn growth() -> BenchReport {
     let (small, large) = (replicas(1_000, 100, SEED), replicas(100_000, 5, SEED));
-    let (small_cost, large_cost) = (1e9 / small.cost.delivered_per_second, 1e9 / large.cost.delivered_per_second);
+    let (small_cost, large_cost) =
+        (1e9 / small.cost.delivered_per_second, 1e9 / large.cost.delivered_per_second);
     BenchReport {
         name: "simulate, growth",
         value: large_cost,
@@ -79,7 +84,10 @@ fn growth() -> BenchReport {
         ratio: large_cost / small_cost,
         promised: 2.0,
         at_most: true,
-        note: format!("100,000 peers, {} MB", large.cost.memory_peak_bytes.unwrap_or_default() / 1_000_000),
+        note: format!(
+            "100,000 peers, {} MB",
+            large.cost.memory_peak_bytes.unwrap_or_default() / 1_000_000
+        ),
     }
 }
 
@@ -131,13 +139,16 @@ fn replicas(peers: u32, blocks: u64, seed: u64) -> Outcome {
     let text = bundled::text(SCENARIO).expect("the program contains the scenario");
     let mut scenario = Scenario::parse(text).expect("the scenario is valid");
     scenario.peers = peers;
-    let plan = scenario.plan(seed, |_| unreachable!("no file is referenced")).expect("the scenario is valid");
+    let plan = scenario
+        .plan(seed, |_| unreachable!("no file is referenced"))
+        .expect("the scenario is valid");
     let plan = Plan { stop: Stop { blocks, ..plan.stop }, ..plan };
     synod_scenario::run(plan, None, |_| Watch::GoOn).expect("no invariant is violated").outcome
 }
 
 fn links() -> LinkModel {
-    let delay = Distribution::Uniform { least: Span::from_millis(50), most: Span::from_millis(150) };
+    let delay =
+        Distribution::Uniform { least: Span::from_millis(50), most: Span::from_millis(150) };
     let links = Links { delay: Some(delay), ..Links::default() };
     links.compile(SEED, |_| unreachable!("no file is referenced")).expect("the links are valid")
 }

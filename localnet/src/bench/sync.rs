@@ -41,12 +41,14 @@ impl Default for SyncSize {
 /// The maximum time to synchronise the chain.
 const TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Measures how many payments per second a new peer synchronises, relative to connecting the same blocks in memory.
+/// Measures how many payments per second a new peer synchronises, relative to connecting the same
+/// blocks in memory.
 pub async fn sync(size: SyncSize, program: &Path) -> Result<BenchReport, LocalnetError> {
     let scratch = ScratchDir::new("bench")?;
     let folder = scratch.path();
     let blocks_total = size.empty + size.full;
-    // The builder's blocks are 100 ms apart. The genesis must be old enough that no block's time is in the future.
+    // The builder's blocks are 100 ms apart. The genesis must be old enough that no block's time is
+    // in the future.
     let age = Duration::from_millis(100) * u32::try_from(blocks_total + 100).unwrap_or(u32::MAX);
     let mut builder = ChainBuilder::new(50_000, age);
     let mut blocks: Vec<Block> = (0..size.empty).map(|_| builder.next(0)).collect();
@@ -63,26 +65,36 @@ pub async fn sync(size: SyncSize, program: &Path) -> Result<BenchReport, Localne
     let target = folder.join("target");
     let mut new_node = StandaloneNode::start(
         program,
-        &write_config(&target, builder.chain.genesis(), NodeOptions { bootstrap, ..NodeOptions::default() })?,
+        &write_config(
+            &target,
+            builder.chain.genesis(),
+            NodeOptions { bootstrap, ..NodeOptions::default() },
+        )?,
     )?;
     let client = Client::new(&new_node.ready().await?.api.to_string());
     let started_at = Instant::now();
     let goal = blocks_total as u64;
     loop {
-        let status =
-            client.status().await.map_err(|source| LocalnetError::Api { peer: "the new peer".into(), source })?;
+        let status = client
+            .status()
+            .await
+            .map_err(|source| LocalnetError::Api { peer: "the new peer".into(), source })?;
         if status.height.0 >= goal {
             break;
         }
         if started_at.elapsed() > TIMEOUT {
-            let what = format!("the new peer has synchronised only {} of {goal} blocks in time", status.height.0);
+            let what = format!(
+                "the new peer has synchronised only {} of {goal} blocks in time",
+                status.height.0
+            );
             return Err(LocalnetError::Check { what });
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     let sync_time = started_at.elapsed();
     let payments = (size.full * size.payments) as f64;
-    let (value, reference) = (payments / sync_time.as_secs_f64(), payments / connect_time.as_secs_f64());
+    let (value, reference) =
+        (payments / sync_time.as_secs_f64(), payments / connect_time.as_secs_f64());
     Ok(BenchReport {
         name: "sync",
         value,
@@ -107,17 +119,20 @@ fn connect_time(builder: &ChainBuilder, blocks: &[Block]) -> Duration {
     let mut total = Duration::ZERO;
     for block in blocks {
         // A decoded block has no cached hashes.
-        let decoded: Block = synod_machine::wire::decode(&synod_machine::wire::encode(block)).expect("our own block");
+        let decoded: Block = synod_machine::wire::decode(&synod_machine::wire::encode(block))
+            .expect("our own block");
         let started_at = Instant::now();
-        let (next, _) =
-            state.connect(builder.chain.rules(), &decoded, Signatures::Check).expect("the builder's blocks are valid");
+        let (next, _) = state
+            .connect(builder.chain.rules(), &decoded, Signatures::Check)
+            .expect("the builder's blocks are valid");
         total += started_at.elapsed();
         state = next;
     }
     total
 }
 
-/// Lets a peer process the blocks and writes the resulting records into a node's store, as a node does.
+/// Lets a peer process the blocks and writes the resulting records into a node's store, as a node
+/// does.
 fn fill(folder: &Path, builder: &ChainBuilder, blocks: &[Block]) {
     let data = folder.join("data");
     let identity = Identity::load_or_create(&data.join("identity.key")).expect("a writable folder");
@@ -146,7 +161,8 @@ fn fill(folder: &Path, builder: &ChainBuilder, blocks: &[Block]) {
     };
     let disk = std::iter::empty::<(synod_machine::Key, Record)>();
     let mut effects: Vec<Effect<Peer>> = Vec::new();
-    let mut host = Host::start(Peer::restore(params, disk), Time::ZERO, |effect| effects.push(effect));
+    let mut host =
+        Host::start(Peer::restore(params, disk), Time::ZERO, |effect| effects.push(effect));
     for batch in blocks.chunks(100) {
         for block in batch {
             let item = GossipItem::Block(block.clone());

@@ -1,4 +1,5 @@
-//! Throughput and latency of four PBFT validators on loopback, relative to the limit set by signature checks.
+//! Throughput and latency of four PBFT validators on loopback, relative to the limit set by
+//! signature checks.
 
 use std::collections::VecDeque;
 use std::path::Path;
@@ -8,8 +9,9 @@ use std::time::{Duration, Instant};
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use synod_ledger::{
-    Amount, Balance, ChainId, Coin, Engine, Genesis, Height, LedgerParams, OutPoint, PaymentBuilder, PbftParams,
-    PublicKey, SecretKey, SignatureBatch, State, Tx, Validator, VersionedGenesis,
+    Amount, Balance, ChainId, Coin, Engine, Genesis, Height, LedgerParams, OutPoint,
+    PaymentBuilder, PbftParams, PublicKey, SecretKey, SignatureBatch, State, Tx, Validator,
+    VersionedGenesis,
 };
 use synod_node::api::client::Client;
 use synod_node::api::types::ChainQuery;
@@ -24,14 +26,15 @@ use crate::standalone::{NodeOptions, StandaloneNode, addresses, write_config};
 
 /// The number of validators: the minimum that tolerates one faulty validator.
 const VALIDATORS: usize = 4;
-/// The number of the payer's coins. They are spent in turn, so that the change of a payment is confirmed before it is
-/// spent.
+/// The number of the payer's coins. They are spent in turn, so that the change of a payment is
+/// confirmed before it is spent.
 const COINS: u32 = 40_000;
 const FEE: Amount = Amount(1_000);
 /// The number of payments in one API request.
 const BATCH_PAYMENTS: usize = 250;
-/// The maximum number of payments that are sent but not yet confirmed: 16 full batches. The validators decide up to 16
-/// batches in parallel (`PIPELINE_DEPTH_MAX`), so the primary always has payments to propose.
+/// The maximum number of payments that are sent but not yet confirmed: 16 full batches. The
+/// validators decide up to 16 batches in parallel (`PIPELINE_DEPTH_MAX`), so the primary always has
+/// payments to propose.
 const OUTSTANDING_MAX: usize = 16_000;
 /// The maximum number of parallel requests.
 const REQUESTS_MAX: usize = 8;
@@ -39,7 +42,8 @@ const REQUESTS_MAX: usize = 8;
 const WARM_UP: Duration = Duration::from_secs(2);
 /// The share of the maximum throughput at which latency is measured.
 const LOAD: f64 = 0.70;
-/// Payments are signed in advance for this share of the limit, which is more than the validators reach.
+/// Payments are signed in advance for this share of the limit, which is more than the validators
+/// reach.
 const PRESIGNED_SHARE: f64 = 0.75;
 /// The interval at which due payments are sent and the validators' APIs are polled.
 const TICK: Duration = Duration::from_millis(5);
@@ -48,8 +52,9 @@ const BATCH: usize = 1_024;
 /// The maximum time until the validators are connected, and until the last payments are confirmed.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Measures the throughput relative to the limit set by signature checks, the median latency at 70 % of this
-/// throughput, and the throughput with a silent backup and with a slow primary. Each measurement takes `duration`.
+/// Measures the throughput relative to the limit set by signature checks, the median latency at
+/// 70 % of this throughput, and the throughput with a silent backup and with a slow primary. Each
+/// measurement takes `duration`.
 pub async fn agree(duration: Duration, program: &Path) -> Result<[BenchReport; 4], LocalnetError> {
     let scratch = ScratchDir::new("bench")?;
     let folder = scratch.path();
@@ -59,13 +64,16 @@ pub async fn agree(duration: Duration, program: &Path) -> Result<[BenchReport; 4
     let latency = group.latency(honest * LOAD, duration).await?;
     drop(group);
     let limit = median(vec![limit_before, limit()]);
-    let mut group = ValidatorGroup::start(&folder.join("silent"), program, Some((VALIDATORS - 1, "silent"))).await?;
+    let mut group =
+        ValidatorGroup::start(&folder.join("silent"), program, Some((VALIDATORS - 1, "silent")))
+            .await?;
     let silent = group.throughput(duration).await?;
     drop(group);
     let mut group = ValidatorGroup::start(&folder.join("slow"), program, Some((0, "slow"))).await?;
     let slow = group.throughput(duration).await?;
     drop(group);
-    let silent = compared_with_honest("agree-silent", silent, honest, 0.90, "one backup sends no messages");
+    let silent =
+        compared_with_honest("agree-silent", silent, honest, 0.90, "one backup sends no messages");
     let slow_note = "the primary delays each proposal by nine tenths of the view timeout";
     let slow = compared_with_honest("agree-slow", slow, honest, 0.50, slow_note);
     Ok([throughput_report(honest, limit), latency_report(latency, honest * LOAD), silent, slow])
@@ -78,11 +86,15 @@ fn throughput_report(value: f64, limit: f64) -> BenchReport {
         value,
         unit: "payments/s",
         reference: limit,
-        reference_name: "each of four validators checking each payment once, in batches of 1,024, on all cores",
+        reference_name: "each of four validators checking each payment once, in batches of 1,024, \
+                         on all cores",
         ratio: value / limit,
         promised: 0.50,
         at_most: false,
-        note: format!("{VALIDATORS} validators and the load on {cores} cores, payments of one input and two outputs"),
+        note: format!(
+            "{VALIDATORS} validators and the load on {cores} cores, payments of one input and two \
+             outputs"
+        ),
     }
 }
 
@@ -101,7 +113,13 @@ fn latency_report((p50, p99): (Duration, Duration), rate: f64) -> BenchReport {
     }
 }
 
-fn compared_with_honest(name: &'static str, value: f64, honest: f64, promised: f64, note: &str) -> BenchReport {
+fn compared_with_honest(
+    name: &'static str,
+    value: f64,
+    honest: f64,
+    promised: f64,
+    note: &str,
+) -> BenchReport {
     BenchReport {
         name,
         value,
@@ -115,8 +133,8 @@ fn compared_with_honest(name: &'static str, value: f64, honest: f64, promised: f
     }
 }
 
-/// The number of payments per second that the signature checks allow, if every validator verifies every payment and all
-/// cores do nothing else.
+/// The number of payments per second that the signature checks allow, if every validator verifies
+/// every payment and all cores do nothing else.
 fn limit() -> f64 {
     let secret = SecretKey::from_bytes([7; 32]);
     let messages: Vec<[u8; 32]> = (0..BATCH as u64)
@@ -126,7 +144,8 @@ fn limit() -> f64 {
             message
         })
         .collect();
-    let signed: Vec<_> = messages.iter().map(|message| (secret.public(), secret.sign(message), message)).collect();
+    let signed: Vec<_> =
+        messages.iter().map(|message| (secret.public(), secret.sign(message), message)).collect();
     let rates = (0..9).map(|_| {
         let (is_valid, verify_time) = timed(|| {
             let mut batch = SignatureBatch::new();
@@ -161,23 +180,36 @@ struct ValidatorGroup {
 }
 
 impl ValidatorGroup {
-    /// Starts the validators. `adversary` is the index and the behaviour of the faulty validator, if there is one.
-    async fn start(folder: &Path, program: &Path, adversary: Option<(usize, &str)>) -> Result<Self, LocalnetError> {
+    /// Starts the validators. `adversary` is the index and the behaviour of the faulty validator,
+    /// if there is one.
+    async fn start(
+        folder: &Path,
+        program: &Path,
+        adversary: Option<(usize, &str)>,
+    ) -> Result<Self, LocalnetError> {
         let owner = SecretKey::from_bytes([7; 32]);
-        let folders: Vec<_> = (1..=VALIDATORS).map(|number| folder.join(format!("validator{number}"))).collect();
+        let folders: Vec<_> =
+            (1..=VALIDATORS).map(|number| folder.join(format!("validator{number}"))).collect();
         let mut keys = Vec::new();
         for folder in &folders {
             let data = folder.join("data");
             std::fs::create_dir_all(&data).map_err(|error| LocalnetError::io(&data, error))?;
-            let identity = Identity::load_or_create(&data.join("identity.key")).expect("a writable folder");
+            let identity =
+                Identity::load_or_create(&data.join("identity.key")).expect("a writable folder");
             keys.push(SecretKey::from_bytes(*identity.secret()).public());
         }
         let genesis = genesis(&owner, &keys);
         let (mut nodes, mut clients, mut bootstrap) = (Vec::new(), Vec::new(), Vec::new());
         for (index, folder) in folders.iter().enumerate() {
-            let behaviour = adversary.filter(|(faulty, _)| *faulty == index).map(|(_, name)| name.to_owned());
-            let options = NodeOptions { adversary: behaviour, bootstrap: bootstrap.clone(), ..NodeOptions::default() };
-            let mut node = StandaloneNode::start(program, &write_config(folder, &genesis, options)?)?;
+            let behaviour =
+                adversary.filter(|(faulty, _)| *faulty == index).map(|(_, name)| name.to_owned());
+            let options = NodeOptions {
+                adversary: behaviour,
+                bootstrap: bootstrap.clone(),
+                ..NodeOptions::default()
+            };
+            let mut node =
+                StandaloneNode::start(program, &write_config(folder, &genesis, options)?)?;
             let run = node.ready().await?;
             bootstrap.extend(addresses(&run));
             clients.push(Client::new(&run.api.to_string()));
@@ -187,21 +219,31 @@ impl ValidatorGroup {
             wait_for_peers(client, VALIDATORS as u64 - 1).await?;
         }
         let (sender, progress) = watch::channel(Progress::default());
-        // Payments go to the first validator, the primary of view 0; the chain is read from a backup.
+        // Payments go to the first validator, the primary of view 0; the chain is read from a
+        // backup.
         let watcher = tokio::spawn(watch_chain(clients.swap_remove(1), sender));
         let payments = PaymentSource::new(&genesis, owner);
-        Ok(Self { _nodes: nodes, primary: clients.swap_remove(0), payments, sent_count: 0, progress, watcher })
+        Ok(Self {
+            _nodes: nodes,
+            primary: clients.swap_remove(0),
+            payments,
+            sent_count: 0,
+            progress,
+            watcher,
+        })
     }
 
     /// The number of confirmed payments per second at saturation.
     async fn throughput(&mut self, duration: Duration) -> Result<f64, LocalnetError> {
-        let signed_count = (limit() * PRESIGNED_SHARE * (duration + WARM_UP).as_secs_f64()) as usize;
+        let signed_count =
+            (limit() * PRESIGNED_SHARE * (duration + WARM_UP).as_secs_f64()) as usize;
         self.payments.sign_ahead(signed_count);
         let started_at = Instant::now();
         let mut in_flight = FuturesUnordered::new();
         while started_at.elapsed() < WARM_UP + duration {
             let outstanding = (self.sent_count - self.confirmed()) as usize;
-            let may_send = in_flight.len() < REQUESTS_MAX && outstanding + BATCH_PAYMENTS <= OUTSTANDING_MAX;
+            let may_send =
+                in_flight.len() < REQUESTS_MAX && outstanding + BATCH_PAYMENTS <= OUTSTANDING_MAX;
             if may_send && !self.payments.signed.is_empty() {
                 let request = self.payments.take(BATCH_PAYMENTS);
                 self.sent_count += request.len() as u64;
@@ -215,18 +257,26 @@ impl ValidatorGroup {
                 () = tokio::time::sleep(TICK) => {}
             }
         }
-        assert!(!self.payments.signed.is_empty(), "the signed payments must suffice for the whole measurement");
+        assert!(
+            !self.payments.signed.is_empty(),
+            "the signed payments must suffice for the whole measurement"
+        );
         while let Some(result) = in_flight.next().await {
             result?;
         }
-        let count = self.confirmed_at(started_at + WARM_UP + duration) - self.confirmed_at(started_at + WARM_UP);
+        let count = self.confirmed_at(started_at + WARM_UP + duration)
+            - self.confirmed_at(started_at + WARM_UP);
         self.settle().await?;
         Ok(count as f64 / duration.as_secs_f64())
     }
 
-    /// The median and the 99th percentile of the time from when a payment is due until it is confirmed, if `rate`
-    /// payments are due per second.
-    async fn latency(&mut self, rate: f64, duration: Duration) -> Result<(Duration, Duration), LocalnetError> {
+    /// The median and the 99th percentile of the time from when a payment is due until it is
+    /// confirmed, if `rate` payments are due per second.
+    async fn latency(
+        &mut self,
+        rate: f64,
+        duration: Duration,
+    ) -> Result<(Duration, Duration), LocalnetError> {
         let count = (rate * duration.as_secs_f64()) as usize;
         self.payments.sign_ahead(count);
         let confirmed_before = self.confirmed();
@@ -255,12 +305,15 @@ impl ValidatorGroup {
             result?;
         }
         self.settle().await?;
-        // Payments are executed in order of arrival, so the n-th payment that was due is the n-th to be confirmed.
+        // Payments are executed in order of arrival, so the n-th payment that was due is the n-th
+        // to be confirmed.
         let progress = Arc::clone(&self.progress.borrow());
         let mut latencies = Vec::new();
-        let mut steps = progress.iter().filter(|(_, confirmed)| *confirmed > confirmed_before).peekable();
+        let mut steps =
+            progress.iter().filter(|(_, confirmed)| *confirmed > confirmed_before).peekable();
         for index in 0..total {
-            while steps.next_if(|(_, confirmed)| *confirmed <= confirmed_before + index).is_some() {}
+            while steps.next_if(|(_, confirmed)| *confirmed <= confirmed_before + index).is_some() {
+            }
             let (at, _) = steps.peek().expect("all payments are confirmed");
             latencies.push(at.saturating_duration_since(due_time(index)));
         }
@@ -275,13 +328,20 @@ impl ValidatorGroup {
 
     /// The number of payments that were confirmed at `time`.
     fn confirmed_at(&self, time: Instant) -> u64 {
-        self.progress.borrow().iter().take_while(|(at, _)| *at <= time).last().map_or(0, |(_, confirmed)| *confirmed)
+        self.progress
+            .borrow()
+            .iter()
+            .take_while(|(at, _)| *at <= time)
+            .last()
+            .map_or(0, |(_, confirmed)| *confirmed)
     }
 
     /// Waits until all sent payments are confirmed.
     async fn settle(&mut self) -> Result<(), LocalnetError> {
         let sent = self.sent_count;
-        let all = self.progress.wait_for(|progress| progress.last().is_some_and(|(_, confirmed)| *confirmed >= sent));
+        let all = self
+            .progress
+            .wait_for(|progress| progress.last().is_some_and(|(_, confirmed)| *confirmed >= sent));
         let is_in_time = tokio::time::timeout(TIMEOUT, all).await.is_ok();
         if is_in_time {
             return Ok(());
@@ -301,7 +361,9 @@ impl Drop for ValidatorGroup {
 async fn submit(client: &Client, payments: &[Tx]) -> Result<(), LocalnetError> {
     let api = |source| LocalnetError::Api { peer: "the primary".into(), source };
     for result in client.submit_batch(payments).await.map_err(api)? {
-        result.map_err(|error| LocalnetError::Check { what: format!("a payment was refused: {}", error.message) })?;
+        result.map_err(|error| LocalnetError::Check {
+            what: format!("a payment was refused: {}", error.message),
+        })?;
     }
     Ok(())
 }
@@ -316,7 +378,8 @@ async fn watch_chain(client: Client, sender: watch::Sender<Progress>) {
         if new_blocks == 0 {
             continue;
         }
-        let query = ChainQuery { before: Some(status.height.0 + 1), limit: u32::try_from(new_blocks).ok() };
+        let query =
+            ChainQuery { before: Some(status.height.0 + 1), limit: u32::try_from(new_blocks).ok() };
         let Ok(blocks) = client.chain(query).await else { continue };
         total += blocks.iter().map(|block| block.payments).sum::<u64>();
         height = status.height.0;
@@ -329,15 +392,17 @@ async fn wait_for_peers(client: &Client, peer_count: u64) -> Result<(), Localnet
     let started_at = Instant::now();
     while !client.status().await.is_ok_and(|status| status.peers >= peer_count) {
         if started_at.elapsed() > TIMEOUT {
-            return Err(LocalnetError::Check { what: "the validators did not connect to each other in time".into() });
+            return Err(LocalnetError::Check {
+                what: "the validators did not connect to each other in time".into(),
+            });
         }
         tokio::time::sleep(TICK).await;
     }
     Ok(())
 }
 
-/// Signs payments in advance. When the coins of the genesis are spent, each payment spends the change of an earlier
-/// payment.
+/// Signs payments in advance. When the coins of the genesis are spent, each payment spends the
+/// change of an earlier payment.
 struct PaymentSource {
     chain: ChainId,
     owner: SecretKey,
@@ -369,7 +434,9 @@ impl PaymentSource {
     fn pay(&mut self) -> Tx {
         let (outpoint, coin) = self.coins.pop_front().expect("each payment leaves its change");
         let to = self.owner.address();
-        let builder = PaymentBuilder::new(self.chain).spend(outpoint, coin, &self.owner).pay(to, Amount(1_000));
+        let builder = PaymentBuilder::new(self.chain)
+            .spend(outpoint, coin, &self.owner)
+            .pay(to, Amount(1_000));
         let tx = builder.fee(FEE).build(to).expect("each coin covers thousands of payments");
         // The second output is the change.
         let change = Coin { output: tx.outputs[1], height: Height(0), coinbase: false };
@@ -379,9 +446,11 @@ impl PaymentSource {
 }
 
 fn genesis(owner: &SecretKey, keys: &[PublicKey]) -> VersionedGenesis {
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
+    let now =
+        std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
     let validators = keys.iter().zip(1..);
-    let validators = validators.map(|(key, number)| Validator { name: format!("validator{number}"), key: *key });
+    let validators =
+        validators.map(|(key, number)| Validator { name: format!("validator{number}"), key: *key });
     let balance = Balance {
         name: "owner".into(),
         address: owner.address(),

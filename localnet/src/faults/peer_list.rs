@@ -36,7 +36,8 @@ pub enum PeerListError {
     },
 }
 
-/// The indices in `names` of the peers in a list, such as `peer1,peer3` or `all`, in ascending order.
+/// The indices in `names` of the peers in a list, such as `peer1,peer3` or `all`, in ascending
+/// order.
 pub(super) fn parse_peers(text: &str, names: &[&str]) -> Result<Vec<usize>, PeerListError> {
     if text == "all" {
         return Ok((0..names.len()).collect());
@@ -55,8 +56,8 @@ pub(super) fn parse_peers(text: &str, names: &[&str]) -> Result<Vec<usize>, Peer
 
 /// The side of each peer of `names` in a partition, such as `peer1,peer2|peer3|rest`.
 ///
-/// If the text is a single list, all peers that are not in the list form the second side. Every peer must be on a side,
-/// because a peer without a side would relay blocks between the sides.
+/// If the text is a single list, all peers that are not in the list form the second side. Every
+/// peer must be on a side, because a peer without a side would relay blocks between the sides.
 pub(super) fn parse_sides(text: &str, names: &[&str]) -> Result<Vec<usize>, PeerListError> {
     let mut parts: Vec<&str> = text.split('|').map(str::trim).collect();
     if parts.len() == 1 {
@@ -114,10 +115,19 @@ mod tests {
         assert_eq!(parse_peers("peer3,peer1", &NAMES), Ok(vec![0, 2]));
         assert_eq!(parse_peers(" peer2 , peer4 ", &NAMES), Ok(vec![1, 3]));
         assert_eq!(parse_peers("all", &NAMES), Ok(vec![0, 1, 2, 3]));
-        assert_eq!(parse_peers("peer1,peer1", &NAMES), Err(PeerListError::Twice { peer: "peer1".into() }));
-        assert_eq!(parse_peers("peer1,", &NAMES), Err(PeerListError::Empty { text: "peer1,".into() }));
+        assert_eq!(
+            parse_peers("peer1,peer1", &NAMES),
+            Err(PeerListError::Twice { peer: "peer1".into() })
+        );
+        assert_eq!(
+            parse_peers("peer1,", &NAMES),
+            Err(PeerListError::Empty { text: "peer1,".into() })
+        );
         let known = "peer1, peer2, peer3, peer4".to_owned();
-        assert_eq!(parse_peers("peer9", &NAMES), Err(PeerListError::Unknown { peer: "peer9".into(), known }));
+        assert_eq!(
+            parse_peers("peer9", &NAMES),
+            Err(PeerListError::Unknown { peer: "peer9".into(), known })
+        );
     }
 
     #[test]
@@ -131,10 +141,22 @@ mod tests {
 
     #[test]
     fn an_incomplete_or_overlapping_partition_is_refused() {
-        assert_eq!(parse_sides("peer1|peer2", &NAMES), Err(PeerListError::Left { peer: "peer3".into() }));
+        assert_eq!(
+            parse_sides("peer1|peer2", &NAMES),
+            Err(PeerListError::Left { peer: "peer3".into() })
+        );
         assert_eq!(parse_sides("all|rest", &NAMES), Err(PeerListError::OneSide));
-        assert_eq!(parse_sides("peer1|peer1|rest", &NAMES), Err(PeerListError::Twice { peer: "peer1".into() }));
-        assert_eq!(parse_sides("rest|rest", &NAMES), Err(PeerListError::Twice { peer: "rest".into() }));
-        assert_eq!(parse_sides("peer1|", &NAMES), Err(PeerListError::Empty { text: String::new() }));
+        assert_eq!(
+            parse_sides("peer1|peer1|rest", &NAMES),
+            Err(PeerListError::Twice { peer: "peer1".into() })
+        );
+        assert_eq!(
+            parse_sides("rest|rest", &NAMES),
+            Err(PeerListError::Twice { peer: "rest".into() })
+        );
+        assert_eq!(
+            parse_sides("peer1|", &NAMES),
+            Err(PeerListError::Empty { text: String::new() })
+        );
     }
 }

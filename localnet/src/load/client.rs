@@ -1,4 +1,5 @@
-//! A client of a load: submits its share of the payments when they are due, several in parallel if answers are slow.
+//! A client of a load: submits its share of the payments when they are due, several in parallel if
+//! answers are slow.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -83,7 +84,8 @@ struct Sender {
     outcomes: mpsc::UnboundedSender<PaymentOutcome>,
 }
 
-/// The maximum number of a client's payments in flight. Further payments wait, which counts as latency.
+/// The maximum number of a client's payments in flight. Further payments wait, which counts as
+/// latency.
 const IN_FLIGHT_MAX: usize = 64;
 
 /// Sends the payments of the client with this index.
@@ -99,9 +101,11 @@ pub(super) async fn run(
     let mut upcoming = common.schedule.of_client(client_index, common.plan.clients).peekable();
     let deadline = common.start + common.plan.duration + common.plan.settle;
     let in_flight = FuturesUnordered::new();
-    let mut sender = Sender { common: Arc::clone(&common), pool, waiting: VecDeque::new(), in_flight, outcomes };
+    let mut sender =
+        Sender { common: Arc::clone(&common), pool, waiting: VecDeque::new(), in_flight, outcomes };
     loop {
-        let is_done = upcoming.peek().is_none() && sender.waiting.is_empty() && sender.in_flight.is_empty();
+        let is_done =
+            upcoming.peek().is_none() && sender.waiting.is_empty() && sender.in_flight.is_empty();
         if is_done {
             return;
         }
@@ -128,7 +132,10 @@ impl Sender {
             let Some(&number) = self.waiting.front() else { return };
             let needed = Amount(self.common.plan.amount.0 + self.common.plan.fee.0);
             let peer = (number % self.common.targets.len() as u64) as usize;
-            let Some(selected) = self.pool.take(needed, peer, |peer| self.common.is_up(peer)) else { return };
+            let Some(selected) = self.pool.take(needed, peer, |peer| self.common.is_up(peer))
+            else {
+                return;
+            };
             self.waiting.pop_front();
             let (tx, created) = self.common.payment(number, &selected);
             let common = Arc::clone(&self.common);
@@ -172,10 +179,13 @@ impl Sender {
     fn on_refusal(&mut self, code: &str, selected: SelectedCoins) {
         match code {
             // The peer's mempool is full, or the peer is behind: a confirmed coin stays usable.
-            "too_many" | "tx_fee_too_low" | "tx_missing_coin" | "tx_pool_full" if selected.depth == 0 => {
+            "too_many" | "tx_fee_too_low" | "tx_missing_coin" | "tx_pool_full"
+                if selected.depth == 0 =>
+            {
                 self.pool.returned(selected)
             }
-            // The peer has not looked at the coins. It takes payments again when earlier ones are final.
+            // The peer has not looked at the coins. It takes payments again when earlier ones are
+            // final.
             "too_many_pending" => self.pool.returned(selected),
             _ => self.pool.set_aside(selected),
         }
@@ -208,29 +218,45 @@ impl Sender {
 }
 
 impl LoadContext {
-    /// Builds payment `number`, which spends the selected coins. Returns the payment and its outputs.
+    /// Builds payment `number`, which spends the selected coins. Returns the payment and its
+    /// outputs.
     fn payment(&self, number: u64, selected: &SelectedCoins) -> (Tx, CreatedCoins) {
         let (payer_count, payer) = (self.payers.len(), selected.wallet());
         let (from, secret) = &self.payers[payer];
         // The other wallets are paid in turn. A single wallet pays itself.
         let offset = if payer_count > 1 { 1 + number as usize % (payer_count - 1) } else { 0 };
         let recipient = (payer + offset) % payer_count;
-        let mut builder = PaymentBuilder::new(self.chain).pay(self.payers[recipient].0, self.plan.amount);
+        let mut builder =
+            PaymentBuilder::new(self.chain).pay(self.payers[recipient].0, self.plan.amount);
         for coin in &selected.coins {
             // Height and coinbase flag do not affect the payment.
-            let spent = Coin { output: Output::plain(coin.amount, *from), height: Height(0), coinbase: false };
+            let spent = Coin {
+                output: Output::plain(coin.amount, *from),
+                height: Height(0),
+                coinbase: false,
+            };
             builder = builder.spend(coin.point, spent, secret);
         }
-        let tx = builder.fee(self.plan.fee).build(*from).expect("the coins belong to the payer and suffice");
+        let tx = builder
+            .fee(self.plan.fee)
+            .build(*from)
+            .expect("the coins belong to the payer and suffice");
         let change = Amount(selected.amount().0 - self.plan.amount.0 - self.plan.fee.0);
-        let output = |index, amount, wallet| OwnCoin { point: OutPoint { tx: tx.id(), index }, amount, wallet };
-        let created =
-            CreatedCoins { received: output(0, self.plan.amount, recipient), change: output(1, change, payer) };
+        let output = |index, amount, wallet| OwnCoin {
+            point: OutPoint { tx: tx.id(), index },
+            amount,
+            wallet,
+        };
+        let created = CreatedCoins {
+            received: output(0, self.plan.amount, recipient),
+            change: output(1, change, payer),
+        };
         (tx, created)
     }
 
-    /// Submits a payment to the selected peer. If that peer is unreachable or behind, tries the next one, unless the
-    /// payment spends an unconfirmed coin, which only the selected peer is sure to know.
+    /// Submits a payment to the selected peer. If that peer is unreachable or behind, tries the
+    /// next one, unless the payment spends an unconfirmed coin, which only the selected peer is
+    /// sure to know.
     async fn send(&self, tx: &Tx, selected: &SelectedCoins) -> Answer {
         let peer_count = self.targets.len();
         let mut answer = Answer::Unreachable;
@@ -240,8 +266,10 @@ impl LoadContext {
                 continue;
             }
             answer = self.send_to(tx, peer).await;
-            let is_behind = matches!(&answer, Answer::Refused { code } if code == "tx_missing_coin");
-            let may_retry = selected.depth == 0 && (is_behind || matches!(answer, Answer::Unreachable));
+            let is_behind =
+                matches!(&answer, Answer::Refused { code } if code == "tx_missing_coin");
+            let may_retry =
+                selected.depth == 0 && (is_behind || matches!(answer, Answer::Unreachable));
             if matches!(answer, Answer::Unknown) {
                 self.submit_again(tx, peer).await;
             }
@@ -266,7 +294,9 @@ impl LoadContext {
                 Answer::Unknown
             }
             Err(ClientError::Api(error)) if error.code == "tx_conflict" => Answer::Taken,
-            Err(ClientError::Api(error)) if error.status != SERVICE_UNAVAILABLE => Answer::Refused { code: error.code },
+            Err(ClientError::Api(error)) if error.status != SERVICE_UNAVAILABLE => {
+                Answer::Refused { code: error.code }
+            }
             Err(_) => {
                 self.set_down(peer);
                 Answer::Unreachable
@@ -274,8 +304,9 @@ impl LoadContext {
         }
     }
 
-    /// Submits a payment again, to the next peer, because `first_peer` did not answer. The same payment cannot be
-    /// confirmed twice. If the payment was lost and not repeated, its coin would stay unusable until the load ends.
+    /// Submits a payment again, to the next peer, because `first_peer` did not answer. The same
+    /// payment cannot be confirmed twice. If the payment was lost and not repeated, its coin would
+    /// stay unusable until the load ends.
     async fn submit_again(&self, tx: &Tx, first_peer: usize) {
         let peer = (first_peer + 1) % self.targets.len();
         if self.is_up(peer) {

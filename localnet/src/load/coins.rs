@@ -1,9 +1,11 @@
-//! The coins of a load's clients. Each client has its own coins, so that no two clients spend the same one.
-//! A client also spends the change of its own unconfirmed payments, and what its confirmed payments paid to wallets of
-//! the load. Coins that are too small for a payment are combined.
+//! The coins of a load's clients. Each client has its own coins, so that no two clients spend the
+//! same one. A client also spends the change of its own unconfirmed payments, and what its
+//! confirmed payments paid to wallets of the load. Coins that are too small for a payment are
+//! combined.
 //!
-//! An unconfirmed coin can be spent only at the peer that accepted its payment, and only up to a maximum chain
-//! length, because mempools limit chains of unconfirmed payments. A confirmed coin can be spent at any peer.
+//! An unconfirmed coin can be spent only at the peer that accepted its payment, and only up to a
+//! maximum chain length, because mempools limit chains of unconfirmed payments. A confirmed coin
+//! can be spent at any peer.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -37,8 +39,8 @@ pub struct SelectedCoins {
     pub coins: Vec<OwnCoin>,
     /// The peer to send the payment to.
     pub peer: usize,
-    /// The number of unconfirmed payments that the coin depends on; 0 if the coins are confirmed. Only confirmed coins
-    /// are combined.
+    /// The number of unconfirmed payments that the coin depends on; 0 if the coins are confirmed.
+    /// Only confirmed coins are combined.
     pub depth: u32,
 }
 
@@ -50,7 +52,8 @@ impl SelectedCoins {
 
     /// The sum of the coins.
     pub fn amount(&self) -> Amount {
-        Amount::checked_sum(self.coins.iter().map(|coin| coin.amount)).expect("the supply fits into an amount")
+        Amount::checked_sum(self.coins.iter().map(|coin| coin.amount))
+            .expect("the supply fits into an amount")
     }
 }
 
@@ -82,12 +85,13 @@ struct SmallCoins {
     sum: Amount,
 }
 
-/// The maximum length of a chain of unconfirmed payments. It is below the default limit of mempools, which is 25
-/// (`MempoolLimits::ancestors_max`).
+/// The maximum length of a chain of unconfirmed payments. It is below the default limit of
+/// mempools, which is 25 (`MempoolLimits::ancestors_max`).
 pub const DEPTH_MAX: u32 = 20;
 /// The depth of a coin that may not exist. It exceeds [`DEPTH_MAX`], so that the coin is not spent.
 const UNCERTAIN: u32 = u32::MAX;
-/// The maximum number of a wallet's small coins that a client remembers. The smallest are dropped first.
+/// The maximum number of a wallet's small coins that a client remembers. The smallest are dropped
+/// first.
 const SMALL_MAX: usize = 10_000;
 
 impl SmallCoins {
@@ -120,7 +124,8 @@ impl SmallCoins {
 
     fn take(&mut self, count: usize, wallet: usize) -> Vec<OwnCoin> {
         let taken = std::iter::from_fn(|| self.coins.pop_last()).take(count);
-        let taken: Vec<_> = taken.map(|(amount, point)| OwnCoin { point, amount, wallet }).collect();
+        let taken: Vec<_> =
+            taken.map(|(amount, point)| OwnCoin { point, amount, wallet }).collect();
         self.sum.0 -= taken.iter().map(|coin| coin.amount.0).sum::<u64>();
         taken
     }
@@ -132,18 +137,28 @@ impl CoinPool {
         Self { confirmed: coins.into_iter().collect(), ..Self::default() }
     }
 
-    /// Takes coins of at least `amount`, to spend at `peer` if possible and otherwise at another peer.
-    /// Prefers a confirmed coin, then an unconfirmed one at `peer`, then the one with the shortest chain, then several
-    /// small ones. Returns `None` if the client must wait for a block.
-    pub fn take(&mut self, amount: Amount, peer: usize, is_up: impl Fn(usize) -> bool) -> Option<SelectedCoins> {
+    /// Takes coins of at least `amount`, to spend at `peer` if possible and otherwise at another
+    /// peer. Prefers a confirmed coin, then an unconfirmed one at `peer`, then the one with the
+    /// shortest chain, then several small ones. Returns `None` if the client must wait for a block.
+    pub fn take(
+        &mut self,
+        amount: Amount,
+        peer: usize,
+        is_up: impl Fn(usize) -> bool,
+    ) -> Option<SelectedCoins> {
         while let Some(coin) = self.confirmed.pop_front() {
             if coin.amount >= amount {
                 return Some(SelectedCoins { coins: vec![coin], peer, depth: 0 });
             }
             self.small.entry(coin.wallet).or_default().add(coin);
         }
-        let usable = |u: &Unconfirmed| u.depth < DEPTH_MAX && u.coin.amount >= amount && is_up(u.peer);
-        let best = self.unconfirmed.iter().filter(|(_, u)| usable(u)).min_by_key(|(_, u)| (u.peer != peer, u.depth));
+        let usable =
+            |u: &Unconfirmed| u.depth < DEPTH_MAX && u.coin.amount >= amount && is_up(u.peer);
+        let best = self
+            .unconfirmed
+            .iter()
+            .filter(|(_, u)| usable(u))
+            .min_by_key(|(_, u)| (u.peer != peer, u.depth));
         if let Some((&id, &Unconfirmed { coin, peer, depth })) = best {
             self.unconfirmed.remove(&id);
             return Some(SelectedCoins { coins: vec![coin], peer, depth });
@@ -156,7 +171,8 @@ impl CoinPool {
     /// Records that `peer` accepted the payment of `spent`, which leaves `created`.
     pub fn accepted(&mut self, spent: &SelectedCoins, created: CreatedCoins, peer: usize) {
         let CreatedCoins { received, change } = created;
-        self.unconfirmed.insert(change.point.tx, Unconfirmed { coin: change, peer, depth: spent.depth + 1 });
+        self.unconfirmed
+            .insert(change.point.tx, Unconfirmed { coin: change, peer, depth: spent.depth + 1 });
         self.received.insert(received.point.tx, received);
     }
 
@@ -181,8 +197,8 @@ impl CoinPool {
         }
     }
 
-    /// Records that a payment that spends these coins was refused. If the coin is unconfirmed, it can be spent once the
-    /// payment that created it is confirmed. Confirmed coins are removed.
+    /// Records that a payment that spends these coins was refused. If the coin is unconfirmed, it
+    /// can be spent once the payment that created it is confirmed. Confirmed coins are removed.
     pub fn set_aside(&mut self, selected: SelectedCoins) {
         if selected.depth > 0 {
             selected.coins.into_iter().for_each(|coin| self.add_uncertain_coin(coin));
@@ -196,8 +212,9 @@ impl CoinPool {
     }
 }
 
-/// Groups coins so that the coins of each group suffice for a payment of `amount` and belong to one wallet. The rest
-/// joins the first group. Returns nothing if no wallet has enough in as many coins as a payment can spend.
+/// Groups coins so that the coins of each group suffice for a payment of `amount` and belong to one
+/// wallet. The rest joins the first group. Returns nothing if no wallet has enough in as many coins
+/// as a payment can spend.
 pub fn group(coins: impl IntoIterator<Item = OwnCoin>, amount: Amount) -> Vec<Vec<OwnCoin>> {
     let mut groups: Vec<Vec<OwnCoin>> = Vec::new();
     let mut unfinished: BTreeMap<usize, (u64, Vec<OwnCoin>)> = BTreeMap::new();
@@ -261,7 +278,8 @@ mod tests {
         let groups = group((0..10).map(|number| coin(number, 5)), Amount(5));
         let pools = distribute(groups, 3);
         assert_eq!(pools.iter().map(|pool| pool.confirmed.len()).collect::<Vec<_>>(), [4, 3, 3]);
-        let all: BTreeSet<_> = pools.iter().flat_map(|pool| pool.confirmed.iter().map(|coin| coin.point)).collect();
+        let all: BTreeSet<_> =
+            pools.iter().flat_map(|pool| pool.confirmed.iter().map(|coin| coin.point)).collect();
         assert_eq!(all.len(), 10, "a coin must not belong to two clients");
     }
 
@@ -272,9 +290,14 @@ mod tests {
         let groups = group(coins, Amount(5)).into_iter();
         let amounts: Vec<Vec<u64>> =
             groups.map(|group| group.into_iter().map(|coin| coin.amount.0).collect()).collect();
-        assert_eq!(amounts, [vec![5, 2, 1], vec![6], vec![4, 3]], "the rest must join the first group");
+        assert_eq!(
+            amounts,
+            [vec![5, 2, 1], vec![6], vec![4, 3]],
+            "the rest must join the first group"
+        );
         assert!(group(coins, Amount(16)).is_empty());
-        let many = |count: usize| group((0..count).map(|_| coin(1, 1)), Amount(INPUTS_MAX as u64 + 1));
+        let many =
+            |count: usize| group((0..count).map(|_| coin(1, 1)), Amount(INPUTS_MAX as u64 + 1));
         assert!(many(2 * INPUTS_MAX).is_empty(), "a payment has a maximum of inputs");
     }
 
@@ -288,11 +311,20 @@ mod tests {
 
     #[test]
     fn confirmed_coins_that_are_too_small_are_combined() {
-        let mut pool = CoinPool::new([coin(1, 4), coin(2, 5), coin(3, 2), OwnCoin { wallet: 1, ..coin(4, 6) }]);
+        let mut pool = CoinPool::new([
+            coin(1, 4),
+            coin(2, 5),
+            coin(3, 2),
+            OwnCoin { wallet: 1, ..coin(4, 6) },
+        ]);
         let taken = pool.take(Amount(8), 2, all_up).expect("wallet 0 has 11");
         assert_eq!(taken, SelectedCoins { coins: vec![coin(2, 5), coin(1, 4)], peer: 2, depth: 0 });
         assert_eq!((taken.amount(), taken.wallet()), (Amount(9), 0));
-        assert_eq!(pool.take(Amount(8), 2, all_up), None, "coins of different wallets must not be combined");
+        assert_eq!(
+            pool.take(Amount(8), 2, all_up),
+            None,
+            "coins of different wallets must not be combined"
+        );
         pool.accepted(&taken, created(7, 0), 2);
         assert_eq!(pool.take(Amount(8), 2, all_up), None);
         pool.confirmed(&created(7, 0).change.point.tx);
@@ -303,8 +335,14 @@ mod tests {
             OwnCoin { point: OutPoint { index, ..coin.point }, ..coin }
         });
         let mut pool = CoinPool::new(many);
-        assert_eq!(pool.take(Amount(INPUTS_MAX as u64 + 1), 0, all_up), None, "a payment has a maximum of inputs");
-        let taken = pool.take(Amount(INPUTS_MAX as u64), 0, all_up).expect("a payment can spend as many coins");
+        assert_eq!(
+            pool.take(Amount(INPUTS_MAX as u64 + 1), 0, all_up),
+            None,
+            "a payment has a maximum of inputs"
+        );
+        let taken = pool
+            .take(Amount(INPUTS_MAX as u64), 0, all_up)
+            .expect("a payment can spend as many coins");
         assert_eq!(taken.coins.len(), INPUTS_MAX);
     }
 
@@ -313,8 +351,16 @@ mod tests {
         let mut pool = CoinPool::new([coin(1, 10)]);
         let spent = pool.take(Amount(3), 2, all_up).expect("a coin");
         pool.accepted(&spent, created(9, 7), 2);
-        assert_eq!(pool.take(Amount(3), 0, |peer| peer != 2), None, "the coin's peer must be reachable");
-        assert_eq!(pool.take(Amount(8), 0, all_up), None, "a coin that is too small must not be taken");
+        assert_eq!(
+            pool.take(Amount(3), 0, |peer| peer != 2),
+            None,
+            "the coin's peer must be reachable"
+        );
+        assert_eq!(
+            pool.take(Amount(8), 0, all_up),
+            None,
+            "a coin that is too small must not be taken"
+        );
         assert_eq!(pool.take(Amount(3), 0, all_up), Some(selected(coin(9, 7), 2, 1)));
     }
 
@@ -325,8 +371,14 @@ mod tests {
         pool.accepted(&at(4), created(5, 7), 1);
         pool.accepted(&at(2), created(6, 7), 0);
         pool.accepted(&at(0), created(7, 7), 0);
-        assert_eq!(pool.take(Amount(3), 1, all_up).map(|taken| taken.coins), Some(vec![coin(5, 7)]));
-        assert_eq!(pool.take(Amount(3), 1, all_up).map(|taken| taken.coins), Some(vec![coin(7, 7)]));
+        assert_eq!(
+            pool.take(Amount(3), 1, all_up).map(|taken| taken.coins),
+            Some(vec![coin(5, 7)])
+        );
+        assert_eq!(
+            pool.take(Amount(3), 1, all_up).map(|taken| taken.coins),
+            Some(vec![coin(7, 7)])
+        );
     }
 
     #[test]
@@ -351,7 +403,11 @@ mod tests {
         pool.returned(taken.clone());
         assert_eq!(pool.take(Amount(4), 0, all_up), Some(taken.clone()));
         pool.set_aside(taken.clone());
-        assert_eq!(pool.take(Amount(4), 0, all_up), None, "a confirmed coin that cannot be spent must be removed");
+        assert_eq!(
+            pool.take(Amount(4), 0, all_up),
+            None,
+            "a confirmed coin that cannot be spent must be removed"
+        );
         pool.set_aside(SelectedCoins { depth: 1, ..taken });
         pool.confirmed(&coin(2, 9).point.tx);
         assert!(pool.take(Amount(4), 0, all_up).is_some());

@@ -1,5 +1,5 @@
-//! Follows the active chain, also through reorganisations, and reports the payments of connected and disconnected
-//! blocks.
+//! Follows the active chain, also through reorganisations, and reports the payments of connected
+//! and disconnected blocks.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,13 +31,15 @@ pub(super) enum ChainStep {
 
 /// The active chain as far as it was reported.
 struct FollowedChain {
-    /// The tip when the load started. After a reorganisation below it, the parent of the lowest block that was read.
+    /// The tip when the load started. After a reorganisation below it, the parent of the lowest
+    /// block that was read.
     base: BlockId,
     /// The blocks on top of `base` with their payments, in ascending order.
     blocks: Vec<(BlockId, Vec<TxId>)>,
 }
 
-/// Sends every step to `listeners` until the task is aborted. Switches to the next peer when one does not answer.
+/// Sends every step to `listeners` until the task is aborted. Switches to the next peer when one
+/// does not answer.
 pub(super) async fn run(
     common: Arc<LoadContext>,
     base: BlockId,
@@ -49,7 +51,8 @@ pub(super) async fn run(
     loop {
         // Subscribe before requesting the tip, so that no change is missed.
         if events.is_none() {
-            let subscription = tokio::time::timeout(SUBSCRIBE_TIMEOUT, common.targets[peer].client.events()).await;
+            let subscription =
+                tokio::time::timeout(SUBSCRIBE_TIMEOUT, common.targets[peer].client.events()).await;
             events = subscription.ok().and_then(Result::ok);
         }
         match followed.catch_up(&common.targets[peer].client).await {
@@ -88,9 +91,11 @@ async fn next_tip(events: &mut Option<Events>) -> bool {
 
 /// The timeout of a subscription.
 const SUBSCRIBE_TIMEOUT: Duration = Duration::from_secs(1);
-/// The interval of requests for the tip, which are made even with a subscription, in case an event is lost.
+/// The interval of requests for the tip, which are made even with a subscription, in case an event
+/// is lost.
 const POLL: Duration = Duration::from_millis(100);
-/// The number of blocks that are read below `base` after a reorganisation disconnected it. Lower blocks are ignored.
+/// The number of blocks that are read below `base` after a reorganisation disconnected it. Lower
+/// blocks are ignored.
 const BELOW_BASE_MAX: usize = 1_000;
 
 impl FollowedChain {
@@ -106,8 +111,8 @@ impl FollowedChain {
         self.blocks.iter().rposition(|(known, _)| known == id).map(|index| index + 1)
     }
 
-    /// Updates the chain to the peer's tip. Returns the steps that lead there, or `None` if the peer does not answer or is
-    /// still connecting the blocks that it has stored.
+    /// Updates the chain to the peer's tip. Returns the steps that lead there, or `None` if the
+    /// peer does not answer or is still connecting the blocks that it has stored.
     async fn catch_up(&mut self, client: &Client) -> Option<Vec<ChainStep>> {
         let status = client.status().await.ok().filter(|status| status.settled)?;
         if status.tip == self.tip() {
@@ -121,7 +126,8 @@ impl FollowedChain {
                 break kept;
             }
             let block = client.block(BlockRef::Id(next)).await.ok()?;
-            let is_lowest = block.summary.height.0 == 0 || new_blocks.len() > self.blocks.len() + BELOW_BASE_MAX;
+            let is_lowest = block.summary.height.0 == 0
+                || new_blocks.len() > self.blocks.len() + BELOW_BASE_MAX;
             next = block.summary.parent;
             new_blocks.push(block);
             if is_lowest {

@@ -1,4 +1,5 @@
-//! Chooses the coins that a load spends. If they are too few or too small, prepares them with a payment.
+//! Chooses the coins that a load spends. If they are too few or too small, prepares them with a
+//! payment.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,8 +19,9 @@ use crate::reservations::{LoadClaim, Reservations, Reserved};
 use crate::spending::{COINS_MAX, Spender, is_spendable, outpoint, take_until, to_coin};
 use crate::wallets::UnlockedWallet;
 
-/// Reserves the payers' coins, in groups that each suffice for a payment. If they are fewer than the clients, one payer
-/// first makes more, and the load waits for the block that confirms them. It is an error if `stop` becomes true meanwhile.
+/// Reserves the payers' coins, in groups that each suffice for a payment. If they are fewer than
+/// the clients, one payer first makes more, and the load waits for the block that confirms them. It
+/// is an error if `stop` becomes true meanwhile.
 pub(super) async fn reserve_coins(
     plan: &LoadPlan,
     peer: &ReachablePeer,
@@ -37,7 +39,8 @@ pub(super) async fn reserve_coins(
         let unspent = unspent_everywhere(&lists, others);
         let lists: Vec<Vec<CoinInfo>> = lists.into_iter().map(|info| info.coins).collect();
         let choose = |reserved: &Reserved| {
-            let (mut groups, mut coins) = choose_groups(&unspent, payers, reserved, needed, groups_min);
+            let (mut groups, mut coins) =
+                choose_groups(&unspent, payers, reserved, needed, groups_min);
             if groups.len() < groups_min {
                 (groups, coins) = choose_groups(&lists, payers, reserved, needed, groups_min);
             }
@@ -52,7 +55,9 @@ pub(super) async fn reserve_coins(
         reservations.reserve_for_load(choose).await
     };
     let richest = match reserve(plan.clients).await {
-        Err(LocalnetError::Funds { wallet, .. }) => payers.iter().find(|payer| payer.name == wallet),
+        Err(LocalnetError::Funds { wallet, .. }) => {
+            payers.iter().find(|payer| payer.name == wallet)
+        }
         reserved => return reserved,
     };
     if let Some(wallet) = richest {
@@ -66,7 +71,8 @@ pub(super) async fn reserve_coins(
     reserve(1).await
 }
 
-/// Groups the coins that nobody has reserved, taken from the wallets in turn. Also returns these coins.
+/// Groups the coins that nobody has reserved, taken from the wallets in turn. Also returns these
+/// coins.
 fn choose_groups(
     lists: &[Vec<CoinInfo>],
     payers: &[UnlockedWallet],
@@ -78,11 +84,16 @@ fn choose_groups(
     for (wallet, list) in lists.iter().enumerate() {
         let owner = payers[wallet].secret.address();
         let free = list.iter().filter(|coin| is_usable(coin) && reserved.is_free(&owner, coin));
-        coins.extend(free.map(|coin| OwnCoin { point: outpoint(coin), amount: coin.amount, wallet }).enumerate());
+        coins.extend(
+            free.map(|coin| OwnCoin { point: outpoint(coin), amount: coin.amount, wallet })
+                .enumerate(),
+        );
     }
     coins.sort_by_key(|(rank, coin)| (*rank, coin.wallet));
-    // One in ten coins of a wallet is left for payments that are made during the load, if the others suffice.
-    let groups = group(coins.iter().filter(|(rank, _)| rank % 10 != 9).map(|(_, coin)| *coin), needed);
+    // One in ten coins of a wallet is left for payments that are made during the load, if the
+    // others suffice.
+    let groups =
+        group(coins.iter().filter(|(rank, _)| rank % 10 != 9).map(|(_, coin)| *coin), needed);
     let coins: Vec<OwnCoin> = coins.into_iter().map(|(_, coin)| coin).collect();
     (if groups.len() < groups_min { group(coins.iter().copied(), needed) } else { groups }, coins)
 }
@@ -98,8 +109,8 @@ fn shortage(coins: &[OwnCoin], payers: &[UnlockedWallet], expected: Amount) -> L
     LocalnetError::Funds { wallet, expected, got }
 }
 
-/// Pays a wallet's coins to itself in up to `count` equal ones, each worth at least `needed`, and waits until they are
-/// confirmed.
+/// Pays a wallet's coins to itself in up to `count` equal ones, each worth at least `needed`, and
+/// waits until they are confirmed.
 async fn divide(
     spender: Spender<'_>,
     count: usize,
@@ -111,7 +122,8 @@ async fn divide(
     let build = |coins: &[CoinInfo]| {
         let spendable = || coins.iter().filter(|coin| is_spendable(coin));
         let sum = Amount::checked_sum(spendable().map(|coin| coin.amount)).unwrap_or(Amount::MAX);
-        let shares = (sum.0.saturating_sub(fee.0) / needed.0.max(1)).clamp(1, count.min(OUTPUTS_MAX - 1) as u64);
+        let shares = (sum.0.saturating_sub(fee.0) / needed.0.max(1))
+            .clamp(1, count.min(OUTPUTS_MAX - 1) as u64);
         let expected = Amount(needed.0.saturating_mul(shares).saturating_add(fee.0));
         let chosen = take_until(spendable(), expected).map_err(|got| LocalnetError::Funds {
             wallet: wallet.name.clone(),
@@ -138,30 +150,41 @@ async fn divide(
     wait_unless_interrupted(peer, id, Some(wait), stopped, |_| {}).await.map(drop)
 }
 
-async fn coins_of(client: &Client, payers: &[UnlockedWallet]) -> Result<Vec<AddressInfo>, ClientError> {
-    let list = |payer: &UnlockedWallet| client.address(payer.secret.address(), AddressQuery { coins: Some(COINS_MAX) });
+async fn coins_of(
+    client: &Client,
+    payers: &[UnlockedWallet],
+) -> Result<Vec<AddressInfo>, ClientError> {
+    let list = |payer: &UnlockedWallet| {
+        client.address(payer.secret.address(), AddressQuery { coins: Some(COINS_MAX) })
+    };
     try_join_all(payers.iter().map(list)).await
 }
 
-/// The coins of each payer, without those that another peer knows to be spent. Payments may have been made at that peer while
-/// it was cut off, or just before the network stopped. To spend their coins again would undo them. All peers list the
-/// largest coins, so few unspent ones are left out because they are beyond the end of a list.
-fn unspent_everywhere(lists: &[AddressInfo], others: impl Iterator<Item = Vec<AddressInfo>>) -> Vec<Vec<CoinInfo>> {
+/// The coins of each payer, without those that another peer knows to be spent. Payments may have
+/// been made at that peer while it was cut off, or just before the network stopped. To spend their
+/// coins again would undo them. All peers list the largest coins, so few unspent ones are left out
+/// because they are beyond the end of a list.
+fn unspent_everywhere(
+    lists: &[AddressInfo],
+    others: impl Iterator<Item = Vec<AddressInfo>>,
+) -> Vec<Vec<CoinInfo>> {
     let mut coins: Vec<Vec<CoinInfo>> = lists.iter().map(|info| info.coins.clone()).collect();
     for (payer, other) in others.flat_map(|infos| infos.into_iter().enumerate()) {
         let is_unspent: BTreeMap<OutPoint, bool> =
             other.coins.iter().map(|coin| (outpoint(coin), !coin.spent_by_pending)).collect();
         // A peer that is behind does not have the newest coins yet.
         let is_new = |coin: &CoinInfo| coin.height.is_none_or(|height| height > other.height);
-        coins[payer].retain(|coin| is_unspent.get(&outpoint(coin)).copied().unwrap_or_else(|| is_new(coin)));
+        coins[payer].retain(|coin| {
+            is_unspent.get(&outpoint(coin)).copied().unwrap_or_else(|| is_new(coin))
+        });
     }
     coins
 }
 
 /// The maximum time to wait until the new coins are confirmed.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(60);
-/// The number of coins for each client after a division. As many payments can be on their way at once, and each coin can
-/// pay several times before a block.
+/// The number of coins for each client after a division. As many payments can be on their way at
+/// once, and each coin can pay several times before a block.
 const COINS_PER_CLIENT: usize = 8;
 /// The number of other peers that are asked which coins are spent.
 const OTHERS_MAX: usize = 16;
@@ -214,11 +237,18 @@ mod tests {
         };
         let spent = CoinInfo { spent_by_pending: true, ..coin(2, 3) };
         assert_eq!(numbers(&[]), [1, 2, 3, 4]);
-        assert_eq!(numbers(&[info(8, &[coin(1, 3), spent])]), [1, 4], "that peer does not have block 9 yet");
+        assert_eq!(
+            numbers(&[info(8, &[coin(1, 3), spent])]),
+            [1, 4],
+            "that peer does not have block 9 yet"
+        );
         assert!(numbers(&[info(9, &[coin(1, 3), spent]), info(9, &[coin(4, 9)])]).is_empty());
         let part = AddressInfo { coins_total: 2, ..info(9, &[coin(1, 3)]) };
         assert_eq!(numbers(&[part]), [1], "the first page of many coins counts, too");
         let spent_new = CoinInfo { spent_by_pending: true, ..coin(4, 9) };
-        assert!(numbers(&[info(8, &[spent_new])]).is_empty(), "that peer has both payments in its mempool");
+        assert!(
+            numbers(&[info(8, &[spent_new])]).is_empty(),
+            "that peer has both payments in its mempool"
+        );
     }
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 use hdrhistogram::Histogram;
 use serde::Serialize;
 
-/// The results of a load. Every scheduled payment is counted in exactly one of `accepted`, `refused`,
-/// `unknown` and `not_sent`.
+/// The results of a load. Every scheduled payment is counted in exactly one of `accepted`,
+/// `refused`, `unknown` and `not_sent`.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LoadReport {
     /// The scheduled payments per second.
@@ -24,13 +24,15 @@ pub struct LoadReport {
     pub refused: BTreeMap<String, u64>,
     /// Payments that were sent but not answered, and may or may not be confirmed.
     pub unknown: u64,
-    /// Payments that were never sent: no peer could be reached, no coin was free, or the load was interrupted.
+    /// Payments that were never sent: no peer could be reached, no coin was free, or the load was
+    /// interrupted.
     pub not_sent: u64,
     /// Accepted payments in the active chain at the end.
     pub confirmed: u64,
     /// Those of the `unknown` payments that were in the active chain at the end.
     pub unknown_confirmed: u64,
-    /// The number of accepted payments divided by the duration of the schedule in seconds, up to an interruption.
+    /// The number of accepted payments divided by the duration of the schedule in seconds, up to an
+    /// interruption.
     pub accepted_rate: f64,
     /// Latencies from the scheduled time to the acknowledgement.
     pub acceptance: Latencies,
@@ -40,7 +42,8 @@ pub struct LoadReport {
     pub interrupted: bool,
 }
 
-/// A distribution of latencies. Without measurements, all fields but `count` are [`f64::NAN`], which is `null` in JSON.
+/// A distribution of latencies. Without measurements, all fields but `count` are [`f64::NAN`],
+/// which is `null` in JSON.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Latencies {
     /// The number of measurements.
@@ -113,8 +116,10 @@ mod tests {
 
     #[test]
     fn a_summary_of_nothing_has_no_figures() {
-        let summary = serde_json::to_string(&Latency::new().summary()).expect("the summary can be serialised");
-        let expected = r#"{"count":0,"mean_ms":null,"p50_ms":null,"p95_ms":null,"p99_ms":null,"max_ms":null}"#;
+        let summary = serde_json::to_string(&Latency::new().summary())
+            .expect("the summary can be serialised");
+        let expected =
+            r#"{"count":0,"mean_ms":null,"p50_ms":null,"p95_ms":null,"p99_ms":null,"max_ms":null}"#;
         assert_eq!(summary, expected);
     }
 

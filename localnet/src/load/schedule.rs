@@ -1,5 +1,5 @@
-//! The schedule of a load's payments. It is fixed in advance: a slow network delays payments but does not
-//! reduce their number, which avoids coordinated omission in the latencies.
+//! The schedule of a load's payments. It is fixed in advance: a slow network delays payments but
+//! does not reduce their number, which avoids coordinated omission in the latencies.
 
 use std::time::Duration;
 
@@ -26,12 +26,16 @@ impl Schedule {
 
     /// The time after the start at which payment `number`, counted from 0, is due.
     pub fn due(&self, number: u64) -> Duration {
-        assert!(number < self.count, "the schedule has {} payments, but number {number} was requested", self.count);
+        assert!(
+            number < self.count,
+            "the schedule has {} payments, but number {number} was requested",
+            self.count
+        );
         Duration::from_secs_f64(number as f64 / self.rate)
     }
 
-    /// The numbers of the payments that the client with index `client` sends, in order. `clients` is the number of
-    /// clients.
+    /// The numbers of the payments that the client with index `client` sends, in order. `clients`
+    /// is the number of clients.
     pub fn of_client(&self, client: usize, clients: usize) -> impl Iterator<Item = u64> + use<> {
         assert!(client < clients, "the client's index must be less than the number of clients");
         (client as u64..self.count).step_by(clients)
@@ -53,7 +57,11 @@ mod tests {
 
     #[test]
     fn a_rate_may_be_below_one_payment_per_second() {
-        assert_eq!(Schedule::new(0.1, Duration::from_secs(1)).count(), 1, "there must be at least one payment");
+        assert_eq!(
+            Schedule::new(0.1, Duration::from_secs(1)).count(),
+            1,
+            "there must be at least one payment"
+        );
         assert_eq!(Schedule::new(0.5, Duration::from_secs(6)).due(2), Duration::from_secs(4));
     }
 

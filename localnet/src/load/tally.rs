@@ -20,8 +20,8 @@ pub(super) struct LoadTally {
     accepted: BTreeMap<TxId, Instant>,
     /// The accepted payments that are not on the active chain.
     unconfirmed: BTreeSet<TxId>,
-    /// All payments in the blocks that were connected since the start, including those of others, with the time at
-    /// which they were confirmed.
+    /// All payments in the blocks that were connected since the start, including those of others,
+    /// with the time at which they were confirmed.
     in_chain: BTreeMap<TxId, Instant>,
     /// The number of refused payments by error code.
     refused: BTreeMap<String, u64>,
@@ -55,7 +55,14 @@ impl LoadTally {
         match outcome.result {
             SubmissionResult::Accepted { id, peer, at } => {
                 if let Some(out) = out {
-                    write_line(*out, &Acknowledged { id, peer: targets[peer].name.clone(), time_unix_ms: unix_ms() })?;
+                    write_line(
+                        *out,
+                        &Acknowledged {
+                            id,
+                            peer: targets[peer].name.clone(),
+                            time_unix_ms: unix_ms(),
+                        },
+                    )?;
                 }
                 self.acceptance.record(at.saturating_duration_since(outcome.due));
                 self.accepted.insert(id, outcome.due);
@@ -107,8 +114,14 @@ impl LoadTally {
         }
     }
 
-    pub(super) fn report(&self, plan: &LoadPlan, scheduled: u64, interrupted_after: Option<Duration>) -> LoadReport {
-        let sent_for = interrupted_after.map_or(plan.duration, |time| time.max(super::TICK).min(plan.duration));
+    pub(super) fn report(
+        &self,
+        plan: &LoadPlan,
+        scheduled: u64,
+        interrupted_after: Option<Duration>,
+    ) -> LoadReport {
+        let sent_for = interrupted_after
+            .map_or(plan.duration, |time| time.max(super::TICK).min(plan.duration));
         let mut confirmation = Latency::new();
         for (id, due) in &self.accepted {
             if let Some(at) = self.in_chain.get(id) {
@@ -125,7 +138,11 @@ impl LoadTally {
             unknown: self.unknown.len() as u64,
             not_sent: self.not_sent,
             confirmed: accepted - self.unconfirmed.len() as u64,
-            unknown_confirmed: self.unknown.iter().filter(|id| self.in_chain.contains_key(id)).count() as u64,
+            unknown_confirmed: self
+                .unknown
+                .iter()
+                .filter(|id| self.in_chain.contains_key(id))
+                .count() as u64,
             accepted_rate: accepted as f64 / sent_for.as_secs_f64(),
             acceptance: self.acceptance.summary(),
             confirmation: confirmation.summary(),
@@ -165,7 +182,9 @@ mod tests {
 
     fn count(tally: &mut LoadTally, due: Instant, result: SubmissionResult) {
         let targets = [Target { name: "peer1".into(), client: Client::new("127.0.0.1:1") }];
-        tally.count_outcome(PaymentOutcome { due, result }, &targets, &mut None).expect("nothing is written");
+        tally
+            .count_outcome(PaymentOutcome { due, result }, &targets, &mut None)
+            .expect("nothing is written");
     }
 
     #[test]
@@ -177,7 +196,10 @@ mod tests {
         count(&mut tally, due, SubmissionResult::Refused { code: "tx_pool_full".into() });
         count(&mut tally, due, SubmissionResult::NotSent);
         assert!(!tally.is_settled());
-        tally.apply_step(&ChainStep::Connected { ids: vec![id(1), id(2), id(7)], at: due + Duration::from_secs(1) });
+        tally.apply_step(&ChainStep::Connected {
+            ids: vec![id(1), id(2), id(7)],
+            at: due + Duration::from_secs(1),
+        });
         assert!(tally.is_settled());
         assert_eq!(tally.progress(), LoadProgress { done: 4, accepted: 1, confirmed: 1 });
         let report = tally.report(&plan(), 4, None);
@@ -196,7 +218,10 @@ mod tests {
         let (mut tally, due) = (LoadTally::new(), Instant::now());
         tally.apply_step(&ChainStep::Connected { ids: vec![id(1)], at: due });
         count(&mut tally, due, SubmissionResult::Accepted { id: id(1), peer: 0, at: due });
-        assert!(tally.is_settled(), "a payment whose block came before the answer must count as confirmed");
+        assert!(
+            tally.is_settled(),
+            "a payment whose block came before the answer must count as confirmed"
+        );
         tally.apply_step(&ChainStep::Disconnected { ids: vec![id(1)] });
         assert!(!tally.is_settled());
         assert_eq!(tally.report(&plan(), 1, None).confirmed, 0);
@@ -208,6 +233,9 @@ mod tests {
         let line = Acknowledged { id: id(0xab), peer: "peer2".into(), time_unix_ms: 7 };
         write_line(&mut bytes, &line).expect("written");
         let text = String::from_utf8(bytes).expect("text");
-        assert_eq!(text, format!("{{\"id\":\"{}\",\"peer\":\"peer2\",\"time_unix_ms\":7}}\n", "ab".repeat(32)));
+        assert_eq!(
+            text,
+            format!("{{\"id\":\"{}\",\"peer\":\"peer2\",\"time_unix_ms\":7}}\n", "ab".repeat(32))
+        );
     }
 }

@@ -1,4 +1,5 @@
-//! The traffic in a span of a real or simulated run, and the number of messages per block and payment.
+//! The traffic in a span of a real or simulated run, and the number of messages per block and
+//! payment.
 
 use std::collections::BTreeMap;
 
@@ -48,8 +49,8 @@ pub struct MeasuredSpan {
     pub payments: u64,
     /// The messages sent, by kind.
     pub messages: Vec<SentMessages>,
-    /// The bytes that the sockets sent, including encryption, multiplexing and other protocols; `None` in
-    /// virtual time.
+    /// The bytes that the sockets sent, including encryption, multiplexing and other protocols;
+    /// `None` in virtual time.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub wire_bytes: Option<u64>,
     /// The number of messages per block and payment.
@@ -69,11 +70,11 @@ pub struct SentMessages {
 
 /// The number of messages of all peers per block and payment.
 ///
-/// Each push belongs to a block or a payment. Lists of ids (`ihave`, `iwant`) are sent with heartbeats for
-/// all recent blocks and payments, so they are given as a rate.
+/// Each push belongs to a block or a payment. Lists of ids (`ihave`, `iwant`) are sent with
+/// heartbeats for all recent blocks and payments, so they are given as a rate.
 ///
-/// `per_block` and `per_payment` are the sums of pushes and lists. They use the scenario's target block time and
-/// payment rate, because the number of blocks in a span of proof of work is random.
+/// `per_block` and `per_payment` are the sums of pushes and lists. They use the scenario's target
+/// block time and payment rate, because the number of blocks in a span of proof of work is random.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct MessageCosts {
     /// Pushes of blocks, per block found.
@@ -84,13 +85,19 @@ pub struct MessageCosts {
     pub lists_per_second: Option<f64>,
     /// The pushes and lists during one target block time.
     pub per_block: f64,
-    /// `per_block` divided by the number of payments in one target block time; `None` without payments.
+    /// `per_block` divided by the number of payments in one target block time; `None` without
+    /// payments.
     pub per_payment: Option<f64>,
 }
 
 impl MeasuredSpan {
     /// The measurements of the span between two samples.
-    pub(super) fn between(params: RunParams, gossip: &'static str, from: &Counters, to: &Counters) -> Self {
+    pub(super) fn between(
+        params: RunParams,
+        gossip: &'static str,
+        from: &Counters,
+        to: &Counters,
+    ) -> Self {
         let seconds = to.at - from.at;
         let (blocks, payments) = (to.blocks - from.blocks, to.payments - from.payments);
         let sent = |(kind, count): (&String, &MessageCount)| {
@@ -101,7 +108,8 @@ impl MeasuredSpan {
                 bytes: count.bytes - before.bytes,
             }
         };
-        let messages: Vec<SentMessages> = to.sent.iter().map(sent).filter(|sent| sent.messages > 0).collect();
+        let messages: Vec<SentMessages> =
+            to.sent.iter().map(sent).filter(|sent| sent.messages > 0).collect();
         let wire_bytes = to.wire_bytes.zip(from.wire_bytes).map(|(to, from)| to - from);
         let costs = MessageCosts::of(params, &messages, seconds, blocks, payments);
         Self { peers: params.peers, gossip, seconds, blocks, payments, messages, wire_bytes, costs }
@@ -109,7 +117,13 @@ impl MeasuredSpan {
 }
 
 impl MessageCosts {
-    fn of(params: RunParams, messages: &[SentMessages], seconds: f64, blocks: u64, payments: u64) -> Self {
+    fn of(
+        params: RunParams,
+        messages: &[SentMessages],
+        seconds: f64,
+        blocks: u64,
+        payments: u64,
+    ) -> Self {
         let count = |kinds: &[&str]| {
             let of_kinds = messages.iter().filter(|sent| kinds.contains(&sent.kind.as_str()));
             of_kinds.map(|sent| sent.messages).sum::<u64>() as f64
@@ -119,7 +133,8 @@ impl MessageCosts {
         let pushes_per_payment = ratio(count(&[PUSH_PAYMENT, GOSSIPSUB_PAYMENT]), payments as f64);
         // libp2p does not count gossipsub's lists of ids.
         let are_lists_counted = count(&[GOSSIPSUB_BLOCK, GOSSIPSUB_PAYMENT]) == 0.0;
-        let lists_per_second = are_lists_counted.then(|| ratio(count(&["ihave", "iwant"]), seconds));
+        let lists_per_second =
+            are_lists_counted.then(|| ratio(count(&["ihave", "iwant"]), seconds));
         let payments_per_block = params.rate * params.block_time;
         let per_block = pushes_per_block
             + payments_per_block * pushes_per_payment
@@ -144,21 +159,39 @@ mod tests {
 
     fn sample(at: f64, blocks: u64, payments: u64, sent: &[(&str, u64)]) -> Counters {
         let count = |messages| MessageCount { messages, bytes: 10 * messages };
-        let sent = sent.iter().map(|(kind, messages)| (kind.to_string(), count(*messages))).collect();
-        Counters { at, blocks, payments, sent, wire_bytes: Some(1_000 * blocks), ..Counters::default() }
+        let sent =
+            sent.iter().map(|(kind, messages)| (kind.to_string(), count(*messages))).collect();
+        Counters {
+            at,
+            blocks,
+            payments,
+            sent,
+            wire_bytes: Some(1_000 * blocks),
+            ..Counters::default()
+        }
     }
 
     #[test]
     fn a_span_has_the_difference_of_two_samples_and_the_costs_per_target_block_time() {
         let from = sample(10.0, 3, 50, &[("push_block", 100), ("tip", 7)]);
-        let sent = [("push_block", 220), ("push_payment", 1_200), ("ihave", 250), ("iwant", 50), ("tip", 7)];
+        let sent = [
+            ("push_block", 220),
+            ("push_payment", 1_200),
+            ("ihave", 250),
+            ("iwant", 50),
+            ("tip", 7),
+        ];
         let to = sample(30.0, 15, 150, &sent);
         let params = RunParams { peers: 12, block_time: 2.0, rate: 4.0 };
         let span = MeasuredSpan::between(params, "mesh", &from, &to);
         assert_eq!((span.seconds, span.blocks, span.payments), (20.0, 12, 100));
         assert_eq!(span.wire_bytes, Some(12_000));
-        let kinds: Vec<(&str, u64)> = span.messages.iter().map(|sent| (sent.kind.as_str(), sent.messages)).collect();
-        assert_eq!(kinds, [("ihave", 250), ("iwant", 50), ("push_block", 120), ("push_payment", 1_200)]);
+        let kinds: Vec<(&str, u64)> =
+            span.messages.iter().map(|sent| (sent.kind.as_str(), sent.messages)).collect();
+        assert_eq!(
+            kinds,
+            [("ihave", 250), ("iwant", 50), ("push_block", 120), ("push_payment", 1_200)]
+        );
         let expected = MessageCosts {
             pushes_per_block: 10.0,
             pushes_per_payment: 12.0,
@@ -175,6 +208,9 @@ mod tests {
         let params = RunParams { peers: 12, block_time: 2.0, rate: 0.0 };
         let costs = MeasuredSpan::between(params, "gossipsub", &Counters::default(), &to).costs;
         assert_eq!(costs.lists_per_second, None);
-        assert_eq!((costs.pushes_per_block, costs.per_block, costs.per_payment), (20.0, 20.0, None));
+        assert_eq!(
+            (costs.pushes_per_block, costs.per_block, costs.per_payment),
+            (20.0, 20.0, None)
+        );
     }
 }

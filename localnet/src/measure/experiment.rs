@@ -10,7 +10,9 @@ use std::time::{Duration, Instant};
 use synod_experiment::Experiment;
 use synod_experiment::grid::{GridCell, Workload};
 use synod_experiment::knee::{KNEE_METRIC, find_knee};
-use synod_experiment::record::{RunCost, RunRecord, Runner, SentMessages, SimulationRunner, computer_name, metric};
+use synod_experiment::record::{
+    RunCost, RunRecord, Runner, SentMessages, SimulationRunner, computer_name, metric,
+};
 use synod_experiment::summary::{Metric, Platform};
 use synod_machine::MessageCount;
 
@@ -42,13 +44,25 @@ impl Runner for RealPeers {
 
     fn metrics(&self, experiment: &Experiment) -> Vec<Metric> {
         if experiment.search.is_empty() {
-            return experiment.knee.map(|_| &KNEE_METRIC).into_iter().chain(&METRICS).map(metric).collect();
+            return experiment
+                .knee
+                .map(|_| &KNEE_METRIC)
+                .into_iter()
+                .chain(&METRICS)
+                .map(metric)
+                .collect();
         }
-        // The figures of the simulator, without the distribution of load and the messages for publishing, which
-        // nodes do not report.
-        let is_reported = |name: &str| !name.starts_with("load_") && name != "publish_messages_per_copy";
-        let common = SimulationRunner.metrics(experiment).into_iter().filter(|metric| is_reported(&metric.name));
-        common.chain(METRICS.iter().filter(|(name, ..)| PROCESS_METRICS.contains(name)).map(metric)).collect()
+        // The figures of the simulator, without the distribution of load and the messages for
+        // publishing, which nodes do not report.
+        let is_reported =
+            |name: &str| !name.starts_with("load_") && name != "publish_messages_per_copy";
+        let common = SimulationRunner
+            .metrics(experiment)
+            .into_iter()
+            .filter(|metric| is_reported(&metric.name));
+        common
+            .chain(METRICS.iter().filter(|(name, ..)| PROCESS_METRICS.contains(name)).map(metric))
+            .collect()
     }
 
     /// One, because two networks on one machine would disturb each other's measurements.
@@ -68,30 +82,50 @@ impl Runner for RealPeers {
         if let Some((knee, scenario)) = experiment.knee.as_ref().zip(cell.scenario()) {
             let first_rate = scenario.load.as_ref().and_then(|load| load.rate).unwrap_or(1.0);
             knee_rate = find_knee(knee, first_rate, |rate| {
-                let Some(Measured { figures, .. }) = self.measure(experiment, (cell, seed), Some(rate), stop)? else {
+                let Some(Measured { figures, .. }) =
+                    self.measure(experiment, (cell, seed), Some(rate), stop)?
+                else {
                     return Ok(None);
                 };
                 curve.extend(figures.get("client_latency_p50").map(|latency| (rate, *latency)));
-                Ok(Some(figures.get("payments_per_second").is_some_and(|carried| *carried >= knee.committed * rate)))
+                Ok(Some(
+                    figures
+                        .get("payments_per_second")
+                        .is_some_and(|carried| *carried >= knee.committed * rate),
+                ))
             })?;
         }
         let rate = experiment.knee.zip(knee_rate).map(|(knee, rate)| knee.share * rate);
-        let Some(Measured { figures, sent, cpu_seconds }) = self.measure(experiment, (cell, seed), rate, stop)? else {
+        let Some(Measured { figures, sent, cpu_seconds }) =
+            self.measure(experiment, (cell, seed), rate, stop)?
+        else {
             return Ok(None);
         };
         let figures = figures.into_iter().chain(knee_rate.map(|rate| (KNEE_METRIC.0, rate)));
         let figures = figures.map(|(name, figure)| (name.to_owned(), figure)).collect();
-        let sent =
-            sent.into_iter().map(|(kind, MessageCount { messages, bytes })| (kind, SentMessages { messages, bytes }));
-        let record =
-            RunRecord { cell: cell.values.clone(), seed, figures, sent: sent.collect(), payments: Vec::new(), curve };
-        let cost = RunCost { machine: computer_name(), wall_seconds: started_at.elapsed().as_secs_f64(), cpu_seconds };
+        let sent = sent.into_iter().map(|(kind, MessageCount { messages, bytes })| {
+            (kind, SentMessages { messages, bytes })
+        });
+        let record = RunRecord {
+            cell: cell.values.clone(),
+            seed,
+            figures,
+            sent: sent.collect(),
+            payments: Vec::new(),
+            curve,
+        };
+        let cost = RunCost {
+            machine: computer_name(),
+            wall_seconds: started_at.elapsed().as_secs_f64(),
+            cpu_seconds,
+        };
         Ok(Some((record, cost)))
     }
 }
 
 impl RealPeers {
-    /// Starts a network and measures it, with payments at `rate` if one is given. Returns `None` if `stop` is true.
+    /// Starts a network and measures it, with payments at `rate` if one is given. Returns `None` if
+    /// `stop` is true.
     fn measure(
         &self,
         experiment: &Experiment,
@@ -101,7 +135,8 @@ impl RealPeers {
     ) -> Result<Option<Measured>, String> {
         let name = format!("{:04}-{seed}", cell.number);
         let dir = self.dir.join(&name);
-        let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
+        let runtime =
+            tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
         let measured = runtime.map_err(|error| error.to_string())?.block_on(async {
             let options = Options { program: self.program.clone(), dir: dir.clone(), gossip: None };
             let measuring = async {
@@ -111,7 +146,13 @@ impl RealPeers {
                         Err(LocalnetError::Unreal { field: "attack".to_owned(), expected })
                     }
                     Workload::Chain(scenario) => {
-                        window::measure((scenario, seed, rate), cell.window, &experiment.energy, &options).await
+                        window::measure(
+                            (scenario, seed, rate),
+                            cell.window,
+                            &experiment.energy,
+                            &options,
+                        )
+                        .await
                     }
                     Workload::Search(config) => search::measure(config, seed, &options).await,
                 }
@@ -122,7 +163,8 @@ impl RealPeers {
                 measured = measuring => measured.map(Some),
             }
         });
-        let logs_copied = self.logs.as_deref().map_or(Ok(()), |logs| keep_logs(&dir, &logs.join(&name)));
+        let logs_copied =
+            self.logs.as_deref().map_or(Ok(()), |logs| keep_logs(&dir, &logs.join(&name)));
         // The operating system cleans its temporary directory eventually.
         let _ = fs::remove_dir_all(&dir);
         let measured = measured.map_err(|error| error.to_string())?;
@@ -169,7 +211,13 @@ pub(super) fn difference(
 ) -> BTreeMap<String, MessageCount> {
     let difference_of = |(kind, count): (&String, &MessageCount)| {
         let before = from.get(kind).copied().unwrap_or_default();
-        (kind.clone(), MessageCount { messages: count.messages - before.messages, bytes: count.bytes - before.bytes })
+        (
+            kind.clone(),
+            MessageCount {
+                messages: count.messages - before.messages,
+                bytes: count.bytes - before.bytes,
+            },
+        )
     };
     to.iter().map(difference_of).filter(|(_, count)| count.messages > 0).collect()
 }
@@ -181,6 +229,7 @@ pub(super) fn cpu_seconds(network: &Network) -> f64 {
 
 /// The mean of the peers' memory peaks, in bytes, where the system reports them.
 pub(super) fn memory_peak_mean(network: &Network) -> Option<f64> {
-    let peaks: Vec<u64> = network.resource_usage().iter().filter_map(|usage| usage.memory_peak_bytes).collect();
+    let peaks: Vec<u64> =
+        network.resource_usage().iter().filter_map(|usage| usage.memory_peak_bytes).collect();
     (!peaks.is_empty()).then(|| peaks.iter().sum::<u64>() as f64 / peaks.len() as f64)
 }

@@ -1,18 +1,22 @@
-//! Translates a scenario for real peers: the network's settings, each peer's configuration, and the order in
-//! which they start. A scenario with a setting that real peers do not support is refused with the name of the
-//! field.
+//! Translates a scenario for real peers: the network's settings, each peer's configuration, and the
+//! order in which they start. A scenario with a setting that real peers do not support is refused
+//! with the name of the field.
 
 use synod_dht::mesh;
 use synod_machine::Rng;
 use synod_node::config::{Config, NetworkConfig};
 use synod_scenario::Plan;
-use synod_scenario::config::{Arrivals, EngineConfig, GossipConfig, LimitsConfig, MeshConfig, Retarget, Scenario};
+use synod_scenario::config::{
+    Arrivals, EngineConfig, GossipConfig, LimitsConfig, MeshConfig, Retarget, Scenario,
+};
 use synod_sim::model::{Distribution, Links};
 
 use crate::create;
 use crate::error::LocalnetError;
 use crate::manifest::Manifest;
-use crate::settings::{Consensus, Gossip, LedgerSettings, NODES_MAX, Settings, Transport, WalletSettings};
+use crate::settings::{
+    Consensus, Gossip, LedgerSettings, NODES_MAX, Settings, Transport, WalletSettings,
+};
 
 /// The layout of a scenario's peers.
 #[derive(Clone, Debug)]
@@ -39,16 +43,27 @@ impl Layout {
     ///
     /// # Errors
     /// If real peers do not support a setting of the scenario.
-    pub(super) fn new(scenario: &Scenario, plan: &Plan, gossip: Gossip) -> Result<Self, LocalnetError> {
+    pub(super) fn new(
+        scenario: &Scenario,
+        plan: &Plan,
+        gossip: Gossip,
+    ) -> Result<Self, LocalnetError> {
         if scenario.stop.blocks.is_none() {
-            return refuse("stop.blocks", "a number of blocks, which is the length of the measurement");
+            return refuse(
+                "stop.blocks",
+                "a number of blocks, which is the length of the measurement",
+            );
         }
         Self::from_plan(scenario, plan, gossip)
     }
 
-    /// Like [`Self::new`], for a run that is measured over a span of time. Payments must count as committed
-    /// with one confirmation, because the load generator observes only the first.
-    pub(super) fn windowed(scenario: &Scenario, plan: &Plan, gossip: Gossip) -> Result<Self, LocalnetError> {
+    /// Like [`Self::new`], for a run that is measured over a span of time. Payments must count as
+    /// committed with one confirmation, because the load generator observes only the first.
+    pub(super) fn windowed(
+        scenario: &Scenario,
+        plan: &Plan,
+        gossip: Gossip,
+    ) -> Result<Self, LocalnetError> {
         if plan.confirmations != 1 {
             return refuse("confirmations", "1");
         }
@@ -66,13 +81,16 @@ impl Layout {
         for index in (1..peer_count).rev() {
             order.swap(index, rng.below(index as u64 + 1) as usize);
         }
-        let neighbours = |index: usize| plan.graph.neighbours(index as u32).iter().map(|other| *other as usize);
+        let neighbours =
+            |index: usize| plan.graph.neighbours(index as u32).iter().map(|other| *other as usize);
         let start = |index: usize| order.iter().position(|other| *other == index);
-        let earlier_neighbours = |index| neighbours(index).filter(|other| start(*other) < start(index)).collect();
+        let earlier_neighbours =
+            |index| neighbours(index).filter(|other| start(*other) < start(index)).collect();
         let dials: Vec<Vec<usize>> = (0..peer_count).map(earlier_neighbours).collect();
         let power_sum: u64 = plan.power.iter().sum();
         let hash_rate_sum = (HASH_RATE * peer_count as u64) as f64 * plan.hash_rate;
-        let hash_rate = |power: &u64| (hash_rate_sum * *power as f64 / power_sum.max(1) as f64).round() as u64;
+        let hash_rate =
+            |power: &u64| (hash_rate_sum * *power as f64 / power_sum.max(1) as f64).round() as u64;
         Ok(Self {
             settings: settings(scenario, gossip),
             degrees: (0..peer_count).map(|index| neighbours(index).count()).collect(),
@@ -85,8 +103,8 @@ impl Layout {
         })
     }
 
-    /// The configuration of the peer with index `index`: the network's default with the scenario's links and
-    /// hash rate.
+    /// The configuration of the peer with index `index`: the network's default with the scenario's
+    /// links and hash rate.
     pub(super) fn config(&self, manifest: &Manifest, index: usize) -> Config {
         let defaults = create::node_config(manifest, index);
         let degree = self.degrees[index];
@@ -95,9 +113,10 @@ impl Layout {
                 .iter()
                 .flat_map(|other| manifest.peers[*other].addresses(Transport::Tcp))
                 .collect(),
-            mining: defaults
-                .mining
-                .map(|mining| synod_node::config::MiningConfig { hash_rate: self.hash_rates[index], ..mining }),
+            mining: defaults.mining.map(|mining| synod_node::config::MiningConfig {
+                hash_rate: self.hash_rates[index],
+                ..mining
+            }),
             network: NetworkConfig {
                 neighbours_min: degree,
                 // Two peers that dial each other have two connections for a moment.
@@ -124,8 +143,12 @@ fn settings(scenario: &Scenario, gossip: Gossip) -> Settings {
         }
         EngineConfig::Pow => defaults,
     };
-    let wallet_settings =
-        |user: u8| WalletSettings { name: wallet(user), amount: chain.balance.0, coins: chain.coins, key: None };
+    let wallet_settings = |user: u8| WalletSettings {
+        name: wallet(user),
+        amount: chain.balance.0,
+        coins: chain.coins,
+        key: None,
+    };
     Settings {
         name: scenario.name.clone(),
         nodes: scenario.peers as usize,
@@ -198,9 +221,10 @@ fn check(scenario: &Scenario, plan: &Plan, gossip: Gossip) -> Result<(), Localne
     match (gossip, &scenario.gossip) {
         (Gossip::Gossipsub, _) | (Gossip::Flood, GossipConfig::Flood(_)) => Ok(()),
         (Gossip::Mesh, GossipConfig::Mesh(config)) if *config == node_mesh() => Ok(()),
-        (Gossip::Mesh, GossipConfig::Mesh(_)) => {
-            refuse("gossip", "the parameters of a node's mesh: the defaults, with flood-publish = false")
-        }
+        (Gossip::Mesh, GossipConfig::Mesh(_)) => refuse(
+            "gossip",
+            "the parameters of a node's mesh: the defaults, with flood-publish = false",
+        ),
         (Gossip::Flood | Gossip::Mesh, _) => refuse("gossip", "the protocol given by --gossip"),
     }
 }
@@ -209,21 +233,35 @@ fn check(scenario: &Scenario, plan: &Plan, gossip: Gossip) -> Result<(), Localne
 fn check_engine(scenario: &Scenario) -> Result<(), LocalnetError> {
     match &scenario.chain.engine {
         EngineConfig::Other(_) | EngineConfig::Pow => Ok(()),
-        EngineConfig::Pbft { view_timeout, batch_delay, batch_max, checkpoint_interval, watermark_window, .. } => {
-            let got = (view_timeout.nanos(), batch_delay.nanos(), *batch_max, *checkpoint_interval, *watermark_window);
+        EngineConfig::Pbft {
+            view_timeout,
+            batch_delay,
+            batch_max,
+            checkpoint_interval,
+            watermark_window,
+            ..
+        } => {
+            let got = (
+                view_timeout.nanos(),
+                batch_delay.nanos(),
+                *batch_max,
+                *checkpoint_interval,
+                *watermark_window,
+            );
             if got != (2_000_000_000, 10_000_000, 1_000, 100, 200) {
-                let expected = "view-timeout 2 s, batch-delay 10 ms, batch-max 1000, checkpoint-interval 100, \
-                                watermark-window 200";
+                let expected = "view-timeout 2 s, batch-delay 10 ms, batch-max 1000, \
+                                checkpoint-interval 100, watermark-window 200";
                 return refuse("chain.engine", expected);
             }
             Ok(())
         }
         EngineConfig::Pos { minters, shares, finder_share, stake_depth, unbonding, .. } => {
             // The depth follows from the lottery: `synod up` makes it 192 or 32.
-            let is_default =
-                (*minters, *finder_share, *unbonding) == (scenario.peers, 10, 256) && [32, 192].contains(stake_depth);
+            let is_default = (*minters, *finder_share, *unbonding) == (scenario.peers, 10, 256)
+                && [32, 192].contains(stake_depth);
             if !is_default || !shares.is_empty() {
-                let expected = "as many minters as peers, the same stake for each, finder-share 10, stake-depth 192, unbonding 256";
+                let expected = "as many minters as peers, the same stake for each, finder-share \
+                                10, stake-depth 192, unbonding 256";
                 return refuse("chain.engine", expected);
             }
             Ok(())
@@ -241,7 +279,8 @@ pub(super) fn gossip_of(scenario: &Scenario) -> Result<Gossip, LocalnetError> {
         GossipConfig::Flood(_) => Ok(Gossip::Flood),
         GossipConfig::Mesh(_) => Ok(Gossip::Mesh),
         GossipConfig::Rumour(_) => {
-            let expected = "mesh or flood (rumour mongering needs connections between all peers)".to_owned();
+            let expected =
+                "mesh or flood (rumour mongering needs connections between all peers)".to_owned();
             Err(LocalnetError::Unreal { field: "gossip".to_owned(), expected })
         }
     }
@@ -260,7 +299,10 @@ fn delay_ms(links: &Links) -> Result<u64, LocalnetError> {
         return refuse("delay", "one duration for all links");
     };
     if (links.loss, links.duplicate, links.reorder) != (0.0, 0.0, 0.0) {
-        return refuse("loss", "none, and neither duplicates nor reordering, because real links are streams");
+        return refuse(
+            "loss",
+            "none, and neither duplicates nor reordering, because real links are streams",
+        );
     }
     if links.jitter.is_some() || links.upload.is_some() || links.download.is_some() {
         return refuse("jitter", "none, and neither upload nor download limits");
@@ -272,8 +314,9 @@ fn delay_ms(links: &Links) -> Result<u64, LocalnetError> {
     Ok(u64::try_from(delay.as_millis()).unwrap_or(u64::MAX))
 }
 
-/// The hashes per second of a peer with an average share. It is low enough for many peers on one machine, and
-/// high enough that a block takes thousands of hashes, so that the time between blocks is exponential.
+/// The hashes per second of a peer with an average share. It is low enough for many peers on one
+/// machine, and high enough that a block takes thousands of hashes, so that the time between blocks
+/// is exponential.
 const HASH_RATE: u64 = 20_000;
 
 #[cfg(test)]
@@ -303,8 +346,14 @@ mod tests {
             let mut links = BTreeSet::new();
             for (started, &index) in layout.order.iter().enumerate() {
                 for other in &layout.dials[index] {
-                    assert!(layout.order[..started].contains(other), "a peer must not dial one that starts later");
-                    assert!(links.insert((index.min(*other), index.max(*other))), "a link must be dialled only once");
+                    assert!(
+                        layout.order[..started].contains(other),
+                        "a peer must not dial one that starts later"
+                    );
+                    assert!(
+                        links.insert((index.min(*other), index.max(*other))),
+                        "a link must be dialled only once"
+                    );
                 }
             }
             assert_eq!(links.len(), 12 * degree / 2);
@@ -323,8 +372,8 @@ mod tests {
 
     #[test]
     fn peers_have_the_hash_power_of_the_scenario() {
-        let mining =
-            "\n[mining]\nhash-rate = 0.5\nminers = [\"0-1\"]\npower = { kind = \"listed\", shares = [3, 1] }\n";
+        let mining = "\n[mining]\nhash-rate = 0.5\nminers = [\"0-1\"]\npower = { kind = \
+                      \"listed\", shares = [3, 1] }\n";
         let shares = small().to_owned() + mining;
         let layout = layout(&shares).expect("real peers support it");
         assert_eq!(layout.hash_rates[..3], [90_000, 30_000, 0]);
@@ -333,7 +382,11 @@ mod tests {
     #[test]
     fn an_unsupported_field_is_named_in_the_error() {
         let cases = [
-            ("delay = \"20 ms\"", "delay = { kind = \"exponential\", mean = \"20 ms\" }", "links.delay"),
+            (
+                "delay = \"20 ms\"",
+                "delay = { kind = \"exponential\", mean = \"20 ms\" }",
+                "links.delay",
+            ),
             ("delay = \"20 ms\"", "delay = \"20500 us\"", "links.delay"),
             ("delay = \"20 ms\"", "delay = \"20 ms\"\nloss = 0.1", "links.loss"),
             ("delay = \"20 ms\"", "delay = \"20 ms\"\nupload = \"1 MB/s\"", "links.jitter"),
@@ -348,7 +401,9 @@ mod tests {
         for (supported, unsupported, expected_field) in cases {
             assert!(small().contains(supported), "the scenario must contain `{supported}`");
             match layout(&small().replace(supported, unsupported)) {
-                Err(LocalnetError::Unreal { field, .. }) => assert_eq!(field, expected_field, "{unsupported}"),
+                Err(LocalnetError::Unreal { field, .. }) => {
+                    assert_eq!(field, expected_field, "{unsupported}")
+                }
                 other => panic!("{unsupported}: {other:?}"),
             }
         }

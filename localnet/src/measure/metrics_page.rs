@@ -22,12 +22,18 @@ pub(super) fn add(page: &str, sample: &mut Counters) {
                 sent_of_kind(sample, gossipsub_kind(label("topic_hash"))).bytes += value;
             }
             // For IWANT, libp2p counts the requested ids rather than the messages.
-            "libp2p_gossip_topic_iwant_msgs_total" => sent_of_kind(sample, "gossipsub_iwant_ids").messages += value,
+            "libp2p_gossip_topic_iwant_msgs_total" => {
+                sent_of_kind(sample, "gossipsub_iwant_ids").messages += value
+            }
             // libp2p counts IDONTWANT messages at the receiver.
-            "libp2p_gossip_idontwant_msgs_total" => sent_of_kind(sample, "gossipsub_idontwant").messages += value,
+            "libp2p_gossip_idontwant_msgs_total" => {
+                sent_of_kind(sample, "gossipsub_idontwant").messages += value
+            }
             "synod_signatures_checked_total" => sample.signatures.checked += value,
             "synod_signatures_made_total" => sample.signatures.made += value,
-            "libp2p_bandwidth_bytes_total" if label("direction") == "Outbound" => wire_bytes += value,
+            "libp2p_bandwidth_bytes_total" if label("direction") == "Outbound" => {
+                wire_bytes += value
+            }
             _ => {}
         }
     }
@@ -71,21 +77,21 @@ mod tests {
 
     #[test]
     fn counters_of_several_peers_are_added_by_kind() {
-        let page = "# HELP synod_messages_sent Messages sent, by kind\n\
-            synod_messages_sent_total{kind=\"push_block\"} 7\n\
-            synod_messages_sent_bytes_total{kind=\"push_block\"} 700\n\
-            synod_messages_received_total{kind=\"push_block\"} 9\n\
-            synod_submits_total{result=\"accepted\"} 3\n\
-            synod_submits_total{result=\"tx_conflict\"} 2\n\
-            synod_signatures_made_total 5\n\
-            synod_signatures_checked_total 11\n\
-            libp2p_gossip_topic_msg_sent_counts_total{hash=\"/synod/ab/blocks\"} 4\n\
-            libp2p_gossip_topic_msg_sent_bytes_total{partial=\"false\",topic_hash=\"/synod/ab/tx\"} 50\n\
-            libp2p_gossip_topic_iwant_msgs_total{hash=\"/synod/ab/tx\"} 6\n\
-            libp2p_gossip_idontwant_msgs_total 8\n\
-            libp2p_bandwidth_bytes_total{protocols=\"/ip4/tcp\",direction=\"Outbound\"} 1000\n\
-            libp2p_bandwidth_bytes_total{protocols=\"/ip4/tcp\",direction=\"Inbound\"} 2000\n\
-            synod_hash_rate 1.5\n# EOF\n";
+        let page = "# HELP synod_messages_sent Messages sent, by \
+                    kind\nsynod_messages_sent_total{kind=\"push_block\"} \
+                    7\nsynod_messages_sent_bytes_total{kind=\"push_block\"} \
+                    700\nsynod_messages_received_total{kind=\"push_block\"} \
+                    9\nsynod_submits_total{result=\"accepted\"} \
+                    3\nsynod_submits_total{result=\"tx_conflict\"} 2\nsynod_signatures_made_total \
+                    5\nsynod_signatures_checked_total \
+                    11\nlibp2p_gossip_topic_msg_sent_counts_total{hash=\"/synod/ab/blocks\"} \
+                    4\nlibp2p_gossip_topic_msg_sent_bytes_total{partial=\"false\",topic_hash=\"/\
+                    synod/ab/tx\"} \
+                    50\nlibp2p_gossip_topic_iwant_msgs_total{hash=\"/synod/ab/tx\"} \
+                    6\nlibp2p_gossip_idontwant_msgs_total \
+                    8\nlibp2p_bandwidth_bytes_total{protocols=\"/ip4/tcp\",direction=\"Outbound\"\
+                    } 1000\nlibp2p_bandwidth_bytes_total{protocols=\"/ip4/tcp\",direction=\"\
+                    Inbound\"} 2000\nsynod_hash_rate 1.5\n# EOF\n";
         let mut sample = Counters::default();
         add(page, &mut sample);
         add(page, &mut sample);
@@ -99,7 +105,8 @@ mod tests {
             ("gossipsub_payment", MessageCount { messages: 0, bytes: 100 }),
             ("push_block", MessageCount { messages: 14, bytes: 1_400 }),
         ];
-        let sent: Vec<(&str, MessageCount)> = sample.sent.iter().map(|(kind, count)| (kind.as_str(), *count)).collect();
+        let sent: Vec<(&str, MessageCount)> =
+            sample.sent.iter().map(|(kind, count)| (kind.as_str(), *count)).collect();
         assert_eq!(sent, expected);
     }
 }

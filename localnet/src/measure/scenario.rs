@@ -1,7 +1,8 @@
 //! Starts a scenario's peers, submits payments, and measures a span of blocks.
 //!
-//! Peers start one at a time, each after the previous one is connected, so that the gossip mesh grows peer by peer.
-//! It does so in the simulator, too, where starts are spread over a second and connections are immediate.
+//! Peers start one at a time, each after the previous one is connected, so that the gossip mesh
+//! grows peer by peer. It does so in the simulator, too, where starts are spread over a second and
+//! connections are immediate.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -36,16 +37,16 @@ pub struct Options {
     pub gossip: Option<Gossip>,
 }
 
-/// The time for which payments are submitted before the measurement starts. Gossip announces a new item for a
-/// shorter time, so that the rate of id lists is constant by then.
+/// The time for which payments are submitted before the measurement starts. Gossip announces a new
+/// item for a shorter time, so that the rate of id lists is constant by then.
 pub(super) const WARM_UP: Duration = Duration::from_secs(5);
 
-/// Runs a scenario with real processes on this machine and measures as many blocks as its stop rule names.
-/// The measurement starts when all peers are connected and payments have been made for five seconds.
-/// `on_stage` receives progress messages.
+/// Runs a scenario with real processes on this machine and measures as many blocks as its stop rule
+/// names. The measurement starts when all peers are connected and payments have been made for five
+/// seconds. `on_stage` receives progress messages.
 ///
-/// `plan` is the plan of the scenario, with its topology, hash power and payment rate. The processes end when
-/// this function returns or the calling thread ends.
+/// `plan` is the plan of the scenario, with its topology, hash power and payment rate. The
+/// processes end when this function returns or the calling thread ends.
 pub async fn run(
     scenario: &Scenario,
     plan: &Plan,
@@ -97,10 +98,16 @@ pub(super) async fn start(
         }
         let deadline = Instant::now() + START_LIMIT;
         let expected = layout.dials[index].len() as u64;
-        while client.status().await.map_err(|error| api_error(network, index, error))?.peers < expected {
+        while client.status().await.map_err(|error| api_error(network, index, error))?.peers
+            < expected
+        {
             if Instant::now() >= deadline {
                 let what = format!("connecting {}", network.peers()[index].name);
-                return Err(LocalnetError::TimedOut { what, limit: START_LIMIT, log: network.log_tail(index) });
+                return Err(LocalnetError::TimedOut {
+                    what,
+                    limit: START_LIMIT,
+                    log: network.log_tail(index),
+                });
             }
             tokio::time::sleep(POLL).await;
         }
@@ -119,11 +126,14 @@ async fn measure(
         on_stage("warming up".to_owned());
         tokio::time::sleep(WARM_UP).await;
         let started_at = Instant::now();
-        let clients: Vec<Client> = (0..network.peers().len()).map(|index| network.client(index)).collect();
+        let clients: Vec<Client> =
+            (0..network.peers().len()).map(|index| network.client(index)).collect();
         let first = height(network).await? + 1;
         wait_height(network, first, |_| {}).await?;
         let from = sample(network, &clients, started_at).await?;
-        let report = |height: u64| on_stage(format!("{} of {} blocks", height.saturating_sub(first), layout.blocks));
+        let report = |height: u64| {
+            on_stage(format!("{} of {} blocks", height.saturating_sub(first), layout.blocks))
+        };
         wait_height(network, first + layout.blocks, report).await?;
         let to = sample(network, &clients, started_at).await?;
         stop_sender.send_replace(true);
@@ -138,11 +148,16 @@ async fn measure(
     paid.and(counted)
 }
 
-async fn pay(network: &Network, layout: &Layout, stop: watch::Receiver<bool>) -> Result<(), LocalnetError> {
+async fn pay(
+    network: &Network,
+    layout: &Layout,
+    stop: watch::Receiver<bool>,
+) -> Result<(), LocalnetError> {
     load(network, layout, (RUN_LIMIT, Duration::ZERO), stop, |_| {}).await.map(|_| ())
 }
 
-/// Submits payments for `duration`, and then waits until they are confirmed. See [`LoadPlan::settle`] for the limit.
+/// Submits payments for `duration`, and then waits until they are confirmed. See
+/// [`LoadPlan::settle`] for the limit.
 pub(super) async fn load(
     network: &Network,
     layout: &Layout,
@@ -154,7 +169,11 @@ pub(super) async fn load(
     let Settings { wallets, ledger, .. } = &layout.settings;
     let mut payers = Vec::new();
     for wallet in wallets {
-        payers.push(key_files.unlock_test(&wallet.name)?.expect("the network was created with test wallets"));
+        payers.push(
+            key_files
+                .unlock_test(&wallet.name)?
+                .expect("the network was created with test wallets"),
+        );
     }
     let plan = LoadPlan {
         rate: layout.rate,
@@ -165,7 +184,16 @@ pub(super) async fn load(
         fee: ledger.fee_min,
         settle,
     };
-    load::run(plan, Target::all(network), payers, &Reservations::of(network.dir()), None, stop, on_progress).await
+    load::run(
+        plan,
+        Target::all(network),
+        payers,
+        &Reservations::of(network.dir()),
+        None,
+        stop,
+        on_progress,
+    )
+    .await
 }
 
 /// The sum of all peers' counters, which are requested at the same time.
@@ -174,10 +202,9 @@ pub(super) async fn sample(
     clients: &[Client],
     started_at: Instant,
 ) -> Result<Counters, LocalnetError> {
-    let pages = clients
-        .iter()
-        .enumerate()
-        .map(async |(index, client)| client.metrics().await.map_err(|error| api_error(network, index, error)));
+    let pages = clients.iter().enumerate().map(async |(index, client)| {
+        client.metrics().await.map_err(|error| api_error(network, index, error))
+    });
     let mut sample = Counters { at: started_at.elapsed().as_secs_f64(), ..Counters::default() };
     for page in try_join_all(pages).await? {
         metrics_page::add(&page, &mut sample);
@@ -194,7 +221,11 @@ pub(super) async fn height(network: &Network) -> Result<u64, LocalnetError> {
     Ok(status.map_err(|error| api_error(network, 0, error))?.height.0)
 }
 
-async fn wait_height(network: &Network, expected: u64, mut on_height: impl FnMut(u64)) -> Result<(), LocalnetError> {
+async fn wait_height(
+    network: &Network,
+    expected: u64,
+    mut on_height: impl FnMut(u64),
+) -> Result<(), LocalnetError> {
     let deadline = Instant::now() + RUN_LIMIT;
     loop {
         let height = height(network).await?;
@@ -204,13 +235,21 @@ async fn wait_height(network: &Network, expected: u64, mut on_height: impl FnMut
         }
         if Instant::now() >= deadline {
             let what = format!("block {expected}");
-            return Err(LocalnetError::TimedOut { what, limit: RUN_LIMIT, log: network.log_tail(0) });
+            return Err(LocalnetError::TimedOut {
+                what,
+                limit: RUN_LIMIT,
+                log: network.log_tail(0),
+            });
         }
         tokio::time::sleep(POLL).await;
     }
 }
 
-fn api_error(network: &Network, index: usize, error: synod_node::api::client::ClientError) -> LocalnetError {
+fn api_error(
+    network: &Network,
+    index: usize,
+    error: synod_node::api::client::ClientError,
+) -> LocalnetError {
     LocalnetError::api(&network.peers()[index].name, error)
 }
 
@@ -222,7 +261,8 @@ const RUN_LIMIT: Duration = Duration::from_secs(3_600);
 const POLL: Duration = Duration::from_millis(50);
 /// The payments a second that one client of the load makes at most.
 const CLIENT_RATE_MAX: f64 = 20.0;
-/// The amount of each payment: a hundredth of a coin, so that one output of a wallet suffices for many payments.
+/// The amount of each payment: a hundredth of a coin, so that one output of a wallet suffices for
+/// many payments.
 const PAYMENT_UNITS: u64 = Amount::COIN / 100;
 /// The maximum depth of the block tree that a node reports.
 pub(super) const TREE_DEPTH: u32 = 1_000;

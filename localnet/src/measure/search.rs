@@ -1,8 +1,8 @@
-//! Measures searches among real peers that share items. The items and the queries are those that the
-//! simulator draws for the same seed.
+//! Measures searches among real peers that share items. The items and the queries are those that
+//! the simulator draws for the same seed.
 //!
-//! Queries are sent at a constant rate, whether or not earlier ones are answered, and latencies are measured
-//! from their due times.
+//! Queries are sent at a constant rate, whether or not earlier ones are answered, and latencies are
+//! measured from their due times.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -13,7 +13,9 @@ use synod_machine::{MessageCount, PeerId};
 use synod_node::api::client::Client;
 use synod_node::api::types::{FindAnswer, FindMode, FindQuestion, FindRequest, NewItem};
 use synod_node::config::{DhtKind, SearchKind};
-use synod_scenario::overlay::compare::{ComparisonConfig, ComparisonSettings, Mode, Workload, workload};
+use synod_scenario::overlay::compare::{
+    ComparisonConfig, ComparisonSettings, Mode, Workload, workload,
+};
 
 use super::Options;
 use super::experiment::{Measured, cpu_seconds, difference, memory_peak_mean};
@@ -22,29 +24,47 @@ use crate::network::Network;
 use crate::overlays::{search_message_kinds, wait_published};
 use crate::settings::{NODES_MAX, Settings};
 
-/// Runs the queries of a cell. Its processes end when this function returns or the calling thread ends.
-pub(super) async fn measure(search: &SearchConfig, seed: u64, options: &Options) -> Result<Measured, LocalnetError> {
-    let refuse = |field: &str, expected: String| Err(LocalnetError::Unreal { field: field.to_owned(), expected });
+/// Runs the queries of a cell. Its processes end when this function returns or the calling thread
+/// ends.
+pub(super) async fn measure(
+    search: &SearchConfig,
+    seed: u64,
+    options: &Options,
+) -> Result<Measured, LocalnetError> {
+    let refuse = |field: &str, expected: String| {
+        Err(LocalnetError::Unreal { field: field.to_owned(), expected })
+    };
     if search.churn.is_some() {
         return refuse("search.churn", "none: real peers do not leave".to_owned());
     }
     if search.peers as usize > NODES_MAX {
         return refuse("search.peers", format!("{NODES_MAX} at most"));
     }
-    let (comparison, settings) =
-        search.comparison(seed).map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() })?;
+    let (comparison, settings) = search
+        .comparison(seed)
+        .map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() })?;
     if settings != ComparisonSettings::default() {
-        return refuse("search", "no timeout, replicas, ttl, replace-neighbours or stable-servers".to_owned());
+        return refuse(
+            "search",
+            "no timeout, replicas, ttl, replace-neighbours or stable-servers".to_owned(),
+        );
     }
     let (mode, dht, searches) = mode_and_overlays(&comparison);
-    let settings =
-        Settings { nodes: search.peers as usize, hash_rate: 0, dht, search: searches, ..Settings::default() };
+    let settings = Settings {
+        nodes: search.peers as usize,
+        hash_rate: 0,
+        dht,
+        search: searches,
+        ..Settings::default()
+    };
     let network = Network::create(&options.dir, &settings, &options.program)?;
-    network.stop_after(async |network| run_queries(network, mode, &workload(&comparison)).await).await
+    network
+        .stop_after(async |network| run_queries(network, mode, &workload(&comparison)).await)
+        .await
 }
 
-/// The search mode, and the overlays that the peers run for it. Kademlia is synod's own implementation, as in the
-/// simulator.
+/// The search mode, and the overlays that the peers run for it. Kademlia is synod's own
+/// implementation, as in the simulator.
 fn mode_and_overlays(comparison: &ComparisonConfig) -> (FindMode, Vec<DhtKind>, Vec<SearchKind>) {
     match comparison.mode {
         Mode::Chord => (FindMode::Chord, vec![DhtKind::Chord], Vec::new()),
@@ -56,9 +76,14 @@ fn mode_and_overlays(comparison: &ComparisonConfig) -> (FindMode, Vec<DhtKind>, 
     }
 }
 
-async fn run_queries(network: &mut Network, mode: FindMode, workload: &Workload) -> Result<Measured, LocalnetError> {
+async fn run_queries(
+    network: &mut Network,
+    mode: FindMode,
+    workload: &Workload,
+) -> Result<Measured, LocalnetError> {
     network.start_all(true, START_LIMIT, |_| {}).await?;
-    let clients: Vec<Client> = network.indices().into_iter().map(|index| network.client(index)).collect();
+    let clients: Vec<Client> =
+        network.indices().into_iter().map(|index| network.client(index)).collect();
     wait_published(&clients).await?;
     for (client, ranks) in clients.iter().zip(&workload.holdings) {
         for rank in ranks {
@@ -69,14 +94,16 @@ async fn run_queries(network: &mut Network, mode: FindMode, workload: &Workload)
     }
     wait_published(&clients).await?;
     wait_found(mode, &clients, workload).await;
-    // Measure the background traffic, which is not caused by queries, in messages and bytes per second.
+    // Measure the background traffic, which is not caused by queries, in messages and bytes per
+    // second.
     let (idle_from, idle_started_at) = (traffic_when_idle(mode, &clients).await?, Instant::now());
     tokio::time::sleep(IDLE_TIME).await;
     let (before, cpu_before) = (sent(&clients).await?, cpu_seconds(network));
     let idle = total(&difference(&idle_from, &before), idle_started_at.elapsed().as_secs_f64());
     let started_at = Instant::now();
     let answers = send_queries(mode, &clients, workload).await;
-    let (after, seconds) = (traffic_when_idle(mode, &clients).await?, started_at.elapsed().as_secs_f64());
+    let (after, seconds) =
+        (traffic_when_idle(mode, &clients).await?, started_at.elapsed().as_secs_f64());
     let cpu_seconds = cpu_seconds(network) - cpu_before;
     let ids: Vec<String> = network.peers().iter().map(|entry| entry.peer_id.to_string()).collect();
     let successful: Vec<SuccessfulQuery> = workload
@@ -90,7 +117,9 @@ async fn run_queries(network: &mut Network, mode: FindMode, workload: &Workload)
     // Hash tables use the same messages for maintenance; subtract the background traffic.
     let (messages, bytes) = match mode {
         FindMode::Flood | FindMode::Index | FindMode::Other(_) | FindMode::Superpeer => {
-            let of_queries = traffic.iter().filter(|(kind, _)| search_message_kinds(mode).contains(&kind.as_str()));
+            let of_queries = traffic
+                .iter()
+                .filter(|(kind, _)| search_message_kinds(mode).contains(&kind.as_str()));
             total(&of_queries.map(|(kind, count)| (kind.clone(), *count)).collect(), 1.0)
         }
         FindMode::Chord | FindMode::Kademlia | FindMode::KademliaLab => {
@@ -113,7 +142,8 @@ async fn run_queries(network: &mut Network, mode: FindMode, workload: &Workload)
 
 /// The messages and bytes of all kinds together, divided by `seconds`.
 fn total(sent: &BTreeMap<String, MessageCount>, seconds: f64) -> (f64, f64) {
-    let sum = sent.values().fold((0, 0), |sum, count| (sum.0 + count.messages, sum.1 + count.bytes));
+    let sum =
+        sent.values().fold((0, 0), |sum, count| (sum.0 + count.messages, sum.1 + count.bytes));
     (sum.0 as f64 / seconds, sum.1 as f64 / seconds)
 }
 
@@ -128,8 +158,8 @@ fn request(mode: FindMode, rank: u32) -> FindRequest {
     FindRequest { mode, question, ttl: 0, wanted: None, replicas: None, read: Some(1) }
 }
 
-/// Waits until every query finds its item, at most for [`FOUND_TIMEOUT`]. By then, index servers and superpeers have
-/// received the lists of all items.
+/// Waits until every query finds its item, at most for [`FOUND_TIMEOUT`]. By then, index servers
+/// and superpeers have received the lists of all items.
 async fn wait_found(mode: FindMode, clients: &[Client], workload: &Workload) {
     let mut missing: BTreeSet<_> =
         workload.asks.iter().map(|(requester, rank)| (*rank, requester.0 as usize)).collect();
@@ -140,8 +170,10 @@ async fn wait_found(mode: FindMode, clients: &[Client], workload: &Workload) {
             if started_at.elapsed() >= FOUND_TIMEOUT {
                 return;
             }
-            let is_found =
-                clients[requester].find(&request(mode, rank)).await.is_ok_and(|answer| !answer.hits.is_empty());
+            let is_found = clients[requester]
+                .find(&request(mode, rank))
+                .await
+                .is_ok_and(|answer| !answer.hits.is_empty());
             if !is_found {
                 still_missing.insert((rank, requester));
             }
@@ -151,8 +183,13 @@ async fn wait_found(mode: FindMode, clients: &[Client], workload: &Workload) {
     }
 }
 
-/// Sends all queries. Returns each answer with the latency since its due time, or `None` if the peer did not answer.
-async fn send_queries(mode: FindMode, clients: &[Client], workload: &Workload) -> Vec<Option<(FindAnswer, Duration)>> {
+/// Sends all queries. Returns each answer with the latency since its due time, or `None` if the
+/// peer did not answer.
+async fn send_queries(
+    mode: FindMode,
+    clients: &[Client],
+    workload: &Workload,
+) -> Vec<Option<(FindAnswer, Duration)>> {
     let started_at = Instant::now();
     let query = |(number, (requester, rank)): (usize, &(PeerId, u32))| {
         let due = started_at + Duration::from_secs(1) * number as u32 / RATE;
@@ -172,7 +209,8 @@ struct SuccessfulQuery {
     latency: Duration,
 }
 
-/// Returns the query if it was successful: its answer must name a peer that shares the item with this rank.
+/// Returns the query if it was successful: its answer must name a peer that shares the item with
+/// this rank.
 fn successful_query(
     rank: u32,
     answer: &Option<(FindAnswer, Duration)>,
@@ -188,7 +226,10 @@ fn successful_query(
     hit.map(|_| SuccessfulQuery { hops: answer.cost.hops, latency: *latency })
 }
 
-fn query_figures(successful: &[SuccessfulQuery], query_count: usize) -> BTreeMap<&'static str, f64> {
+fn query_figures(
+    successful: &[SuccessfulQuery],
+    query_count: usize,
+) -> BTreeMap<&'static str, f64> {
     let mut figures = BTreeMap::from([("asked", query_count as f64)]);
     if query_count > 0 {
         figures.insert("success", successful.len() as f64 / query_count as f64);
@@ -198,7 +239,8 @@ fn query_figures(successful: &[SuccessfulQuery], query_count: usize) -> BTreeMap
     }
     let hops: f64 = successful.iter().map(|query| f64::from(query.hops)).sum();
     figures.insert("hops", hops / successful.len() as f64);
-    let mut latencies: Vec<f64> = successful.iter().map(|query| query.latency.as_secs_f64()).collect();
+    let mut latencies: Vec<f64> =
+        successful.iter().map(|query| query.latency.as_secs_f64()).collect();
     latencies.sort_unstable_by(f64::total_cmp);
     for (name, share) in [("latency_p50", 0.50), ("latency_p95", 0.95), ("latency_p99", 0.99)] {
         // The nearest-rank percentile, as in the simulator.
@@ -222,13 +264,18 @@ async fn sent(clients: &[Client]) -> Result<BTreeMap<String, MessageCount>, Loca
     Ok(sum)
 }
 
-/// Like [`sent`], after the traffic of earlier queries has ended: a flood continues after its first hit.
+/// Like [`sent`], after the traffic of earlier queries has ended: a flood continues after its first
+/// hit.
 async fn traffic_when_idle(
     mode: FindMode,
     clients: &[Client],
 ) -> Result<BTreeMap<String, MessageCount>, LocalnetError> {
     let search_messages = |sent: &BTreeMap<String, MessageCount>| -> u64 {
-        search_message_kinds(mode).iter().filter_map(|kind| sent.get(*kind)).map(|count| count.messages).sum()
+        search_message_kinds(mode)
+            .iter()
+            .filter_map(|kind| sent.get(*kind))
+            .map(|count| count.messages)
+            .sum()
     };
     let started_at = Instant::now();
     let mut last = sent(clients).await?;

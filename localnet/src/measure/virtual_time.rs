@@ -10,8 +10,8 @@ use super::costs::{Counters, MeasuredSpan, RunParams};
 use super::scenario::WARM_UP;
 use crate::error::LocalnetError;
 
-/// Simulates a plan. Like [`run`](super::run()), measures as many blocks as the plan's stop rule names, after the same
-/// warm-up.
+/// Simulates a plan. Like [`run`](super::run()), measures as many blocks as the plan's stop rule
+/// names, after the same warm-up.
 pub fn simulate(plan: &Plan) -> Result<MeasuredSpan, LocalnetError> {
     let blocks = plan.stop.blocks;
     let params = RunParams {
@@ -39,7 +39,8 @@ fn run_until(
     is_reached: impl Fn(&World<Trial>) -> bool,
 ) -> Result<(), LocalnetError> {
     loop {
-        let broken = |error: synod_scenario::Broken| LocalnetError::Check { what: error.to_string() };
+        let broken =
+            |error: synod_scenario::Broken| LocalnetError::Check { what: error.to_string() };
         let status = advance(world, until, STEP_EVENTS).map_err(broken)?;
         if status != RunStatus::Paused || is_reached(world) {
             return Ok(());
@@ -53,7 +54,13 @@ fn height(world: &World<Trial>) -> u64 {
 
 fn sample(world: &World<Trial>) -> Counters {
     let (net, trial) = (world.net(), world.experiment());
-    let sent = net.counters().traffic.by_kind().into_iter().map(|of| (of.kind.to_owned(), of.sent)).collect();
+    let sent = net
+        .counters()
+        .traffic
+        .by_kind()
+        .into_iter()
+        .map(|of| (of.kind.to_owned(), of.sent))
+        .collect();
     Counters {
         at: Duration::from_nanos(net.now().0).as_secs_f64(),
         // The genesis is not counted.
@@ -65,7 +72,8 @@ fn sample(world: &World<Trial>) -> Counters {
     }
 }
 
-/// The number of events between checks of the chain, small enough that the span starts right after its first block.
+/// The number of events between checks of the chain, small enough that the span starts right after
+/// its first block.
 const STEP_EVENTS: u64 = 10;
 /// A century, longer than any run.
 const END_OF_TIME: Time = Time::from_secs(3_155_760_000);

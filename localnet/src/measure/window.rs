@@ -21,8 +21,8 @@ use crate::error::LocalnetError;
 use crate::load::{LoadProgress, LoadReport};
 use crate::network::Network;
 
-/// All figures. Those that the simulator also reports have the same meaning, except that all latencies are the client's.
-/// `wire_bytes_per_payment` also includes other traffic of the sockets.
+/// All figures. Those that the simulator also reports have the same meaning, except that all
+/// latencies are the client's. `wire_bytes_per_payment` also includes other traffic of the sockets.
 pub(super) const METRICS: [MetricInfo; 28] = [
     (
         "payments_per_second",
@@ -31,32 +31,74 @@ pub(super) const METRICS: [MetricInfo; 28] = [
         "payments carried: those that were confirmed within the window, per second",
     ),
     ("offered_per_second", "1/s", None, "payments accepted within the window, per second"),
-    ("unconfirmed_share", "", Some(false), "the share of the window's payments that were not confirmed by the end"),
-    ("latency_mean", "s", Some(false), "mean time from when a payment was due until the client saw it in a block"),
-    ("latency_p50", "s", Some(false), "median time from when a payment was due until the client saw it in a block"),
+    (
+        "unconfirmed_share",
+        "",
+        Some(false),
+        "the share of the window's payments that were not confirmed by the end",
+    ),
+    (
+        "latency_mean",
+        "s",
+        Some(false),
+        "mean time from when a payment was due until the client saw it in a block",
+    ),
+    (
+        "latency_p50",
+        "s",
+        Some(false),
+        "median time from when a payment was due until the client saw it in a block",
+    ),
     (
         "latency_p95",
         "s",
         Some(false),
-        "95th percentile of the time from when a payment was due until the client saw it in a block",
+        "95th percentile of the time from when a payment was due until the client saw it in a \
+         block",
     ),
     (
         "latency_p99",
         "s",
         Some(false),
-        "99th percentile of the time from when a payment was due until the client saw it in a block",
+        "99th percentile of the time from when a payment was due until the client saw it in a \
+         block",
     ),
-    ("latency_max", "s", Some(false), "longest time from when a payment was due until the client saw it in a block"),
+    (
+        "latency_max",
+        "s",
+        Some(false),
+        "longest time from when a payment was due until the client saw it in a block",
+    ),
     ("messages_per_payment", "", Some(false), "messages sent by all peers per confirmed payment"),
-    ("bytes_per_payment", "B", Some(false), "bytes of all messages, without framing, per confirmed payment"),
+    (
+        "bytes_per_payment",
+        "B",
+        Some(false),
+        "bytes of all messages, without framing, per confirmed payment",
+    ),
     ("wire_bytes_per_payment", "B", Some(false), "bytes sent by all sockets per confirmed payment"),
     ("messages_per_block", "", Some(false), "messages sent by all peers per block of the chain"),
-    ("votes_per_block", "", Some(false), "proposals and votes sent by all validators per block of the chain"),
-    ("bytes_per_block", "B", Some(false), "bytes of all messages, without framing, per block of the chain"),
+    (
+        "votes_per_block",
+        "",
+        Some(false),
+        "proposals and votes sent by all validators per block of the chain",
+    ),
+    (
+        "bytes_per_block",
+        "B",
+        Some(false),
+        "bytes of all messages, without framing, per block of the chain",
+    ),
     ("bytes_per_peer_second", "B/s", Some(false), "bytes sent by a peer per second"),
     ("blocks_per_second", "1/s", None, "blocks of the chain within the window, per second"),
     ("payments_per_block", "", None, "payments confirmed per block of the chain"),
-    ("stale_rate", "", Some(false), "the share of the first peer's blocks that are not on its chain"),
+    (
+        "stale_rate",
+        "",
+        Some(false),
+        "the share of the first peer's blocks that are not on its chain",
+    ),
     (
         "signatures_made_per_payment",
         "",
@@ -69,7 +111,12 @@ pub(super) const METRICS: [MetricInfo; 28] = [
         Some(false),
         "signatures verified by all peers per confirmed payment, singly or in batches",
     ),
-    ("cpu_cores_per_peer", "", Some(false), "processor cores used by a peer, on average; miners hash at a toy rate"),
+    (
+        "cpu_cores_per_peer",
+        "",
+        Some(false),
+        "processor cores used by a peer, on average; miners hash at a toy rate",
+    ),
     ("memory_peak", "B", Some(false), "the peak memory of a peer, on average"),
     (
         "client_latency_mean",
@@ -87,9 +134,15 @@ pub(super) const METRICS: [MetricInfo; 28] = [
         "client_latency_p99",
         "s",
         Some(false),
-        "99th percentile of the time from when a payment was due until the client saw it in a block",
+        "99th percentile of the time from when a payment was due until the client saw it in a \
+         block",
     ),
-    ("blocks_found", "", None, "blocks that the first peer received within the window, on its chain or not"),
+    (
+        "blocks_found",
+        "",
+        None,
+        "blocks that the first peer received within the window, on its chain or not",
+    ),
     (
         "cpu_seconds_per_payment",
         "s",
@@ -104,16 +157,19 @@ pub(super) const METRICS: [MetricInfo; 28] = [
     ),
 ];
 
-/// Runs a scenario with a seed, and with payments at another rate if one is given. Its processes end when this function
-/// returns or the calling thread ends.
+/// Runs a scenario with a seed, and with payments at another rate if one is given. Its processes
+/// end when this function returns or the calling thread ends.
 pub(super) async fn measure(
     (scenario, seed, rate): (&Scenario, u64, Option<f64>),
     window: Window,
     energy: &EnergyModel,
     options: &Options,
 ) -> Result<Measured, LocalnetError> {
-    let no_files = |name: &str| Err(std::io::Error::other(format!("an experiment cannot read files such as `{name}`")));
-    let invalid = |error| LocalnetError::InvalidRequest { message: format!("{}: {error}", scenario.name) };
+    let no_files = |name: &str| {
+        Err(std::io::Error::other(format!("an experiment cannot read files such as `{name}`")))
+    };
+    let invalid =
+        |error| LocalnetError::InvalidRequest { message: format!("{}: {error}", scenario.name) };
     let mut plan = scenario.plan(seed, no_files).map_err(invalid)?;
     plan.load.rate = rate.unwrap_or(plan.load.rate);
     let layout = Layout::windowed(scenario, &plan, layout::gossip_of(scenario)?)?;
@@ -137,15 +193,22 @@ struct Observed {
     from: Sample,
     to: Sample,
     report: Option<LoadReport>,
-    /// The number of confirmed payments each time that it grew, with the seconds since the window began.
+    /// The number of confirmed payments each time that it grew, with the seconds since the window
+    /// began.
     confirmed: Vec<(f64, u64)>,
     memory_peak: Option<f64>,
 }
 
 /// Submits payments through the warm-up and the window.
-async fn observe(network: &Network, layout: &Layout, window: Window) -> Result<Observed, LocalnetError> {
-    let clients: Vec<Client> = (0..network.peers().len()).map(|index| network.client(index)).collect();
-    let (warm_up, span, settle) = (window.warm_up.duration(), window.duration.duration(), window.settle.duration());
+async fn observe(
+    network: &Network,
+    layout: &Layout,
+    window: Window,
+) -> Result<Observed, LocalnetError> {
+    let clients: Vec<Client> =
+        (0..network.peers().len()).map(|index| network.client(index)).collect();
+    let (warm_up, span, settle) =
+        (window.warm_up.duration(), window.duration.duration(), window.settle.duration());
     // Keep the sender alive: without a sender, the load would stop at once.
     let (_stop_sender, stop) = watch::channel(false);
     if layout.rate > 0.0 && !warm_up.is_zero() {
@@ -185,21 +248,39 @@ async fn observe(network: &Network, layout: &Layout, window: Window) -> Result<O
 
 impl Observed {
     /// `mining_rate` is the network's hash rate as a multiple of the model's.
-    fn measured(&self, peers: f64, engine: &About, mining_rate: f64, energy: &EnergyModel) -> Measured {
+    fn measured(
+        &self,
+        peers: f64,
+        engine: &About,
+        mining_rate: f64,
+        energy: &EnergyModel,
+    ) -> Measured {
         let (from, to) = (&self.from.counters, &self.to.counters);
         let (seconds, cpu_seconds) = (to.at - from.at, self.to.cpu_seconds - self.from.cpu_seconds);
         let sent = difference(&from.sent, &to.sent);
         let messages = sent.values().map(|count| count.messages).sum::<u64>() as f64;
         let bytes = sent.values().map(|count| count.bytes).sum::<u64>() as f64;
-        let votes =
-            engine.votes.iter().filter_map(|kind| sent.get(*kind)).map(|count| count.messages).sum::<u64>() as f64;
-        let wire_bytes = to.wire_bytes.zip(from.wire_bytes).map_or(0, |(to, from)| to - from) as f64;
+        let votes = engine
+            .votes
+            .iter()
+            .filter_map(|kind| sent.get(*kind))
+            .map(|count| count.messages)
+            .sum::<u64>() as f64;
+        let wire_bytes =
+            to.wire_bytes.zip(from.wire_bytes).map_or(0, |(to, from)| to - from) as f64;
         let blocks = self.to.height.saturating_sub(self.from.height) as f64;
-        // A peer reports only the last `TREE_DEPTH` heights of its block tree, so a longer chain has no stale rate.
-        let found =
-            if self.to.height <= u64::from(TREE_DEPTH) { to.blocks.saturating_sub(from.blocks) } else { 0 } as f64;
-        let paid = self.report.as_ref().map_or(0, |report| report.confirmed + report.unknown_confirmed) as f64;
-        let joules = energy.joules(Usage { mining_seconds: mining_rate * seconds, cpu_seconds, bytes });
+        // A peer reports only the last `TREE_DEPTH` heights of its block tree, so a longer chain
+        // has no stale rate.
+        let found = if self.to.height <= u64::from(TREE_DEPTH) {
+            to.blocks.saturating_sub(from.blocks)
+        } else {
+            0
+        } as f64;
+        let paid =
+            self.report.as_ref().map_or(0, |report| report.confirmed + report.unknown_confirmed)
+                as f64;
+        let joules =
+            energy.joules(Usage { mining_seconds: mining_rate * seconds, cpu_seconds, bytes });
         let mut ratios = vec![
             ("messages_per_payment", messages, paid),
             ("bytes_per_payment", bytes, paid),
@@ -211,9 +292,14 @@ impl Observed {
             ("blocks_per_second", blocks, seconds),
             ("blocks_found", found, found.min(1.0)),
             ("payments_per_block", paid, blocks),
-            // Blocks from before the window can become stale within it, so the difference may be negative.
+            // Blocks from before the window can become stale within it, so the difference may be
+            // negative.
             ("stale_rate", (found - blocks).max(0.0), found),
-            ("signatures_made_per_payment", to.signatures.made.saturating_sub(from.signatures.made) as f64, paid),
+            (
+                "signatures_made_per_payment",
+                to.signatures.made.saturating_sub(from.signatures.made) as f64,
+                paid,
+            ),
             (
                 "signatures_checked_per_payment",
                 to.signatures.checked.saturating_sub(from.signatures.checked) as f64,
@@ -228,10 +314,19 @@ impl Observed {
             let (accepted, span) = (report.accepted as f64, report.duration_ms as f64 / 1_000.0);
             figures.insert("payments_per_second", carried_per_second(&self.confirmed, span));
             ratios.push(("offered_per_second", accepted, span));
-            ratios.push(("unconfirmed_share", (accepted - report.confirmed as f64).max(0.0), accepted));
+            ratios.push((
+                "unconfirmed_share",
+                (accepted - report.confirmed as f64).max(0.0),
+                accepted,
+            ));
             figures.extend(latencies(report));
         }
-        figures.extend(ratios.into_iter().filter(|it| it.2 > 0.0).map(|(name, part, whole)| (name, part / whole)));
+        figures.extend(
+            ratios
+                .into_iter()
+                .filter(|it| it.2 > 0.0)
+                .map(|(name, part, whole)| (name, part / whole)),
+        );
         Measured { figures, sent, cpu_seconds }
     }
 }
@@ -248,5 +343,7 @@ fn latencies(report: &LoadReport) -> impl Iterator<Item = (&'static str, f64)> {
         ("client_latency_p50", latencies.p50_ms),
         ("client_latency_p99", latencies.p99_ms),
     ];
-    all.into_iter().filter(move |_| latencies.count > 0).map(|(name, millis)| (name, millis / 1_000.0))
+    all.into_iter()
+        .filter(move |_| latencies.count > 0)
+        .map(|(name, millis)| (name, millis / 1_000.0))
 }

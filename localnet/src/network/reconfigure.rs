@@ -1,7 +1,8 @@
 //! Changes the settings and the ports of an existing network.
 //!
-//! `net.toml` and the peers' configurations cannot be replaced at once. The new manifest is therefore first written to
-//! [`PENDING`], which replaces `net.toml` at the end. The next command that starts peers completes an interrupted change.
+//! `net.toml` and the peers' configurations cannot be replaced at once. The new manifest is
+//! therefore first written to [`PENDING`], which replaces `net.toml` at the end. The next command
+//! that starts peers completes an interrupted change.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -25,27 +26,31 @@ const PORTS_GRACE: Duration = Duration::from_secs(3);
 const PENDING: &str = "net.toml.new";
 
 impl Network {
-    /// Replaces the settings and updates the peers' configurations. Running peers use the new settings after a restart.
-    /// The settings that determine the chain must stay the same; see [`Settings::check_change`].
+    /// Replaces the settings and updates the peers' configurations. Running peers use the new
+    /// settings after a restart. The settings that determine the chain must stay the same; see
+    /// [`Settings::check_change`].
     pub fn reconfigure(&mut self, settings: Settings) -> Result<(), LocalnetError> {
         self.change(Manifest { settings, ..self.manifest.clone() })
     }
 
-    /// Like [`reconfigure`](Self::reconfigure), but the next command that starts peers restores the present settings. This
-    /// process must hold the lock, and may restart peers meanwhile.
+    /// Like [`reconfigure`](Self::reconfigure), but the next command that starts peers restores the
+    /// present settings. This process must hold the lock, and may restart peers meanwhile.
     pub(crate) fn reconfigure_for_now(&mut self, settings: Settings) -> Result<(), LocalnetError> {
         let present = self.manifest.clone();
         self.reconfigure(settings)?;
         present.save(&self.dir.join(PENDING))
     }
 
-    /// Waits until the ports of these peers are free, at most for a short time. A process that was killed keeps its ports until
-    /// the system has released its memory, and on a busy machine it is gone from the list of processes long before.
+    /// Waits until the ports of these peers are free, at most for a short time. A process that was
+    /// killed keeps its ports until the system has released its memory, and on a busy machine it is
+    /// gone from the list of processes long before.
     pub(crate) async fn wait_for_ports(&self, indices: &[usize]) {
         let transport = self.manifest.settings.transport;
         let is_free = |&index: &usize| {
             let entry = &self.peers()[index];
-            ports::check_free(entry.port, transport).and(ports::check_free(entry.api_port, Transport::Tcp)).is_ok()
+            ports::check_free(entry.port, transport)
+                .and(ports::check_free(entry.api_port, Transport::Tcp))
+                .is_ok()
         };
         let deadline = Instant::now() + PORTS_GRACE;
         while !indices.iter().all(is_free) && Instant::now() < deadline {
@@ -53,8 +58,8 @@ impl Network {
         }
     }
 
-    /// Replaces ports that other programs use, so that all peers can start. Returns the names of the peers with new
-    /// ports. No peer may be running.
+    /// Replaces ports that other programs use, so that all peers can start. Returns the names of
+    /// the peers with new ports. No peer may be running.
     pub(crate) fn replace_used_ports(&mut self) -> Result<Vec<String>, LocalnetError> {
         let mut manifest = self.manifest.clone();
         let mut reserved: BTreeSet<u16> = manifest.ports().collect();
@@ -62,7 +67,9 @@ impl Network {
         let mut changed = Vec::new();
         for entry in &mut manifest.peers {
             let before = (entry.port, entry.api_port);
-            for (port, transport) in [(&mut entry.port, transport), (&mut entry.api_port, Transport::Tcp)] {
+            for (port, transport) in
+                [(&mut entry.port, transport), (&mut entry.api_port, Transport::Tcp)]
+            {
                 if ports::check_free(*port, transport).is_err() {
                     *port = ports::free(1, &reserved)?[0];
                     reserved.insert(*port);
@@ -76,12 +83,15 @@ impl Network {
         Ok(changed)
     }
 
-    /// Makes the peers use the ports in `net.toml`, where people may have changed them. What they have added to `node.toml`
-    /// stays, such as further addresses.
+    /// Makes the peers use the ports in `net.toml`, where people may have changed them. What they
+    /// have added to `node.toml` stays, such as further addresses.
     pub(crate) fn follow_ports(&self) -> Result<(), LocalnetError> {
         let transport = self.manifest.settings.transport;
-        let addresses: BTreeMap<String, Vec<Multiaddr>> =
-            self.peers().iter().map(|entry| (entry.peer_id.clone(), entry.addresses(transport))).collect();
+        let addresses: BTreeMap<String, Vec<Multiaddr>> = self
+            .peers()
+            .iter()
+            .map(|entry| (entry.peer_id.clone(), entry.addresses(transport)))
+            .collect();
         for (index, entry) in self.peers().iter().enumerate() {
             let path = self.config_path(index);
             let mut config = read_config(&path)?;
@@ -113,7 +123,8 @@ impl Network {
         self.apply_change(new)
     }
 
-    /// Updates the configurations to `new`, which [`PENDING`] contains, and makes it the manifest. Can be repeated.
+    /// Updates the configurations to `new`, which [`PENDING`] contains, and makes it the manifest.
+    /// Can be repeated.
     fn apply_change(&mut self, new: Manifest) -> Result<(), LocalnetError> {
         for index in 0..new.peers.len() {
             let path = self.config_path(index);
@@ -136,8 +147,10 @@ fn read_config(path: &Path) -> Result<Config, LocalnetError> {
 /// Unless the peer listens at `port`, replaces the port of its first address in all addresses.
 fn replace_port(listen: &mut [Multiaddr], port: u16) {
     let port = port.to_string();
-    let Some(old) =
-        listen.first().and_then(port_of).filter(|_| !listen.iter().any(|at| port_of(at) == Some(port.clone())))
+    let Some(old) = listen
+        .first()
+        .and_then(port_of)
+        .filter(|_| !listen.iter().any(|at| port_of(at) == Some(port.clone())))
     else {
         return;
     };
@@ -147,17 +160,23 @@ fn replace_port(listen: &mut [Multiaddr], port: u16) {
     }
 }
 
-/// Replaces the addresses on this machine at which a peer of the network no longer listens. `addresses` has the present
-/// ones by peer id.
+/// Replaces the addresses on this machine at which a peer of the network no longer listens.
+/// `addresses` has the present ones by peer id.
 fn replace_old(list: &mut Vec<Multiaddr>, addresses: &BTreeMap<String, Vec<Multiaddr>>) {
     let mut new: Vec<Multiaddr> = Vec::new();
     for address in list.drain(..) {
         let text = address.to_string();
         let present = text.rsplit_once("/p2p/").and_then(|(_, id)| addresses.get(id));
-        match present.filter(|present| text.starts_with("/ip4/127.0.0.1/") && !present.contains(&address)) {
-            Some(present) => {
-                new.extend(present.iter().filter(|address| !new.contains(address)).cloned().collect::<Vec<_>>())
-            }
+        match present
+            .filter(|present| text.starts_with("/ip4/127.0.0.1/") && !present.contains(&address))
+        {
+            Some(present) => new.extend(
+                present
+                    .iter()
+                    .filter(|address| !new.contains(address))
+                    .cloned()
+                    .collect::<Vec<_>>(),
+            ),
             None => new.push(address),
         }
     }
@@ -169,7 +188,8 @@ fn port_of(address: &Multiaddr) -> Option<String> {
     address.to_string().split('/').nth(4).map(str::to_owned)
 }
 
-/// Changes those fields of `config` that differ between `old` and `new`. The others may have been edited by hand.
+/// Changes those fields of `config` that differ between `old` and `new`. The others may have been
+/// edited by hand.
 fn update(config: &mut Config, old: &Config, new: Config) {
     fn set<T: PartialEq>(field: &mut T, old: &T, new: T) {
         if *old != new {
@@ -184,7 +204,11 @@ fn update(config: &mut Config, old: &Config, new: Config) {
     set(&mut config.mine, &old.mine, new.mine);
     set(&mut config.light, &old.light, new.light);
     set(&mut config.prune, &old.prune, new.prune);
-    set(&mut config.network.connections_max, &old.network.connections_max, new.network.connections_max);
+    set(
+        &mut config.network.connections_max,
+        &old.network.connections_max,
+        new.network.connections_max,
+    );
     set(&mut config.network.gossip, &old.network.gossip, new.network.gossip);
     set(&mut config.overlays.dht, &old.overlays.dht, new.overlays.dht);
     set(&mut config.overlays.index, &old.overlays.index, new.overlays.index);
@@ -218,7 +242,8 @@ mod tests {
         let usual = network.manifest.clone();
         let settings = Settings { gossip: Gossip::Mesh, ..usual.settings.clone() };
         network.reconfigure_for_now(settings.clone()).expect("a writable directory");
-        let mut reopened = Network::open(&network.dir, Path::new("unused")).expect("the network exists");
+        let mut reopened =
+            Network::open(&network.dir, Path::new("unused")).expect("the network exists");
         assert_eq!(reopened.manifest.settings, settings);
         reopened.complete_change().expect("the change can be completed");
         assert_eq!(reopened.manifest, usual);
@@ -234,7 +259,8 @@ mod tests {
         // The change is interrupted after the first of three peers.
         new.save(&network.dir.join(PENDING)).expect("a writable directory");
         save_config(&network.config_path(0), &node_config(&new, 0)).expect("a writable directory");
-        let mut reopened = Network::open(&network.dir, Path::new("unused")).expect("the network exists");
+        let mut reopened =
+            Network::open(&network.dir, Path::new("unused")).expect("the network exists");
         assert_eq!(reopened.manifest, network.manifest, "the change is not complete");
         reopened.complete_change().expect("the change can be completed");
         assert_eq!(reopened.manifest, new);
@@ -262,13 +288,29 @@ mod tests {
         let old = network.manifest.clone();
         let taken = old.peers[1].port;
         let _program = TcpListener::bind((Ipv4Addr::LOCALHOST, taken)).expect("the port is free");
-        assert!(network.replace_used_ports().expect("other ports are free").contains(&"peer2".to_owned()));
+        assert!(
+            network
+                .replace_used_ports()
+                .expect("other ports are free")
+                .contains(&"peer2".to_owned())
+        );
         let new = network.manifest.peers[1].port;
         assert!(old.ports().all(|port| port != new), "{new} belonged to a peer");
-        assert_eq!(network.manifest.peers[1].api_port, old.peers[1].api_port, "the API's port is free");
+        assert_eq!(
+            network.manifest.peers[1].api_port, old.peers[1].api_port,
+            "the API's port is free"
+        );
         assert!(config(&network, 1).listen[0].to_string().ends_with(&format!("/{new}")));
-        let known = config(&network, 0).bootstrap.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ");
-        assert!(known.contains(&format!("/{new}/")) && !known.contains(&format!("/{taken}/")), "{known}");
+        let known = config(&network, 0)
+            .bootstrap
+            .iter()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>()
+            .join(" ");
+        assert!(
+            known.contains(&format!("/{new}/")) && !known.contains(&format!("/{taken}/")),
+            "{known}"
+        );
     }
 
     #[test]
@@ -287,8 +329,10 @@ mod tests {
         edited.overlays.index = before.bootstrap.iter().take(1).cloned().collect();
         save_config(&network.config_path(0), &edited).expect("a writable directory");
         let mut edited = config(&network, 1);
-        edited.listen =
-            vec![parse(&edited.listen[0].to_string().replace("127.0.0.1", "0.0.0.0")), parse("/ip4/127.0.0.1/tcp/7")];
+        edited.listen = vec![
+            parse(&edited.listen[0].to_string().replace("127.0.0.1", "0.0.0.0")),
+            parse("/ip4/127.0.0.1/tcp/7"),
+        ];
         save_config(&network.config_path(1), &edited).expect("a writable directory");
 
         let network = Network::open(&network.dir, Path::new("unused")).expect("the network exists");
@@ -301,8 +345,11 @@ mod tests {
             let texts = list.iter().map(ToString::to_string);
             texts.filter(|text| text.ends_with(&manifest.peers[1].peer_id)).collect::<Vec<_>>()
         };
-        let present: Vec<String> =
-            manifest.peers[1].addresses(manifest.settings.transport).iter().map(ToString::to_string).collect();
+        let present: Vec<String> = manifest.peers[1]
+            .addresses(manifest.settings.transport)
+            .iter()
+            .map(ToString::to_string)
+            .collect();
         assert_eq!(of_second(&first.bootstrap), [present.clone(), vec![at_home]].concat());
         let index = if of_second(&before.bootstrap[..1]).is_empty() { Vec::new() } else { present };
         assert_eq!(of_second(&first.overlays.index), index);
@@ -320,7 +367,8 @@ mod tests {
         let settings = Settings { hash_rate: 7_000, ..network.manifest.settings.clone() };
         network.reconfigure(settings).expect("the hash rate can change");
         assert_eq!(config(&network, 1).mining.map(|mining| mining.hash_rate), Some(7_000));
-        let reopened = Network::open(&network.dir, Path::new("unused")).expect("the network exists");
+        let reopened =
+            Network::open(&network.dir, Path::new("unused")).expect("the network exists");
         assert_eq!(reopened.manifest, network.manifest);
     }
 }

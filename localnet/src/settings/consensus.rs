@@ -10,7 +10,8 @@ pub enum Consensus {
     Other(&'static EngineType),
     /// Practical Byzantine fault tolerance: validators vote, and decided blocks are final.
     Pbft,
-    /// Proof of stake: each staker has one attempt per second, with a chance proportional to its stake.
+    /// Proof of stake: each staker has one attempt per second, with a chance proportional to its
+    /// stake.
     Pos,
     /// Proof of work with SHA-256 and a limited hash rate per peer.
     #[default]
@@ -20,7 +21,9 @@ pub enum Consensus {
 impl Consensus {
     /// The engine of this program that has this name.
     pub fn named(name: &str) -> Result<Self, EngineError> {
-        let built_in = [Self::Pbft, Self::Pos, Self::Pow].into_iter().find(|engine| engine.about().name == name);
+        let built_in = [Self::Pbft, Self::Pos, Self::Pow]
+            .into_iter()
+            .find(|engine| engine.about().name == name);
         built_in.map_or_else(|| EngineType::named(name).map(Self::Other), Ok)
     }
 

@@ -1,4 +1,5 @@
-//! What snapshots need from the stores of stopped peers: what a return drops, and copies that know no addresses.
+//! What snapshots need from the stores of stopped peers: what a return drops, and copies that know
+//! no addresses.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -20,8 +21,9 @@ use crate::network::{Network, POLL};
 use crate::{create, files};
 
 impl Network {
-    /// Returns the payments that peers have and that the snapshot in `folder` lacks. Writes the blocks that a peer will
-    /// lack to the folder [`DROPPED`] of all peers, for readers of events. No peer may run.
+    /// Returns the payments that peers have and that the snapshot in `folder` lacks. Writes the
+    /// blocks that a peer will lack to the folder [`DROPPED`] of all peers, for readers of events.
+    /// No peer may run.
     pub(super) fn record_dropped(&self, folder: &Path) -> Result<Vec<TxId>, LocalnetError> {
         let mut saved = Vec::new();
         for (index, entry) in self.peers().iter().enumerate() {
@@ -30,11 +32,14 @@ impl Network {
         let (mut blocks, mut payments) = (BTreeMap::new(), BTreeSet::new());
         for index in self.indices() {
             // A damaged store must not prevent the return that replaces it.
-            let Ok(Some(store)) = self.open_store(index, self.data_path(index).join(STORE), Store::preview) else {
+            let Ok(Some(store)) =
+                self.open_store(index, self.data_path(index).join(STORE), Store::preview)
+            else {
                 continue;
             };
             for id in &store.blocks {
-                if !blocks.contains_key(id) && !saved.iter().all(|saved| saved.blocks.contains(id)) {
+                if !blocks.contains_key(id) && !saved.iter().all(|saved| saved.blocks.contains(id))
+                {
                     blocks.extend(store.block(*id)?.map(|block| (*id, block)));
                 }
             }
@@ -49,11 +54,13 @@ impl Network {
             }
         }
         payments.extend(blocks.values().flat_map(Block::payments).map(Tx::id));
-        saved.iter().try_fold(payments.into_iter().collect(), |payments, saved| saved.unknown(payments))
+        saved
+            .iter()
+            .try_fold(payments.into_iter().collect(), |payments, saved| saved.unknown(payments))
     }
 
-    /// Removes the addresses of other peers from a copy of a peer's store. They lead to the original network, whose peers
-    /// have the same keys as those that the copy looks for.
+    /// Removes the addresses of other peers from a copy of a peer's store. They lead to the
+    /// original network, whose peers have the same keys as those that the copy looks for.
     pub(super) fn forget_contacts(&self, index: usize, copy: PathBuf) -> Result<(), LocalnetError> {
         let Some(copy) = self.open_store(index, copy, Store::open)? else { return Ok(()) };
         let writes: Vec<Write> = copy.contacts.iter().map(|&key| Write::Delete { key }).collect();
@@ -77,7 +84,9 @@ impl Network {
         let deadline = Instant::now() + UNLOCK_TIME_MAX;
         loop {
             match open(&path, &owner).and_then(|store| PeerStore::read(store, &path)) {
-                Err(StoreError::Locked) if Instant::now() < deadline => std::thread::sleep(POLL / 10),
+                Err(StoreError::Locked) if Instant::now() < deadline => {
+                    std::thread::sleep(POLL / 10)
+                }
                 opened => return opened.map(Some).map_err(|error| failure(&path, &error)),
             }
         }
@@ -99,12 +108,17 @@ struct PeerStore {
 
 impl PeerStore {
     fn read(store: Store, path: &Path) -> Result<Self, StoreError> {
-        let (mut acknowledged, mut blocks, mut contacts) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
+        let (mut acknowledged, mut blocks, mut contacts) =
+            (BTreeSet::new(), BTreeSet::new(), Vec::new());
         for record in store.hot()? {
             match record? {
                 (key, Record::Neighbours(_)) => contacts.push(key),
-                (key, Record::Replica(ReplicaRecord::Header(_))) => _ = blocks.insert(BlockId(key.name)),
-                (_, Record::Replica(ReplicaRecord::Payment(tx))) => _ = acknowledged.insert(tx.id()),
+                (key, Record::Replica(ReplicaRecord::Header(_))) => {
+                    _ = blocks.insert(BlockId(key.name))
+                }
+                (_, Record::Replica(ReplicaRecord::Payment(tx))) => {
+                    _ = acknowledged.insert(tx.id())
+                }
                 (_, Record::Discovery(_) | Record::Replica(_)) => {}
             }
         }
@@ -113,15 +127,24 @@ impl PeerStore {
 
     /// A block. Of some branches, a peer has the headers only.
     fn block(&self, id: BlockId) -> Result<Option<Block>, LocalnetError> {
-        let record = self.store.record(&ReplicaRecord::body_key(id)).map_err(|error| failure(&self.path, &error))?;
-        Ok(if let Some(Record::Replica(ReplicaRecord::Body(block))) = record { Some(block) } else { None })
+        let record = self
+            .store
+            .record(&ReplicaRecord::body_key(id))
+            .map_err(|error| failure(&self.path, &error))?;
+        Ok(if let Some(Record::Replica(ReplicaRecord::Body(block))) = record {
+            Some(block)
+        } else {
+            None
+        })
     }
 
-    /// Those of the `payments` that were neither submitted to this peer nor are in one of its blocks.
+    /// Those of the `payments` that were neither submitted to this peer nor are in one of its
+    /// blocks.
     fn unknown(&self, payments: Vec<TxId>) -> Result<Vec<TxId>, LocalnetError> {
         let mut unknown = Vec::new();
         for id in payments.into_iter().filter(|id| !self.acknowledged.contains(id)) {
-            if self.store.tx_blocks(&id.0).map_err(|error| failure(&self.path, &error))?.is_empty() {
+            if self.store.tx_blocks(&id.0).map_err(|error| failure(&self.path, &error))?.is_empty()
+            {
                 unknown.push(id);
             }
         }

@@ -1,9 +1,9 @@
 //! Who may use the API.
 //!
-//! Programs on this machine may, and everybody else needs a token. Web pages that somebody visits are the difficulty:
-//! their requests come from this machine, too. A browser names the page in `Origin`, except when the page only reads
-//! from its own host. A page can make this API its own host by a DNS entry that leads to loopback (DNS rebinding), but
-//! then `Host` has the page's name.
+//! Programs on this machine may, and everybody else needs a token. Web pages that somebody visits
+//! are the difficulty: their requests come from this machine, too. A browser names the page in
+//! `Origin`, except when the page only reads from its own host. A page can make this API its own
+//! host by a DNS entry that leads to loopback (DNS rebinding), but then `Host` has the page's name.
 
 use std::io;
 use std::net::IpAddr;
@@ -19,7 +19,8 @@ use super::error::Failure;
 use crate::config::Config;
 use crate::net::write_private_file;
 
-/// The name of the file with the token, in the data folder. It exists only if something needs the token.
+/// The name of the file with the token, in the data folder. It exists only if something needs the
+/// token.
 pub const TOKEN_FILE: &str = "api.token";
 
 /// The hosts, origins and token of a node's configuration.
@@ -41,7 +42,8 @@ pub(super) struct Ends {
 }
 
 impl Access {
-    /// The access that a configuration gives. Reads the token, or creates it if something needs one.
+    /// The access that a configuration gives. Reads the token, or creates it if something needs
+    /// one.
     pub fn load(config: &Config) -> io::Result<Self> {
         let network = &config.network;
         let access = Self::new(&network.api_hosts, &network.api_origins, None);
@@ -69,7 +71,8 @@ impl Access {
     pub(super) fn check<B>(&self, ends: Ends, request: &Request<B>) -> Result<(), Failure> {
         let headers = request.headers();
         let named = headers.get_all(header::HOST).iter().map(HeaderValue::as_bytes);
-        let named = named.chain(request.uri().authority().map(|authority| authority.as_str().as_bytes()));
+        let named =
+            named.chain(request.uri().authority().map(|authority| authority.as_str().as_bytes()));
         if let Some(host) = { named }.find(|host| !self.allows_host(ends, host)) {
             return Err(host_forbidden(&String::from_utf8_lossy(host)));
         }
@@ -78,7 +81,8 @@ impl Access {
         if let Some(origin) = origins.find(|origin| !self.allows_origin(origin)) {
             return Err(origin_forbidden(&String::from_utf8_lossy(origin.as_bytes())));
         }
-        // Browsers ask for permission without the token, and the answer tells nothing about the node.
+        // Browsers ask for permission without the token, and the answer tells nothing about the
+        // node.
         if is_preflight(request) {
             return Ok(());
         }
@@ -90,7 +94,8 @@ impl Access {
         Ok(())
     }
 
-    /// The answer to a browser that asks whether an allowed page may send a request, or `None` for other requests.
+    /// The answer to a browser that asks whether an allowed page may send a request, or `None` for
+    /// other requests.
     pub(super) fn answer_preflight<B>(request: &Request<B>) -> Option<Response> {
         let allowed = [
             (header::ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, PUT, DELETE"),
@@ -99,10 +104,13 @@ impl Access {
         is_preflight(request).then(|| (StatusCode::NO_CONTENT, allowed).into_response())
     }
 
-    /// Adds the headers about access: which token is needed, and whether the page at `origin` may read the response.
+    /// Adds the headers about access: which token is needed, and whether the page at `origin` may
+    /// read the response.
     pub(super) fn add_headers(&self, origin: Option<HeaderValue>, response: &mut Response) {
         if response.status() == StatusCode::UNAUTHORIZED {
-            response.headers_mut().insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+            response
+                .headers_mut()
+                .insert(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
         }
         if let Some(origin) = origin.filter(|origin| self.allows_origin(origin)) {
             response.headers_mut().insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
@@ -115,23 +123,33 @@ impl Access {
         let host = authority.host().trim_start_matches('[').trim_end_matches(']');
         if let Ok(address) = host.parse::<IpAddr>() {
             let address = address.to_canonical();
-            // The address at which the request arrived is no name, so no DNS entry can have led to it.
-            if address.is_loopback() || address.is_unspecified() || address == ends.local.to_canonical() {
+            // The address at which the request arrived is no name, so no DNS entry can have led to
+            // it.
+            if address.is_loopback()
+                || address.is_unspecified()
+                || address == ends.local.to_canonical()
+            {
                 return true;
             }
         }
         let host = host.trim_end_matches('.');
-        host.eq_ignore_ascii_case("localhost") || self.hosts.iter().any(|allowed| host.eq_ignore_ascii_case(allowed))
+        host.eq_ignore_ascii_case("localhost")
+            || self.hosts.iter().any(|allowed| host.eq_ignore_ascii_case(allowed))
     }
 
     fn allows_origin(&self, origin: &HeaderValue) -> bool {
-        self.origins.iter().any(|allowed| origin.as_bytes().eq_ignore_ascii_case(allowed.as_bytes()))
+        self.origins
+            .iter()
+            .any(|allowed| origin.as_bytes().eq_ignore_ascii_case(allowed.as_bytes()))
     }
 
     fn has_token(&self, headers: &HeaderMap) -> bool {
-        let given = headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()?.split_once(' '));
+        let given = headers
+            .get(header::AUTHORIZATION)
+            .and_then(|value| value.to_str().ok()?.split_once(' '));
         given.is_some_and(|(scheme, token)| {
-            scheme.eq_ignore_ascii_case("bearer") && self.token == Some(Sha256::digest(token.trim()).into())
+            scheme.eq_ignore_ascii_case("bearer")
+                && self.token == Some(Sha256::digest(token.trim()).into())
         })
     }
 }
@@ -145,7 +163,8 @@ fn is_preflight<B>(request: &Request<B>) -> bool {
 
 /// Reads the token, or creates a random one in a file that only its owner can read.
 fn load_token(path: &Path) -> io::Result<String> {
-    let failed = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
+    let failed =
+        |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
     match std::fs::read_to_string(path) {
         Ok(text) if text.trim().is_empty() => {
             let message = format!("{} is empty; remove it to get a new token", path.display());
@@ -165,18 +184,24 @@ fn load_token(path: &Path) -> io::Result<String> {
 
 fn host_forbidden(host: &str) -> Failure {
     let message = format!("the request is for the host `{host}`, which is not allowed");
-    Failure::new(StatusCode::FORBIDDEN, "host_forbidden", message)
-        .hint("use 127.0.0.1, or add the name to `api_hosts` in the section [network] of the node's configuration")
+    Failure::new(StatusCode::FORBIDDEN, "host_forbidden", message).hint(
+        "use 127.0.0.1, or add the name to `api_hosts` in the section [network] of the node's \
+         configuration",
+    )
 }
 
 fn origin_forbidden(origin: &str) -> Failure {
     let message = format!("the request comes from a web page of `{origin}`, which is not allowed");
-    Failure::new(StatusCode::FORBIDDEN, "origin_forbidden", message)
-        .hint("add the origin to `api_origins` in the section [network] of the node's configuration")
+    Failure::new(StatusCode::FORBIDDEN, "origin_forbidden", message).hint(
+        "add the origin to `api_origins` in the section [network] of the node's configuration",
+    )
 }
 
 fn token_required() -> Failure {
-    let message = "the request needs the token of this node: it comes from another machine, or is a web page's command";
-    Failure::new(StatusCode::UNAUTHORIZED, "token_required", message)
-        .hint("send `authorization: Bearer TOKEN`; the token is in the file api.token in the node's data folder")
+    let message = "the request needs the token of this node: it comes from another machine, or is \
+                   a web page's command";
+    Failure::new(StatusCode::UNAUTHORIZED, "token_required", message).hint(
+        "send `authorization: Bearer TOKEN`; the token is in the file api.token in the node's \
+         data folder",
+    )
 }

@@ -5,8 +5,9 @@ use synod_ledger::{Address, Coin, OutPoint, State};
 use crate::handle::Archive;
 use crate::store::StoreError;
 
-/// The coins of `owner` in `state`, sorted by outpoint. Returns `None` if the disk has the coins of another moment: the
-/// replica writes them from time to time, and its state may be a little older or newer.
+/// The coins of `owner` in `state`, sorted by outpoint. Returns `None` if the disk has the coins of
+/// another moment: the replica writes them from time to time, and its state may be a little older
+/// or newer.
 pub(super) fn coins_of(
     archive: &dyn Archive,
     state: &State,

@@ -1,12 +1,14 @@
-//! `GET /v1/events?after=…`: the blocks that have joined or left the main chain since another one was its last.
+//! `GET /v1/events?after=…`: the blocks that have joined or left the main chain since another one
+//! was its last.
 //!
-//! A reader names the last block that it knows. The events lead from there to the present tip: first the blocks that the
-//! chain has left, newest first, then those that have taken their place. The id of each event is the chain's last block
-//! after it. So a reader that was interrupted can go on from there, also if the node has restarted, and at another peer
-//! that has this block.
+//! A reader names the last block that it knows. The events lead from there to the present tip:
+//! first the blocks that the chain has left, newest first, then those that have taken their place.
+//! The id of each event is the chain's last block after it. So a reader that was interrupted can go
+//! on from there, also if the node has restarted, and at another peer that has this block.
 //!
-//! A network to play with can return to a snapshot, which its reader does not notice: the peer then knows the later blocks
-//! only from files in its data folder, and takes them back first ([`DROPPED`]).
+//! A network to play with can return to a snapshot, which its reader does not notice: the peer then
+//! knows the later blocks only from files in its data folder, and takes them back first
+//! ([`DROPPED`]).
 
 use std::collections::VecDeque;
 use std::convert::Infallible;
@@ -63,9 +65,9 @@ pub(super) async fn stream(
     let find = move |view: &View<'_>| match (&view.chain_view, after) {
         (ChainView::Light(_), _) => Err(Failure::light("the contents of blocks")),
         (ChainView::Full(_), None) => Ok(view.tip()),
-        (ChainView::Full(_), Some(after)) => {
-            BlockPosition::find(view, after).map(|block| block.id).ok_or_else(|| Failure::unknown_block(after))
-        }
+        (ChainView::Full(_), Some(after)) => BlockPosition::find(view, after)
+            .map(|block| block.id)
+            .ok_or_else(|| Failure::unknown_block(after)),
     };
     let last = api.handle.query(find).await??;
     let mut reader = Reader { api, last, address, dropped, steps: VecDeque::new(), events, stop };
@@ -79,17 +81,24 @@ pub(super) async fn stream(
             0 => Failure::unknown_block(BlockRef::Id(block.id)),
             _ => block.missing(Failure::unsettled),
         };
-        reader.api.read(move || block.body(&*archive)?.map(drop).ok_or_else(|| missing(&block))).await?;
+        reader
+            .api
+            .read(move || block.body(&*archive)?.map(drop).ok_or_else(|| missing(&block)))
+            .await?;
     }
     Ok(stream::unfold(reader, |mut reader| async move {
         let event = reader.next().await?;
-        let (id, data) = (reader.last.to_string(), serde_json::to_string(&event).expect("events can be serialised"));
+        let (id, data) = (
+            reader.last.to_string(),
+            serde_json::to_string(&event).expect("events can be serialised"),
+        );
         Some((Ok(Event::default().event(event.name()).id(id).data(data)), reader))
     }))
 }
 
 impl Reader {
-    /// The next event, or `None` at the end: the node stops, or a block was pruned. The reader learns which when it goes on.
+    /// The next event, or `None` at the end: the node stops, or a block was pruned. The reader
+    /// learns which when it goes on.
     async fn next(&mut self) -> Option<ChainEvent> {
         if let Some(block) = self.dropped.pop_front() {
             self.last = block.header().parent;
@@ -100,7 +109,11 @@ impl Reader {
                 let block = self.body(position).await?;
                 self.last = tip;
                 let changed = self.describe(&block);
-                return Some(if joins { ChainEvent::Connected(changed) } else { ChainEvent::Disconnected(changed) });
+                return Some(if joins {
+                    ChainEvent::Connected(changed)
+                } else {
+                    ChainEvent::Disconnected(changed)
+                });
             }
             if !self.find_steps().await {
                 return None;
@@ -114,7 +127,9 @@ impl Reader {
     /// Looks up the next steps. Returns false if the node stops.
     async fn find_steps(&mut self) -> bool {
         let last = self.last;
-        let Ok(steps) = self.api.handle.query(move |view| steps(view, last)).await else { return false };
+        let Ok(steps) = self.api.handle.query(move |view| steps(view, last)).await else {
+            return false;
+        };
         self.steps = steps;
         true
     }
@@ -157,19 +172,29 @@ impl Reader {
         let coinbase = self.address.is_none_or(is_paid).then(|| coinbase.id());
         let payments = block.payments().iter().filter(concerns).map(Tx::id);
         let transactions: Vec<TxId> = coinbase.into_iter().chain(payments).collect();
-        ChangedBlock { id: block.id(), height: block.header().height, parent: block.header().parent, transactions }
+        ChangedBlock {
+            id: block.id(),
+            height: block.header().height,
+            parent: block.header().parent,
+            transactions,
+        }
     }
 }
 
-/// The blocks from `after` down to one that the peer knows, if a return to a snapshot has dropped them.
+/// The blocks from `after` down to one that the peer knows, if a return to a snapshot has dropped
+/// them.
 async fn find_dropped(api: &Api, after: Option<BlockRef>) -> Result<VecDeque<Block>, Failure> {
     let (mut dropped, mut next) = (VecDeque::new(), after);
-    let Some(folder) = api.handle.archive().folder().map(|folder| folder.join(DROPPED)) else { return Ok(dropped) };
+    let Some(folder) = api.handle.archive().folder().map(|folder| folder.join(DROPPED)) else {
+        return Ok(dropped);
+    };
     while let Some(BlockRef::Id(id)) = next
         && !api.handle.query(move |view| view.tree.contains(&id)).await?
     {
         let path = folder.join(id.to_string());
-        let read = move || Ok(std::fs::read(path).ok().and_then(|bytes| wire::decode::<Block>(&bytes).ok()));
+        let read = move || {
+            Ok(std::fs::read(path).ok().and_then(|bytes| wire::decode::<Block>(&bytes).ok()))
+        };
         let Some(block) = api.read(read).await? else {
             return Ok(VecDeque::new()); // The block is unknown.
         };
@@ -187,20 +212,32 @@ fn steps(view: &View<'_>, last: BlockId) -> VecDeque<Step> {
         return steps; // The blocks up to the tip are not connected yet.
     }
     let mut node = view.tree.get(&last);
-    while let Some(current) = node.filter(|node| node.id() != view.tip() && steps.len() < STEPS_MAX) {
-        let at = |height| view.tree.ancestor(&view.tip(), height).filter(|_| height <= view.height());
+    while let Some(current) = node.filter(|node| node.id() != view.tip() && steps.len() < STEPS_MAX)
+    {
+        let at =
+            |height| view.tree.ancestor(&view.tip(), height).filter(|_| height <= view.height());
         let is_active = at(current.height()).is_some_and(|node| node.id() == current.id());
-        node = if is_active { at(current.height().next()) } else { view.tree.get(&current.header().parent) };
-        let (Some(tip), changed) = (node.map(BlockNode::id), if is_active { node } else { Some(current) }) else {
+        node = if is_active {
+            at(current.height().next())
+        } else {
+            view.tree.get(&current.header().parent)
+        };
+        let (Some(tip), changed) =
+            (node.map(BlockNode::id), if is_active { node } else { Some(current) })
+        else {
             break;
         };
-        let Some(block) = changed.and_then(|changed| BlockPosition::by_id(view, changed.id())) else { break };
+        let Some(block) = changed.and_then(|changed| BlockPosition::by_id(view, changed.id()))
+        else {
+            break;
+        };
         steps.push_back(Step { joins: is_active, block, tip });
     }
     steps
 }
 
-/// The folder in a peer's data folder with the blocks that returns to snapshots have dropped, each under its id.
+/// The folder in a peer's data folder with the blocks that returns to snapshots have dropped, each
+/// under its id.
 pub const DROPPED: &str = "dropped";
 /// The number of steps that are looked up at once.
 const STEPS_MAX: usize = 64;

@@ -1,8 +1,9 @@
-//! The API's client: one typed method per route, for the command line, the load generator and tests.
+//! The API's client: one typed method per route, for the command line, the load generator and
+//! tests.
 //!
-//! A [`Client`] and its clones share their open connections, and many tasks may use them at once. [`ClientError`]
-//! distinguishes three cases that need different reactions: the node refused the request, the request was never sent,
-//! or the request was sent and its result is unknown.
+//! A [`Client`] and its clones share their open connections, and many tasks may use them at once.
+//! [`ClientError`] distinguishes three cases that need different reactions: the node refused the
+//! request, the request was never sent, or the request was sent and its result is unknown.
 
 mod discovery;
 mod events;
@@ -22,10 +23,10 @@ use tokio::time::Instant;
 use self::http::{ConnectionPool, HttpError, Response};
 use super::hex;
 use super::types::{
-    AddressInfo, AddressQuery, BatchOutcome, BatchRequest, BlockInfo, BlockRef, BlockSummary, ChainQuery, ChainTime,
-    CheckedPayment, CoinPage, ConnectedPeer, ErrorBody, Faults, Health, HistoryPage, HistoryQuery, IdBeginning,
-    MatchingIds, MempoolInfo, MempoolQuery, MineRequest, Mined, Status, SubmitRequest, Submitted, TransactionInfo,
-    TreeNode, TreeQuery,
+    AddressInfo, AddressQuery, BatchOutcome, BatchRequest, BlockInfo, BlockRef, BlockSummary,
+    ChainQuery, ChainTime, CheckedPayment, CoinPage, ConnectedPeer, ErrorBody, Faults, Health,
+    HistoryPage, HistoryQuery, IdBeginning, MatchingIds, MempoolInfo, MempoolQuery, MineRequest,
+    Mined, Status, SubmitRequest, Submitted, TransactionInfo, TreeNode, TreeQuery,
 };
 
 pub use events::Events;
@@ -90,7 +91,8 @@ pub struct ApiError {
 }
 
 impl ApiError {
-    /// The `code` of the error when the node does not know whether it has accepted a submitted transaction.
+    /// The `code` of the error when the node does not know whether it has accepted a submitted
+    /// transaction.
     pub const UNKNOWN_RESULT: &'static str = "unknown_result";
 
     fn new(status: u16, body: ErrorBody) -> Self {
@@ -119,9 +121,11 @@ impl Client {
     /// A client that waits at most `timeout` for a complete answer. If the environment has a token
     /// ([`TOKEN_VARIABLE`]), the client sends it.
     pub fn with_timeout(address: &str, timeout: Duration) -> Self {
-        let base = if address.contains("://") { address.to_owned() } else { format!("http://{address}") };
+        let base =
+            if address.contains("://") { address.to_owned() } else { format!("http://{address}") };
         let base = base.trim_end_matches('/').to_owned();
-        let client = Self { base, connections: ConnectionPool::default(), timeout, authorization: None };
+        let client =
+            Self { base, connections: ConnectionPool::default(), timeout, authorization: None };
         match std::env::var(TOKEN_VARIABLE) {
             Ok(token) => client.with_token(&token),
             Err(_) => client,
@@ -175,18 +179,27 @@ impl Client {
         self.read(&format!("/v1/ids/{beginning}"), &()).await
     }
 
-    /// `GET /v1/transactions/{id}`. Fails with the code `unknown_transaction` if the node does not know this ID.
+    /// `GET /v1/transactions/{id}`. Fails with the code `unknown_transaction` if the node does not
+    /// know this ID.
     pub async fn transaction(&self, id: TxId) -> Result<TransactionInfo, ClientError> {
         self.read(&format!("/v1/transactions/{id}"), &()).await
     }
 
     /// `GET /v1/addresses/{address}`, with the largest coins.
-    pub async fn address(&self, address: Address, query: AddressQuery) -> Result<AddressInfo, ClientError> {
+    pub async fn address(
+        &self,
+        address: Address,
+        query: AddressQuery,
+    ) -> Result<AddressInfo, ClientError> {
         self.coins(address, query.into()).await
     }
 
     /// `GET /v1/addresses/{address}`, with any coins.
-    pub async fn coins(&self, address: Address, page: CoinPage) -> Result<AddressInfo, ClientError> {
+    pub async fn coins(
+        &self,
+        address: Address,
+        page: CoinPage,
+    ) -> Result<AddressInfo, ClientError> {
         self.read(&format!("/v1/addresses/{address}"), &page).await
     }
 
@@ -201,10 +214,16 @@ impl Client {
         self.write(Method::POST, "/v1/transactions", &request).await
     }
 
-    /// `POST /v1/transactions/batch`: one result per payment, in order. An `Err` in the list says why the node refused
-    /// that payment; its `status` is 0, because only the whole request has an HTTP status.
-    pub async fn submit_batch(&self, txs: &[Tx]) -> Result<Vec<Result<TxId, ApiError>>, ClientError> {
-        let request = BatchRequest { transactions: txs.iter().map(|tx| hex::encode(&wire::encode(tx))).collect() };
+    /// `POST /v1/transactions/batch`: one result per payment, in order. An `Err` in the list says
+    /// why the node refused that payment; its `status` is 0, because only the whole request has an
+    /// HTTP status.
+    pub async fn submit_batch(
+        &self,
+        txs: &[Tx],
+    ) -> Result<Vec<Result<TxId, ApiError>>, ClientError> {
+        let request = BatchRequest {
+            transactions: txs.iter().map(|tx| hex::encode(&wire::encode(tx))).collect(),
+        };
         let path = "/v1/transactions/batch";
         let outcomes: Vec<BatchOutcome> = self.write(Method::POST, path, &request).await?;
         if outcomes.len() != txs.len() {
@@ -240,7 +259,11 @@ impl Client {
     }
 
     /// `GET /v1/addresses/{address}/transactions`.
-    pub async fn history(&self, address: Address, query: &HistoryQuery) -> Result<HistoryPage, ClientError> {
+    pub async fn history(
+        &self,
+        address: Address,
+        query: &HistoryQuery,
+    ) -> Result<HistoryPage, ClientError> {
         self.read(&format!("/v1/addresses/{address}/transactions"), query).await
     }
 
@@ -257,15 +280,17 @@ impl Client {
     /// `GET /v1/events`: the node's events from now on, until it stops.
     pub async fn events(&self) -> Result<Events, ClientError> {
         let url = self.url("/v1/events");
-        let response = self.send(Method::GET, &url, Payload::None, Instant::now() + self.timeout).await?;
+        let response =
+            self.send(Method::GET, &url, Payload::None, Instant::now() + self.timeout).await?;
         Ok(Events::new(url, response))
     }
 
-    /// `GET /v1/events?kinds=all`: the node's present state, and then all that it does. A reader that is too slow gets an
-    /// error, and must ask again.
+    /// `GET /v1/events?kinds=all`: the node's present state, and then all that it does. A reader
+    /// that is too slow gets an error, and must ask again.
     pub async fn observations(&self) -> Result<Events<Observed<String>>, ClientError> {
         let url = self.url("/v1/events?kinds=all");
-        let response = self.send(Method::GET, &url, Payload::None, Instant::now() + self.timeout).await?;
+        let response =
+            self.send(Method::GET, &url, Payload::None, Instant::now() + self.timeout).await?;
         Ok(Events::new(url, response))
     }
 
@@ -281,14 +306,23 @@ impl Client {
     }
 
     /// Sends a `GET` request with `query` as the query string.
-    async fn read<T: DeserializeOwned>(&self, path: &str, query: &impl Serialize) -> Result<T, ClientError> {
+    async fn read<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        query: &impl Serialize,
+    ) -> Result<T, ClientError> {
         let url = self.url_with_query(path, query);
         let (_, content) = self.call(Method::GET, &url, Payload::None).await?;
         parse(url, &content)
     }
 
     /// Sends a request with `body` as JSON.
-    async fn write<T>(&self, method: Method, path: &str, body: &impl Serialize) -> Result<T, ClientError>
+    async fn write<T>(
+        &self,
+        method: Method,
+        path: &str,
+        body: &impl Serialize,
+    ) -> Result<T, ClientError>
     where
         T: DeserializeOwned,
     {
@@ -298,7 +332,12 @@ impl Client {
     }
 
     /// Sends a request and returns the headers and the whole body of the answer.
-    async fn call(&self, method: Method, url: &str, payload: Payload) -> Result<(HeaderMap, Vec<u8>), ClientError> {
+    async fn call(
+        &self,
+        method: Method,
+        url: &str,
+        payload: Payload,
+    ) -> Result<(HeaderMap, Vec<u8>), ClientError> {
         let deadline = Instant::now() + self.timeout;
         let mut response = self.send(method, url, payload, deadline).await?;
         let headers = std::mem::take(&mut response.headers);
@@ -306,7 +345,8 @@ impl Client {
         Ok((headers, content))
     }
 
-    /// Sends a request and waits until `deadline` for the headers of the answer. A status that is not 2xx is an error.
+    /// Sends a request and waits until `deadline` for the headers of the answer. A status that is
+    /// not 2xx is an error.
     async fn send(
         &self,
         method: Method,
@@ -326,10 +366,12 @@ impl Client {
                 text.into()
             }
         };
-        let request = request
-            .body(body)
-            .map_err(|error| ClientError::Unreachable { url: url.to_owned(), reason: error.to_string() })?;
-        let response = self.connections.send(request, deadline).await.map_err(|error| error.at(url))?;
+        let request = request.body(body).map_err(|error| ClientError::Unreachable {
+            url: url.to_owned(),
+            reason: error.to_string(),
+        })?;
+        let response =
+            self.connections.send(request, deadline).await.map_err(|error| error.at(url))?;
         let status = response.status;
         if status.is_success() {
             return Ok(response);
@@ -337,7 +379,10 @@ impl Client {
         let content = response.content(deadline).await.map_err(|error| error.at(url))?;
         match serde_json::from_slice(&content) {
             Ok(body) => Err(ApiError::new(status.as_u16(), body).into()),
-            Err(_) => Err(ClientError::Protocol { url: url.to_owned(), reason: format!("status {status}") }),
+            Err(_) => Err(ClientError::Protocol {
+                url: url.to_owned(),
+                reason: format!("status {status}"),
+            }),
         }
     }
 
@@ -346,7 +391,8 @@ impl Client {
     }
 
     fn url_with_query(&self, path: &str, query: &impl Serialize) -> String {
-        let query = serde_urlencoded::to_string(query).expect("queries are flat structs of numbers and strings");
+        let query = serde_urlencoded::to_string(query)
+            .expect("queries are flat structs of numbers and strings");
         if query.is_empty() { self.url(path) } else { format!("{}{path}?{query}", self.base) }
     }
 }
@@ -360,7 +406,10 @@ enum Payload {
 
 impl Payload {
     fn json(value: &impl Serialize) -> Self {
-        Self::Json(serde_json::to_vec(value).expect("the API's types have string keys and no failing serialiser"))
+        Self::Json(
+            serde_json::to_vec(value)
+                .expect("the API's types have string keys and no failing serialiser"),
+        )
     }
 }
 
@@ -375,8 +424,10 @@ impl HttpError {
 }
 
 fn parse<T: DeserializeOwned>(url: String, content: &[u8]) -> Result<T, ClientError> {
-    serde_json::from_slice(content).map_err(|error| ClientError::Protocol { url, reason: error.to_string() })
+    serde_json::from_slice(content)
+        .map_err(|error| ClientError::Protocol { url, reason: error.to_string() })
 }
 
-/// The time limit for a complete answer. A healthy node needs less, even if it waits for a slow disk.
+/// The time limit for a complete answer. A healthy node needs less, even if it waits for a slow
+/// disk.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);

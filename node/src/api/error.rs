@@ -24,7 +24,10 @@ pub(crate) struct Failure {
 
 impl Failure {
     pub(crate) fn new(status: StatusCode, code: &str, message: impl Into<String>) -> Self {
-        Self { status, detail: ErrorDetail { code: code.to_owned(), message: message.into(), hint: None } }
+        Self {
+            status,
+            detail: ErrorDetail { code: code.to_owned(), message: message.into(), hint: None },
+        }
     }
 
     pub(crate) fn hint(mut self, hint: &str) -> Self {
@@ -54,14 +57,19 @@ impl Failure {
 
     /// The error for an old block that this node has deleted.
     pub(crate) fn pruned(height: Height) -> Self {
-        let message = format!("this peer has pruned block {height}: it keeps only the headers of old blocks");
+        let message =
+            format!("this peer has pruned block {height}: it keeps only the headers of old blocks");
         Self::new(StatusCode::GONE, "pruned", message).hint("ask a peer that runs without `prune`")
     }
 
     /// The error while the node loads its chain or reorganises.
     pub(crate) fn unsettled() -> Self {
-        Self::new(StatusCode::SERVICE_UNAVAILABLE, "unsettled", "the node is loading its chain or reorganising")
-            .hint("try again in a moment")
+        Self::new(
+            StatusCode::SERVICE_UNAVAILABLE,
+            "unsettled",
+            "the node is loading its chain or reorganising",
+        )
+        .hint("try again in a moment")
     }
 }
 
@@ -82,10 +90,14 @@ impl From<SubmitError> for Failure {
         match error {
             SubmitError::Refused(error) => error.into(),
             SubmitError::Stopped(stopped) => stopped.into(),
-            SubmitError::Unknown => {
-                Self::new(StatusCode::SERVICE_UNAVAILABLE, ApiError::UNKNOWN_RESULT, error.to_string())
-                    .hint("look the transaction up when the node is back, or submit the same payment again")
-            }
+            SubmitError::Unknown => Self::new(
+                StatusCode::SERVICE_UNAVAILABLE,
+                ApiError::UNKNOWN_RESULT,
+                error.to_string(),
+            )
+            .hint(
+                "look the transaction up when the node is back, or submit the same payment again",
+            ),
         }
     }
 }
@@ -94,7 +106,9 @@ impl From<synod_consensus::SubmitError> for Failure {
     fn from(error: synod_consensus::SubmitError) -> Self {
         use synod_consensus::SubmitError;
         match error {
-            SubmitError::Halted { .. } => Self::new(StatusCode::SERVICE_UNAVAILABLE, "halted", error.to_string()),
+            SubmitError::Halted { .. } => {
+                Self::new(StatusCode::SERVICE_UNAVAILABLE, "halted", error.to_string())
+            }
             SubmitError::Loading => Self::unsettled(),
             SubmitError::TooMany { .. } => {
                 Self::new(StatusCode::TOO_MANY_REQUESTS, "too_many_pending", error.to_string())
@@ -106,26 +120,35 @@ impl From<synod_consensus::SubmitError> for Failure {
 
 impl From<TxError> for Failure {
     fn from(error: TxError) -> Self {
-        // A payment that contradicts this peer's current state may be valid later or elsewhere (409). One
-        // that breaks a rule is never valid (422).
+        // A payment that contradicts this peer's current state may be valid later or elsewhere
+        // (409). One that breaks a rule is never valid (422).
         let (status, hint) = match error {
-            TxError::Ancestors { .. } => {
-                (StatusCode::CONFLICT, Some("wait until the payments whose outputs it spends are confirmed"))
+            TxError::Ancestors { .. } => (
+                StatusCode::CONFLICT,
+                Some("wait until the payments whose outputs it spends are confirmed"),
+            ),
+            TxError::Conflict { .. } => (
+                StatusCode::CONFLICT,
+                Some("an earlier payment spends the coin; pay with another coin"),
+            ),
+            TxError::Full { .. } => {
+                (StatusCode::CONFLICT, Some("the mempool is full; pay a higher fee or wait"))
             }
-            TxError::Conflict { .. } => {
-                (StatusCode::CONFLICT, Some("an earlier payment spends the coin; pay with another coin"))
+            TxError::Immature { .. } => (
+                StatusCode::CONFLICT,
+                Some("wait until the coinbase is mature, or pay with another coin"),
+            ),
+            TxError::MissingCoin { .. } => (
+                StatusCode::CONFLICT,
+                Some("the coin may be spent already, or this peer may not know it yet"),
+            ),
+            TxError::FeeTooLow { .. } => {
+                (StatusCode::UNPROCESSABLE_ENTITY, Some("pay at least the chain's `fee_min`"))
             }
-            TxError::Full { .. } => (StatusCode::CONFLICT, Some("the mempool is full; pay a higher fee or wait")),
-            TxError::Immature { .. } => {
-                (StatusCode::CONFLICT, Some("wait until the coinbase is mature, or pay with another coin"))
-            }
-            TxError::MissingCoin { .. } => {
-                (StatusCode::CONFLICT, Some("the coin may be spent already, or this peer may not know it yet"))
-            }
-            TxError::FeeTooLow { .. } => (StatusCode::UNPROCESSABLE_ENTITY, Some("pay at least the chain's `fee_min`")),
-            TxError::ForeignChain { .. } => {
-                (StatusCode::UNPROCESSABLE_ENTITY, Some("the payment was signed for another network"))
-            }
+            TxError::ForeignChain { .. } => (
+                StatusCode::UNPROCESSABLE_ENTITY,
+                Some("the payment was signed for another network"),
+            ),
             TxError::AmountOverflow
             | TxError::InputCount { .. }
             | TxError::Key { .. }
@@ -156,9 +179,11 @@ impl From<WireError> for Failure {
                 let message = "the bytes are not the canonical encoding of a payment";
                 Self::new(StatusCode::UNPROCESSABLE_ENTITY, Reject::Malformed.name(), message)
             }
-            WireError::Oversized { .. } => {
-                Self::new(StatusCode::PAYLOAD_TOO_LARGE, Reject::Oversized.name(), error.to_string())
-            }
+            WireError::Oversized { .. } => Self::new(
+                StatusCode::PAYLOAD_TOO_LARGE,
+                Reject::Oversized.name(),
+                error.to_string(),
+            ),
         }
     }
 }
@@ -187,7 +212,9 @@ impl From<JsonRejection> for Failure {
     fn from(rejection: JsonRejection) -> Self {
         let failure = from_status(rejection.status(), rejection.body_text());
         match rejection {
-            JsonRejection::MissingJsonContentType(_) => failure.hint("send `content-type: application/json`"),
+            JsonRejection::MissingJsonContentType(_) => {
+                failure.hint("send `content-type: application/json`")
+            }
             _ => failure,
         }
     }

@@ -17,13 +17,16 @@ use super::extract::QueryParams;
 use super::types::{ApiEvent, ErrorBody, EventsQuery, ParseBlockRefError};
 use super::{Api, chain_events, observations};
 
-/// Streams events from now on, as server-sent events. The data of each event is a JSON object that repeats the
-/// event's name. A reader that is too slow gets the event `lagged` with the number of events that it missed.
+/// Streams events from now on, as server-sent events. The data of each event is a JSON object that
+/// repeats the event's name. A reader that is too slow gets the event `lagged` with the number of
+/// events that it missed.
 ///
-/// With `after` or `address`, the events are `connected` and `disconnected` instead, one for each block that joins or leaves
-/// the main chain, in order. They have ids, so that a reader can go on where it was interrupted and misses none.
+/// With `after` or `address`, the events are `connected` and `disconnected` instead, one for each
+/// block that joins or leaves the main chain, in order. They have ids, so that a reader can go on
+/// where it was interrupted and misses none.
 ///
-/// With `kinds`, the events are observations, which `docs/api.md` describes. The first ones tell the present state.
+/// With `kinds`, the events are observations, which `docs/api.md` describes. The first ones tell
+/// the present state.
 #[utoipa::path(
     get,
     path = "/v1/events",
@@ -52,12 +55,15 @@ pub(super) async fn events(
         }
         return Ok(respond(observations::stream(&api, kinds).await?));
     }
-    let last_id = headers.get(LAST_EVENT_ID).map(|id| String::from_utf8_lossy(id.as_bytes()).into_owned());
+    let last_id =
+        headers.get(LAST_EVENT_ID).map(|id| String::from_utf8_lossy(id.as_bytes()).into_owned());
     let after = last_id.filter(|id| !id.is_empty()).or(query.after);
     if after.is_none() && query.address.is_none() {
         return Ok(respond(stream(api.handle.subscribe(), api.stop.clone())));
     }
-    let invalid = |error: ParseBlockRefError| Failure::new(StatusCode::BAD_REQUEST, "bad_request", error.to_string());
+    let invalid = |error: ParseBlockRefError| {
+        Failure::new(StatusCode::BAD_REQUEST, "bad_request", error.to_string())
+    };
     let after = after.map(|after| after.parse().map_err(invalid)).transpose()?;
     Ok(respond(chain_events::stream(api, after, query.address).await?))
 }
@@ -68,7 +74,10 @@ fn respond(events: impl Stream<Item = Result<Event, Infallible>> + Send + 'stati
 }
 
 /// The stream ends when the node stops, so that readers do not delay the shutdown.
-fn stream(events: Receiver<ApiEvent>, stop: watch::Receiver<bool>) -> impl Stream<Item = Result<Event, Infallible>> {
+fn stream(
+    events: Receiver<ApiEvent>,
+    stop: watch::Receiver<bool>,
+) -> impl Stream<Item = Result<Event, Infallible>> {
     stream::unfold((events, stop), |(mut events, mut stop)| async move {
         let event = tokio::select! {
             event = events.recv() => match event {
@@ -86,7 +95,8 @@ fn stream(events: Receiver<ApiEvent>, stop: watch::Receiver<bool>) -> impl Strea
 /// The interval of keep-alive comments, shorter than the timeouts of clients and proxies.
 const KEEP_ALIVE: Duration = Duration::from_secs(10);
 
-/// The id of the last event that a browser has received. It sends this header when it connects again.
+/// The id of the last event that a browser has received. It sends this header when it connects
+/// again.
 const LAST_EVENT_ID: HeaderName = HeaderName::from_static("last-event-id");
 
 /// Tells reverse proxies not to buffer the stream.

@@ -46,13 +46,19 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequestParts<S> for QueryParams<T>
 /// The variable part of the path.
 pub(crate) struct PathParam<T>(pub(crate) T);
 
-impl<S: Send + Sync, T: std::str::FromStr<Err: std::fmt::Display>> FromRequestParts<S> for PathParam<T> {
+impl<S: Send + Sync, T: std::str::FromStr<Err: std::fmt::Display>> FromRequestParts<S>
+    for PathParam<T>
+{
     type Rejection = Failure;
 
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Failure> {
         let Path(text) = Path::<String>::from_request_parts(parts, state).await?;
         let value = text.parse().map_err(|error| {
-            Failure::new(StatusCode::BAD_REQUEST, "bad_request", format!("{text:?} in the path: {error}"))
+            Failure::new(
+                StatusCode::BAD_REQUEST,
+                "bad_request",
+                format!("{text:?} in the path: {error}"),
+            )
         })?;
         Ok(Self(value))
     }

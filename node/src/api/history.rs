@@ -1,7 +1,8 @@
 //! The transactions of each address, newest first.
 //!
-//! The index is a file of its own beside the store. It is brought up to date when somebody asks: peers whose users never ask
-//! pay nothing for it, and stores of earlier releases need no migration. The file can be deleted at any time.
+//! The index is a file of its own beside the store. It is brought up to date when somebody asks:
+//! peers whose users never ask pay nothing for it, and stores of earlier releases need no
+//! migration. The file can be deleted at any time.
 
 use std::fmt;
 use std::path::Path;
@@ -9,8 +10,8 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use redb::{
-    Builder, Database, ReadableDatabase as _, ReadableTable as _, ReadableTableMetadata as _, TableDefinition,
-    backends::InMemoryBackend,
+    Builder, Database, ReadableDatabase as _, ReadableTable as _, ReadableTableMetadata as _,
+    TableDefinition, backends::InMemoryBackend,
 };
 use synod_ledger::{Address, Block, BlockId, Height};
 use synod_machine::Bytes;
@@ -21,7 +22,8 @@ use super::types::HistoryEntry;
 use super::{Api, views};
 use crate::handle::{Archive, ChainView, View};
 
-/// An address, followed by the height of a block and the position of a transaction in it, both in big endian.
+/// An address, followed by the height of a block and the position of a transaction in it, both in
+/// big endian.
 type EntryKey = [u8; 32];
 
 const ENTRIES: TableDefinition<&EntryKey, ()> = TableDefinition::new("entries");
@@ -58,7 +60,10 @@ impl FromStr for TxPlace {
 
     fn from_str(text: &str) -> Result<Self, ()> {
         let (height, index) = text.split_once(':').ok_or(())?;
-        Ok(Self { height: Height(height.parse().map_err(drop)?), index: index.parse().map_err(drop)? })
+        Ok(Self {
+            height: Height(height.parse().map_err(drop)?),
+            index: index.parse().map_err(drop)?,
+        })
     }
 }
 
@@ -80,7 +85,10 @@ impl NextBlocks {
         let first = common.map_or(0, |height| height.0 + 1);
         let heights = (first..=view.height().0).take(BLOCKS_MAX);
         let id = |height| view.tree.ancestor(&tip, Height(height)).map(|node| node.id());
-        Self { common, blocks: heights.filter_map(|height| BlockPosition::by_id(view, id(height)?)).collect() }
+        Self {
+            common,
+            blocks: heights.filter_map(|height| BlockPosition::by_id(view, id(height)?)).collect(),
+        }
     }
 }
 
@@ -109,7 +117,11 @@ impl History {
     }
 
     /// Adds the `next` blocks. Returns whether there may be more, or a block is not on disk yet.
-    pub(super) fn extend(&self, next: &NextBlocks, archive: &dyn Archive) -> Result<bool, redb::Error> {
+    pub(super) fn extend(
+        &self,
+        next: &NextBlocks,
+        archive: &dyn Archive,
+    ) -> Result<bool, redb::Error> {
         let mut transaction = self.database.begin_write()?;
         // What is lost in a crash is indexed again.
         transaction
@@ -125,7 +137,9 @@ impl History {
             }
             loop {
                 let last = blocks.last()?.map(|(height, id)| (height.value(), *id.value()));
-                let Some((height, id)) = last.filter(|(height, _)| next.common.is_some_and(|it| *height > it.0)) else {
+                let Some((height, id)) =
+                    last.filter(|(height, _)| next.common.is_some_and(|it| *height > it.0))
+                else {
                     break;
                 };
                 // The store keeps the blocks of other branches.
@@ -156,7 +170,8 @@ impl History {
         Ok(is_behind)
     }
 
-    /// The transactions of `address` before a place, newest first, at most `count_max`, each with its block.
+    /// The transactions of `address` before a place, newest first, at most `count_max`, each with
+    /// its block.
     pub(super) fn page(
         &self,
         address: &Address,
@@ -166,7 +181,8 @@ impl History {
         let transaction = self.database.begin_read()?;
         let (entries, blocks) = (transaction.open_table(ENTRIES)?, transaction.open_table(BLOCKS)?);
         let first = key(address, TxPlace { height: Height(0), index: 0 });
-        let end = key(address, before.unwrap_or(TxPlace { height: Height(u64::MAX), index: u32::MAX }));
+        let end =
+            key(address, before.unwrap_or(TxPlace { height: Height(u64::MAX), index: u32::MAX }));
         let mut page = Vec::new();
         for entry in entries.range::<&EntryKey>(&first..&end)?.rev().take(count_max) {
             let place = place(entry?.0.value());
@@ -203,8 +219,8 @@ pub(super) async fn extend(api: &Api) -> Result<Option<BlockId>, Failure> {
     .await
 }
 
-/// The transactions of `address` before a place, and where the next page begins. `None` if a block is still on its way to
-/// the disk, or if another request has moved the index away from `tip`.
+/// The transactions of `address` before a place, and where the next page begins. `None` if a block
+/// is still on its way to the disk, or if another request has moved the index away from `tip`.
 pub(super) async fn page(
     api: &Api,
     tip: BlockId,
@@ -227,7 +243,8 @@ pub(super) async fn page(
         let (mut entries, mut block) = (Vec::new(), genesis.clone());
         for (place, id) in places {
             if block.id() != id {
-                let read = if id == genesis.id() { Some(genesis.clone()) } else { archive.block(&id)? };
+                let read =
+                    if id == genesis.id() { Some(genesis.clone()) } else { archive.block(&id)? };
                 let Some(read) = read else { continue }; // It was pruned.
                 block = read;
             }
@@ -237,13 +254,16 @@ pub(super) async fn page(
                 Some(index) => {
                     let Some(undo) = archive.undo(&id)? else { return Ok(None) };
                     let amounts = views::spent_amounts(&block, &undo, place.index);
-                    block
-                        .payments()
-                        .get(index)
-                        .and_then(|tx| views::history_entry(address, tx, &amounts.unwrap_or_default()))
+                    block.payments().get(index).and_then(|tx| {
+                        views::history_entry(address, tx, &amounts.unwrap_or_default())
+                    })
                 }
             };
-            entries.extend(entry.map(|entry| HistoryEntry { height: Some(place.height), time_unix_ms, ..entry }));
+            entries.extend(entry.map(|entry| HistoryEntry {
+                height: Some(place.height),
+                time_unix_ms,
+                ..entry
+            }));
         }
         Ok(Some((entries, next)))
     };
@@ -271,7 +291,9 @@ fn keys(block: &Block) -> Vec<EntryKey> {
     let rewarded = block.coinbase().outputs.iter().map(|output| key(&output.to, place(0)));
     let payments = (1..).zip(block.payments()).flat_map(|(index, tx)| {
         let owners = tx.inputs.iter().map(|input| input.key.address());
-        owners.chain(tx.outputs.iter().map(|output| output.to)).map(move |address| key(&address, place(index)))
+        owners
+            .chain(tx.outputs.iter().map(|output| output.to))
+            .map(move |address| key(&address, place(index)))
     });
     rewarded.chain(payments).collect()
 }

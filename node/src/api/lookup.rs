@@ -1,8 +1,8 @@
 //! Finds blocks and transactions, in memory and on disk.
 //!
-//! The index of transactions on disk can lag behind the engine, and the engine may be reorganising. In neither case
-//! may a transaction appear lost. A lookup therefore searches recent blocks in memory, too, and reports a transaction
-//! as unknown only while the ledger is settled.
+//! The index of transactions on disk can lag behind the engine, and the engine may be reorganising.
+//! In neither case may a transaction appear lost. A lookup therefore searches recent blocks in
+//! memory, too, and reports a transaction as unknown only while the ledger is settled.
 
 use std::iter;
 use std::time::Duration;
@@ -32,8 +32,8 @@ impl BlockPosition {
     pub(super) fn by_id(view: &View<'_>, id: BlockId) -> Option<Self> {
         let height = view.tree.get(&id)?.height();
         let tip_height = view.height();
-        let on_main_chain =
-            height <= tip_height && view.tree.ancestor(&view.tip(), height).is_some_and(|node| node.id() == id);
+        let on_main_chain = height <= tip_height
+            && view.tree.ancestor(&view.tip(), height).is_some_and(|node| node.id() == id);
         let confirmations = if on_main_chain { tip_height.0 - height.0 + 1 } else { 0 };
         Some(Self {
             id,
@@ -65,7 +65,8 @@ impl BlockPosition {
             }
             Some(_) | None => Some(tip),
         };
-        let ids = first.into_iter().flat_map(|first| views::ancestors_from(view, first)).take(limit);
+        let ids =
+            first.into_iter().flat_map(|first| views::ancestors_from(view, first)).take(limit);
         let positions = ids.filter_map(|id| {
             let height = view.tree.get(&id)?.height();
             let recent = view.recent_block(&id);
@@ -93,8 +94,8 @@ impl BlockPosition {
         self.confirmations > RECENT_BLOCKS as u64
     }
 
-    /// Why the block is neither in memory nor on disk: it was pruned, or else the reason is `other`. New blocks may not be on
-    /// disk yet.
+    /// Why the block is neither in memory nor on disk: it was pruned, or else the reason is
+    /// `other`. New blocks may not be on disk yet.
     pub(super) fn missing(&self, other: impl FnOnce() -> Failure) -> Failure {
         if self.is_old() { Failure::pruned(self.height) } else { other() }
     }
@@ -112,18 +113,31 @@ enum FoundTx {
 pub(super) async fn transaction(api: &Api, id: TxId) -> Result<Option<TransactionInfo>, Failure> {
     for _ in 0..ATTEMPTS_MAX {
         let archive = api.handle.archive();
-        let (indexed, acknowledged) = api.read(move || Ok((archive.tx_blocks(&id)?, archive.payment(&id)?))).await?;
+        let (indexed, acknowledged) =
+            api.read(move || Ok((archive.tx_blocks(&id)?, archive.payment(&id)?))).await?;
         let read_view = move |view: &View<'_>| match &view.chain_view {
             // The last blocks have not been checked yet.
-            ChainView::Full(full) if full.is_loading => Some((None, None, false, (None, Vec::new()))),
+            ChainView::Full(full) if full.is_loading => {
+                Some((None, None, false, (None, Vec::new())))
+            }
             ChainView::Full(full) => {
-                let replies = full.recent.accepted_reply(&id).map(|answer| views::replies(view.chain, &answer));
+                let replies = full
+                    .recent
+                    .accepted_reply(&id)
+                    .map(|answer| views::replies(view.chain, &answer));
                 let extra = (replies, abandoned_blocks(view, &indexed));
-                Some((find(view, full, id, &indexed), full.recent.tx_status(&id), view.settled, extra))
+                Some((
+                    find(view, full, id, &indexed),
+                    full.recent.tx_status(&id),
+                    view.settled,
+                    extra,
+                ))
             }
             ChainView::Light(_) => None,
         };
-        let Some((found, status, settled, (replies, taken_back))) = api.handle.query(read_view).await? else {
+        let Some((found, status, settled, (replies, taken_back))) =
+            api.handle.query(read_view).await?
+        else {
             return remote::transaction(api, id).await.map(Some);
         };
         // A transaction that this peer acknowledged is never unknown.
@@ -132,15 +146,23 @@ pub(super) async fn transaction(api: &Api, id: TxId) -> Result<Option<Transactio
             (TxStatus::Open, tx) => Some(FoundTx::Pending { tx, fee: None, amounts: Vec::new() }),
             (TxStatus::Confirmed(_), _) => None,
         });
-        // A confirmed transaction may be in a block that is no longer in memory and still being written to disk.
-        let settled = settled && !(found.is_none() && matches!(status, Some(TxStatus::Confirmed(_))));
+        // A confirmed transaction may be in a block that is no longer in memory and still being
+        // written to disk.
+        let settled =
+            settled && !(found.is_none() && matches!(status, Some(TxStatus::Confirmed(_))));
         match found {
             Some(FoundTx::Pending { tx, fee, amounts }) => {
-                return Ok(Some(TransactionInfo { replies, taken_back, fee, ..pending(&tx, &amounts) }));
+                return Ok(Some(TransactionInfo {
+                    replies,
+                    taken_back,
+                    fee,
+                    ..pending(&tx, &amounts)
+                }));
             }
             Some(FoundTx::InBlock { block, index }) if settled || block.confirmations > 0 => {
                 let archive = api.handle.archive();
-                if let Some(info) = api.read(move || in_block(&*archive, &block, id, index)).await? {
+                if let Some(info) = api.read(move || in_block(&*archive, &block, id, index)).await?
+                {
                     return Ok(Some(TransactionInfo { replies, taken_back, ..info }));
                 }
                 // The block is still being written to disk.
@@ -175,10 +197,17 @@ pub(super) async fn is_confirmed(api: &Api, id: TxId) -> Result<bool, Failure> {
     Err(Failure::unsettled())
 }
 
-/// Finds a transaction in the engine's state. `indexed` has the blocks, on any branch, that contain it according to the
-/// index on disk, and its index in each of them.
-fn find(view: &View<'_>, full: &FullChainView<'_>, id: TxId, indexed: &[(BlockId, u32)]) -> Option<FoundTx> {
-    let indexed = indexed.iter().filter_map(|(block, index)| Some((BlockPosition::by_id(view, *block)?, *index)));
+/// Finds a transaction in the engine's state. `indexed` has the blocks, on any branch, that contain
+/// it according to the index on disk, and its index in each of them.
+fn find(
+    view: &View<'_>,
+    full: &FullChainView<'_>,
+    id: TxId,
+    indexed: &[(BlockId, u32)],
+) -> Option<FoundTx> {
+    let indexed = indexed
+        .iter()
+        .filter_map(|(block, index)| Some((BlockPosition::by_id(view, *block)?, *index)));
     let mut on_other_branch = None;
     for (block, index) in indexed {
         if block.confirmations > 0 {
@@ -198,11 +227,13 @@ fn find(view: &View<'_>, full: &FullChainView<'_>, id: TxId, indexed: &[(BlockId
             return Some(FoundTx::InBlock { block, index });
         }
     }
-    let conflicting = full.mempool.conflicts().map(|conflict| &conflict.seen).find(|seen| seen.id() == id);
+    let conflicting =
+        full.mempool.conflicts().map(|conflict| &conflict.seen).find(|seen| seen.id() == id);
     on_other_branch.or_else(|| conflicting.map(|tx| FoundTx::Conflicted(tx.clone())))
 }
 
-/// The blocks among `indexed` that this peer's main chain has left. A block is valid only once it was connected.
+/// The blocks among `indexed` that this peer's main chain has left. A block is valid only once it
+/// was connected.
 fn abandoned_blocks(view: &View<'_>, indexed: &[(BlockId, u32)]) -> Vec<AbandonedBlock> {
     if !view.settled {
         return Vec::new(); // The main chain is not complete.
@@ -210,7 +241,10 @@ fn abandoned_blocks(view: &View<'_>, indexed: &[(BlockId, u32)]) -> Vec<Abandone
     let abandoned = indexed.iter().filter_map(|(block, _)| {
         let node = view.tree.get(block).filter(|node| node.status() == BlockStatus::Valid)?;
         let is_active = node.height() <= view.height()
-            && view.tree.ancestor(&view.tip(), node.height()).is_some_and(|active| active.id() == *block);
+            && view
+                .tree
+                .ancestor(&view.tip(), node.height())
+                .is_some_and(|active| active.id() == *block);
         (!is_active).then_some(AbandonedBlock { height: node.height(), block: *block })
     });
     let mut abandoned: Vec<AbandonedBlock> = abandoned.collect();
@@ -226,19 +260,21 @@ fn index_in(block: &Block, id: TxId) -> Option<u32> {
 }
 
 fn pending(tx: &Tx, amounts: &[Amount]) -> TransactionInfo {
-    TransactionInfo { status: TransactionStatus::Pending, ..conflicted(tx) }.with_amounts(tx, amounts)
+    TransactionInfo { status: TransactionStatus::Pending, ..conflicted(tx) }
+        .with_amounts(tx, amounts)
 }
 
 impl TransactionInfo {
-    /// Adds what follows from the amounts that the payment spends. They are empty if they are unknown.
+    /// Adds what follows from the amounts that the payment spends. They are empty if they are
+    /// unknown.
     fn with_amounts(self, tx: &Tx, amounts: &[Amount]) -> Self {
         let fee = views::fee(tx, amounts);
         Self { payment: Some(views::payment(tx, amounts.iter().copied())), fee, ..self }
     }
 }
 
-/// Describes a transaction that is in no block of the main chain because another payment spends its coins. For other
-/// transactions, callers replace the fields that differ.
+/// Describes a transaction that is in no block of the main chain because another payment spends its
+/// coins. For other transactions, callers replace the fields that differ.
 pub(super) fn conflicted(tx: &Tx) -> TransactionInfo {
     TransactionInfo {
         id: tx.id(),
@@ -258,7 +294,8 @@ pub(super) fn conflicted(tx: &Tx) -> TransactionInfo {
     }
 }
 
-/// Describes a transaction in a block. Returns `Ok(None)` if the block is not on disk yet, and an error if it was pruned.
+/// Describes a transaction in a block. Returns `Ok(None)` if the block is not on disk yet, and an
+/// error if it was pruned.
 fn in_block(
     archive: &dyn Archive,
     position: &BlockPosition,
@@ -283,8 +320,8 @@ fn in_block(
         },
     };
     if position.confirmations == 0 {
-        // The transaction is only on a losing branch and not in the mempool, so its coins are spent or missing on the
-        // main chain.
+        // The transaction is only on a losing branch and not in the mempool, so its coins are spent
+        // or missing on the main chain.
         return Ok(Some(info));
     }
     info.status = TransactionStatus::Confirmed;
@@ -294,15 +331,18 @@ fn in_block(
     info.height = Some(position.height);
     info.index = Some(index);
     info.proof = views::proof(&block, index);
-    let Some(tx) = (index as usize).checked_sub(1).and_then(|index| block.payments().get(index)) else {
+    let Some(tx) = (index as usize).checked_sub(1).and_then(|index| block.payments().get(index))
+    else {
         return Ok(Some(info));
     };
     let undo = archive.undo(&position.id)?;
-    let amounts = undo.and_then(|undo| views::spent_amounts(&block, &undo, index)).unwrap_or_default();
+    let amounts =
+        undo.and_then(|undo| views::spent_amounts(&block, &undo, index)).unwrap_or_default();
     Ok(Some(info.with_amounts(tx, &amounts)))
 }
 
-/// The number of recent blocks to search in memory. The index on disk lags behind by at most this many blocks.
+/// The number of recent blocks to search in memory. The index on disk lags behind by at most this
+/// many blocks.
 const RECENT_BLOCKS: usize = 64;
 
 /// The interval at which a lookup tries again while the engine is not settled.

@@ -13,45 +13,58 @@ use super::Api;
 use super::error::Failure;
 use super::types::ApiEvent;
 
-/// After a pause, observations are gathered for this long, so that one write to the socket carries many.
+/// After a pause, observations are gathered for this long, so that one write to the socket carries
+/// many.
 const GATHER_TIME: Duration = Duration::from_millis(50);
 
-/// The observations of these kinds, which are separated by commas. The stream ends when the node stops.
+/// The observations of these kinds, which are separated by commas. The stream ends when the node
+/// stops.
 pub(super) async fn stream(
     api: &Api,
     kinds: &str,
 ) -> Result<impl Stream<Item = Result<Event, Infallible>> + use<>, Failure> {
     let parse = |name: &str| {
         KINDS.into_iter().find(|kind| *kind == name).ok_or_else(|| {
-            let message = format!("unknown kind `{name}`; expected all, or a list of: {}", KINDS.join(", "));
+            let message =
+                format!("unknown kind `{name}`; expected all, or a list of: {}", KINDS.join(", "));
             Failure::new(StatusCode::BAD_REQUEST, "bad_request", message)
         })
     };
-    let kinds: Vec<&str> =
-        if kinds == "all" { KINDS.into() } else { kinds.split(',').map(parse).collect::<Result<_, _>>()? };
+    let kinds: Vec<&str> = if kinds == "all" {
+        KINDS.into()
+    } else {
+        kinds.split(',').map(parse).collect::<Result<_, _>>()?
+    };
     let observations = api.handle.observers.subscribe();
     // Wakes the engine up.
     api.handle.query(|_| ()).await?;
-    Ok(stream::unfold((observations, api.stop.clone(), kinds), |(mut observations, mut stop, kinds)| async move {
-        loop {
-            let was_idle = observations.is_empty();
-            let received = tokio::select! {
-                received = observations.recv() => received,
-                _ = stop.wait_for(|&stop| stop) => return None,
-            };
-            let data = match received {
-                Ok(observed) if !kinds.iter().any(|kind| observed.what.is_of_kind(kind)) => continue,
-                Ok(observed) => serde_json::to_string(&*observed),
-                Err(RecvError::Lagged(missed)) => serde_json::to_string(&ApiEvent::Lagged { missed }),
-                Err(RecvError::Closed) => return None,
-            };
-            if was_idle {
-                tokio::time::sleep(GATHER_TIME).await;
+    Ok(stream::unfold(
+        (observations, api.stop.clone(), kinds),
+        |(mut observations, mut stop, kinds)| async move {
+            loop {
+                let was_idle = observations.is_empty();
+                let received = tokio::select! {
+                    received = observations.recv() => received,
+                    _ = stop.wait_for(|&stop| stop) => return None,
+                };
+                let data = match received {
+                    Ok(observed) if !kinds.iter().any(|kind| observed.what.is_of_kind(kind)) => {
+                        continue;
+                    }
+                    Ok(observed) => serde_json::to_string(&*observed),
+                    Err(RecvError::Lagged(missed)) => {
+                        serde_json::to_string(&ApiEvent::Lagged { missed })
+                    }
+                    Err(RecvError::Closed) => return None,
+                };
+                if was_idle {
+                    tokio::time::sleep(GATHER_TIME).await;
+                }
+                return Some((
+                    Ok(Event::default().data(data.expect("events can be serialised"))),
+                    (observations, stop, kinds),
+                ));
             }
-            return Some((
-                Ok(Event::default().data(data.expect("events can be serialised"))),
-                (observations, stop, kinds),
-            ));
-        }
-    }))
+        },
+    ))
 }

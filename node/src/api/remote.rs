@@ -1,5 +1,5 @@
-//! How a light peer reads blocks and payments: it finds them by id in the overlays, fetches them from other
-//! peers and checks them against its headers (Nakamoto 2008, section 8).
+//! How a light peer reads blocks and payments: it finds them by id in the overlays, fetches them
+//! from other peers and checks them against its headers (Nakamoto 2008, section 8).
 
 use std::time::Duration;
 
@@ -21,10 +21,11 @@ use crate::handle::{ChainView, View};
 use crate::ledger_items::SharedPayment;
 use crate::net::PeerId;
 
-/// The time limit of a read. It is shorter than the clients' timeouts, so that they learn why a read failed.
+/// The time limit of a read. It is shorter than the clients' timeouts, so that they learn why a
+/// read failed.
 const READ_TIMEOUT: Duration = Duration::from_secs(20);
-/// The maximum number of items to fetch per search. There can be several, because any peer can publish a false item
-/// under the same name.
+/// The maximum number of items to fetch per search. There can be several, because any peer can
+/// publish a false item under the same name.
 const ITEMS_MAX: usize = 8;
 /// The number of different hits that end a search. One is not enough, because hits can be false.
 const HITS_MAX: u16 = 4;
@@ -47,9 +48,11 @@ pub(super) async fn transaction(api: &Api, id: TxId) -> Result<TransactionInfo, 
         }
         false => Err(format!("received payment {} instead", shared.tx.id())),
     };
-    let (shared, inclusion) = fetch_from_peers(api, &format!("transaction {id}"), &id.0, check).await?;
+    let (shared, inclusion) =
+        fetch_from_peers(api, &format!("transaction {id}"), &id.0, check).await?;
     let block = shared.block;
-    let read_finality = move |view: &View<'_>| view.chain.about().is_final() && view.tree.contains(&block);
+    let read_finality =
+        move |view: &View<'_>| view.chain.about().is_final() && view.tree.contains(&block);
     let is_final = api.handle.query(read_finality).await?;
     Ok(info(shared, inclusion, is_final))
 }
@@ -70,8 +73,8 @@ fn info(shared: SharedPayment, inclusion: Inclusion, is_final: bool) -> Transact
     }
 }
 
-/// Finds the items called `name` and fetches them from other peers until `check` accepts one. Tries one overlay
-/// after the other.
+/// Finds the items called `name` and fetches them from other peers until `check` accepts one. Tries
+/// one overlay after the other.
 async fn fetch_from_peers<T: Wire + Send + 'static>(
     api: &Api,
     what: &str,
@@ -99,15 +102,23 @@ async fn search<T: Wire + Send + 'static>(
 ) -> Result<Option<(T, Inclusion)>, Failure> {
     let search_backends = api.handle.query(search_backends).await?;
     if search_backends.is_empty() {
-        let message = format!("this peer stores headers only and takes part in no overlay in which to find {what}");
+        let message = format!(
+            "this peer stores headers only and takes part in no overlay in which to find {what}"
+        );
         let failure = Failure::new(StatusCode::CONFLICT, "no_overlay", message);
-        return Err(failure.hint("start the network with `synod up --dht kademlia`, or ask a full peer"));
+        return Err(
+            failure.hint("start the network with `synod up --dht kademlia`, or ask a full peer")
+        );
     }
     let question = Question::Name(Name::new(&name.to_string())?);
     for (overlay, backend) in search_backends {
         let question = question.clone();
-        let found =
-            api.handle.request_content(|reply| ContentRequest::Find { backend, question, wanted: HITS_MAX, reply });
+        let found = api.handle.request_content(|reply| ContentRequest::Find {
+            backend,
+            question,
+            wanted: HITS_MAX,
+            reply,
+        });
         let hits = match found.await?.result {
             Ok(hits) => hits,
             Err(reason) => {
@@ -128,7 +139,8 @@ async fn search<T: Wire + Send + 'static>(
 /// The overlays that this peer can search, with their names.
 fn search_backends(view: &View<'_>) -> Vec<(&'static str, SearchBackend)> {
     let Some(overlays) = &view.overlays else { return Vec::new() };
-    let single_read = Quorum::new(1, content_routing::QUORUM.replicas()).unwrap_or(content_routing::QUORUM);
+    let single_read =
+        Quorum::new(1, content_routing::QUORUM.replicas()).unwrap_or(content_routing::QUORUM);
     let chord = SearchBackend::Ours(SearchMode::Table(Dht::Chord, content_routing::QUORUM));
     let kademlia = SearchBackend::Ours(SearchMode::Table(Dht::Kademlia, single_read));
     let all = [
@@ -136,7 +148,10 @@ fn search_backends(view: &View<'_>) -> Vec<(&'static str, SearchBackend)> {
         ("kademlia", SearchBackend::Libp2p, overlays.libp2p),
         ("kademlia-lab", kademlia, overlays.machine.kademlia().is_some()),
     ];
-    all.into_iter().filter(|(_, _, is_enabled)| *is_enabled).map(|(overlay, backend, _)| (overlay, backend)).collect()
+    all.into_iter()
+        .filter(|(_, _, is_enabled)| *is_enabled)
+        .map(|(overlay, backend, _)| (overlay, backend))
+        .collect()
 }
 
 /// Groups hits by item, with all peers that have it.
@@ -152,8 +167,8 @@ fn by_item(hits: Vec<FindHit>) -> Vec<(Item, Vec<PeerId>)> {
     items
 }
 
-/// Fetches an item and checks it against the headers. The outer error ends the search, the inner one says why this
-/// item cannot be used.
+/// Fetches an item and checks it against the headers. The outer error ends the search, the inner
+/// one says why this item cannot be used.
 async fn fetch<T: Wire + Send + 'static>(
     api: &Api,
     item: Item,
@@ -161,9 +176,14 @@ async fn fetch<T: Wire + Send + 'static>(
     check: impl Fn(&Light, &T) -> Result<Inclusion, String> + Send + 'static,
 ) -> Result<Result<(T, Inclusion), String>, Failure> {
     if item.bytes > T::BYTES_MAX as u64 {
-        return Ok(Err(format!("the item has {} bytes, more than the maximum of {}", item.bytes, T::BYTES_MAX)));
+        return Ok(Err(format!(
+            "the item has {} bytes, more than the maximum of {}",
+            item.bytes,
+            T::BYTES_MAX
+        )));
     }
-    let fetched = api.handle.request_content(|reply| ContentRequest::Fetch { item, holders, reply }).await?;
+    let fetched =
+        api.handle.request_content(|reply| ContentRequest::Fetch { item, holders, reply }).await?;
     let content = match fetched.result {
         Ok((content, _)) => content,
         Err(failure) => return Ok(Err(failure.to_string())),

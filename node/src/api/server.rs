@@ -1,4 +1,5 @@
-//! The HTTP server: accepts connections, limits the time for headers, checks who may use the API, and ends in order.
+//! The HTTP server: accepts connections, limits the time for headers, checks who may use the API,
+//! and ends in order.
 
 use std::convert::Infallible;
 use std::future::Future;
@@ -25,15 +26,16 @@ use super::error_bodies::ErrorBodies;
 use super::router;
 use crate::handle::NodeHandle;
 
-/// The time limit for a request's headers, from the start of the connection or the end of the request before. It is
-/// hyper's default. Clients must not reuse connections that were idle for so long.
+/// The time limit for a request's headers, from the start of the connection or the end of the
+/// request before. It is hyper's default. Clients must not reuse connections that were idle for so
+/// long.
 pub(super) const HEADER_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// The longest time that running requests can delay the end of the process.
 const SHUTDOWN_MAX: Duration = Duration::from_secs(2);
 
-/// Serves the API on `listener` until `stop` completes, then waits for running requests for a limited time.
-/// `registry` has the metrics of libp2p and of the node's network layer.
+/// Serves the API on `listener` until `stop` completes, then waits for running requests for a
+/// limited time. `registry` has the metrics of libp2p and of the node's network layer.
 pub async fn serve(
     listener: TcpListener,
     handle: NodeHandle,
@@ -53,8 +55,10 @@ pub(super) async fn serve_with_limit(
     header_time_max: Duration,
 ) {
     let (stopping, stopped) = watch::channel(false);
-    let server =
-        Arc::new(Server { access, router: TowerToHyperService::new(router(handle, registry, stopped.clone())) });
+    let server = Arc::new(Server {
+        access,
+        router: TowerToHyperService::new(router(handle, registry, stopped.clone())),
+    });
     // Each connection has a sender. When all are dropped, all connections have ended.
     let (connected, mut all_ended) = mpsc::channel::<Infallible>(1);
     let mut stop = pin!(stop);
@@ -63,7 +67,8 @@ pub(super) async fn serve_with_limit(
             (stream, _) = Listener::accept(&mut listener) => stream,
             () = &mut stop => break,
         };
-        let (server, stopped, connected) = (Arc::clone(&server), stopped.clone(), connected.clone());
+        let (server, stopped, connected) =
+            (Arc::clone(&server), stopped.clone(), connected.clone());
         tokio::spawn(async move {
             server.serve_connection(stream, stopped, header_time_max).await;
             drop(connected);
@@ -100,7 +105,8 @@ impl Server {
         });
         let mut http = http1::Builder::new();
         http.timer(TokioTimer::new()).header_read_timeout(header_time_max);
-        let mut connection = pin!(http.serve_connection(TokioIo::new(ErrorBodies::new(stream)), service));
+        let mut connection =
+            pin!(http.serve_connection(TokioIo::new(ErrorBodies::new(stream)), service));
         let stop = async {
             // An error means that the sender was dropped, which also means that the server stops.
             let _ = stopped.wait_for(|&stop| stop).await;

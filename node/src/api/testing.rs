@@ -1,4 +1,5 @@
-//! Helpers of the API's tests: a real replica on its own thread with a disk in memory, and requests without sockets.
+//! Helpers of the API's tests: a real replica on its own thread with a disk in memory, and requests
+//! without sockets.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -13,11 +14,13 @@ use axum::response::Response;
 use prometheus_client::registry::Registry;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use synod_consensus::{Chain, Command, Event, GossipItem, Limits, Params, Record, Replica, Solution};
+use synod_consensus::{
+    Chain, Command, Event, GossipItem, Limits, Params, Record, Replica, Solution,
+};
 use synod_dht::content_routing::Source;
 use synod_ledger::{
-    Address, Amount, Balance, Block, BlockId, Coin, CompactTarget, Engine, Genesis, LedgerParams, OutPoint,
-    PaymentBuilder, PowParams, Retarget, SecretKey, Snapshot, Tx, TxId, Undo,
+    Address, Amount, Balance, Block, BlockId, Coin, CompactTarget, Engine, Genesis, LedgerParams,
+    OutPoint, PaymentBuilder, PowParams, Retarget, SecretKey, Snapshot, Tx, TxId, Undo,
 };
 use synod_machine::{Bytes, Effect, Host, Input, Key, PeerId, Protocol, Time, wire};
 use tokio::sync::{oneshot, watch};
@@ -25,7 +28,9 @@ use tower::ServiceExt;
 
 use super::types::ApiEvent;
 use super::{hex, router, views};
-use crate::handle::{Acknowledged, Archive, EngineRequest, NodeHandle, NodeInfo, PeerInfo, Stopped, View};
+use crate::handle::{
+    Acknowledged, Archive, EngineRequest, NodeHandle, NodeInfo, PeerInfo, Stopped, View,
+};
 use crate::net::Faults;
 use crate::store::{StoreError, StoreSizes};
 
@@ -53,7 +58,12 @@ pub(crate) fn chain() -> Arc<Chain> {
         coins: 10,
         stake: Amount::ZERO,
     };
-    let pow = PowParams { target: CompactTarget::MAX, block_time_ms: 2_000, retarget: Retarget::Off, declared: true };
+    let pow = PowParams {
+        target: CompactTarget::MAX,
+        block_time_ms: 2_000,
+        retarget: Retarget::Off,
+        declared: true,
+    };
     let ledger = LedgerParams {
         subsidy: Amount(50),
         halving_interval: 1_000,
@@ -76,7 +86,8 @@ pub(super) fn coin(user: u8, index: usize) -> (OutPoint, Coin) {
     chain().state().coins_of(&address(user))[index]
 }
 
-/// A payment that spends one coin of `user`: `amount` goes to Bob, 5 are the fee, and the rest returns to `user`.
+/// A payment that spends one coin of `user`: `amount` goes to Bob, 5 are the fee, and the rest
+/// returns to `user`.
 pub(super) fn pay(user: u8, (outpoint, coin): (OutPoint, Coin), amount: u64) -> Tx {
     let owner = key(user);
     let payment = PaymentBuilder::new(chain().rules().chain).spend(outpoint, coin, &owner);
@@ -125,9 +136,14 @@ impl Archive for Disk {
             .and_then(|record| if let Record::Body(it) = record { Some(it) } else { None }))
     }
 
-    fn coins_of(&self, snapshot: &Snapshot, owner: &Address) -> Result<Option<Vec<(OutPoint, Coin)>>, StoreError> {
+    fn coins_of(
+        &self,
+        snapshot: &Snapshot,
+        owner: &Address,
+    ) -> Result<Option<Vec<(OutPoint, Coin)>>, StoreError> {
         let records = self.records.lock().expect("no test panics while it holds the lock");
-        let is_same = records.get(&Record::snapshot_key()) == Some(&Record::Snapshot(Box::new(*snapshot)));
+        let is_same =
+            records.get(&Record::snapshot_key()) == Some(&Record::Snapshot(Box::new(*snapshot)));
         let coins = records.iter().filter_map(|(key, record)| {
             if let Record::Coin(it) = record { Some((it.outpoint(key), it.coin)) } else { None }
         });
@@ -140,8 +156,10 @@ impl Archive for Disk {
     }
 
     fn sizes(&self) -> Result<StoreSizes, StoreError> {
-        let records = self.records.lock().expect("no test panics while it holds the lock").len() as u64;
-        let index_entries = self.index.lock().expect("no test panics while it holds the lock").len() as u64;
+        let records =
+            self.records.lock().expect("no test panics while it holds the lock").len() as u64;
+        let index_entries =
+            self.index.lock().expect("no test panics while it holds the lock").len() as u64;
         Ok(StoreSizes { file_bytes: 4_096, index_entries, records })
     }
 
@@ -153,7 +171,8 @@ impl Archive for Disk {
 
     fn tx_ids(&self, first: &TxId, last: &TxId, count_max: usize) -> Result<Vec<TxId>, StoreError> {
         let index = self.index.lock().expect("no test panics while it holds the lock");
-        let found: BTreeSet<TxId> = index.keys().map(|(tx, _)| *tx).filter(|tx| (first..=last).contains(&tx)).collect();
+        let found: BTreeSet<TxId> =
+            index.keys().map(|(tx, _)| *tx).filter(|tx| (first..=last).contains(&tx)).collect();
         Ok(found.into_iter().take(count_max).collect())
     }
 
@@ -184,7 +203,8 @@ struct TestEngine {
     /// The number of blocks mined so far, which gives each block a different draw.
     draws: u64,
     /// Where to send the results of submitted payments, by ticket.
-    submits: BTreeMap<u64, (oneshot::Sender<Result<Acknowledged, synod_consensus::SubmitError>>, bool)>,
+    submits:
+        BTreeMap<u64, (oneshot::Sender<Result<Acknowledged, synod_consensus::SubmitError>>, bool)>,
 }
 
 impl TestEngine {
@@ -201,7 +221,8 @@ impl TestEngine {
         for (key, record) in Record::first_snapshot(&params.chain) {
             self.disk.put(key, record);
         }
-        let snapshot = self.disk.get(Record::snapshot_key()).map(|record| (Record::snapshot_key(), record));
+        let snapshot =
+            self.disk.get(Record::snapshot_key()).map(|record| (Record::snapshot_key(), record));
         let replica = Replica::restore(params, snapshot.into_iter());
         self.host = Some(Host::start(replica, self.now, |effect| effects.push(effect)));
         self.release(effects);
@@ -210,11 +231,18 @@ impl TestEngine {
             match input {
                 EngineInput::Block(block) => {
                     let id = block.id().0;
-                    self.step(Command::Gossip { id, from: PeerId(9), item: GossipItem::Block(block) });
+                    self.step(Command::Gossip {
+                        id,
+                        from: PeerId(9),
+                        item: GossipItem::Block(block),
+                    });
                 }
                 EngineInput::Mine => {
                     self.draws += 1;
-                    self.step(Command::Mined { job: self.job, seen: Solution::Declared { draw: self.draws } });
+                    self.step(Command::Mined {
+                        job: self.job,
+                        seen: Solution::Declared { draw: self.draws },
+                    });
                 }
                 EngineInput::Request(request) => self.on_request(request),
                 EngineInput::Stop => return,
@@ -258,7 +286,11 @@ impl TestEngine {
             match effect {
                 Effect::Persist { key, record } => self.disk.put(key, record),
                 Effect::Forget(key) => {
-                    self.disk.records.lock().expect("no test panics while it holds the lock").remove(&key);
+                    self.disk
+                        .records
+                        .lock()
+                        .expect("no test panics while it holds the lock")
+                        .remove(&key);
                 }
                 Effect::Emit(event) => self.on_event(event),
                 _ => {}
@@ -268,7 +300,9 @@ impl TestEngine {
 
     fn on_event(&mut self, event: Event) {
         match event {
-            Event::Conflict(conflict) => self.handle.publish(ApiEvent::Conflict(views::conflict(&conflict))),
+            Event::Conflict(conflict) => {
+                self.handle.publish(ApiEvent::Conflict(views::conflict(&conflict)))
+            }
             Event::Load(key) => {
                 let record = self.disk.get(key);
                 self.step(Command::Loaded { key, record });
@@ -276,8 +310,11 @@ impl TestEngine {
             Event::Mine(Some(job)) => self.job = job.id,
             Event::Pooled(id) => self.handle.publish(ApiEvent::Transaction { id }),
             Event::Submitted { ticket, result } => {
-                let (reply, is_known) = self.submits.remove(&ticket).expect("each submit is answered once");
-                reply.send(result.map(|id| Acknowledged { id, is_known })).expect("the caller waits");
+                let (reply, is_known) =
+                    self.submits.remove(&ticket).expect("each submit is answered once");
+                reply
+                    .send(result.map(|id| Acknowledged { id, is_known }))
+                    .expect("the caller waits");
             }
             Event::Tip { tip, height, depth } => {
                 self.handle.publish(ApiEvent::Tip { id: tip, height, reorg_depth: depth });
@@ -392,7 +429,8 @@ impl Node {
     /// A request with a JSON body.
     pub(super) async fn send(&self, method: &str, path: &str, body: &Value) -> (StatusCode, Value) {
         let json = [(header::CONTENT_TYPE.as_str(), "application/json")];
-        let (status, _, body) = call(&self.app, method, path, Body::from(body.to_string()), &json).await;
+        let (status, _, body) =
+            call(&self.app, method, path, Body::from(body.to_string()), &json).await;
         (status, body)
     }
 
@@ -418,7 +456,9 @@ impl Node {
     }
 
     pub(super) async fn response_with(&self, path: &str, headers: &[(&str, &str)]) -> Response {
-        let request = headers.iter().fold(Request::get(path), |request, (name, value)| request.header(*name, *value));
+        let request = headers
+            .iter()
+            .fold(Request::get(path), |request, (name, value)| request.header(*name, *value));
         let request = request.body(Body::empty()).expect("a request");
         self.app.clone().oneshot(request).await.expect("the router always answers")
     }
@@ -444,20 +484,28 @@ pub(super) async fn call(
     headers: &[(&str, &str)],
 ) -> (StatusCode, HeaderMap, Value) {
     let request = Request::builder().method(method).uri(path);
-    let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
+    let request =
+        headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
     let request = request.body(body).expect("a request");
     let response = app.clone().oneshot(request).await.expect("the router always answers");
     let (status, headers) = (response.status(), response.headers().clone());
     let bytes = axum::body::to_bytes(response.into_body(), usize::MAX).await.expect("a whole body");
-    let body =
-        serde_json::from_slice(&bytes).unwrap_or_else(|_| Value::String(String::from_utf8_lossy(&bytes).into_owned()));
+    let body = serde_json::from_slice(&bytes)
+        .unwrap_or_else(|_| Value::String(String::from_utf8_lossy(&bytes).into_owned()));
     (status, headers, body)
 }
 
 /// Checks the format of an error's body and returns the error's code.
 pub(super) fn code(body: &Value) -> &str {
-    let error = body["error"].as_object().unwrap_or_else(|| panic!("expected an error, got {body}"));
-    assert!(error.keys().all(|key| ["code", "hint", "message"].contains(&key.as_str())), "unknown field in {body}");
-    assert!(error["message"].as_str().is_some_and(|message| !message.is_empty()), "no message in {body}");
+    let error =
+        body["error"].as_object().unwrap_or_else(|| panic!("expected an error, got {body}"));
+    assert!(
+        error.keys().all(|key| ["code", "hint", "message"].contains(&key.as_str())),
+        "unknown field in {body}"
+    );
+    assert!(
+        error["message"].as_str().is_some_and(|message| !message.is_empty()),
+        "no message in {body}"
+    );
     error["code"].as_str().expect("a code")
 }

@@ -1,8 +1,9 @@
 //! The JSON types of the HTTP API, for the server and its clients.
 //!
-//! Amounts are in base units (100,000,000 are one coin), hashes and keys in lower-case hexadecimal, addresses in
-//! bech32m, times in milliseconds since the Unix epoch, and peer ids in libp2p's text form. Fields that do not
-//! apply are left out. Readers ignore unknown fields, so that older clients can talk to newer nodes.
+//! Amounts are in base units (100,000,000 are one coin), hashes and keys in lower-case hexadecimal,
+//! addresses in bech32m, times in milliseconds since the Unix epoch, and peer ids in libp2p's text
+//! form. Fields that do not apply are left out. Readers ignore unknown fields, so that older
+//! clients can talk to newer nodes.
 
 mod chain;
 mod discovery;
@@ -16,24 +17,26 @@ use synod_ledger::{BlockId, Height, TxId};
 use utoipa::ToSchema;
 
 pub use chain::{
-    BlockInfo, BlockRef, BlockSummary, BlockTransaction, ChainEvent, ChainQuery, ChangedBlock, CoinbaseInfo,
-    EventsQuery, EvidenceInfo, NodeStatus, ParseBlockRefError, SealInfo, SealKind, StakeHeader, TreeNode, TreeQuery,
+    BlockInfo, BlockRef, BlockSummary, BlockTransaction, ChainEvent, ChainQuery, ChangedBlock,
+    CoinbaseInfo, EventsQuery, EvidenceInfo, NodeStatus, ParseBlockRefError, SealInfo, SealKind,
+    StakeHeader, TreeNode, TreeQuery,
 };
 pub use discovery::{
-    BucketInfo, ChordInfo, CostInfo, FetchRequest, FindAnswer, FindMode, FindQuestion, FindRequest, HitInfo, IndexInfo,
-    ItemInfo, KademliaInfo, LookupAnswer, LookupRequest, NewItem, NodeRef, OverlaysInfo, SuperpeerInfo, TrafficInfo,
+    BucketInfo, ChordInfo, CostInfo, FetchRequest, FindAnswer, FindMode, FindQuestion, FindRequest,
+    HitInfo, IndexInfo, ItemInfo, KademliaInfo, LookupAnswer, LookupRequest, NewItem, NodeRef,
+    OverlaysInfo, SuperpeerInfo, TrafficInfo,
 };
 pub use ids::{IdBeginning, MatchingIds, ParseIdBeginningError};
 pub use node::{
-    CertifiedBlock, ChainInfo, ClockWait, ConnectedPeer, Direction, Faults, Health, MempoolSize, RefusedPeer, Shape,
-    Status, ViolationInfo, VoteInfo, WaitingFor, WaitingInfo,
+    CertifiedBlock, ChainInfo, ClockWait, ConnectedPeer, Direction, Faults, Health, MempoolSize,
+    RefusedPeer, Shape, Status, ViolationInfo, VoteInfo, WaitingFor, WaitingInfo,
 };
 pub use play::{ChainTime, MineRequest, Mined, MinedBlock};
 pub use transactions::{
-    AbandonedBlock, AddressInfo, AddressQuery, BatchOutcome, BatchRequest, CheckedPayment, CoinInfo, CoinPage, CoinRef,
-    ConflictInfo, HistoryEntry, HistoryPage, HistoryQuery, InputInfo, MempoolEntry, MempoolInfo, MempoolQuery,
-    OutputInfo, PaymentInfo, ProofInfo, RawTransaction, RepliesInfo, StakeInfo, SubmitRequest, Submitted,
-    TransactionInfo, TransactionStatus,
+    AbandonedBlock, AddressInfo, AddressQuery, BatchOutcome, BatchRequest, CheckedPayment,
+    CoinInfo, CoinPage, CoinRef, ConflictInfo, HistoryEntry, HistoryPage, HistoryQuery, InputInfo,
+    MempoolEntry, MempoolInfo, MempoolQuery, OutputInfo, PaymentInfo, ProofInfo, RawTransaction,
+    RepliesInfo, StakeInfo, SubmitRequest, Submitted, TransactionInfo, TransactionStatus,
 };
 
 /// The body of every error.

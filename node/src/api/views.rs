@@ -9,16 +9,18 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use synod_consensus::{AcceptedReply, Chain, SafetyViolation};
 use synod_ledger::{
-    Address, Amount, Block, BlockId, BlockNode, Coin, Coinbase, Conflict, Evidence, Genesis, Header, Height, Mempool,
-    OutPoint, Output, OutputKind, Rules, Seal, SharedHeader, Signature, State, Tx, TxInput, Undo, merkle,
+    Address, Amount, Block, BlockId, BlockNode, Coin, Coinbase, Conflict, Evidence, Genesis,
+    Header, Height, Mempool, OutPoint, Output, OutputKind, Rules, Seal, SharedHeader, Signature,
+    State, Tx, TxInput, Undo, merkle,
 };
 
 pub(super) use self::overlays::{item, overlays};
 use super::types::{
-    AddressInfo, BlockInfo, BlockSummary, BlockTransaction, CertifiedBlock, ChainInfo, CoinInfo, CoinRef, CoinbaseInfo,
-    ConflictInfo, ConnectedPeer, Direction, EvidenceInfo, HistoryEntry, InputInfo, MempoolEntry, MempoolInfo,
-    MempoolSize, NodeStatus, OutputInfo, PaymentInfo, ProofInfo, RepliesInfo, SealInfo, SealKind, StakeHeader,
-    StakeInfo, Status, TreeNode, ViolationInfo, VoteInfo,
+    AddressInfo, BlockInfo, BlockSummary, BlockTransaction, CertifiedBlock, ChainInfo, CoinInfo,
+    CoinRef, CoinbaseInfo, ConflictInfo, ConnectedPeer, Direction, EvidenceInfo, HistoryEntry,
+    InputInfo, MempoolEntry, MempoolInfo, MempoolSize, NodeStatus, OutputInfo, PaymentInfo,
+    ProofInfo, RepliesInfo, SealInfo, SealKind, StakeHeader, StakeInfo, Status, TreeNode,
+    ViolationInfo, VoteInfo,
 };
 use crate::handle::{ChainView, FullChainView, PeerInfo, View};
 
@@ -26,11 +28,14 @@ pub(super) fn status(view: &View<'_>) -> Status {
     let node = view.node;
     let (tip, height) = (view.tip(), view.height());
     let (mempool, supply) = match &view.chain_view {
-        ChainView::Full(full) => (mempool_size(full.mempool), (!full.is_loading).then(|| full.state.supply())),
+        ChainView::Full(full) => {
+            (mempool_size(full.mempool), (!full.is_loading).then(|| full.state.supply()))
+        }
         ChainView::Light(_) => (MempoolSize { payments: 0, bytes: 0, conflicts: 0 }, None),
     };
     let issued = view.chain.rules().issued(height);
-    let scheduled = view.chain.state().supply().checked_add(issued).expect("a valid genesis bounds the supply");
+    let scheduled =
+        view.chain.state().supply().checked_add(issued).expect("a valid genesis bounds the supply");
     Status {
         name: node.name.clone(),
         peer_id: node.peer_id.clone(),
@@ -98,32 +103,37 @@ pub(super) fn peers(view: &View<'_>) -> Vec<ConnectedPeer> {
     view.node.peers.iter().map(peer).collect()
 }
 
-/// The blocks of all branches at the last `depth` heights, up to the best header's height, highest first.
+/// The blocks of all branches at the last `depth` heights, up to the best header's height, highest
+/// first.
 pub(super) fn tree(view: &View<'_>, depth: u64) -> Vec<TreeNode> {
     let lowest = Height((view.best_header_height().0 + 1).saturating_sub(depth));
     let height_of = |id: &BlockId| view.tree.get(id).map(BlockNode::height);
     let active = ancestors_from(view, view.tip()).take_while(|id| height_of(id) >= Some(lowest));
     let active: BTreeSet<BlockId> = active.collect();
-    let nodes_in_range = view.tree.iter().filter(|node| node.height() >= lowest).map(|node| TreeNode {
-        id: node.id(),
-        parent: node.header().parent,
-        height: node.height(),
-        status: match node.status() {
-            synod_ledger::BlockStatus::Body => NodeStatus::Body,
-            synod_ledger::BlockStatus::Header => NodeStatus::Header,
-            synod_ledger::BlockStatus::Invalid => NodeStatus::Invalid,
-            synod_ledger::BlockStatus::Valid => NodeStatus::Valid,
-        },
-        active: active.contains(&node.id()),
-        weight: format!("{:x}", node.weight()),
-    });
+    let nodes_in_range =
+        view.tree.iter().filter(|node| node.height() >= lowest).map(|node| TreeNode {
+            id: node.id(),
+            parent: node.header().parent,
+            height: node.height(),
+            status: match node.status() {
+                synod_ledger::BlockStatus::Body => NodeStatus::Body,
+                synod_ledger::BlockStatus::Header => NodeStatus::Header,
+                synod_ledger::BlockStatus::Invalid => NodeStatus::Invalid,
+                synod_ledger::BlockStatus::Valid => NodeStatus::Valid,
+            },
+            active: active.contains(&node.id()),
+            weight: format!("{:x}", node.weight()),
+        });
     let mut nodes: Vec<TreeNode> = nodes_in_range.collect();
     nodes.sort_by_key(|node| (Reverse(node.height), Reverse(node.active), node.id));
     nodes
 }
 
 /// The blocks from `first` down to the genesis.
-pub(super) fn ancestors_from<'a>(view: &'a View<'_>, first: BlockId) -> impl Iterator<Item = BlockId> + 'a {
+pub(super) fn ancestors_from<'a>(
+    view: &'a View<'_>,
+    first: BlockId,
+) -> impl Iterator<Item = BlockId> + 'a {
     std::iter::successors(Some(first), |id| {
         let header = view.tree.get(id)?.header();
         (header.height > Height::GENESIS).then_some(header.parent)
@@ -140,7 +150,12 @@ pub(super) fn block_summary(genesis: &Genesis, block: &Block) -> BlockSummary {
         payments: block.payments().len() as u64,
         bytes: block.len() as u64,
         // The genesis pays its balances, not a miner.
-        miner: block.coinbase().outputs.first().filter(|_| header.height > Height::GENESIS).map(|output| output.to),
+        miner: block
+            .coinbase()
+            .outputs
+            .first()
+            .filter(|_| header.height > Height::GENESIS)
+            .map(|output| output.to),
         seal: seal(header),
     }
 }
@@ -160,8 +175,14 @@ fn seal(header: &Header) -> SealInfo {
 }
 
 /// Describes a block. `confirmations` is zero if it is not on the main chain.
-pub(super) fn block_info(genesis: &Genesis, block: &Block, undo: Option<&Undo>, confirmations: u64) -> BlockInfo {
-    let mut amounts = undo.into_iter().flat_map(|undo| undo.spent.iter().map(|(_, coin)| coin.output.amount));
+pub(super) fn block_info(
+    genesis: &Genesis,
+    block: &Block,
+    undo: Option<&Undo>,
+    confirmations: u64,
+) -> BlockInfo {
+    let mut amounts =
+        undo.into_iter().flat_map(|undo| undo.spent.iter().map(|(_, coin)| coin.output.amount));
     let transactions = (1..).zip(block.payments()).map(|(index, tx)| BlockTransaction {
         id: tx.id(),
         index,
@@ -175,7 +196,11 @@ pub(super) fn block_info(genesis: &Genesis, block: &Block, undo: Option<&Undo>, 
         active: confirmations > 0,
         coinbase: coinbase(block.coinbase()),
         transactions: transactions.collect(),
-        evidence: block.evidence().iter().filter_map(|evidence| evidence_info(genesis, evidence)).collect(),
+        evidence: block
+            .evidence()
+            .iter()
+            .filter_map(|evidence| evidence_info(genesis, evidence))
+            .collect(),
     }
 }
 
@@ -189,7 +214,11 @@ fn evidence_info(genesis: &Genesis, evidence: &Evidence) -> Option<EvidenceInfo>
             root: header.root,
             signature,
         }),
-        Seal::Agreed { .. } | Seal::Declared { .. } | Seal::Genesis | Seal::Other { .. } | Seal::Work { .. } => None,
+        Seal::Agreed { .. }
+        | Seal::Declared { .. }
+        | Seal::Genesis
+        | Seal::Other { .. }
+        | Seal::Work { .. } => None,
     });
     Some(EvidenceInfo { owner: evidence.key()?.address(), headers: vec![first?, second?] })
 }
@@ -204,7 +233,8 @@ pub(super) fn coinbase(coinbase: &Coinbase) -> CoinbaseInfo {
     }
 }
 
-/// Describes a payment. `amounts` has the amounts of the coins that it spends, or nothing if they are unknown.
+/// Describes a payment. `amounts` has the amounts of the coins that it spends, or nothing if they
+/// are unknown.
 pub(super) fn payment(tx: &Tx, mut amounts: impl Iterator<Item = Amount>) -> PaymentInfo {
     let inputs = tx.inputs.iter().map(|input| InputInfo {
         coin: coin_ref(&input.coin),
@@ -232,7 +262,8 @@ pub(super) fn proof(block: &Block, index: u32) -> Option<ProofInfo> {
     Some(ProofInfo { index, leaves, siblings, leaf })
 }
 
-/// The amounts that the payment at leaf `index` spends. The block's undo data has the coins of all inputs, in order.
+/// The amounts that the payment at leaf `index` spends. The block's undo data has the coins of all
+/// inputs, in order.
 pub(super) fn spent_amounts(block: &Block, undo: &Undo, index: u32) -> Option<Vec<Amount>> {
     let position = (index as usize).checked_sub(1)?;
     let tx = block.payments().get(position)?;
@@ -250,29 +281,59 @@ pub(super) fn pending_amounts(full: &FullChainView<'_>, tx: &Tx) -> Option<Vec<A
     tx.inputs.iter().map(amount).collect()
 }
 
-/// A payment as `address` sees it, or `None` if it does not concern the address. `spent` are the amounts of the inputs.
+/// A payment as `address` sees it, or `None` if it does not concern the address. `spent` are the
+/// amounts of the inputs.
 pub(super) fn history_entry(address: Address, tx: &Tx, spent: &[Amount]) -> Option<HistoryEntry> {
     let owners: Vec<Address> = tx.inputs.iter().map(|input| input.key.address()).collect();
-    let paid =
-        owners.iter().zip(spent).filter(|(owner, _)| **owner == address).map(|(_, amount)| amount.0).sum::<u64>();
-    let received = tx.outputs.iter().filter(|output| output.to == address).map(|output| output.amount.0).sum::<u64>();
+    let paid = owners
+        .iter()
+        .zip(spent)
+        .filter(|(owner, _)| **owner == address)
+        .map(|(_, amount)| amount.0)
+        .sum::<u64>();
+    let received = tx
+        .outputs
+        .iter()
+        .filter(|output| output.to == address)
+        .map(|output| output.amount.0)
+        .sum::<u64>();
     let has_paid = owners.contains(&address);
     if !has_paid && received == 0 {
         return None;
     }
-    let others = if has_paid { tx.outputs.iter().map(|output| output.to).collect() } else { owners };
+    let others =
+        if has_paid { tx.outputs.iter().map(|output| output.to).collect() } else { owners };
     let others: BTreeSet<Address> = others.into_iter().filter(|other| *other != address).collect();
-    let amount = i64::try_from(i128::from(received) - i128::from(paid)).expect("the supply fits into 63 bits");
+    let amount = i64::try_from(i128::from(received) - i128::from(paid))
+        .expect("the supply fits into 63 bits");
     let others = others.into_iter().collect();
-    Some(HistoryEntry { id: tx.id(), amount, others, coinbase: false, height: None, time_unix_ms: None })
+    Some(HistoryEntry {
+        id: tx.id(),
+        amount,
+        others,
+        coinbase: false,
+        height: None,
+        time_unix_ms: None,
+    })
 }
 
 /// A block's reward as `address` sees it.
 pub(super) fn reward_entry(address: Address, coinbase: &Coinbase) -> HistoryEntry {
-    let received =
-        coinbase.outputs.iter().filter(|output| output.to == address).map(|output| output.amount.0).sum::<u64>();
+    let received = coinbase
+        .outputs
+        .iter()
+        .filter(|output| output.to == address)
+        .map(|output| output.amount.0)
+        .sum::<u64>();
     let amount = i64::try_from(received).expect("the supply fits into 63 bits");
-    HistoryEntry { id: coinbase.id(), amount, others: Vec::new(), coinbase: true, height: None, time_unix_ms: None }
+    HistoryEntry {
+        id: coinbase.id(),
+        amount,
+        others: Vec::new(),
+        coinbase: true,
+        height: None,
+        time_unix_ms: None,
+    }
 }
 
 /// The fee of a payment that spends these amounts.
@@ -281,7 +342,8 @@ pub(super) fn fee(tx: &Tx, spent: &[Amount]) -> Option<Amount> {
     Amount::checked_sum(spent.iter().copied())?.checked_sub(outputs_total)
 }
 
-/// The balance of `address` in `state`, where it owns the coins `confirmed`, and after the unconfirmed payments `pending`.
+/// The balance of `address` in `state`, where it owns the coins `confirmed`, and after the
+/// unconfirmed payments `pending`.
 pub(super) fn address(
     state: &State,
     rules: &Rules,
@@ -290,7 +352,8 @@ pub(super) fn address(
     address: Address,
     page: Range<usize>,
 ) -> AddressInfo {
-    let spent: BTreeSet<OutPoint> = pending.iter().flat_map(|tx| tx.inputs.iter().map(|input| input.coin)).collect();
+    let spent: BTreeSet<OutPoint> =
+        pending.iter().flat_map(|tx| tx.inputs.iter().map(|input| input.coin)).collect();
     let next = state.height().next();
     let info = |outpoint: &OutPoint, output: &Output, coin: Option<&Coin>| CoinInfo {
         tx: outpoint.tx,
@@ -301,15 +364,19 @@ pub(super) fn address(
         // Plain outputs of unconfirmed payments can be spent at once.
         mature: match (output.kind, coin) {
             (OutputKind::Plain, None) => true,
-            (OutputKind::Plain | OutputKind::Unbonding, Some(coin)) => coin.spendable_from(rules) <= next,
+            (OutputKind::Plain | OutputKind::Unbonding, Some(coin)) => {
+                coin.spendable_from(rules) <= next
+            }
             (OutputKind::Stake, _) | (OutputKind::Unbonding, None) => false,
         },
         kind: output.kind,
         pending: coin.is_none(),
         spent_by_pending: spent.contains(outpoint),
     };
-    let confirmed = confirmed.iter().map(|(outpoint, coin)| info(outpoint, &coin.output, Some(coin)));
-    let created = pending.iter().flat_map(Tx::created_outputs).filter(|(_, output)| output.to == address);
+    let confirmed =
+        confirmed.iter().map(|(outpoint, coin)| info(outpoint, &coin.output, Some(coin)));
+    let created =
+        pending.iter().flat_map(Tx::created_outputs).filter(|(_, output)| output.to == address);
     let mut coins: Vec<CoinInfo> =
         confirmed.chain(created.map(|(outpoint, output)| info(&outpoint, &output, None))).collect();
     let sum = |keep: &dyn Fn(&CoinInfo) -> bool| {
@@ -383,7 +450,10 @@ pub(super) fn replies(chain: &Chain, answer: &AcceptedReply) -> RepliesInfo {
 pub(crate) fn violation(chain: &Chain, violation: &SafetyViolation) -> ViolationInfo {
     let validators = chain.genesis().engine.validators();
     let vote = |(index, signature): &(u8, Signature)| VoteInfo {
-        validator: validators.get(usize::from(*index)).map(|validator| validator.name.clone()).unwrap_or_default(),
+        validator: validators
+            .get(usize::from(*index))
+            .map(|validator| validator.name.clone())
+            .unwrap_or_default(),
         signature: *signature,
     };
     let block = |header: &SharedHeader| {
@@ -391,7 +461,10 @@ pub(crate) fn violation(chain: &Chain, violation: &SafetyViolation) -> Violation
         let (view, votes) = (certificate.view(), certificate.votes().iter().map(vote).collect());
         CertifiedBlock { id: header.id(), parent: header.parent, view, votes }
     };
-    ViolationInfo { height: violation.height, blocks: violation.headers.iter().map(block).collect() }
+    ViolationInfo {
+        height: violation.height,
+        blocks: violation.headers.iter().map(block).collect(),
+    }
 }
 
 /// Describes a double spend.

@@ -3,7 +3,8 @@
 use synod_machine::Decimal;
 
 /// The unit letters and their factors, smallest first.
-const UNITS: [(char, u64); 4] = [('k', 1_000), ('M', 1_000_000), ('G', 1_000_000_000), ('T', 1_000_000_000_000)];
+const UNITS: [(char, u64); 4] =
+    [('k', 1_000), ('M', 1_000_000), ('G', 1_000_000_000), ('T', 1_000_000_000_000)];
 
 /// An invalid hash rate.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -13,8 +14,8 @@ pub struct ParseHashRateError {
     pub got: String,
 }
 
-/// Parses hashes per second: a number, optionally with one of `k`, `M`, `G`, `T` in upper or lower case, and with the
-/// unit `H/s` or `hashes/s`. The result must be a whole number.
+/// Parses hashes per second: a number, optionally with one of `k`, `M`, `G`, `T` in upper or lower
+/// case, and with the unit `H/s` or `hashes/s`. The result must be a whole number.
 pub fn parse_hash_rate(text: &str) -> Result<u64, ParseHashRateError> {
     parse(text).ok_or_else(|| ParseHashRateError { got: text.to_owned() })
 }
@@ -24,7 +25,8 @@ pub fn format_hash_rate(rate: u64) -> String {
     if rate < 1000 {
         return rate.to_string();
     }
-    let thousandths = |unit: u64| (u128::from(rate) * 1000 + u128::from(unit) / 2) / u128::from(unit);
+    let thousandths =
+        |unit: u64| (u128::from(rate) * 1000 + u128::from(unit) / 2) / u128::from(unit);
     // Choose the unit after rounding: 999.9996 million is `1G`, not `1000M`.
     let [.., largest] = UNITS;
     let fitting = UNITS.into_iter().find(|&(_, unit)| thousandths(unit) < 1_000_000);
@@ -36,11 +38,17 @@ pub fn format_hash_rate(rate: u64) -> String {
 
 fn parse(text: &str) -> Option<u64> {
     let (number, unit) = Decimal::split(text)?;
-    let prefix = ["hashes/s", "H/s"].into_iter().find_map(|name| unit.strip_suffix(name)).unwrap_or(unit).trim_end();
+    let prefix = ["hashes/s", "H/s"]
+        .into_iter()
+        .find_map(|name| unit.strip_suffix(name))
+        .unwrap_or(unit)
+        .trim_end();
     let mut letters = prefix.chars();
     let factor = match (letters.next(), letters.next()) {
         (None, _) => 1,
-        (Some(letter), None) => UNITS.into_iter().find(|(known, _)| known.eq_ignore_ascii_case(&letter))?.1,
+        (Some(letter), None) => {
+            UNITS.into_iter().find(|(known, _)| known.eq_ignore_ascii_case(&letter))?.1
+        }
         (Some(_), Some(_)) => return None,
     };
     number.exact(factor)

@@ -53,7 +53,10 @@ impl SearchKind {
 
     /// Those of this program: the built-in ones, and then the added ones.
     pub fn all() -> Vec<Self> {
-        Self::ALL.into_iter().chain(added::all().map(|overlay| Self::Other(overlay.about().name))).collect()
+        Self::ALL
+            .into_iter()
+            .chain(added::all().map(|overlay| Self::Other(overlay.about().name)))
+            .collect()
     }
 
     /// The name in configurations.
@@ -88,7 +91,10 @@ pub(crate) fn by_name<'de, D: Deserializer<'de>, T: Copy>(
     let got = String::deserialize(deserializer)?;
     all.iter().copied().find(|it| name(*it) == got).ok_or_else(|| {
         let names: Vec<String> = all.iter().map(|it| format!("`{}`", name(*it))).collect();
-        serde::de::Error::custom(format!("unknown variant `{got}`, expected one of {}", names.join(", ")))
+        serde::de::Error::custom(format!(
+            "unknown variant `{got}`, expected one of {}",
+            names.join(", ")
+        ))
     })
 }
 
@@ -100,12 +106,13 @@ pub struct OverlaysConfig {
     pub capacity: u32,
     /// The DHTs that it takes part in.
     pub dht: Vec<DhtKind>,
-    /// The addresses of the central index's servers, each with `/p2p/<peer id>`. A node that is listed is a server.
+    /// The addresses of the central index's servers, each with `/p2p/<peer id>`. A node that is
+    /// listed is a server.
     pub index: Vec<Multiaddr>,
     /// Whether it shares its part of the ledger's blocks and payments.
     pub ledger: bool,
-    /// The interval of the overlays' upkeep, in milliseconds: Chord's rounds, half a heartbeat of superpeers, and so on.
-    /// All nodes of a network must have the same.
+    /// The interval of the overlays' upkeep, in milliseconds: Chord's rounds, half a heartbeat of
+    /// superpeers, and so on. All nodes of a network must have the same.
     pub round_ms: u64,
     /// The searches that it takes part in.
     pub search: Vec<SearchKind>,
@@ -117,8 +124,9 @@ impl Default for OverlaysConfig {
             capacity: 1_000, // A household's uplink of 8 Mbit/s.
             dht: Vec::new(),
             index: Vec::new(),
-            ledger: true,    // Makes blocks and payments available to light peers.
-            round_ms: 1_000, // In Chord's paper it is 30 s, but the user of a testbed waits for the repair.
+            ledger: true, // Makes blocks and payments available to light peers.
+            // In Chord's paper it is 30 s, but the user of a testbed waits for the repair.
+            round_ms: 1_000,
             search: Vec::new(),
         }
     }
@@ -137,17 +145,22 @@ impl OverlaysConfig {
 
     /// The keys that lead to the first invalid value, and the reason why it is invalid.
     pub(super) fn find_error(&self) -> Option<(&'static [&'static str], String)> {
-        let has_peer_id = |address: &Multiaddr| matches!(address.iter().last(), Some(Protocol::P2p(_)));
+        let has_peer_id =
+            |address: &Multiaddr| matches!(address.iter().last(), Some(Protocol::P2p(_)));
         if let Some(address) = self.index.iter().find(|address| !has_peer_id(address)) {
             let message = format!("{address} has no peer id; write ADDRESS/p2p/PEER_ID");
             return Some((&["overlays", "index"], message));
         }
         if self.index.len() > SERVERS_MAX {
-            let message = format!("expected up to {SERVERS_MAX} index servers, got {}", self.index.len());
+            let message =
+                format!("expected up to {SERVERS_MAX} index servers, got {}", self.index.len());
             return Some((&["overlays", "index"], message));
         }
         if !(100..=60_000).contains(&self.round_ms) {
-            return Some((&["overlays", "round_ms"], format!("expected 100 to 60000, got {}", self.round_ms)));
+            return Some((
+                &["overlays", "round_ms"],
+                format!("expected 100 to 60000, got {}", self.round_ms),
+            ));
         }
         if self.search.contains(&SearchKind::Index) && self.index.is_empty() {
             let message = "the index needs a server; write its address in overlays.index".into();

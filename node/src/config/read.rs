@@ -1,4 +1,5 @@
-//! Reads configuration and genesis files. Errors in the text are reported with their line and column.
+//! Reads configuration and genesis files. Errors in the text are reported with their line and
+//! column.
 
 use std::fs;
 use std::io;
@@ -72,41 +73,58 @@ impl Config {
     fn find_error(&self) -> Option<(&'static [&'static str], String)> {
         let Self { name, listen, mining, adversary, light, prune, network, overlays, .. } = self;
         if name.is_empty() || name.len() > NAME_BYTES_MAX {
-            return Some((&["name"], format!("expected a name of 1 to {NAME_BYTES_MAX} bytes, got {}", name.len())));
+            return Some((
+                &["name"],
+                format!("expected a name of 1 to {NAME_BYTES_MAX} bytes, got {}", name.len()),
+            ));
         }
         if name.chars().any(char::is_control) {
             return Some((&["name"], "a name must not contain control characters".into()));
         }
         if listen.is_empty() {
-            return Some((&["listen"], "expected at least one address; /ip4/127.0.0.1/tcp/0 takes a free port".into()));
+            return Some((
+                &["listen"],
+                "expected at least one address; /ip4/127.0.0.1/tcp/0 takes a free port".into(),
+            ));
         }
         if let Some(address) = listen.iter().find(|address| !is_listenable(address)) {
-            let message =
-                format!("cannot listen on {address}; write /ip4/ADDRESS/tcp/PORT or /ip4/ADDRESS/udp/PORT/quic-v1");
+            let message = format!(
+                "cannot listen on {address}; write /ip4/ADDRESS/tcp/PORT or \
+                 /ip4/ADDRESS/udp/PORT/quic-v1"
+            );
             return Some((&["listen"], message));
         }
-        if let Some(adversary) = adversary.as_ref().filter(|name| !adversaries().any(|known| known == name.as_str())) {
+        if let Some(adversary) =
+            adversary.as_ref().filter(|name| !adversaries().any(|known| known == name.as_str()))
+        {
             let known: Vec<&str> = adversaries().collect();
-            let message = format!("unknown adversary `{adversary}`; expected one of: {}", known.join(", "));
+            let message =
+                format!("unknown adversary `{adversary}`; expected one of: {}", known.join(", "));
             return Some((&["adversary"], message));
         }
         if let Some(mining) = mining
             && !(1..=THREADS_MAX).contains(&mining.threads)
         {
             let message = format!(
-                "expected 1 to {THREADS_MAX} threads, got {}; set hash_rate = 0 to switch mining off",
+                "expected 1 to {THREADS_MAX} threads, got {}; set hash_rate = 0 to switch mining \
+                 off",
                 mining.threads
             );
             return Some((&["mining", "threads"], message));
         }
-        if *light && (mining.as_ref().is_some_and(|mining| mining.hash_rate > 0) || adversary.is_some()) {
+        if *light
+            && (mining.as_ref().is_some_and(|mining| mining.hash_rate > 0) || adversary.is_some())
+        {
             return Some((
                 &["light"],
                 "a light peer stores no blocks, so it can neither mine nor be an adversary".into(),
             ));
         }
         if *light && *prune {
-            return Some((&["prune"], "a light peer stores no blocks, so it has none to prune".into()));
+            return Some((
+                &["prune"],
+                "a light peer stores no blocks, so it has none to prune".into(),
+            ));
         }
         if network.connections_max == 0 {
             return Some((
@@ -122,11 +140,15 @@ impl Config {
             return Some((&["network", "neighbours_min"], message));
         }
         if let Some(host) = network.api_hosts.iter().find(|host| !is_host(host)) {
-            let message = format!("expected a host name or an address without a port, got `{host}`");
+            let message =
+                format!("expected a host name or an address without a port, got `{host}`");
             return Some((&["network", "api_hosts"], message));
         }
         if let Some(origin) = network.api_origins.iter().find(|origin| !is_origin(origin)) {
-            let message = format!("expected an origin such as `http://localhost:3000`, without a path, got `{origin}`");
+            let message = format!(
+                "expected an origin such as `http://localhost:3000`, without a path, got \
+                 `{origin}`"
+            );
             return Some((&["network", "api_origins"], message));
         }
         overlays.find_error()
@@ -135,8 +157,10 @@ impl Config {
 
 /// The names of all adversaries, and `honest`.
 pub fn adversaries() -> impl Iterator<Item = &'static str> {
-    let mut names: Vec<&str> =
-        Behaviour::NAMES.into_iter().chain([GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER]).collect();
+    let mut names: Vec<&str> = Behaviour::NAMES
+        .into_iter()
+        .chain([GRINDER, MULTI_MINTER, SABOTEUR, SELFISH_MINER])
+        .collect();
     for name in synod_consensus::engine::added().flat_map(|engine| engine.adversaries()) {
         names.extend((!names.contains(name)).then_some(name));
     }
@@ -156,7 +180,8 @@ pub fn parse_genesis(text: &str, path: &Path) -> Result<VersionedGenesis, Config
 }
 
 fn read(path: &Path) -> Result<String, ConfigError> {
-    let bytes = fs::read(path).map_err(|source| ConfigError::Read { path: path.to_path_buf(), source })?;
+    let bytes =
+        fs::read(path).map_err(|source| ConfigError::Read { path: path.to_path_buf(), source })?;
     text::decode(&bytes).map_err(|TextError { line, column, reason }| ConfigError::Invalid {
         path: path.to_path_buf(),
         line,
@@ -166,7 +191,8 @@ fn read(path: &Path) -> Result<String, ConfigError> {
 }
 
 fn parse<T: DeserializeOwned>(text: &str, path: &Path) -> Result<T, ConfigError> {
-    toml::from_str(text).map_err(|error| invalid(text, path, error.span(), error.message().to_owned()))
+    toml::from_str(text)
+        .map_err(|error| invalid(text, path, error.span(), error.message().to_owned()))
 }
 
 fn is_listenable(address: &Multiaddr) -> bool {
@@ -179,7 +205,8 @@ fn is_listenable(address: &Multiaddr) -> bool {
 }
 
 fn is_host(text: &str) -> bool {
-    let is_name = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte));
+    let is_name = !text.is_empty()
+        && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-._".contains(&byte));
     is_name || text.parse::<IpAddr>().is_ok()
 }
 

@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-/// The file's content. A node writes the file to its data folder when it is ready and removes it when it
-/// stops. After a crash the file remains and names a process that no longer exists.
+/// The file's content. A node writes the file to its data folder when it is ready and removes it
+/// when it stops. After a crash the file remains and names a process that no longer exists.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunFile {
     /// The node's process id.

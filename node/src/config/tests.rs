@@ -141,7 +141,8 @@ fn only_name_and_genesis_are_required() {
         },
     };
     assert_eq!(parse("name = \"a\"\ngenesis = \"/etc/genesis.toml\"").expect("valid"), expected);
-    let silent = parse("name = \"a\"\ngenesis = \"/etc/genesis.toml\"\nadversary = \"silent\"").expect("valid");
+    let silent = parse("name = \"a\"\ngenesis = \"/etc/genesis.toml\"\nadversary = \"silent\"")
+        .expect("valid");
     assert_eq!(silent, Config { adversary: Some("silent".into()), ..expected });
 }
 
@@ -182,7 +183,11 @@ fn errors_name_line_and_column() {
         ("kad_public = false", "kad_publik = false", "20:1"),
         ("\"kademlia-lab\"", "\"tapestry\"", "23:17"),
         ("/p2p/12D3KooWPFY727sLWg92Q9jTnEnWVCEyCVWucMsrxzBxpnmpaiWe", "", "24:9"),
-        ("\"/ip4/127.0.0.1/tcp/4002/p2p/12D3KooWPFY727sLWg92Q9jTnEnWVCEyCVWucMsrxzBxpnmpaiWe\"", "", "27:10"),
+        (
+            "\"/ip4/127.0.0.1/tcp/4002/p2p/12D3KooWPFY727sLWg92Q9jTnEnWVCEyCVWucMsrxzBxpnmpaiWe\"",
+            "",
+            "27:10",
+        ),
     ];
     for (right, wrong, position) in cases {
         assert!(full.contains(right), "the configuration must contain `{right}`");
@@ -201,14 +206,17 @@ fn missing_keys_and_unexpected_text_are_reported() {
     assert_eq!(message, "missing field `genesis`");
     let (position, _) = parse_error("name = \"ä\" oops");
     assert_eq!(position, "1:12", "columns must be counted in characters, not bytes");
-    // The default of `neighbours_min` is more than 3. The file omits it, so the error names the section.
-    let (position, _) = parse_error("name = \"a\"\ngenesis = \"g\"\n[network]\nconnections_max = 3\n");
+    // The default of `neighbours_min` is more than 3. The file omits it, so the error names the
+    // section.
+    let (position, _) =
+        parse_error("name = \"a\"\ngenesis = \"g\"\n[network]\nconnections_max = 3\n");
     assert_eq!(position, "3:1");
 }
 
 #[test]
 fn an_obsolete_setting_is_accepted_and_not_written() {
-    let config = parse("name = \"a\"\ngenesis = \"g\"\n[network]\nneighbours_max = 12\n").expect("older files have it");
+    let config = parse("name = \"a\"\ngenesis = \"g\"\n[network]\nneighbours_max = 12\n")
+        .expect("older files have it");
     let written = toml::to_string(&config).expect("TOML");
     assert!(!written.contains("neighbours_max"), "{written}");
 }
@@ -251,11 +259,16 @@ fn a_genesis_file_is_read_and_checked() {
     assert_eq!(genesis.version(), RulesVersion::FIRST);
     let newest = parse_genesis(&text.replacen("name", "rules = 2\nname", 1), path).expect("valid");
     assert_eq!(newest.version(), RulesVersion::SECOND);
-    let error = parse_genesis(&text.replacen("name", "rules = 9\nname", 1), path).expect_err("a later version");
+    let error = parse_genesis(&text.replacen("name", "rules = 9\nname", 1), path)
+        .expect_err("a later version");
     assert!(error.to_string().contains("unknown version 9 of the rules"), "{error}");
     let error = parse_genesis(&text.replace("coins = 4", "coins = 0"), path).expect_err("no coins");
-    assert!(matches!(error, ConfigError::Genesis { source: GenesisError::CoinSplit { .. }, .. }), "{error:?}");
-    let error = parse_genesis(&text.replace("maturity = 10", "maturity = ten"), path).expect_err("no number");
+    assert!(
+        matches!(error, ConfigError::Genesis { source: GenesisError::CoinSplit { .. }, .. }),
+        "{error:?}"
+    );
+    let error = parse_genesis(&text.replace("maturity = 10", "maturity = ten"), path)
+        .expect_err("no number");
     assert!(error.to_string().starts_with("net/genesis.toml:11:12: "), "{error}");
 }
 
@@ -280,8 +293,10 @@ fn a_run_file_is_written_read_and_removed() {
     let later = RunFile { pid: 13, ..run_file() };
     later.write(folder.path()).expect("written over the old one");
     assert_eq!(RunFile::read(folder.path()).expect("read"), Some(later));
-    let names: Vec<PathBuf> =
-        fs::read_dir(folder.path()).expect("read").map(|file| file.expect("an entry").path()).collect();
+    let names: Vec<PathBuf> = fs::read_dir(folder.path())
+        .expect("read")
+        .map(|file| file.expect("an entry").path())
+        .collect();
     assert_eq!(names, [RunFile::path(folder.path())], "no temporary file must remain");
     RunFile::remove(folder.path()).expect("removed");
     assert_eq!(RunFile::read(folder.path()).expect("read"), None);

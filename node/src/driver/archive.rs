@@ -28,12 +28,18 @@ impl Archive for Records {
             Source::Owner(item) => return ledger_items::content(self, item),
         };
         Ok(match self.0.record(&synod_peer::content_key(*key))? {
-            Some(Record::Discovery(content_routing::Record::Content(content::Record::Piece(bytes)))) => Some(bytes),
+            Some(Record::Discovery(content_routing::Record::Content(content::Record::Piece(
+                bytes,
+            )))) => Some(bytes),
             Some(_) | None => None,
         })
     }
 
-    fn coins_of(&self, snapshot: &Snapshot, owner: &Address) -> Result<Option<Vec<(OutPoint, Coin)>>, StoreError> {
+    fn coins_of(
+        &self,
+        snapshot: &Snapshot,
+        owner: &Address,
+    ) -> Result<Option<Vec<(OutPoint, Coin)>>, StoreError> {
         self.0.coins_of(snapshot, owner)
     }
 

@@ -1,8 +1,9 @@
 //! The engine's clock, and whether the chain lies ahead of it.
 //!
-//! One scale serves timers and the times of blocks: time since the genesis. It follows the wall clock as long as that
-//! runs forwards. After the wall clock was set back, the engine's clock runs on with the monotonic clock, a quarter
-//! slower, until the wall clock has caught up. So timers always fire, and blocks get plausible times again.
+//! One scale serves timers and the times of blocks: time since the genesis. It follows the wall
+//! clock as long as that runs forwards. After the wall clock was set back, the engine's clock runs
+//! on with the monotonic clock, a quarter slower, until the wall clock has caught up. So timers
+//! always fire, and blocks get plausible times again.
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
@@ -13,14 +14,16 @@ use synod_machine::Time;
 use crate::api::types::ClockWait;
 use crate::net::PeerId;
 
-/// The part of the passed time by which the engine's clock runs slower while it is ahead of the wall clock. With a
-/// quarter, a clock that was set back by an hour is correct after four hours, and timeouts are a third longer.
+/// The part of the passed time by which the engine's clock runs slower while it is ahead of the
+/// wall clock. With a quarter, a clock that was set back by an hour is correct after four hours,
+/// and timeouts are a third longer.
 const SLOWDOWN: u32 = 4;
-/// The lead over the wall clock from which the log mentions it. Corrections by NTP are smaller, and other peers accept
-/// blocks that are ahead of their clock by less than this.
+/// The lead over the wall clock from which the log mentions it. Corrections by NTP are smaller, and
+/// other peers accept blocks that are ahead of their clock by less than this.
 const LOGGED_LEAD_MIN: Duration = Duration::from_secs(10);
 
-/// The shortest time between two messages about blocks from the future, which peers offer again and again.
+/// The shortest time between two messages about blocks from the future, which peers offer again and
+/// again.
 const REFUSALS_LOGGED_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Time since the genesis. It never runs backwards and never stands still.
@@ -36,7 +39,13 @@ pub(super) struct Clock {
 impl Clock {
     pub(super) fn start(genesis_unix_ms: u64) -> Self {
         let genesis = UNIX_EPOCH + Duration::from_millis(genesis_unix_ms);
-        Self { genesis, now: Time::ZERO, read_at: Instant::now(), is_lead_logged: false, refusal_logged_at: None }
+        Self {
+            genesis,
+            now: Time::ZERO,
+            read_at: Instant::now(),
+            is_lead_logged: false,
+            refusal_logged_at: None,
+        }
     }
 
     /// The current time.
@@ -47,19 +56,22 @@ impl Clock {
         } else if !self.is_lead_logged {
             self.is_lead_logged = true;
             tracing::warn!(
-                "this machine's clock was set back by {}, or is that much before the chain's genesis. The node goes on, \
-                 and dates its blocks ahead until the clock has caught up. If the clock is right, restart all peers \
-                 whose clock was wrong",
+                "this machine's clock was set back by {}, or is that much before the chain's \
+                 genesis. The node goes on, and dates its blocks ahead until the clock has caught \
+                 up. If the clock is right, restart all peers whose clock was wrong",
                 format_span(lead)
             );
         }
         self.now
     }
 
-    /// Logs that a peer's block was refused because its time is too far ahead of this clock. Without this message, a new
-    /// peer of a chain from the future would wait without a word.
+    /// Logs that a peer's block was refused because its time is too far ahead of this clock.
+    /// Without this message, a new peer of a chain from the future would wait without a word.
     pub(super) fn log_future_block(&mut self, peer: &PeerId) {
-        if self.refusal_logged_at.is_some_and(|logged_at| logged_at.elapsed() < REFUSALS_LOGGED_INTERVAL) {
+        if self
+            .refusal_logged_at
+            .is_some_and(|logged_at| logged_at.elapsed() < REFUSALS_LOGGED_INTERVAL)
+        {
             return;
         }
         self.refusal_logged_at = Some(Instant::now());
@@ -67,7 +79,8 @@ impl Clock {
             has come. Compare the clocks of both machines");
     }
 
-    /// Advances to `instant` of the monotonic clock. Returns the lead over the wall clock, which shows `wall`.
+    /// Advances to `instant` of the monotonic clock. Returns the lead over the wall clock, which
+    /// shows `wall`.
     fn advance(&mut self, instant: Instant, wall: SystemTime) -> Duration {
         let passed = instant.saturating_duration_since(self.read_at);
         self.read_at = instant;
@@ -77,10 +90,16 @@ impl Clock {
     }
 }
 
-/// Whether the chain must wait for the clock, which shows `now`, because the block `tip` has a later time.
+/// Whether the chain must wait for the clock, which shows `now`, because the block `tip` has a
+/// later time.
 ///
 /// With pBFT it never waits: a block's time may be just after its parent's.
-pub(super) fn clock_wait(chain: &Chain, tree: &BlockTree, tip: &BlockId, now: Time) -> Option<ClockWait> {
+pub(super) fn clock_wait(
+    chain: &Chain,
+    tree: &BlockTree,
+    tip: &BlockId,
+    now: Time,
+) -> Option<ClockWait> {
     if chain.genesis().is_play() {
         return None; // The chain's time does not follow this clock.
     }
@@ -104,8 +123,8 @@ pub(super) fn clock_wait(chain: &Chain, tree: &BlockTree, tip: &BlockId, now: Ti
 /// Logs why no block follows the newest one.
 pub(super) fn log_wait(wait: &ClockWait) {
     tracing::warn!(
-        "the newest block is {} ahead of this machine's clock. No block can follow it until {}. If the clock is wrong, \
-         correct it",
+        "the newest block is {} ahead of this machine's clock. No block can follow it until {}. \
+         If the clock is wrong, correct it",
         format_span(Duration::from_millis(wait.ahead_ms)),
         humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(wait.until_unix_ms)),
     );
@@ -122,7 +141,10 @@ fn millis(span: Duration) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use synod_ledger::{CompactTarget, Engine, Genesis, Header, Height, LedgerParams, PowParams, Retarget, Seal, U256};
+    use synod_ledger::{
+        CompactTarget, Engine, Genesis, Header, Height, LedgerParams, PowParams, Retarget, Seal,
+        U256,
+    };
     use synod_machine::Bytes;
 
     use super::*;
@@ -133,7 +155,8 @@ mod tests {
     fn a_clock_that_is_set_back_runs_on_until_the_wall_clock_has_caught_up() {
         let mut clock = Clock::start(GENESIS_UNIX_MS);
         let (start, genesis) = (clock.read_at, clock.genesis);
-        // Seconds since the start, what the wall clock shows then, and the expected time, in seconds since the genesis.
+        // Seconds since the start, what the wall clock shows then, and the expected time, in
+        // seconds since the genesis.
         let cases = [
             (0, 1_000, 1_000),
             (10, 1_010, 1_010),
@@ -146,7 +169,8 @@ mod tests {
             (420, 1_420, 5_003),
         ];
         for (passed, shown, expected) in cases {
-            let lead = clock.advance(start + Duration::from_secs(passed), genesis + Duration::from_secs(shown));
+            let lead = clock
+                .advance(start + Duration::from_secs(passed), genesis + Duration::from_secs(shown));
             assert_eq!(clock.now, Time::from_secs(expected), "{passed} s after the start");
             assert_eq!(lead, Duration::from_secs(expected - shown));
         }
@@ -161,10 +185,16 @@ mod tests {
         assert_eq!((clock.now, lead), (Time::from_secs(30), Duration::from_secs(86_390)));
     }
 
-    /// A chain of work with a block time of two seconds, on which blocks may be 20 seconds ahead of the clock.
+    /// A chain of work with a block time of two seconds, on which blocks may be 20 seconds ahead of
+    /// the clock.
     fn chain() -> std::sync::Arc<Chain> {
         let target = CompactTarget::MAX;
-        let engine = Engine::Pow(PowParams { target, block_time_ms: 2_000, retarget: Retarget::Off, declared: true });
+        let engine = Engine::Pow(PowParams {
+            target,
+            block_time_ms: 2_000,
+            retarget: Retarget::Off,
+            declared: true,
+        });
         let ledger = LedgerParams {
             subsidy: synod_ledger::Amount(50),
             halving_interval: 1_000,
@@ -173,8 +203,14 @@ mod tests {
             fee_min: synod_ledger::Amount(2),
         };
         let name = "test".to_owned();
-        Chain::simulated(Genesis { name, time_unix_ms: GENESIS_UNIX_MS, engine, ledger, balances: vec![] })
-            .expect("a valid genesis")
+        Chain::simulated(Genesis {
+            name,
+            time_unix_ms: GENESIS_UNIX_MS,
+            engine,
+            ledger,
+            balances: vec![],
+        })
+        .expect("a valid genesis")
     }
 
     #[test]
@@ -187,7 +223,14 @@ mod tests {
             let seal = Seal::Declared { target: CompactTarget::MAX, draw: height };
             let time = Time::from_secs(64 + 2 * height);
             let root = Bytes::ZERO;
-            let header = Header { chain: chain.rules().chain, parent: tip, height: Height(height), time, root, seal };
+            let header = Header {
+                chain: chain.rules().chain,
+                parent: tip,
+                height: Height(height),
+                time,
+                root,
+                seal,
+            };
             tip = header.id();
             tree.insert(header, U256::from(1)).expect("a child of the tip");
         }

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use synod_dht::content_routing::{
-    Command as DiscoveryCommand, Dht, Event as DiscoveryEvent, SearchMode, provider_keys, search_key,
+    Command as DiscoveryCommand, Dht, Event as DiscoveryEvent, SearchMode, provider_keys,
+    search_key,
 };
 use synod_dht::overlay::{Cost, Failure, QueryId};
 use synod_dht::search::{Hit, Item, Question};
@@ -15,7 +16,9 @@ use tokio::sync::oneshot;
 
 use super::{Engine, EngineError};
 use crate::config::DhtKind;
-use crate::content_requests::{ContentRequest, FetchResult, FindHit, FindResult, LookupResult, SearchBackend};
+use crate::content_requests::{
+    ContentRequest, FetchResult, FindHit, FindResult, LookupResult, SearchBackend,
+};
 use crate::net::{NetCommand, PeerId};
 
 /// A request that the overlays have not answered yet, with the channel for the answer.
@@ -43,8 +46,8 @@ impl PendingQuery {
     }
 }
 
-/// A search in libp2p's Kademlia. It looks up providers and asks them, again and again while it has too few hits: an
-/// answer names only some providers, and libp2p has no pages.
+/// A search in libp2p's Kademlia. It looks up providers and asks them, again and again while it has
+/// too few hits: an answer names only some providers, and libp2p has no pages.
 pub(super) struct Libp2pSearch {
     question: Question,
     wanted: u16,
@@ -75,20 +78,48 @@ impl Engine {
             }
             ContentRequest::Find { backend: SearchBackend::Libp2p, question, wanted, reply } => {
                 let key = search_key(&question).into();
-                let (hits, cost, asked, ends_at) =
-                    (Vec::new(), Cost::default(), BTreeSet::new(), Instant::now() + LIBP2P_SEARCH_TIME);
-                let search =
-                    Libp2pSearch { question, wanted: wanted.max(1), hits, cost, asked, lookups: 0, ends_at, reply };
+                let (hits, cost, asked, ends_at) = (
+                    Vec::new(),
+                    Cost::default(),
+                    BTreeSet::new(),
+                    Instant::now() + LIBP2P_SEARCH_TIME,
+                );
+                let search = Libp2pSearch {
+                    question,
+                    wanted: wanted.max(1),
+                    hits,
+                    cost,
+                    asked,
+                    lookups: 0,
+                    ends_at,
+                    reply,
+                };
                 self.pending_queries.insert(query.0, PendingQuery::FindInLibp2p(search));
-                return self.queue_command(NetCommand::FindProviders { query: query.0, key, is_complete: false });
+                return self.queue_command(NetCommand::FindProviders {
+                    query: query.0,
+                    key,
+                    is_complete: false,
+                });
             }
-            ContentRequest::Find { backend: SearchBackend::Ours(mode), question, wanted, reply } => {
-                let chord_key = matches!(mode, SearchMode::Table(Dht::Chord, _)).then(|| search_key(&question));
-                (PendingQuery::Find { chord_key, reply }, DiscoveryCommand::Find { query, mode, question, wanted })
+            ContentRequest::Find {
+                backend: SearchBackend::Ours(mode),
+                question,
+                wanted,
+                reply,
+            } => {
+                let chord_key =
+                    matches!(mode, SearchMode::Table(Dht::Chord, _)).then(|| search_key(&question));
+                (
+                    PendingQuery::Find { chord_key, reply },
+                    DiscoveryCommand::Find { query, mode, question, wanted },
+                )
             }
             ContentRequest::Lookup { table: None, key, reply } => {
                 self.pending_queries.insert(query.0, PendingQuery::Lookup(reply));
-                return self.queue_command(NetCommand::FindClosest { query: query.0, key: Bytes::from(key) });
+                return self.queue_command(NetCommand::FindClosest {
+                    query: query.0,
+                    key: Bytes::from(key),
+                });
             }
             ContentRequest::Lookup { table: Some(table), key, reply } => {
                 (PendingQuery::Lookup(reply), DiscoveryCommand::Lookup { query, table, key })
@@ -101,14 +132,21 @@ impl Engine {
 
     fn on_remove(&mut self, hash: Bytes<32>, reply: oneshot::Sender<bool>) {
         let discovery = self.host.protocol().content_routing();
-        let is_shared = discovery.is_some_and(|discovery| discovery.content().items().any(|item| item.hash == hash));
+        let is_shared = discovery
+            .is_some_and(|discovery| discovery.content().items().any(|item| item.hash == hash));
         // The caller may be gone, here and below.
         let _ = reply.send(is_shared);
         self.remove(hash);
     }
 
     fn shared_item(&self, hash: Bytes<32>) -> Option<Item> {
-        self.host.protocol().content_routing()?.content().items().find(|item| item.hash == hash).cloned()
+        self.host
+            .protocol()
+            .content_routing()?
+            .content()
+            .items()
+            .find(|item| item.hash == hash)
+            .cloned()
     }
 
     /// Stops sharing an item.
@@ -119,8 +157,8 @@ impl Engine {
         }
     }
 
-    /// Publishes an item's provider records in libp2p's Kademlia, or withdraws them if `is_provided` is false. Does
-    /// nothing if the node does not take part in it.
+    /// Publishes an item's provider records in libp2p's Kademlia, or withdraws them if
+    /// `is_provided` is false. Does nothing if the node does not take part in it.
     pub(super) fn provide(&mut self, item: &Item, is_provided: bool) {
         if self.parts.overlays.dht.contains(&DhtKind::Kademlia) {
             let keys: Vec<Id> = provider_keys(item).collect();
@@ -130,11 +168,12 @@ impl Engine {
         }
     }
 
-    /// Publishes provider records of the items on disk in libp2p's Kademlia. This project's own overlays publish theirs
-    /// without being told.
+    /// Publishes provider records of the items on disk in libp2p's Kademlia. This project's own
+    /// overlays publish theirs without being told.
     pub(super) fn provide_stored(&mut self) {
         let discovery = self.host.protocol().content_routing();
-        let stored = discovery.map(|discovery| discovery.content().stored().cloned().collect::<Vec<Item>>());
+        let stored =
+            discovery.map(|discovery| discovery.content().stored().cloned().collect::<Vec<Item>>());
         for item in stored.unwrap_or_default() {
             self.provide(&item, true);
         }
@@ -153,10 +192,13 @@ impl Engine {
         peers.into_iter().filter_map(node).collect()
     }
 
-    /// Handles the providers that libp2p's Kademlia has found: asks the new ones for matching items.
+    /// Handles the providers that libp2p's Kademlia has found: asks the new ones for matching
+    /// items.
     pub(super) fn on_providers(&mut self, query: u64, mut providers: Vec<PeerId>, requests: u32) {
         let own = self.peer_table.own();
-        let Some(PendingQuery::FindInLibp2p(search)) = self.pending_queries.get_mut(&query) else { return };
+        let Some(PendingQuery::FindInLibp2p(search)) = self.pending_queries.get_mut(&query) else {
+            return;
+        };
         // libp2p counts requests, but not hops.
         search.cost.messages += requests;
         search.cost.asked += requests;
@@ -168,9 +210,15 @@ impl Engine {
             search.ends_at = Instant::now();
         }
         let found = search.hits.iter().filter(|hit| hit.holder != own).count();
-        let (question, wanted) = (search.question.clone(), search.wanted.saturating_sub(found as u16));
+        let (question, wanted) =
+            (search.question.clone(), search.wanted.saturating_sub(found as u16));
         let whom = self.nodes(providers);
-        self.command(Command::Discovery(DiscoveryCommand::AskUntil { query: QueryId(query), question, whom, wanted }));
+        self.command(Command::Discovery(DiscoveryCommand::AskUntil {
+            query: QueryId(query),
+            question,
+            whom,
+            wanted,
+        }));
     }
 
     /// Answers a lookup with the peers closest to the key, which libp2p's Kademlia has found.
@@ -185,7 +233,9 @@ impl Engine {
     pub(super) fn on_discovery(&mut self, event: DiscoveryEvent) -> Result<(), EngineError> {
         match event {
             DiscoveryEvent::Added { ticket, result } => {
-                if let Some(PendingQuery::Add { item, replaced, reply }) = self.pending_queries.remove(&ticket) {
+                if let Some(PendingQuery::Add { item, replaced, reply }) =
+                    self.pending_queries.remove(&ticket)
+                {
                     if result.is_ok() {
                         self.provide(&item, true);
                         replaced.iter().for_each(|item| self.provide(item, false));
@@ -196,7 +246,10 @@ impl Engine {
             DiscoveryEvent::Fetched { query, result, cost } => {
                 if let Some(PendingQuery::Fetch(reply)) = self.pending_queries.remove(&query.0) {
                     let with_peer_id = |(bytes, node): (Vec<u8>, Node)| {
-                        self.peer_table.peer_id(node.peer).map(|peer| (bytes, peer)).ok_or(Failure::NotFound)
+                        self.peer_table
+                            .peer_id(node.peer)
+                            .map(|peer| (bytes, peer))
+                            .ok_or(Failure::NotFound)
                     };
                     let _ = reply.send(FetchResult { result: result.and_then(with_peer_id), cost });
                 }
@@ -204,18 +257,24 @@ impl Engine {
             DiscoveryEvent::Found { query, result, cost } => self.on_found(query, result, cost),
             DiscoveryEvent::Load { ticket, source } => {
                 let bytes = self.parts.handle.archive().content(&source)?;
-                self.follow_up.push_back(Command::Discovery(DiscoveryCommand::Loaded { ticket, bytes }));
+                self.follow_up
+                    .push_back(Command::Discovery(DiscoveryCommand::Loaded { ticket, bytes }));
             }
             DiscoveryEvent::LookedUp { query, result, cost } => {
                 if let Some(PendingQuery::Lookup(reply)) = self.pending_queries.remove(&query.0) {
-                    let peer_ids =
-                        |nodes: Vec<Node>| nodes.iter().filter_map(|node| self.peer_table.peer_id(node.peer)).collect();
+                    let peer_ids = |nodes: Vec<Node>| {
+                        nodes.iter().filter_map(|node| self.peer_table.peer_id(node.peer)).collect()
+                    };
                     let _ = reply.send(LookupResult { result: result.map(peer_ids), cost });
                 }
             }
             DiscoveryEvent::Providers { query, contacts } => {
-                let nodes = contacts.iter().filter_map(|contact| self.peer_table.node_of(contact)).collect();
-                self.follow_up.push_back(Command::Discovery(DiscoveryCommand::Providers { query, nodes }));
+                let nodes = contacts
+                    .iter()
+                    .filter_map(|contact| self.peer_table.node_of(contact))
+                    .collect();
+                self.follow_up
+                    .push_back(Command::Discovery(DiscoveryCommand::Providers { query, nodes }));
             }
         }
         Ok(())
@@ -229,18 +288,34 @@ impl Engine {
                 let own = self.peer_table.own();
                 let failure = result.as_ref().err().copied().unwrap_or(Failure::NotFound);
                 // Each answer begins with this peer's own items.
-                search.hits.extend(result.into_iter().flatten().filter(|hit| search.lookups == 1 || hit.holder != own));
+                search.hits.extend(
+                    result
+                        .into_iter()
+                        .flatten()
+                        .filter(|hit| search.lookups == 1 || hit.holder != own),
+                );
                 let found = search.hits.iter().filter(|hit| hit.holder != own).count();
                 if found < usize::from(search.wanted) && Instant::now() < search.ends_at {
                     let key = search_key(&search.question).into();
                     self.pending_queries.insert(query.0, PendingQuery::FindInLibp2p(search));
-                    return self.queue_command(NetCommand::FindProviders { query: query.0, key, is_complete: true });
+                    return self.queue_command(NetCommand::FindProviders {
+                        query: query.0,
+                        key,
+                        is_complete: true,
+                    });
                 }
-                (if search.hits.is_empty() { Err(failure) } else { Ok(search.hits) }, search.cost, search.reply)
+                (
+                    if search.hits.is_empty() { Err(failure) } else { Ok(search.hits) },
+                    search.cost,
+                    search.reply,
+                )
             }
-            Some(PendingQuery::Add { .. } | PendingQuery::Fetch(_) | PendingQuery::Lookup(_)) | None => return,
+            Some(PendingQuery::Add { .. } | PendingQuery::Fetch(_) | PendingQuery::Lookup(_))
+            | None => return,
         };
-        let with_peer_id = |hit: Hit| Some(FindHit { peer: self.peer_table.peer_id(hit.holder.peer)?, item: hit.item });
+        let with_peer_id = |hit: Hit| {
+            Some(FindHit { peer: self.peer_table.peer_id(hit.holder.peer)?, item: hit.item })
+        };
         let result = result.map(|hits| hits.into_iter().filter_map(with_peer_id).collect());
         let _ = reply.send(FindResult { result, cost });
     }

@@ -1,8 +1,9 @@
-//! The connections of all overlays: when to dial, what a failed dial means, which connections to close, and how long to
-//! wait for answers.
+//! The connections of all overlays: when to dial, what a failed dial means, which connections to
+//! close, and how long to wait for answers.
 //!
-//! Overlays send to any node in their tables, and these name more nodes than a node may have connections. So a message
-//! to a disconnected peer dials it, and connections that have not been used for the longest time make room.
+//! Overlays send to any node in their tables, and these name more nodes than a node may have
+//! connections. So a message to a disconnected peer dials it, and connections that have not been
+//! used for the longest time make room.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,12 +15,13 @@ use crate::net::PeerId;
 const WAITING_FRAMES_MAX: usize = 64;
 /// The maximum number of dials that frames wait for.
 const DIALS_MAX: usize = 256;
-/// A dial without a result is forgotten after this time. The network ignores one for a peer whose connection is closing.
+/// A dial without a result is forgotten after this time. The network ignores one for a peer whose
+/// connection is closing.
 const DIAL_TIME_MAX: Duration = Duration::from_secs(15);
 /// The interval at which refused dials are repeated and connections are looked at.
 const TICK: Duration = Duration::from_millis(250);
-/// A connection that this node opened for the overlays is closed after this time without use. It is longer than the
-/// intervals of their regular messages.
+/// A connection that this node opened for the overlays is closed after this time without use. It is
+/// longer than the intervals of their regular messages.
 const IDLE_MAX: Duration = Duration::from_secs(120);
 
 /// The overlays' dials and connections.
@@ -70,14 +72,18 @@ pub(super) struct Timeouts {
 
 impl Timeouts {
     /// The timeouts on one machine. A flood of seven hops ends after 1.4 s.
-    pub(super) const MIN: Self = Self { hop: Duration::from_millis(100), request: Duration::from_secs(2) };
+    pub(super) const MIN: Self =
+        Self { hop: Duration::from_millis(100), request: Duration::from_secs(2) };
     /// With a longer round trip, a flood would outlast the API's request.
     const ROUND_TRIP_MAX: Duration = Duration::from_millis(1_250);
 
     fn for_round_trip(round_trip: Duration) -> Self {
         // Steps of 25 ms, so that the timeouts do not change with each measurement.
-        let round_trip = Duration::from_millis(round_trip.min(Self::ROUND_TRIP_MAX).as_millis() as u64 / 25 * 25);
-        // A request to a peer that must be dialled first takes up to ten round trips, most of them for handshakes.
+        let round_trip = Duration::from_millis(
+            round_trip.min(Self::ROUND_TRIP_MAX).as_millis() as u64 / 25 * 25,
+        );
+        // A request to a peer that must be dialled first takes up to ten round trips, most of them
+        // for handshakes.
         Self { hop: Self::MIN.hop + round_trip, request: Self::MIN.request + 10 * round_trip }
     }
 }
@@ -92,8 +98,14 @@ pub(super) struct Due {
 }
 
 impl Dialler {
-    /// `connections_max` is the network's limit, of which inbound connections may use three quarters.
-    pub(super) fn new(now: Instant, has_overlays: bool, connections_max: usize, kept: BTreeSet<PeerId>) -> Self {
+    /// `connections_max` is the network's limit, of which inbound connections may use three
+    /// quarters.
+    pub(super) fn new(
+        now: Instant,
+        has_overlays: bool,
+        connections_max: usize,
+        kept: BTreeSet<PeerId>,
+    ) -> Self {
         Self {
             dials: BTreeMap::new(),
             connections: BTreeMap::new(),
@@ -111,15 +123,19 @@ impl Dialler {
         if is_new && self.dials.len() >= DIALS_MAX {
             return false;
         }
-        let dial = self.dials.entry(peer).or_insert(Dial { frames: Vec::new(), since: now, is_refused: false });
+        let dial = self.dials.entry(peer).or_insert(Dial {
+            frames: Vec::new(),
+            since: now,
+            is_refused: false,
+        });
         if dial.frames.len() < WAITING_FRAMES_MAX {
             dial.frames.push(Arc::clone(frame));
         }
         is_new
     }
 
-    /// A dial has failed. Returns whether the overlays must take the peer for dead. A peer that a limit has refused is
-    /// not: it is dialled again, when one of the two sides has made room.
+    /// A dial has failed. Returns whether the overlays must take the peer for dead. A peer that a
+    /// limit has refused is not: it is dialled again, when one of the two sides has made room.
     pub(super) fn on_dial_failed(&mut self, peer: &PeerId, is_refused: bool) -> bool {
         if is_refused {
             self.dials.entry(*peer).and_modify(|dial| dial.is_refused = true);
@@ -129,7 +145,12 @@ impl Dialler {
     }
 
     /// A peer has connected. Returns the frames that have waited for it.
-    pub(super) fn on_up(&mut self, now: Instant, peer: PeerId, is_outbound: bool) -> Vec<Arc<[u8]>> {
+    pub(super) fn on_up(
+        &mut self,
+        now: Instant,
+        peer: PeerId,
+        is_outbound: bool,
+    ) -> Vec<Arc<[u8]>> {
         let dial = self.dials.remove(&peer);
         let opened_for = match (is_outbound, &dial) {
             (false, _) => Purpose::Unknown,
@@ -147,28 +168,39 @@ impl Dialler {
         self.connections.remove(peer);
     }
 
-    /// A connection has carried a message of an overlay, a request for the chain, or a new message of gossipsub.
+    /// A connection has carried a message of an overlay, a request for the chain, or a new message
+    /// of gossipsub.
     pub(super) fn on_used(&mut self, now: Instant, peer: &PeerId) {
         self.connections.entry(*peer).and_modify(|connection| connection.used_at = now);
     }
 
     pub(super) fn on_round_trip(&mut self, peer: &PeerId, round_trip: Duration) {
-        self.connections.entry(*peer).and_modify(|connection| connection.round_trip = Some(round_trip));
+        self.connections
+            .entry(*peer)
+            .and_modify(|connection| connection.round_trip = Some(round_trip));
     }
 
     pub(super) fn tick(&mut self, now: Instant) -> Due {
         self.tick_at = Some(now + TICK);
         // The overlays have given up the requests in older frames.
-        self.dials
-            .retain(|_, dial| now < dial.since + if dial.is_refused { self.timeouts.request } else { DIAL_TIME_MAX });
-        let refused =
-            self.dials.iter_mut().filter_map(|(peer, dial)| std::mem::take(&mut dial.is_refused).then_some(*peer));
+        self.dials.retain(|_, dial| {
+            now < dial.since + if dial.is_refused { self.timeouts.request } else { DIAL_TIME_MAX }
+        });
+        let refused = self
+            .dials
+            .iter_mut()
+            .filter_map(|(peer, dial)| std::mem::take(&mut dial.is_refused).then_some(*peer));
         let to_dial = refused.collect();
         let mut round_trips: Vec<Duration> =
             self.connections.values().filter_map(|connection| connection.round_trip).collect();
         round_trips.sort_unstable();
-        // The slowest tenth is left out, so that a few slow or hostile peers do not hold up all searches.
-        let timeouts = round_trips.iter().rev().nth(round_trips.len() / 10).map(|high| Timeouts::for_round_trip(*high));
+        // The slowest tenth is left out, so that a few slow or hostile peers do not hold up all
+        // searches.
+        let timeouts = round_trips
+            .iter()
+            .rev()
+            .nth(round_trips.len() / 10)
+            .map(|high| Timeouts::for_round_trip(*high));
         let timeouts = timeouts.filter(|new| std::mem::replace(&mut self.timeouts, *new) != *new);
         Due { to_close: self.take_idle(now), to_dial, timeouts }
     }
@@ -186,8 +218,10 @@ impl Dialler {
         let is_idle = |connection: &Connection| {
             connection.opened_for == Purpose::Overlays && now >= connection.used_at + IDLE_MAX
         };
-        let closed =
-            closable.into_iter().enumerate().filter(|(rank, (_, connection))| *rank < excess || is_idle(connection));
+        let closed = closable
+            .into_iter()
+            .enumerate()
+            .filter(|(rank, (_, connection))| *rank < excess || is_idle(connection));
         let closed: Vec<PeerId> = closed.map(|(_, (peer, _))| *peer).collect();
         closed.iter().for_each(|peer| self.on_down(peer));
         closed

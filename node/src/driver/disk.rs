@@ -1,7 +1,8 @@
-//! The disk thread. It commits the records of a batch of effects and then returns the batch to the engine.
+//! The disk thread. It commits the records of a batch of effects and then returns the batch to the
+//! engine.
 //!
-//! The engine continues while the disk syncs. One batch is in progress at a time and the next batch waits, so that no
-//! effect is carried out before earlier records are durable.
+//! The engine continues while the disk syncs. One batch is in progress at a time and the next batch
+//! waits, so that no effect is carried out before earlier records are durable.
 
 use std::sync::{Arc, mpsc};
 use std::thread::{self, JoinHandle};
@@ -61,7 +62,8 @@ impl Disk {
 
     /// Waits for the batch in progress and returns it once it is durable.
     pub(super) async fn durable(&mut self) -> Result<Batch, StoreError> {
-        let result = self.durable.recv().await.expect("the thread runs until this handle is dropped");
+        let result =
+            self.durable.recv().await.expect("the thread runs until this handle is dropped");
         self.is_busy = false;
         result
     }

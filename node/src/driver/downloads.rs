@@ -1,9 +1,10 @@
-//! Downloaded blocks wait here while the replica connects those that arrived before, and another thread verifies their
-//! signatures meanwhile. A peer that catches up thus uses a second core. The replica requests more blocks only when it
-//! gets some, so a download in order stays within its cache and is not read from disk again.
+//! Downloaded blocks wait here while the replica connects those that arrived before, and another
+//! thread verifies their signatures meanwhile. A peer that catches up thus uses a second core. The
+//! replica requests more blocks only when it gets some, so a download in order stays within its
+//! cache and is not read from disk again.
 //!
-//! The engine never waits for the thread. A payment remembers that its signatures are valid, and the engine verifies those
-//! that the thread has not reached.
+//! The engine never waits for the thread. A payment remembers that its signatures are valid, and
+//! the engine verifies those that the thread has not reached.
 
 use std::collections::VecDeque;
 use std::sync::mpsc;
@@ -22,7 +23,8 @@ use crate::net::PeerId;
 const BLOCKS_MAX: usize = 256;
 /// The maximum length of the waiting blocks together.
 const BYTES_MAX: usize = 16 << 20;
-/// After this time a block no longer waits for a busy replica, which would count its request as failed after ten seconds.
+/// After this time a block no longer waits for a busy replica, which would count its request as
+/// failed after ten seconds.
 const WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// The waiting blocks. Dropping them ends the thread.
@@ -36,9 +38,15 @@ pub(super) struct Downloads {
 impl Downloads {
     pub(super) fn start() -> Self {
         let (verifier, to_verify) = mpsc::sync_channel::<Block>(BLOCKS_MAX);
-        // Anybody can send a known header with another body. The thread must drop that as quickly as the engine does.
+        // Anybody can send a known header with another body. The thread must drop that as quickly
+        // as the engine does.
         let has_its_body = |block: &Block| block.merkle_root() == block.header().root;
-        let work = move || to_verify.into_iter().filter(has_its_body).for_each(|block| block.check_signatures_ahead());
+        let work = move || {
+            to_verify
+                .into_iter()
+                .filter(has_its_body)
+                .for_each(|block| block.check_signatures_ahead())
+        };
         let thread = thread::Builder::new().name("synod-verifier".into()).spawn(work);
         thread.expect("the system must be able to start another thread");
         Self { blocks: VecDeque::new(), bytes: 0, verifier }
@@ -46,17 +54,25 @@ impl Downloads {
 }
 
 impl Engine {
-    /// Lets a block wait, if the replica has its header only. Returns false if the replica must get it at once.
+    /// Lets a block wait, if the replica has its header only. Returns false if the replica must get
+    /// it at once.
     pub(super) fn queue_download(&mut self, peer: PeerId, block: &Block) -> bool {
         let ChainNode::Full(replica) = self.host.protocol().chain_node() else { return false };
         let Downloads { blocks, bytes, verifier } = &mut self.downloads;
-        let is_missing = replica.tree().get(&block.id()).is_some_and(|node| node.status() == BlockStatus::Header);
+        let is_missing = replica
+            .tree()
+            .get(&block.id())
+            .is_some_and(|node| node.status() == BlockStatus::Header);
         let is_trivial = blocks.is_empty() && block.payments().is_empty();
-        if !is_missing || is_trivial || blocks.len() >= BLOCKS_MAX || *bytes + block.len() > BYTES_MAX {
+        if !is_missing
+            || is_trivial
+            || blocks.len() >= BLOCKS_MAX
+            || *bytes + block.len() > BYTES_MAX
+        {
             return false;
         }
-        // The engine reaches the first block before the thread is done with it. If the thread is far behind, the engine
-        // verifies this one, too.
+        // The engine reaches the first block before the thread is done with it. If the thread is
+        // far behind, the engine verifies this one, too.
         if !blocks.is_empty() {
             let _ = verifier.try_send(block.clone());
         }
@@ -72,12 +88,14 @@ impl Engine {
 
     /// Gives the replica the blocks that have waited too long.
     pub(super) fn deliver_overdue_downloads(&mut self) {
-        while self.downloads.blocks.front().is_some_and(|(_, _, since)| since.elapsed() > WAIT_MAX) {
+        while self.downloads.blocks.front().is_some_and(|(_, _, since)| since.elapsed() > WAIT_MAX)
+        {
             self.deliver_download();
         }
     }
 
-    /// Gives the replica the blocks up to the last one from a peer. It takes none after that peer has disconnected.
+    /// Gives the replica the blocks up to the last one from a peer. It takes none after that peer
+    /// has disconnected.
     pub(super) fn deliver_downloads_from(&mut self, peer: PeerId) {
         let last = self.downloads.blocks.iter().rposition(|(from, _, _)| *from == peer);
         (0..last.map_or(0, |last| last + 1)).for_each(|_| self.deliver_download());
@@ -88,7 +106,10 @@ impl Engine {
         let Some((peer, block, _)) = self.downloads.blocks.pop_front() else { return };
         self.downloads.bytes -= block.len();
         if let Some(from) = self.peer_table.connected_handle(&peer) {
-            self.step(Input::Message { from, message: Message::Replica(ReplicaMessage::Block(block)) });
+            self.step(Input::Message {
+                from,
+                message: Message::Replica(ReplicaMessage::Block(block)),
+            });
         }
     }
 }

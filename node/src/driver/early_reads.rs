@@ -1,8 +1,9 @@
-//! Reads of coins and blocks, which do not wait for the disk thread as other effects do. If they did, a peer that catches up
-//! would connect one block for each commit.
+//! Reads of coins and blocks, which do not wait for the disk thread as other effects do. If they
+//! did, a peer that catches up would connect one block for each commit.
 //!
-//! They find what they would find later. Only a new snapshot changes coins, and while one is being written, the reads of
-//! coins wait behind it. A block never changes, and if it is not on disk yet, its read waits, too.
+//! They find what they would find later. Only a new snapshot changes coins, and while one is being
+//! written, the reads of coins wait behind it. A block never changes, and if it is not on disk yet,
+//! its read waits, too.
 
 use synod_consensus::{Command as ReplicaCommand, Event as ReplicaEvent, Record as ReplicaRecord};
 use synod_ledger::BlockId;
@@ -36,7 +37,9 @@ impl EarlyReads {
                 self.blocks.push(*key);
                 return None;
             }
-            Effect::Persist { key, .. } if *key == ReplicaRecord::snapshot_key() => self.open_snapshots += 1,
+            Effect::Persist { key, .. } if *key == ReplicaRecord::snapshot_key() => {
+                self.open_snapshots += 1
+            }
             _ => {}
         }
         Some(effect)
@@ -57,7 +60,10 @@ impl Engine {
         self.load(coins)?;
         for key in std::mem::take(&mut self.early_reads.blocks) {
             if let Some(Record::Replica(record)) = self.parts.store.record(&key)? {
-                self.follow_up.push_back(Command::Replica(ReplicaCommand::Loaded { key, record: Some(record) }));
+                self.follow_up.push_back(Command::Replica(ReplicaCommand::Loaded {
+                    key,
+                    record: Some(record),
+                }));
             } else {
                 self.effects.push(Effect::Emit(Event::Replica(ReplicaEvent::Load(key))));
             }
@@ -77,9 +83,12 @@ mod tests {
     fn blocks_are_read_early_and_coins_unless_a_snapshot_is_being_written() {
         let id = Bytes([1; 32]);
         let coin = ReplicaRecord::coin_key(&OutPoint { tx: TxId(id), index: 0 });
-        let keys = [coin, ReplicaRecord::body_key(BlockId(id)), ReplicaRecord::undo_key(BlockId(id))];
+        let keys =
+            [coin, ReplicaRecord::body_key(BlockId(id)), ReplicaRecord::undo_key(BlockId(id))];
         let are_early = |reads: &mut EarlyReads| {
-            keys.map(|key| reads.take(Effect::Emit(Event::Replica(ReplicaEvent::Load(key)))).is_none())
+            keys.map(|key| {
+                reads.take(Effect::Emit(Event::Replica(ReplicaEvent::Load(key)))).is_none()
+            })
         };
         let mut reads = EarlyReads { open_snapshots: 1, ..EarlyReads::default() };
         assert_eq!(are_early(&mut reads), [false, true, false]);

@@ -1,9 +1,10 @@
 //! Chooses the blocks and payments that this peer shares through the overlays.
 //!
-//! Every full peer has the whole ledger, but three holders of each item are enough. All peers choose the same
-//! holders by highest random weight (Thaler and Ravishankar 1998, "Using name-based mappings to increase hit
-//! rates"). Here the peers with the smallest hashes of their identifier and the item's id are the holders. A peer
-//! that knows few others shares more than its part. Under load, items wait for their turn, and old ones are left out.
+//! Every full peer has the whole ledger, but three holders of each item are enough. All peers
+//! choose the same holders by highest random weight (Thaler and Ravishankar 1998, "Using name-based
+//! mappings to increase hit rates"). Here the peers with the smallest hashes of their identifier
+//! and the item's id are the holders. A peer that knows few others shares more than its part. Under
+//! load, items wait for their turn, and old ones are left out.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
@@ -21,18 +22,20 @@ use crate::ledger_items::{SharedPayment, block_item, payment_item};
 /// The number of peers that share an item: as many as store a record by default, see
 /// [`QUORUM`](synod_dht::content_routing::QUORUM).
 const HOLDERS: usize = 3;
-/// The number of holders times the number of peers is at most this, as long as one holder is left. In a large network
-/// most requests of a publication open a connection: three holders of each block would keep two cores busy.
+/// The number of holders times the number of peers is at most this, as long as one holder is left.
+/// In a large network most requests of a publication open a connection: three holders of each block
+/// would keep two cores busy.
 const HOLDERS_TIMES_PEERS_MAX: usize = 150;
 /// The maximum number of items of the ledger that a peer shares. The oldest are dropped first.
 const SHARED_ITEMS_MAX: usize = 1_024;
 /// The number of recent blocks that a peer considers when it starts.
 const PAST_BLOCKS: u64 = 256;
-/// The maximum number of payments of one block that a peer shares. To publish hundreds of payments a second would cost
-/// more than to make them. Payments that are not shared can be found in their block.
+/// The maximum number of payments of one block that a peer shares. To publish hundreds of payments
+/// a second would cost more than to make them. Payments that are not shared can be found in their
+/// block.
 const PAYMENTS_MAX: usize = 8;
-/// Under load, a peer shares one block in this time on average, and one payment in twice that. Each item has three or
-/// four provider records in every table, and all peers publish as many.
+/// Under load, a peer shares one block in this time on average, and one payment in twice that. Each
+/// item has three or four provider records in every table, and all peers publish as many.
 const SHARING_INTERVAL: Duration = Duration::from_secs(1);
 /// The number of blocks, and of payments, that a peer shares beyond that rate.
 const BURST: u32 = PAST_BLOCKS as u32;
@@ -116,14 +119,16 @@ impl Engine {
         // A selfish miner must not share blocks that it withholds.
         let tip = self.host.protocol().published_ancestor(height, tip);
         let seen = self.ledger_sharing.seen.filter(|seen| tree.contains(seen));
-        let start =
-            seen.or_else(|| tree.ancestor(&tip, Height(height.0.saturating_sub(PAST_BLOCKS))).map(|node| node.id()));
+        let start = seen.or_else(|| {
+            tree.ancestor(&tip, Height(height.0.saturating_sub(PAST_BLOCKS))).map(|node| node.id())
+        });
         let Some(start) = start else { return Ok(()) };
         let (_, new_blocks) = tree.path(&start, &tip);
         self.ledger_sharing.seen = Some(tip);
         for id in new_blocks {
             let chain_node = self.host.protocol().chain_node();
-            let recent = if let ChainNode::Full(replica) = chain_node { replica.block(&id) } else { None };
+            let recent =
+                if let ChainNode::Full(replica) = chain_node { replica.block(&id) } else { None };
             let block = match recent {
                 Some(block) => Some(block),
                 None => self.parts.handle.archive().block(&id)?,
@@ -138,7 +143,8 @@ impl Engine {
     fn share_block(&mut self, block: &Block) {
         let (now, own) = (Instant::now(), self.peer_table.own().id);
         let sharing = &mut self.ledger_sharing;
-        let memory = if sharing.peers.len() >= LARGE_NETWORK { PEER_MEMORY } else { Duration::ZERO };
+        let memory =
+            if sharing.peers.len() >= LARGE_NETWORK { PEER_MEMORY } else { Duration::ZERO };
         sharing.peers.retain(|_, connected_at| now < *connected_at + memory);
         // Peers that announce no tip are light and have no blocks.
         let chain_node = self.host.protocol().chain_node();
@@ -147,7 +153,11 @@ impl Engine {
         if sharing.is_holder(own, &block.id().0) {
             sharing.blocks.push(block.id().0, block_item(block));
         }
-        let held = block.payments().iter().enumerate().filter(|(_, tx)| sharing.is_holder(own, &tx.id().0));
+        let held = block
+            .payments()
+            .iter()
+            .enumerate()
+            .filter(|(_, tx)| sharing.is_holder(own, &tx.id().0));
         for (index, tx) in held.take(PAYMENTS_MAX).collect::<Vec<_>>() {
             let shared = SharedPayment::of(block, index).expect("the index is within the block");
             sharing.payments.push(tx.id().0, payment_item(block, &shared));
@@ -155,9 +165,9 @@ impl Engine {
         self.share_waiting(now);
     }
 
-    /// Shares as many of the waiting blocks and payments as the rate allows. Publishing opens connections, which cost far
-    /// more than messages, so it waits until the overlays have needed none for a round: in a large network, until they
-    /// have formed.
+    /// Shares as many of the waiting blocks and payments as the rate allows. Publishing opens
+    /// connections, which cost far more than messages, so it waits until the overlays have needed
+    /// none for a round: in a large network, until they have formed.
     pub(super) fn share_waiting(&mut self, now: Instant) {
         if self.dialler.opened_at.is_some_and(|at| now < at + self.parts.overlays.round()) {
             return;
@@ -207,8 +217,12 @@ mod tests {
     fn after_a_burst_one_item_is_shared_in_each_interval_and_the_newest_first() {
         let (mut backlog, start) = (Backlog::default(), Instant::now());
         let mut shared_at = |secs: u32| {
-            (0..1_000).for_each(|bytes| backlog.push(Bytes::ZERO, Item::new(Bytes::ZERO, "block", "", bytes).ok()));
-            let shared = std::iter::from_fn(|| backlog.pop(start + secs * SHARING_INTERVAL, SHARING_INTERVAL, 1));
+            (0..1_000).for_each(|bytes| {
+                backlog.push(Bytes::ZERO, Item::new(Bytes::ZERO, "block", "", bytes).ok())
+            });
+            let shared = std::iter::from_fn(|| {
+                backlog.pop(start + secs * SHARING_INTERVAL, SHARING_INTERVAL, 1)
+            });
             shared.map(|(_, item)| item.bytes).collect::<Vec<_>>()
         };
         assert_eq!([0, 0].map(|secs| shared_at(secs).len()), [BURST as usize, 0]);
@@ -218,11 +232,18 @@ mod tests {
     /// By item: which of `count` peers that know each other hold it.
     fn holders(count: u8) -> Vec<Vec<u8>> {
         let (id, now) = (|number: u8| Id::of(&[number]), Instant::now());
-        let others = |own| (0..count).filter(|other| *other != own).map(|other| (id(other), now)).collect();
-        let peers: Vec<_> = (0..count).map(|own| LedgerSharing { peers: others(own), ..Default::default() }).collect();
+        let others =
+            |own| (0..count).filter(|other| *other != own).map(|other| (id(other), now)).collect();
+        let peers: Vec<_> = (0..count)
+            .map(|own| LedgerSharing { peers: others(own), ..Default::default() })
+            .collect();
         let items = (0..1_000_u32).map(|number| Bytes::from(Id::of(&number.to_le_bytes())));
         items
-            .map(|item| (0..count).filter(|own| peers[usize::from(*own)].is_holder(id(*own), &item)).collect())
+            .map(|item| {
+                (0..count)
+                    .filter(|own| peers[usize::from(*own)].is_holder(id(*own), &item))
+                    .collect()
+            })
             .collect()
     }
 
@@ -230,12 +251,17 @@ mod tests {
     fn each_item_has_three_holders_and_all_peers_hold_about_equally_many() {
         let (all, few) = (holders(20), holders(5));
         assert!(all.iter().all(|holders| holders.len() == HOLDERS));
-        // 150 each on average. Four standard deviations of a binomial with n = 1,000 and p = 0.15 are 45.
-        let item_counts: Vec<_> = (0..20).map(|peer| all.iter().filter(|item| item.contains(&peer)).count()).collect();
+        // 150 each on average. Four standard deviations of a binomial with n = 1,000 and p = 0.15
+        // are 45.
+        let item_counts: Vec<_> =
+            (0..20).map(|peer| all.iter().filter(|item| item.contains(&peer)).count()).collect();
         assert!(item_counts.iter().all(|count| (105..195).contains(count)), "{item_counts:?}");
         for (all, few) in all.iter().zip(few) {
             let still_holds = |peer: &u8| *peer >= 5 || few.contains(peer);
-            assert!(all.iter().all(still_holds), "a peer that knows fewer peers must not share less");
+            assert!(
+                all.iter().all(still_holds),
+                "a peer that knows fewer peers must not share less"
+            );
         }
     }
 

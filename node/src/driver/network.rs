@@ -13,7 +13,8 @@ use synod_peer::{Command, codec};
 use super::{Engine, FAULTS_LOGGED_MAX, FAULTS_MAX, REFUSED_MAX, peer_table, reject_reason};
 use crate::api::types::{ApiEvent, RefusedPeer};
 use crate::net::{
-    FrameRefusal, GossipRefusal, MessageAcceptance, MessageId, Multiaddr, NetCommand, NetEvent, PeerId, Topic,
+    FrameRefusal, GossipRefusal, MessageAcceptance, MessageId, Multiaddr, NetCommand, NetEvent,
+    PeerId, Topic,
 };
 
 impl Engine {
@@ -50,7 +51,9 @@ impl Engine {
                     FrameRefusal::Oversized => Reject::Oversized,
                 },
             ),
-            NetEvent::Gossip { id, source, topic, bytes } => self.on_gossip(id, source, topic, &bytes),
+            NetEvent::Gossip { id, source, topic, bytes } => {
+                self.on_gossip(id, source, topic, &bytes)
+            }
             NetEvent::GossipRefused { source, reason: GossipRefusal::Oversized } => {
                 self.reject_bytes(source, Reject::Oversized);
             }
@@ -60,7 +63,9 @@ impl Engine {
                     self.parts.info.listen.push(address);
                 }
             }
-            NetEvent::Providers { query, peers, requests } => self.on_providers(query, peers, requests),
+            NetEvent::Providers { query, peers, requests } => {
+                self.on_providers(query, peers, requests)
+            }
             NetEvent::Refused { peer, reason } => self.on_refused(peer, reason),
             NetEvent::Rtt { peer, rtt } => self.dialler.on_round_trip(&peer, rtt),
             NetEvent::Up { peer, address, outbound, .. } => self.on_up(peer, &address, outbound),
@@ -80,7 +85,9 @@ impl Engine {
         self.peer_table.add_addresses(&peer, &addresses);
         let (handle, was_up) = self.peer_table.up(peer);
         let frames = self.dialler.on_up(Instant::now(), peer, outbound);
-        self.peer_table.commands.extend(frames.into_iter().map(|frame| NetCommand::Send { to: vec![peer], frame }));
+        self.peer_table
+            .commands
+            .extend(frames.into_iter().map(|frame| NetCommand::Send { to: vec![peer], frame }));
         if was_up {
             // The protocols must see the old connection end before the new one begins.
             self.step(Input::PeerDown(handle));
@@ -126,7 +133,11 @@ impl Engine {
                 if refused.len() >= REFUSED_MAX {
                     refused.remove(0);
                 }
-                refused.push(RefusedPeer { peer_id: peer_id.clone(), reason: reason.clone(), count: 1 });
+                refused.push(RefusedPeer {
+                    peer_id: peer_id.clone(),
+                    reason: reason.clone(),
+                    count: 1,
+                });
             }
         }
         self.parts.handle.publish(ApiEvent::Refused { peer_id, reason });
@@ -180,10 +191,14 @@ impl Engine {
     /// Records how long a gossiped block has taken, if it is new and extends a known one.
     pub(super) fn measure_delay(&mut self, block: &Block) {
         let chain_node = self.host.protocol().chain_node();
-        let is_new = !chain_node.tree().contains(&block.id()) && chain_node.tree().contains(&block.header().parent);
+        let is_new = !chain_node.tree().contains(&block.id())
+            && chain_node.tree().contains(&block.header().parent);
         // The time of a chain to play with does not follow the clock.
         if is_new && !chain_node.chain().genesis().is_play() {
-            self.parts.chain_metrics.block_delay.observe(self.clock.now().since(block.header().time).as_secs_f64());
+            self.parts
+                .chain_metrics
+                .block_delay
+                .observe(self.clock.now().since(block.header().time).as_secs_f64());
         }
     }
 

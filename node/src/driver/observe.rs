@@ -17,7 +17,8 @@ impl Engine {
     /// Publishes an observation, which is only made if somebody reads it.
     pub(super) fn observe(&self, make: impl FnOnce() -> Observation<String>) {
         if self.is_observed {
-            let time_ms = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_micros() as f64 / 1_000.0;
+            let time_ms =
+                SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_micros() as f64 / 1_000.0;
             let node = self.parts.info.peer_id.clone();
             self.parts.handle.observers.publish(Observed { time_ms, node, what: make() });
         }
@@ -40,7 +41,8 @@ impl Engine {
             ChainNode::Full(replica) => tree.get(&replica.tip()).expect("the tip is in the tree"),
             ChainNode::Light(_) => tree.best_header(),
         };
-        let chain = std::iter::successors(Some(tip), |block| tree.get(&block.header().parent)).take(BLOCKS_TOLD);
+        let chain = std::iter::successors(Some(tip), |block| tree.get(&block.header().parent))
+            .take(BLOCKS_TOLD);
         let archive = self.parts.handle.archive();
         for id in chain.map(|block| block.id()).collect::<Vec<_>>().iter().rev() {
             // A light peer has no blocks, and a damaged store is reported where it matters.
@@ -48,7 +50,11 @@ impl Engine {
                 self.observe(|| Observation::Block((&block).into()));
             }
         }
-        self.observe(|| Observation::Tip { id: short_id(tip.id().0), height: tip.height().0, depth: 0 });
+        self.observe(|| Observation::Tip {
+            id: short_id(tip.id().0),
+            height: tip.height().0,
+            depth: 0,
+        });
     }
 
     pub(super) fn observe_faults(&self) {
@@ -57,11 +63,16 @@ impl Engine {
             cut: faults.cut.iter().map(PeerId::to_string).collect(),
             delay_ms: faults.default.delay_ms,
             loss: faults.default.loss,
-            links: faults.links.iter().map(|(peer, link)| (peer.to_string(), link.delay_ms, link.loss)).collect(),
+            links: faults
+                .links
+                .iter()
+                .map(|(peer, link)| (peer.to_string(), link.delay_ms, link.loss))
+                .collect(),
         });
     }
 
-    /// Describes a block or payment that gossipsub has delivered, and remembers it until the replica's verdict.
+    /// Describes a block or payment that gossipsub has delivered, and remembers it until the
+    /// replica's verdict.
     pub(super) fn observe_gossip(
         &mut self,
         id: synod_consensus::GossipId,
@@ -82,7 +93,10 @@ impl Engine {
             return self.observed_gossip.clear();
         }
         let names = |to: &[Handle]| {
-            to.iter().filter_map(|handle| self.peer_table.peer_id(*handle)).map(|peer| peer.to_string()).collect()
+            to.iter()
+                .filter_map(|handle| self.peer_table.peer_id(*handle))
+                .map(|peer| peer.to_string())
+                .collect()
         };
         let observation = match effect {
             Effect::Broadcast { to, .. } if to.is_empty() => None,
@@ -92,15 +106,19 @@ impl Engine {
             Effect::Send { to, message } => {
                 Some(Observation::Send { to: names(&[*to]), message: MessageFacts::of(message) })
             }
-            Effect::Emit(Event::Replica(ReplicaEvent::Publish(item))) => {
-                Some(Observation::Send { to: Vec::new(), message: MessageFacts::of_item(&item.clone().into()) })
-            }
+            Effect::Emit(Event::Replica(ReplicaEvent::Publish(item))) => Some(Observation::Send {
+                to: Vec::new(),
+                message: MessageFacts::of_item(&item.clone().into()),
+            }),
             // Gossipsub forwards what the replica accepts.
             Effect::Emit(Event::Replica(ReplicaEvent::Verdict { id, verdict })) => {
-                let message = self.observed_gossip.remove(id).filter(|_| *verdict == GossipVerdict::Accept);
+                let message =
+                    self.observed_gossip.remove(id).filter(|_| *verdict == GossipVerdict::Accept);
                 message.map(|message| Observation::Send { to: Vec::new(), message })
             }
-            _ => stored_block(effect).map(|block| Observation::Block(block.into())).or(Observation::of_event(effect)),
+            _ => stored_block(effect)
+                .map(|block| Observation::Block(block.into()))
+                .or(Observation::of_event(effect)),
         };
         observation.into_iter().for_each(|observation| self.observe(|| observation));
     }

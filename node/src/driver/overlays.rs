@@ -1,4 +1,5 @@
-//! Drives a node's overlays: their parameters, their messages, and what the [`Dialler`](super::dialler::Dialler) decides.
+//! Drives a node's overlays: their parameters, their messages, and what the
+//! [`Dialler`](super::dialler::Dialler) decides.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,24 +20,24 @@ use super::peer_table::PeerTable;
 use crate::config::{DhtKind, OverlaysConfig, SearchKind};
 use crate::net::{Multiaddr, NetCommand, PeerId};
 
-/// A node with bootstrap addresses starts an overlay itself if it has no connection after this many rounds, or has not
-/// been admitted to the overlay after twice as many.
+/// A node with bootstrap addresses starts an overlay itself if it has no connection after this many
+/// rounds, or has not been admitted to the overlay after twice as many.
 const BEGIN_AFTER_ROUNDS: u32 = 5;
 /// The maximum number of nodes that a message names: Chord's fingers.
 const NODES_MAX: usize = chord::FINGERS_SENT_MAX;
-/// Five nodes store a provider record, and it counts as published when one of them has it. If five of twenty peers
-/// are killed at once, all five replicas are lost in one of 15,504 cases. With three replicas, all would be lost in
-/// one of 114 cases.
+/// Five nodes store a provider record, and it counts as published when one of them has it. If five
+/// of twenty peers are killed at once, all five replicas are lost in one of 15,504 cases. With
+/// three replicas, all would be lost in one of 114 cases.
 const RECORD_QUORUM: Quorum = match Quorum::new(1, 5) {
     Ok(quorum) => quorum,
     Err(_) => panic!("one out of five replicas must be a valid quorum"),
 };
-/// The maximum number of leaves of a superpeer. Testbeds have some ten peers; with the default of thirty leaves there
-/// would be only one superpeer.
+/// The maximum number of leaves of a superpeer. Testbeds have some ten peers; with the default of
+/// thirty leaves there would be only one superpeer.
 const LEAVES_MAX: u16 = 8;
 
-/// The parameters of all configured overlays, or `None` if there are none. `seed` seeds their random choices, and
-/// `is_first` is true for a node without bootstrap addresses.
+/// The parameters of all configured overlays, or `None` if there are none. `seed` seeds their
+/// random choices, and `is_first` is true for a node without bootstrap addresses.
 pub(super) fn params(
     config: &OverlaysConfig,
     peer_table: &mut PeerTable,
@@ -48,7 +49,8 @@ pub(super) fn params(
     }
     let own = peer_table.own();
     let rng = |purpose| Rng::new(seed.0, seed.1, purpose);
-    let servers: Vec<Node> = config.index.iter().filter_map(|address| index_server(address, peer_table)).collect();
+    let servers: Vec<Node> =
+        config.index.iter().filter_map(|address| index_server(address, peer_table)).collect();
     let round = config.round();
     let sampling = || Sampling { period: 10 * round, ..Sampling::new(Vec::new()) };
     // Peers of a testbed are promoted to superpeers within a few rounds.
@@ -76,8 +78,10 @@ pub(super) fn params(
             sampling: Some(sampling()),
             ..flood::Params::new(own, rng("flood"))
         }),
-        index: searches(SearchKind::Index)
-            .then(|| index::Params { beat: 5 * round, ..index::Params::new(own, servers, rng("index")) }),
+        index: searches(SearchKind::Index).then(|| index::Params {
+            beat: 5 * round,
+            ..index::Params::new(own, servers, rng("index"))
+        }),
         kademlia: has(DhtKind::KademliaLab).then(|| kademlia::Params {
             request_time: Timeouts::MIN.request,
             ..kademlia::Params::new(own, rng("kademlia"))
@@ -106,7 +110,11 @@ impl Engine {
     }
 
     /// Sends a message of an overlay. Receivers that are not connected are dialled.
-    pub(super) fn send_to_nodes(&mut self, to: &[Handle], message: content_routing::Message) -> Option<NetCommand> {
+    pub(super) fn send_to_nodes(
+        &mut self,
+        to: &[Handle],
+        message: content_routing::Message,
+    ) -> Option<NetCommand> {
         let mut are_nodes_known = true;
         let own = self.peer_table.own().peer;
         let message = message.map(&mut |node: Node| {
@@ -114,11 +122,13 @@ impl Engine {
             are_nodes_known &= contact.is_some();
             contact.or_else(|| self.peer_table.contact(own)).expect("the table contains this peer")
         });
-        // If the table no longer knows a node in the message, the message is dropped. Protocols tolerate losses.
+        // If the table no longer knows a node in the message, the message is dropped. Protocols
+        // tolerate losses.
         let message = are_nodes_known.then(|| Message::Discovery(message.into()))?;
         let frame: Arc<[u8]> = Arc::from(codec::encode_message(&message));
         if let Message::Discovery(message) = &message {
-            let is_searched = |key| self.pending_queries.values().any(|query| query.reads_in_chord(key));
+            let is_searched =
+                |key| self.pending_queries.values().any(|query| query.reads_in_chord(key));
             self.traffic.on_sent(message, to.len(), frame.len(), is_searched);
         }
         let (now, mut connected) = (Instant::now(), Vec::new());
@@ -140,8 +150,8 @@ impl Engine {
         self.peer_table.commands.push(NetCommand::Dial { peer, addresses });
     }
 
-    /// Replaces the contacts in a message of `bytes` bytes by overlay nodes, with the handles that the peers have in
-    /// this process.
+    /// Replaces the contacts in a message of `bytes` bytes by overlay nodes, with the handles that
+    /// the peers have in this process.
     pub(super) fn resolve_nodes(
         &mut self,
         peer: PeerId,
@@ -151,7 +161,9 @@ impl Engine {
         if let Message::Discovery(message) = &message {
             self.dialler.on_used(Instant::now(), &peer);
             self.traffic.on_received(message, bytes);
-        } else if let Message::Replica(ChainMessage::GetBlocks(_) | ChainMessage::GetHeaders(_)) = &message {
+        } else if let Message::Replica(ChainMessage::GetBlocks(_) | ChainMessage::GetHeaders(_)) =
+            &message
+        {
             self.dialler.on_used(Instant::now(), &peer);
         }
         let (mut count, mut fault) = (0, None);
@@ -168,7 +180,8 @@ impl Engine {
         fault.map_or(Ok(message), Err)
     }
 
-    /// Repeats refused dials, closes idle connections, adapts the timeouts and makes room for handles, as far as due.
+    /// Repeats refused dials, closes idle connections, adapts the timeouts and makes room for
+    /// handles, as far as due.
     pub(super) fn tend_overlays(&mut self) {
         if self.peer_table.is_full() {
             let in_use = self.handles_in_use();
@@ -185,21 +198,34 @@ impl Engine {
             self.peer_table.to_disconnect.push(peer);
         }
         if let Some(Timeouts { hop, request }) = due.timeouts {
-            self.command(Command::Discovery(content_routing::Command::SetTimeouts { hop, request }));
+            self.command(Command::Discovery(content_routing::Command::SetTimeouts {
+                hop,
+                request,
+            }));
         }
     }
 
     /// The peers that the overlays' tables name.
     fn handles_in_use(&self) -> BTreeSet<Handle> {
         let Some(routing) = self.host.protocol().content_routing() else { return BTreeSet::new() };
-        let mut nodes: Vec<Node> = routing.superpeer().map(|superpeer| superpeer.superpeers()).unwrap_or_default();
+        let mut nodes: Vec<Node> =
+            routing.superpeer().map(|superpeer| superpeer.superpeers()).unwrap_or_default();
         if let Some(chord) = routing.chord() {
-            nodes.extend(chord.predecessor().iter().chain(chord.successors()).chain(chord.fingers()));
+            nodes.extend(
+                chord.predecessor().iter().chain(chord.successors()).chain(chord.fingers()),
+            );
         }
         if let Some(kademlia) = routing.kademlia() {
-            nodes.extend(kademlia.buckets().flat_map(kademlia::Bucket::contacts).map(|contact| contact.node()));
+            nodes.extend(
+                kademlia
+                    .buckets()
+                    .flat_map(kademlia::Bucket::contacts)
+                    .map(|contact| contact.node()),
+            );
         }
-        if let Some(index) = self.parts.params.discovery.as_ref().and_then(|params| params.index.as_ref()) {
+        if let Some(index) =
+            self.parts.params.discovery.as_ref().and_then(|params| params.index.as_ref())
+        {
             nodes.extend(&index.servers);
         }
         let neighbours = routing.flood().map(|flood| flood.neighbours()).unwrap_or_default();

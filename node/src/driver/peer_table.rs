@@ -12,19 +12,21 @@ use tokio::sync::oneshot;
 use crate::handle::{PeerInfo, PeerNames};
 use crate::net::{self, Faults, MessageAcceptance, MessageId, Multiaddr, NetCommand, PeerId};
 
-/// The common handle of all gossip senders that do not run this program, such as clients written with js-libp2p.
+/// The common handle of all gossip senders that do not run this program, such as clients written
+/// with js-libp2p.
 const UNKNOWN_PEER: Handle = Handle(0);
 /// The handle of this peer.
 const SELF: Handle = Handle(1);
-/// The number of peers at which the table forgets half of them. The overlays of one node refer to fewer.
+/// The number of peers at which the table forgets half of them. The overlays of one node refer to
+/// fewer.
 const KNOWN_MAX: usize = 16_384;
 /// The maximum number of addresses in a contact that is sent to other peers.
 const CONTACT_ADDRESSES_MAX: usize = 3; // One for TCP, one for QUIC, and one to spare.
 
 /// All known peers by handle, and the commands that the engine has queued for the network.
 ///
-/// A peer keeps its handle when it disconnects, because overlays refer to peers that are not connected. If a peer
-/// is evicted, its handle becomes invalid and messages to it are dropped.
+/// A peer keeps its handle when it disconnects, because overlays refer to peers that are not
+/// connected. If a peer is evicted, its handle becomes invalid and messages to it are dropped.
 pub(super) struct PeerTable {
     known: BTreeMap<Handle, KnownPeer>,
     handles: BTreeMap<PeerId, Handle>,
@@ -47,11 +49,13 @@ pub(super) struct PeerTable {
 /// A known peer.
 struct KnownPeer {
     peer: PeerId,
-    /// The public key and the overlay identifier. `None` if the key is not ed25519; the peer cannot be an overlay node.
+    /// The public key and the overlay identifier. `None` if the key is not ed25519; the peer cannot
+    /// be an overlay node.
     identity: Option<(Identity, Id)>,
     /// The addresses at which it listens, the most reliable first.
     addresses: Vec<Multiaddr>,
-    /// The number of addresses at the beginning that are not hearsay. Other peers cannot displace them.
+    /// The number of addresses at the beginning that are not hearsay. Other peers cannot displace
+    /// them.
     confirmed: usize,
     is_up: bool,
 }
@@ -82,10 +86,14 @@ impl PeerTable {
         if let Some(handle) = self.handles.get(&peer) {
             return *handle;
         }
-        self.last_handle = self.last_handle.checked_add(1).expect("a process meets fewer than 2^32 peers");
+        self.last_handle =
+            self.last_handle.checked_add(1).expect("a process meets fewer than 2^32 peers");
         let handle = Handle(self.last_handle);
         let identity = identity_of(&peer).map(|identity| (identity, identity.id()));
-        self.known.insert(handle, KnownPeer { peer, identity, addresses: Vec::new(), confirmed: 0, is_up: false });
+        self.known.insert(
+            handle,
+            KnownPeer { peer, identity, addresses: Vec::new(), confirmed: 0, is_up: false },
+        );
         self.handles.insert(peer, handle);
         if let Some((identity, _)) = identity {
             self.identities.insert(identity, handle);
@@ -98,12 +106,16 @@ impl PeerTable {
         self.known.len() >= KNOWN_MAX
     }
 
-    /// Forgets half of all peers, but none that is connected or `in_use`. Those that are only known from hearsay go first,
-    /// because any peer can invent them, and then those that have been known for the longest time.
+    /// Forgets half of all peers, but none that is connected or `in_use`. Those that are only known
+    /// from hearsay go first, because any peer can invent them, and then those that have been known
+    /// for the longest time.
     pub(super) fn evict(&mut self, in_use: &BTreeSet<Handle>) {
-        let unused =
-            self.known.iter().filter(|(handle, known)| **handle != SELF && !known.is_up && !in_use.contains(handle));
-        let mut unused: Vec<(bool, Handle)> = unused.map(|(handle, known)| (known.confirmed > 0, *handle)).collect();
+        let unused = self
+            .known
+            .iter()
+            .filter(|(handle, known)| **handle != SELF && !known.is_up && !in_use.contains(handle));
+        let mut unused: Vec<(bool, Handle)> =
+            unused.map(|(handle, known)| (known.confirmed > 0, *handle)).collect();
         unused.sort_unstable();
         for (_, handle) in unused.into_iter().take(self.known.len() / 2) {
             let known = self.known.remove(&handle).expect("the handle was just found");
@@ -119,7 +131,11 @@ impl PeerTable {
         let handle = self.handle_for(*peer);
         let known = self.known.get_mut(&handle).expect("`handle_for` adds missing peers");
         // The peer's own word replaces that of others.
-        known.addresses.truncate(if addresses.is_empty() { ADDRESSES_MAX } else { known.confirmed });
+        known.addresses.truncate(if addresses.is_empty() {
+            ADDRESSES_MAX
+        } else {
+            known.confirmed
+        });
         for address in addresses.iter().rev() {
             let address = without_peer_id(address.clone());
             known.addresses.retain(|other| *other != address);
@@ -130,15 +146,26 @@ impl PeerTable {
         }
     }
 
-    /// Adds addresses that another peer has named, behind the confirmed ones. They are ignored for connected peers,
-    /// which announce their own.
-    pub(super) fn add_hearsay<'a>(&mut self, handle: Handle, addresses: impl DoubleEndedIterator<Item = &'a [u8]>) {
-        let Some(known) = self.known.get_mut(&handle).filter(|known| handle != SELF && !known.is_up) else { return };
+    /// Adds addresses that another peer has named, behind the confirmed ones. They are ignored for
+    /// connected peers, which announce their own.
+    pub(super) fn add_hearsay<'a>(
+        &mut self,
+        handle: Handle,
+        addresses: impl DoubleEndedIterator<Item = &'a [u8]>,
+    ) {
+        let Some(known) =
+            self.known.get_mut(&handle).filter(|known| handle != SELF && !known.is_up)
+        else {
+            return;
+        };
         for bytes in addresses.rev() {
-            // An address that cannot be dialled is not passed on either, because it could make messages too long.
+            // An address that cannot be dialled is not passed on either, because it could make
+            // messages too long.
             if known.addresses.iter().all(|address| address.as_ref() != bytes)
-                && let Some(address) =
-                    Multiaddr::try_from(bytes.to_vec()).ok().filter(net::is_dialable).map(without_peer_id)
+                && let Some(address) = Multiaddr::try_from(bytes.to_vec())
+                    .ok()
+                    .filter(net::is_dialable)
+                    .map(without_peer_id)
                 && !known.addresses.contains(&address)
             {
                 known.addresses.insert(known.confirmed, address);
@@ -149,11 +176,14 @@ impl PeerTable {
 
     /// The addresses at which to dial a peer.
     pub(super) fn addresses(&self, peer: &PeerId) -> Vec<Multiaddr> {
-        self.handles.get(peer).map(|handle| self.known[handle].addresses.clone()).unwrap_or_default()
+        self.handles
+            .get(peer)
+            .map(|handle| self.known[handle].addresses.clone())
+            .unwrap_or_default()
     }
 
-    /// Marks a peer as connected. Returns its handle, and whether it was connected already. If so, the protocols
-    /// must first be told that the old connection has ended.
+    /// Marks a peer as connected. Returns its handle, and whether it was connected already. If so,
+    /// the protocols must first be told that the old connection has ended.
     pub(super) fn up(&mut self, peer: PeerId) -> (Handle, bool) {
         let handle = self.handle_for(peer);
         let known = self.known.get_mut(&handle).expect("`handle_for` adds missing peers");
@@ -189,8 +219,12 @@ impl PeerTable {
     /// The contact of a node, as it is sent to other peers.
     pub(super) fn contact(&self, handle: Handle) -> Option<Contact> {
         let known = self.known.get(&handle)?;
-        let addresses =
-            known.addresses.iter().take(CONTACT_ADDRESSES_MAX).map(|address| Address(address.to_vec())).collect();
+        let addresses = known
+            .addresses
+            .iter()
+            .take(CONTACT_ADDRESSES_MAX)
+            .map(|address| Address(address.to_vec()))
+            .collect();
         Some(Contact { identity: known.identity?.0, addresses })
     }
 
@@ -235,12 +269,13 @@ impl PeerTable {
 
     /// The overlay identifiers of the connected peers for which `filter` returns true.
     pub(super) fn connected(&self, filter: impl Fn(Handle) -> bool) -> impl Iterator<Item = Id> {
-        let is_included = move |(handle, known): &(&Handle, &KnownPeer)| known.is_up && filter(**handle);
+        let is_included =
+            move |(handle, known): &(&Handle, &KnownPeer)| known.is_up && filter(**handle);
         self.known.iter().filter(is_included).filter_map(|(_, known)| Some(known.identity?.1))
     }
 
-    /// Counts a fault of a connected peer and returns the number of its faults. Returns 0 for other senders, which
-    /// gossipsub scores itself.
+    /// Counts a fault of a connected peer and returns the number of its faults. Returns 0 for other
+    /// senders, which gossipsub scores itself.
     pub(super) fn count_fault(&mut self, peer: &PeerId) -> u32 {
         if self.connected_handle(peer).is_none() {
             return 0;
@@ -296,7 +331,8 @@ fn without_peer_id(mut address: Multiaddr) -> Multiaddr {
     address
 }
 
-/// The replica's id of a gossiped message: the same hash as libp2p's, or `None` if that does not have 32 bytes.
+/// The replica's id of a gossiped message: the same hash as libp2p's, or `None` if that does not
+/// have 32 bytes.
 pub(super) fn gossip_id(id: &MessageId) -> Option<GossipId> {
     Some(Bytes(id.0.as_slice().try_into().ok()?))
 }
@@ -315,7 +351,8 @@ pub(super) fn contact_of(peer: &PeerId, addresses: &[Multiaddr]) -> Option<Conta
 /// The peer id and addresses to dial for a contact, or `None` if its key is invalid.
 pub(super) fn dial_target(contact: Contact) -> Option<(PeerId, Vec<Multiaddr>)> {
     let peer = net::peer_of(&contact.identity.0.0)?;
-    let addresses = contact.addresses.into_iter().filter_map(|address| Multiaddr::try_from(address.0).ok());
+    let addresses =
+        contact.addresses.into_iter().filter_map(|address| Multiaddr::try_from(address.0).ok());
     Some((peer, addresses.collect()))
 }
 
@@ -324,8 +361,11 @@ mod tests {
     use super::*;
 
     fn peer(number: u8) -> PeerId {
-        let secret = libp2p::identity::ed25519::SecretKey::try_from_bytes([number; 32]).expect("32 bytes are a key");
-        libp2p::identity::Keypair::from(libp2p::identity::ed25519::Keypair::from(secret)).public().to_peer_id()
+        let secret = libp2p::identity::ed25519::SecretKey::try_from_bytes([number; 32])
+            .expect("32 bytes are a key");
+        libp2p::identity::Keypair::from(libp2p::identity::ed25519::Keypair::from(secret))
+            .public()
+            .to_peer_id()
     }
 
     fn address(port: u16) -> Multiaddr {
@@ -333,7 +373,10 @@ mod tests {
     }
 
     fn peer_table() -> PeerTable {
-        PeerTable::new(peer(1), &[address(1).with_p2p(peer(1)).expect("the address has no peer id yet")])
+        PeerTable::new(
+            peer(1),
+            &[address(1).with_p2p(peer(1)).expect("the address has no peer id yet")],
+        )
     }
 
     #[test]
@@ -343,7 +386,10 @@ mod tests {
         assert_eq!(peer_table.up(peer(2)), (Handle(2), true));
         assert_eq!(peer_table.down(&peer(2)), Some(Handle(2)));
         assert_eq!(peer_table.down(&peer(2)), None);
-        assert_eq!((peer_table.connected_handle(&peer(2)), peer_table.connected_peer(Handle(2))), (None, None));
+        assert_eq!(
+            (peer_table.connected_handle(&peer(2)), peer_table.connected_peer(Handle(2))),
+            (None, None)
+        );
         assert_eq!(peer_table.peer_id(Handle(2)), Some(peer(2)));
         assert_eq!(peer_table.up(peer(2)), (Handle(2), false));
         assert_eq!(peer_table.down(&peer(3)), None);
@@ -383,7 +429,8 @@ mod tests {
         let many: Vec<Multiaddr> = (0..=ADDRESSES_MAX as u16).map(address).collect();
         assert_eq!(peer_table.node_of(&contact_of(&peer(3), &many).expect("an ed25519 key")), None);
         // About half of all values are not points of the curve.
-        let bytes = (0..=u8::MAX).map(|byte| [byte; 32]).find(|bytes| net::peer_of(bytes).is_none());
+        let bytes =
+            (0..=u8::MAX).map(|byte| [byte; 32]).find(|bytes| net::peer_of(bytes).is_none());
         let bytes = bytes.expect("some values are not on the curve");
         let contact = Contact { identity: Identity(Bytes(bytes)), addresses: vec![] };
         assert_eq!(peer_table.node_of(&contact), None);
@@ -393,10 +440,13 @@ mod tests {
     fn other_peers_cannot_displace_the_addresses_that_a_peer_announced_or_add_long_ones() {
         let mut peer_table = peer_table();
         peer_table.add_addresses(&peer(2), &[address(2)]);
-        let false_addresses: Vec<Multiaddr> = (100..100 + ADDRESSES_MAX as u16).map(address).collect();
+        let false_addresses: Vec<Multiaddr> =
+            (100..100 + ADDRESSES_MAX as u16).map(address).collect();
         peer_table.node_of(&contact_of(&peer(2), &false_addresses).expect("an ed25519 key"));
         assert_eq!(peer_table.addresses(&peer(2))[..2], [address(2), address(100)]);
-        let long = format!("/ip4/127.0.0.1/udp/9/quic-v1{}", "/tcp/9".repeat(100)).parse().expect("an address");
+        let long = format!("/ip4/127.0.0.1/udp/9/quic-v1{}", "/tcp/9".repeat(100))
+            .parse()
+            .expect("an address");
         peer_table.node_of(&contact_of(&peer(3), &[long]).expect("an ed25519 key"));
         assert_eq!(peer_table.addresses(&peer(3)), []);
     }
@@ -407,10 +457,14 @@ mod tests {
         peer_table.up(peer(2));
         peer_table.add_addresses(&peer(3), &[address(3)]);
         let in_use = peer_table.handle_for(peer(4));
-        let invented: Vec<Handle> = (10..14).map(|number| peer_table.handle_for(peer(number))).collect();
+        let invented: Vec<Handle> =
+            (10..14).map(|number| peer_table.handle_for(peer(number))).collect();
         peer_table.evict(&[in_use].into());
         let known: Vec<PeerId> = peer_table.known.values().map(|known| known.peer).collect();
         assert_eq!(known, [peer(1), peer(2), peer(3), peer(4)]);
-        assert!(!invented.contains(&peer_table.handle_for(peer(10))), "a handle must not be reused");
+        assert!(
+            !invented.contains(&peer_table.handle_for(peer(10))),
+            "a handle must not be reused"
+        );
     }
 }

@@ -22,7 +22,8 @@ pub(crate) struct Play {
     reward_to: Option<Address>,
     /// When this node makes blocks. `None` if the chain is not for play.
     mine: Option<MineWhen>,
-    /// The payments that get a block because they have arrived. Those that a reorganisation returns get none.
+    /// The payments that get a block because they have arrived. Those that a reorganisation returns
+    /// get none.
     arrived: BTreeSet<TxId>,
     /// Whether to try a block for them.
     pub(super) wants_block: bool,
@@ -119,14 +120,18 @@ impl Engine {
         if time > TIME_MAX { Err(MineError::Future) } else { Ok(()) }
     }
 
-    /// Makes a block for the payments that wait, if that is configured. More than one may be needed for them.
+    /// Makes a block for the payments that wait, if that is configured. More than one may be needed
+    /// for them.
     pub(super) fn make_wanted_block(&mut self) {
         self.parts.play.wants_block = false;
         let ChainNode::Full(replica) = self.host.protocol().chain_node() else { return };
         let arrived = &mut self.parts.play.arrived;
         arrived.retain(|id| replica.chain().pbft().is_none() && replica.mempool().contains(id));
-        let has_payments = !arrived.is_empty() && replica.is_settled() && !selected(replica).is_empty();
-        if has_payments && let Err(error) = self.mine(MineOrder { blocks: 1, ..MineOrder::default() }) {
+        let has_payments =
+            !arrived.is_empty() && replica.is_settled() && !selected(replica).is_empty();
+        if has_payments
+            && let Err(error) = self.mine(MineOrder { blocks: 1, ..MineOrder::default() })
+        {
             tracing::warn!(%error, "no block can be made for a payment");
         }
     }
@@ -139,14 +144,17 @@ impl Engine {
         let released = std::mem::take(&mut self.parts.play.released);
         let Ok(replica) = self.replica() else { return };
         let is_open = |id: &TxId| replica.tx_status(id) == Some(TxStatus::Open);
-        let (waiting, decided): (Vec<_>, Vec<_>) = released.into_iter().partition(|(ids, _)| ids.iter().any(is_open));
+        let (waiting, decided): (Vec<_>, Vec<_>) =
+            released.into_iter().partition(|(ids, _)| ids.iter().any(is_open));
         for (payments, reply) in decided {
             let heights = payments.iter().filter_map(|id| match replica.tx_status(id) {
                 Some(TxStatus::Confirmed(height)) => Some(height),
                 Some(TxStatus::Conflicted(_) | TxStatus::Open) | None => None,
             });
             let heights: BTreeSet<_> = heights.collect();
-            let blocks = heights.into_iter().filter_map(|height| replica.tree().ancestor(&replica.tip(), height));
+            let blocks = heights
+                .into_iter()
+                .filter_map(|height| replica.tree().ancestor(&replica.tip(), height));
             let _ = reply.send(Ok(blocks.map(BlockNode::id).collect()));
         }
         let is_done = waiting.is_empty();
@@ -182,7 +190,11 @@ impl Engine {
                 Some(_) => Vec::new(),
             });
             let to = to.or(self.parts.play.reward_to).unwrap_or_default();
-            let block = replica.draft(&Draft { parent: parent.unwrap_or_else(|| replica.tip()), payments, to })?;
+            let block = replica.draft(&Draft {
+                parent: parent.unwrap_or_else(|| replica.tip()),
+                payments,
+                to,
+            })?;
             let (id, height) = (block.id(), block.height());
             self.play_command(play::Command::AddBlock(block));
             let status = self.replica()?.tree().get(&id).map(BlockNode::status);
@@ -201,7 +213,11 @@ impl Engine {
         if !replica.chain().genesis().is_play() {
             return Err(DraftError::NoPlay.into());
         }
-        if order.blocks != 1 || order.to.is_some() || order.parent.is_some() || order.payments.is_some() {
+        if order.blocks != 1
+            || order.to.is_some()
+            || order.parent.is_some()
+            || order.payments.is_some()
+        {
             return Err(DraftError::Votes.into());
         }
         let is_open = |id: &TxId| replica.tx_status(id) == Some(TxStatus::Open);

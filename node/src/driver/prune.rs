@@ -1,7 +1,8 @@
-//! Pruning: a node may delete the bodies and undo data of old blocks. It keeps their headers, and the coins.
+//! Pruning: a node may delete the bodies and undo data of old blocks. It keeps their headers, and
+//! the coins.
 //!
-//! What is deleted lies deeper than any reorganisation that the other rules allow, and below the snapshot of the coins, from
-//! which a restart goes on.
+//! What is deleted lies deeper than any reorganisation that the other rules allow, and below the
+//! snapshot of the coins, from which a restart goes on.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -14,8 +15,8 @@ use synod_peer::ChainNode;
 use super::{Engine, EngineError};
 use crate::net::PeerId;
 
-/// The number of blocks below the tip and below the snapshot that are kept: the maximum depth of a reorganisation with
-/// proof of stake.
+/// The number of blocks below the tip and below the snapshot that are kept: the maximum depth of a
+/// reorganisation with proof of stake.
 const KEPT_BLOCKS: u64 = STAKE_HISTORY_BLOCKS as u64;
 /// The maximum number of heights that are pruned with one new tip.
 const HEIGHTS_MAX: u64 = 64;
@@ -27,23 +28,29 @@ impl Engine {
         let (tree, state) = (replica.tree(), replica.state());
         let Some(snapshot) = state.snapshot().filter(|_| self.parts.prune) else { return Ok(()) };
         let Some(last) = last_prunable(tree, &snapshot.tip(), &state.tip()) else { return Ok(()) };
-        let id_at =
-            |height| tree.ancestor(&state.tip(), Height(height)).expect("a chain has a block at each height").id();
+        let id_at = |height| {
+            tree.ancestor(&state.tip(), Height(height))
+                .expect("a chain has a block at each height")
+                .id()
+        };
         let pruned = match self.pruned {
             Some(pruned) => pruned,
             None => {
-                // Blocks are pruned in order, so the lowest block on disk follows the last pruned one.
+                // Blocks are pruned in order, so the lowest block on disk follows the last pruned
+                // one.
                 let (mut low, mut high) = (0, last);
                 while low < high {
                     let middle = (low + high).div_ceil(2);
-                    let is_pruned = self.parts.store.get(&ReplicaRecord::body_key(id_at(middle)))?.is_none();
+                    let is_pruned =
+                        self.parts.store.get(&ReplicaRecord::body_key(id_at(middle)))?.is_none();
                     (low, high) = if is_pruned { (middle, high) } else { (low, middle - 1) };
                 }
                 low
             }
         };
         let end = last.min(pruned + HEIGHTS_MAX).max(pruned);
-        let old = (pruned..end).flat_map(|parent| descendants_but(tree, id_at(parent), id_at(parent + 1)));
+        let old = (pruned..end)
+            .flat_map(|parent| descendants_but(tree, id_at(parent), id_at(parent + 1)));
         let keys = old.flat_map(|id| [ReplicaRecord::body_key(id), ReplicaRecord::undo_key(id)]);
         self.effects.extend(keys.map(Effect::Forget));
         self.pruned = Some(end);
@@ -52,14 +59,15 @@ impl Engine {
 }
 
 impl Engine {
-    /// Logs that a peer lacks the block that this node needs next to catch up. If all peers have pruned it, the node would
-    /// otherwise wait without a word.
+    /// Logs that a peer lacks the block that this node needs next to catch up. If all peers have
+    /// pruned it, the node would otherwise wait without a word.
     pub(super) fn log_missing(&mut self, peer: &PeerId, missing: &[BlockId]) {
         let ChainNode::Full(replica) = self.host.protocol().chain_node() else { return };
         let (tree, next) = (replica.tree(), replica.state().height().next());
         let is_far_behind = tree.best_header().height().0 > next.0 + NEW_BLOCKS;
         let is_next = |id: &BlockId| tree.get(id).is_some_and(|node| node.height() == next);
-        let is_logged = self.missing_logged_at.is_some_and(|logged_at| logged_at.elapsed() < LOG_INTERVAL);
+        let is_logged =
+            self.missing_logged_at.is_some_and(|logged_at| logged_at.elapsed() < LOG_INTERVAL);
         if is_far_behind && !is_logged && missing.iter().any(is_next) {
             self.missing_logged_at = Some(Instant::now());
             tracing::warn!(
@@ -77,8 +85,8 @@ const NEW_BLOCKS: u64 = 64;
 /// The shortest time between two messages about missing blocks.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The highest height that may be pruned. After a reorganisation, the snapshot may be on another branch, which a restart
-/// has to leave.
+/// The highest height that may be pruned. After a reorganisation, the snapshot may be on another
+/// branch, which a restart has to leave.
 fn last_prunable(tree: &BlockTree, snapshot: &BlockId, tip: &BlockId) -> Option<u64> {
     tree.common_ancestor(snapshot, tip).height().0.checked_sub(KEPT_BLOCKS)
 }
@@ -101,7 +109,8 @@ mod tests {
     use super::*;
     use crate::api::testing::chain;
 
-    /// A tree with the genesis, and a function that adds a child to it. The last argument makes the child unique.
+    /// A tree with the genesis, and a function that adds a child to it. The last argument makes the
+    /// child unique.
     fn tree() -> (BlockTree, impl Fn(&mut BlockTree, BlockId, u64) -> BlockId) {
         let chain = chain();
         let tree = BlockTree::new(chain.block().header().clone(), U256::ZERO);

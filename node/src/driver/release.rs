@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use synod_consensus::engine::EngineEvent;
 use synod_consensus::{
-    Command as ReplicaCommand, Event as ReplicaEvent, GossipItem, GossipVerdict, Record as ReplicaRecord,
+    Command as ReplicaCommand, Event as ReplicaEvent, GossipItem, GossipVerdict,
+    Record as ReplicaRecord,
 };
 use synod_dht::neighbours;
 use synod_ledger::{Block, Tx};
@@ -22,8 +23,8 @@ pub(super) const fn is_write(effect: &Effect<Peer>) -> bool {
     matches!(effect, Effect::Forget(_) | Effect::Persist { .. })
 }
 
-/// The changes that an effect makes to the store. A block and the index entries of its transactions are
-/// written together.
+/// The changes that an effect makes to the store. A block and the index entries of its transactions
+/// are written together.
 pub fn writes(effect: &Effect<Peer>) -> Vec<Write> {
     match effect {
         Effect::Forget(key) => vec![Write::Delete { key: *key }],
@@ -76,9 +77,12 @@ impl Engine {
         let command = if let Message::Discovery(message) = message {
             self.send_to_nodes(to, *message)
         } else {
-            let to: Vec<_> = to.iter().filter_map(|&handle| self.peer_table.connected_peer(handle)).collect();
-            let message = message.map(&mut |_| unreachable!("only messages of overlays name nodes"));
-            (!to.is_empty()).then(|| NetCommand::Send { to, frame: Arc::from(codec::encode_message(&message)) })
+            let to: Vec<_> =
+                to.iter().filter_map(|&handle| self.peer_table.connected_peer(handle)).collect();
+            let message =
+                message.map(&mut |_| unreachable!("only messages of overlays name nodes"));
+            (!to.is_empty())
+                .then(|| NetCommand::Send { to, frame: Arc::from(codec::encode_message(&message)) })
         };
         match command {
             Some(command) => self.send(command).await,
@@ -93,7 +97,11 @@ impl Engine {
                 self.parts.handle.publish(ApiEvent::Conflict(conflict));
             }
             ReplicaEvent::Evidence(evidence) => {
-                tracing::warn!(validator = evidence.by().0, ?evidence, "a validator signed contradicting votes");
+                tracing::warn!(
+                    validator = evidence.by().0,
+                    ?evidence,
+                    "a validator signed contradicting votes"
+                );
             }
             ReplicaEvent::Load(key) => self.load(vec![key])?,
             ReplicaEvent::Mine(job) => self.parts.miner.set_job(job.and_then(|job| {
@@ -102,7 +110,11 @@ impl Engine {
             })),
             ReplicaEvent::Offence(evidence) => {
                 let owner = evidence.key().map(|key| key.address().to_string());
-                tracing::warn!(owner, height = evidence.height().0, "a wallet signed two blocks of one height");
+                tracing::warn!(
+                    owner,
+                    height = evidence.height().0,
+                    "a wallet signed two blocks of one height"
+                );
             }
             ReplicaEvent::Other(event) => self.on_engine_event(&event),
             ReplicaEvent::Pooled(id) => {
@@ -126,12 +138,21 @@ impl Engine {
                 tracing::debug!(%id, height = height.0, %block, "f + 1 validators have executed a payment");
             }
             ReplicaEvent::Stuck { height, .. }
-                if self.host.protocol().chain_node().chain().genesis().engine.validators().is_empty() =>
+                if self
+                    .host
+                    .protocol()
+                    .chain_node()
+                    .chain()
+                    .genesis()
+                    .engine
+                    .validators()
+                    .is_empty() =>
             {
                 tracing::warn!(
                     height = height.0,
-                    "a peer offers a branch that begins too far below the tip to be checked; it is ignored. If the peers \
-                     that you trust follow it, remove this node's store to join them"
+                    "a peer offers a branch that begins too far below the tip to be checked; it \
+                     is ignored. If the peers that you trust follow it, remove this node's store \
+                     to join them"
                 );
             }
             ReplicaEvent::Stuck { height, reason } => {
@@ -152,7 +173,10 @@ impl Engine {
                 self.parts.handle.publish(ApiEvent::Tip { id: tip, height, reorg_depth: depth });
             }
             ReplicaEvent::Violation(violation) => {
-                let info = crate::api::views::violation(self.host.protocol().chain_node().chain(), &violation);
+                let info = crate::api::views::violation(
+                    self.host.protocol().chain_node().chain(),
+                    &violation,
+                );
                 let (height, blocks) = (violation.height.0, &info.blocks);
                 tracing::error!(height, ?blocks, "two blocks of one height are certified");
                 self.parts.handle.publish(ApiEvent::Violation(info));
@@ -177,7 +201,8 @@ impl Engine {
                 self.parts.chain_metrics.engine_events.get_or_create(&[("event", *name)]).inc();
             }
             EngineEvent::Retired => tracing::warn!(
-                "this validator has lost its records or cannot read them; it follows the chain, but signs nothing"
+                "this validator has lost its records or cannot read them; it follows the chain, \
+                 but signs nothing"
             ),
             _ => {}
         }

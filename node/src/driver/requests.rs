@@ -27,16 +27,22 @@ impl Engine {
                     traffic: &self.traffic,
                 });
                 let view = match peer.chain_node() {
-                    ChainNode::Full(replica) => View::full(replica, self.host.counters(), &self.parts.info)
-                        .at_last_settled(self.settled_state.as_ref()),
-                    ChainNode::Light(light) => View::light(light, self.host.counters(), &self.parts.info),
+                    ChainNode::Full(replica) => {
+                        View::full(replica, self.host.counters(), &self.parts.info)
+                            .at_last_settled(self.settled_state.as_ref())
+                    }
+                    ChainNode::Light(light) => {
+                        View::light(light, self.host.counters(), &self.parts.info)
+                    }
                 };
                 let waiting = || match peer.chain_node() {
                     ChainNode::Full(replica) => waiting::waiting(
                         replica,
                         &waiting::HostState {
                             now,
-                            deadline: &|timer| self.host.deadline(synod_peer::Timer::Replica(timer)),
+                            deadline: &|timer| {
+                                self.host.deadline(synod_peer::Timer::Replica(timer))
+                            },
                             mining_paused: self.parts.info.mining_paused,
                             clock_wait: self.parts.info.clock_wait,
                         },
@@ -61,13 +67,17 @@ impl Engine {
                 };
                 self.last_ticket += 1;
                 self.submissions.insert(self.last_ticket, tx.id(), is_known, reply);
-                self.command(Command::Replica(ReplicaCommand::Submit { ticket: self.last_ticket, tx }));
+                self.command(Command::Replica(ReplicaCommand::Submit {
+                    ticket: self.last_ticket,
+                    tx,
+                }));
             }
         }
     }
 
     fn refresh_info(&mut self) {
-        if self.info_refreshed_at.is_some_and(|refreshed_at| refreshed_at.elapsed() < INFO_AGE_MAX) {
+        if self.info_refreshed_at.is_some_and(|refreshed_at| refreshed_at.elapsed() < INFO_AGE_MAX)
+        {
             return;
         }
         self.info_refreshed_at = Some(Instant::now());
@@ -76,8 +86,9 @@ impl Engine {
         let info = &mut self.parts.info;
         info.hash_rate = self.parts.miner.hash_rate() as f64;
         info.hashes_total = self.parts.miner.hashes_total();
-        info.peers =
-            self.peer_table.peer_infos(&self.parts.network.peers(), |handle| Some(chain_node.tip_of(handle)?.height));
+        info.peers = self.peer_table.peer_infos(&self.parts.network.peers(), |handle| {
+            Some(chain_node.tip_of(handle)?.height)
+        });
     }
 
     /// Whether the chain cannot go on yet, because its newest block lies ahead of the clock.

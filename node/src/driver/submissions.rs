@@ -1,7 +1,7 @@
 //! The callers that wait for the result of a submitted payment.
 //!
-//! Of several that submit the same payment, only one may hear that it is new. The replica cannot tell when they ask,
-//! because the first copy may still wait for its coins.
+//! Of several that submit the same payment, only one may hear that it is new. The replica cannot
+//! tell when they ask, because the first copy may still wait for its coins.
 
 use std::collections::BTreeMap;
 
@@ -28,9 +28,12 @@ impl Submissions {
 
     pub(super) fn answer(&mut self, ticket: u64, result: Result<TxId, SubmitError>) {
         let Some(id) = self.payments.remove(&ticket) else { return };
-        let (reply, is_known) = self.callers.remove(&(id, ticket)).expect("each ticket has a caller");
+        let (reply, is_known) =
+            self.callers.remove(&(id, ticket)).expect("each ticket has a caller");
         if result.is_ok() && !is_known {
-            self.callers.range_mut((id, 0)..=(id, u64::MAX)).for_each(|(_, (_, is_known))| *is_known = true);
+            self.callers
+                .range_mut((id, 0)..=(id, u64::MAX))
+                .for_each(|(_, (_, is_known))| *is_known = true);
         }
         // The caller may be gone. An accepted payment stays accepted.
         let _ = reply.send(result.map(|id| Acknowledged { id, is_known }));
@@ -55,7 +58,9 @@ mod tests {
         for (ticket, result) in (0..).zip([Err(SubmitError::Loading), Ok(id), Ok(id), Ok(other)]) {
             submissions.answer(ticket, result);
         }
-        let known = answers.map(|mut answer| answer.try_recv().expect("an answer").ok().map(|answer| answer.is_known));
+        let known = answers.map(|mut answer| {
+            answer.try_recv().expect("an answer").ok().map(|answer| answer.is_known)
+        });
         assert_eq!(known, [None, Some(false), Some(true), Some(false)]);
     }
 }

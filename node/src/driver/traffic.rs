@@ -14,15 +14,16 @@ const OPEN_STEPS_MAX: usize = 256;
 pub struct OverlayTraffic {
     /// The messages that this node has sent, by kind.
     pub sent: BTreeMap<&'static str, MessageCount>,
-    /// The steps of the lookups in Chord for this node's searches, and their answers. Maintenance uses the same kinds of
-    /// message, and only the searching node can tell them apart.
+    /// The steps of the lookups in Chord for this node's searches, and their answers. Maintenance
+    /// uses the same kinds of message, and only the searching node can tell them apart.
     pub chord_search_steps: MessageCount,
     /// The numbers of the latest such steps.
     open_steps: VecDeque<u32>,
 }
 
 impl OverlayTraffic {
-    /// Counts a message of `bytes` bytes to some receivers. `is_searched` tells whether a search in Chord reads a key.
+    /// Counts a message of `bytes` bytes to some receivers. `is_searched` tells whether a search in
+    /// Chord reads a key.
     pub(super) fn on_sent<N: Wire>(
         &mut self,
         message: &Message<N>,
@@ -30,7 +31,10 @@ impl OverlayTraffic {
         bytes: usize,
         is_searched: impl Fn(Id) -> bool,
     ) {
-        self.sent.entry(message.kind()).or_default().add(receivers as u64, (receivers * bytes) as u64);
+        self.sent
+            .entry(message.kind())
+            .or_default()
+            .add(receivers as u64, (receivers * bytes) as u64);
         if let Message::Chord(chord::Message::Step { number, key, .. }) = message
             && is_searched(*key)
         {
@@ -42,7 +46,8 @@ impl OverlayTraffic {
 
     pub(super) fn on_received<N>(&mut self, message: &Message<N>, bytes: usize) {
         use chord::Message::{Helpless, Next, Owner};
-        if let Message::Chord(Helpless { number } | Next { number, .. } | Owner { number, .. }) = message
+        if let Message::Chord(Helpless { number } | Next { number, .. } | Owner { number, .. }) =
+            message
             && let Some(index) = self.open_steps.iter().position(|open| open == number)
         {
             self.open_steps.remove(index);
@@ -61,7 +66,12 @@ mod tests {
     fn only_the_steps_of_searches_and_their_answers_count_as_their_cost() {
         let mut traffic = OverlayTraffic::default();
         for (number, key) in [(1, Id::ZERO), (2, Id::MAX)] {
-            let step = Message::<Node>::Chord(chord::Message::Step { number, key, count: 3, avoid: Vec::new() });
+            let step = Message::<Node>::Chord(chord::Message::Step {
+                number,
+                key,
+                count: 3,
+                avoid: Vec::new(),
+            });
             traffic.on_sent(&step, 1, 40, |key| key == Id::MAX);
             traffic.on_received(&Message::<Node>::Chord(chord::Message::Helpless { number }), 4);
         }

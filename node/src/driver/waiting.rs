@@ -1,4 +1,5 @@
-//! What the next block waits for, as far as this peer knows. Without it, a halted network looks like an idle one.
+//! What the next block waits for, as far as this peer knows. Without it, a halted network looks
+//! like an idle one.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -27,7 +28,9 @@ pub(super) fn waiting(replica: &Replica, host: &HostState<'_>) -> Option<Waiting
     }
     if let Some(ClockWait { ahead_ms, until_unix_ms }) = host.clock_wait {
         let ahead = clock::format_span(Duration::from_millis(ahead_ms));
-        let message = format!("the newest block is {ahead} ahead of this machine's clock; the next one is possible");
+        let message = format!(
+            "the newest block is {ahead} ahead of this machine's clock; the next one is possible"
+        );
         return Some(WaitingInfo {
             until_unix_ms: Some(until_unix_ms),
             ..WaitingInfo::new(WaitingFor::Clock, message)
@@ -37,7 +40,8 @@ pub(super) fn waiting(replica: &Replica, host: &HostState<'_>) -> Option<Waiting
         Rule::Other(_) => waiting_added(replica),
         Rule::Pbft(_) => waiting_votes(replica, host),
         Rule::Pos(_) | Rule::Pow(_) if replica.chain().genesis().is_play() => {
-            let message = "the next block is made when somebody asks for it or pays, as `synod up --mine` was told";
+            let message = "the next block is made when somebody asks for it or pays, as `synod up \
+                           --mine` was told";
             Some(WaitingInfo::new(WaitingFor::Request, message.to_owned()))
         }
         Rule::Pos(_) => Some(waiting_stake(replica, host)),
@@ -48,9 +52,10 @@ pub(super) fn waiting(replica: &Replica, host: &HostState<'_>) -> Option<Waiting
 fn waiting_added(replica: &Replica) -> Option<WaitingInfo> {
     match (replica.engine_status(), replica.chain().about().is_final()) {
         (Some(status), true) => Some(WaitingInfo::new(WaitingFor::Leader, status)),
-        (None, true) => {
-            replica.mempool().is_empty().then(|| WaitingInfo::new(WaitingFor::Payments, NO_PAYMENT.to_owned()))
-        }
+        (None, true) => replica
+            .mempool()
+            .is_empty()
+            .then(|| WaitingInfo::new(WaitingFor::Payments, NO_PAYMENT.to_owned())),
         (status, false) => status.map(|status| WaitingInfo::new(WaitingFor::Stake, status)),
     }
 }
@@ -63,7 +68,8 @@ fn waiting_votes(replica: &Replica, host: &HostState<'_>) -> Option<WaitingInfo>
     // Other peers need no connection to a validator, because blocks are gossiped.
     if is_validator && connected < validators.quorum() {
         let (all, quorum) = (params.validators.len(), validators.quorum());
-        let message = format!("no quorum: {connected} of {all} validators connected, {quorum} needed");
+        let message =
+            format!("no quorum: {connected} of {all} validators connected, {quorum} needed");
         return Some(WaitingInfo::new(WaitingFor::Quorum, message));
     }
     if replica.mempool().is_empty() {
@@ -81,8 +87,12 @@ fn waiting_votes(replica: &Replica, host: &HostState<'_>) -> Option<WaitingInfo>
         Some(at) => {
             let leader = params.validators.get(usize::from(validators.primary(view).0));
             let leader = leader.map_or("unknown", |validator| validator.name.as_str());
-            let message = format!("view {view}: no block from its leader {leader} yet; next leader");
-            WaitingInfo { until_unix_ms: unix_ms(host.now, at), ..WaitingInfo::new(WaitingFor::Leader, message) }
+            let message =
+                format!("view {view}: no block from its leader {leader} yet; next leader");
+            WaitingInfo {
+                until_unix_ms: unix_ms(host.now, at),
+                ..WaitingInfo::new(WaitingFor::Leader, message)
+            }
         }
         // The validator does not wait for these payments, because their coins do not exist.
         None if agreement.is_active() => return None,
@@ -108,10 +118,14 @@ fn waiting_stake(replica: &Replica, host: &HostState<'_>) -> WaitingInfo {
 }
 
 fn waiting_work(replica: &Replica, host: &HostState<'_>) -> WaitingInfo {
-    let target = replica.job().and_then(|job| job.target.to_target()).filter(|_| !host.mining_paused);
+    let target =
+        replica.job().and_then(|job| job.target.to_target()).filter(|_| !host.mining_paused);
     let Some(target) = target else {
-        let message =
-            if host.mining_paused { MINING_PAUSED } else { "this peer does not mine, so others make the blocks" };
+        let message = if host.mining_paused {
+            MINING_PAUSED
+        } else {
+            "this peer does not mine, so others make the blocks"
+        };
         return WaitingInfo::new(WaitingFor::Others, message.to_owned());
     };
     let hashes = 2_f64.powi(256) / (to_f64(target) + 1.0);

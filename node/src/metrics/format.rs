@@ -12,11 +12,18 @@ pub enum Format {
 }
 
 impl Format {
-    /// The format that an `Accept` header prefers (RFC 9110, section 12.5.1). OpenMetrics is the default.
+    /// The format that an `Accept` header prefers (RFC 9110, section 12.5.1). OpenMetrics is the
+    /// default.
     pub fn accepted(header: &str) -> Self {
-        let quality = |types: [&str; 3]| types.iter().find_map(|wanted| quality_of(header, wanted)).unwrap_or(0.0);
+        let quality = |types: [&str; 3]| {
+            types.iter().find_map(|wanted| quality_of(header, wanted)).unwrap_or(0.0)
+        };
         let open_metrics = quality(["application/openmetrics-text", "application/*", "*/*"]);
-        if quality(["text/plain", "text/*", "*/*"]) > open_metrics { Self::Prometheus } else { Self::OpenMetrics }
+        if quality(["text/plain", "text/*", "*/*"]) > open_metrics {
+            Self::Prometheus
+        } else {
+            Self::OpenMetrics
+        }
     }
 
     /// The value of the header `Content-Type`.
@@ -31,13 +38,15 @@ impl Format {
     pub(super) fn page(self, encoded: &str) -> String {
         let lines: Vec<String> = match self {
             Self::OpenMetrics => {
-                // A histogram with negative buckets must have neither sum nor count. Gossipsub's scores have both.
+                // A histogram with negative buckets must have neither sum nor count. Gossipsub's
+                // scores have both.
                 let negative = encoded.lines().filter(|line| line.contains("le=\"-"));
                 let negative: BTreeSet<&str> =
                     negative.filter_map(|line| sample_name(line).strip_suffix("_bucket")).collect();
                 let is_forbidden = |name: &str| {
-                    name.rsplit_once('_')
-                        .is_some_and(|(family, part)| matches!(part, "count" | "sum") && negative.contains(family))
+                    name.rsplit_once('_').is_some_and(|(family, part)| {
+                        matches!(part, "count" | "sum") && negative.contains(family)
+                    })
                 };
                 encoded
                     .lines()
@@ -48,11 +57,15 @@ impl Format {
             }
             Self::Prometheus => {
                 // Here the name of a counter includes `_total`, and there are no units.
-                let counters: BTreeSet<&str> =
-                    encoded.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.strip_suffix(" counter")).collect();
+                let counters: BTreeSet<&str> = encoded
+                    .lines()
+                    .filter_map(|line| line.strip_prefix("# TYPE ")?.strip_suffix(" counter"))
+                    .collect();
                 let convert = |line: &str| match line.splitn(4, ' ').collect::<Vec<_>>()[..] {
                     ["#", "UNIT", ..] => None,
-                    ["#", kind, name, rest] if counters.contains(name) => Some(format!("# {kind} {name}_total {rest}")),
+                    ["#", kind, name, rest] if counters.contains(name) => {
+                        Some(format!("# {kind} {name}_total {rest}"))
+                    }
                     _ => Some(line.to_owned()),
                 };
                 encoded.lines().filter_map(convert).collect()
@@ -86,7 +99,8 @@ mod tests {
             ("", Format::OpenMetrics),
             ("application/json, text/plain, */*", Format::OpenMetrics),
             (
-                "application/openmetrics-text;version=1.0.0;q=0.5,text/plain;version=0.0.4;q=0.2,*/*;q=0.1",
+                "application/openmetrics-text;version=1.0.0;q=0.5,text/plain;version=0.0.4;q=0.2,*\
+                 /*;q=0.1",
                 Format::OpenMetrics,
             ),
             ("Text/Plain", Format::Prometheus),
@@ -100,14 +114,17 @@ mod tests {
 
     #[test]
     fn each_format_has_only_what_it_allows() {
-        let counter = "# HELP a_bytes Some bytes.\n# TYPE a_bytes counter\n# UNIT a_bytes bytes\na_bytes_total 1\n";
-        let histogram = "# TYPE b histogram\nb_sum{t=\"x\"} 0.0\nb_count{t=\"x\"} 1\nb_bucket{le=\"-5.0\",t=\"x\"} 1\n";
+        let counter = "# HELP a_bytes Some bytes.\n# TYPE a_bytes counter\n# UNIT a_bytes \
+                       bytes\na_bytes_total 1\n";
+        let histogram = "# TYPE b histogram\nb_sum{t=\"x\"} 0.0\nb_count{t=\"x\"} \
+                         1\nb_bucket{le=\"-5.0\",t=\"x\"} 1\n";
         let encoded = [counter, histogram].concat();
         assert_eq!(
             Format::OpenMetrics.page(&encoded),
             [counter, "# TYPE b histogram\nb_bucket{le=\"-5.0\",t=\"x\"} 1\n# EOF\n"].concat()
         );
-        let counter = "# HELP a_bytes_total Some bytes.\n# TYPE a_bytes_total counter\na_bytes_total 1\n";
+        let counter =
+            "# HELP a_bytes_total Some bytes.\n# TYPE a_bytes_total counter\na_bytes_total 1\n";
         assert_eq!(Format::Prometheus.page(&encoded), [counter, histogram].concat());
     }
 }

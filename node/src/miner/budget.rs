@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
-/// Slices per second. A thread notices a new job at most one slice late, and fifty short sleeps cost a thousandth of a
-/// core.
+/// Slices per second. A thread notices a new job at most one slice late, and fifty short sleeps
+/// cost a thousandth of a core.
 const SLICES_PER_SECOND: u64 = 50;
 
-/// The maximum number of hashes in a slice, so that a thread without an effective limit checks for a new job every few
-/// milliseconds.
+/// The maximum number of hashes in a slice, so that a thread without an effective limit checks for
+/// a new job every few milliseconds.
 pub(super) const SLICE_HASHES_MAX: u64 = 1 << 14;
 
-/// How much time a delayed thread can catch up. With more, a suspended machine would resume with a burst;
-/// with less, a busy machine would lose hash rate.
+/// How much time a delayed thread can catch up. With more, a suspended machine would resume with a
+/// burst; with less, a busy machine would lose hash rate.
 const CATCH_UP_MAX: Duration = Duration::from_millis(250);
 
 const NANOS_PER_SECOND: u128 = 1_000_000_000;
@@ -25,7 +25,8 @@ pub(super) enum Grant {
     Wait(Duration),
 }
 
-/// The token bucket. `credit` and `credit_max` are in billionths of a hash, so that rounding loses nothing.
+/// The token bucket. `credit` and `credit_max` are in billionths of a hash, so that rounding loses
+/// nothing.
 pub(super) struct Budget {
     credit: u128,
     credit_max: u128,
@@ -35,7 +36,8 @@ pub(super) struct Budget {
 }
 
 impl Budget {
-    /// A bucket that is empty at `now` and gains `hash_rate` hashes per second. The rate must be above zero.
+    /// A bucket that is empty at `now` and gains `hash_rate` hashes per second. The rate must be
+    /// above zero.
     pub(super) fn new(hash_rate: u64, now: Duration) -> Self {
         assert!(hash_rate > 0, "the hash rate must be above zero");
         let slice_hashes = (hash_rate / SLICES_PER_SECOND).clamp(1, SLICE_HASHES_MAX);
@@ -55,7 +57,9 @@ impl Budget {
             return Grant::Hashes(self.slice_hashes);
         }
         let nanos = (slice_cost - self.credit).div_ceil(u128::from(self.hash_rate));
-        Grant::Wait(Duration::from_nanos(u64::try_from(nanos).expect("a slice takes at most a second")))
+        Grant::Wait(Duration::from_nanos(
+            u64::try_from(nanos).expect("a slice takes at most a second"),
+        ))
     }
 
     /// Puts the unused hashes of a slice back into the bucket.
@@ -68,7 +72,8 @@ impl Budget {
 mod tests {
     use super::*;
 
-    /// The number of hashes that a thread may compute in `seconds` if it oversleeps by `delay` at each wait.
+    /// The number of hashes that a thread may compute in `seconds` if it oversleeps by `delay` at
+    /// each wait.
     fn spend(hash_rate: u64, seconds: u64, delay: Duration) -> u64 {
         let mut now = Duration::from_secs(9);
         let mut budget = Budget::new(hash_rate, now);
@@ -91,7 +96,10 @@ mod tests {
             let hashes = spend(hash_rate, 1, Duration::ZERO);
             let slice_hashes = (hash_rate / SLICES_PER_SECOND).clamp(1, SLICE_HASHES_MAX);
             assert!(hashes <= hash_rate, "expected at most {hash_rate} hashes, got {hashes}");
-            assert!(hashes + slice_hashes >= hash_rate, "expected {hash_rate} hashes less one slice, got {hashes}");
+            assert!(
+                hashes + slice_hashes >= hash_rate,
+                "expected {hash_rate} hashes less one slice, got {hashes}"
+            );
         }
     }
 
@@ -104,7 +112,8 @@ mod tests {
     #[test]
     fn a_thread_that_wakes_late_catches_up() {
         let hashes = spend(50_000, 100, Duration::from_millis(100));
-        // At the end, up to 120 ms may be missing: the wait for a slice (20 ms) and the delay. This allows 125 ms.
+        // At the end, up to 120 ms may be missing: the wait for a slice (20 ms) and the delay. This
+        // allows 125 ms.
         assert!(hashes > 50_000 * 100 - 50_000 / 8, "got only {hashes} hashes");
         assert!(hashes <= 50_000 * 100, "got {hashes} hashes, more than the budget");
     }

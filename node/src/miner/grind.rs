@@ -9,15 +9,23 @@ use sha2::block_api::compress256;
 use super::budget::SLICE_HASHES_MAX;
 
 /// SHA-256's initial state (FIPS 180-4, section 5.3.3).
-const INITIAL: [u32; 8] =
-    [0x6a09_e667, 0xbb67_ae85, 0x3c6e_f372, 0xa54f_f53a, 0x510e_527f, 0x9b05_688c, 0x1f83_d9ab, 0x5be0_cd19];
+const INITIAL: [u32; 8] = [
+    0x6a09_e667,
+    0xbb67_ae85,
+    0x3c6e_f372,
+    0xa54f_f53a,
+    0x510e_527f,
+    0x9b05_688c,
+    0x1f83_d9ab,
+    0x5be0_cd19,
+];
 
 /// A preimage and a target, prepared for trying nonces.
 pub(super) struct Grind {
     midstate: [u32; 8],
-    /// Two copies of the second block. A nonce is written into one copy while the other is compressed. With a single
-    /// copy, the 16-byte loads of the compression would wait for the 8-byte store of the nonce, which would cost 5 % of
-    /// the time.
+    /// Two copies of the second block. A nonce is written into one copy while the other is
+    /// compressed. With a single copy, the 16-byte loads of the compression would wait for the
+    /// 8-byte store of the nonce, which would cost 5 % of the time.
     second_blocks: [SecondBlock; 2],
     target: [u32; 8],
 }
@@ -33,8 +41,8 @@ impl Grind {
         first.copy_from_slice(&preimage[..64]);
         let mut midstate = INITIAL;
         compress256(&mut midstate, slice::from_ref(&first));
-        // The second block has the last 16 bytes of the preimage, the padding bit, and the preimage's length in bits
-        // (FIPS 180-4, section 5.1.1).
+        // The second block has the last 16 bytes of the preimage, the padding bit, and the
+        // preimage's length in bits (FIPS 180-4, section 5.1.1).
         let mut second = [0; 64];
         second[..16].copy_from_slice(&preimage[64..]);
         second[16] = 0x80;
@@ -46,8 +54,8 @@ impl Grind {
         Self { midstate, second_blocks: [SecondBlock(second); 2], target: words }
     }
 
-    /// Tries up to `count` nonces from `nonce` on and stops at the first valid one. Returns the number of
-    /// tries and that nonce.
+    /// Tries up to `count` nonces from `nonce` on and stops at the first valid one. Returns the
+    /// number of tries and that nonce.
     pub(super) fn run(&mut self, nonce: u64, count: u64) -> (u64, Option<u64>) {
         for (second, offset) in self.second_blocks.iter_mut().zip(0..) {
             set_nonce(second, nonce.wrapping_add(offset));
@@ -57,8 +65,8 @@ impl Grind {
             let second = &mut self.second_blocks[usize::from(tried % 2 == 1)];
             let mut state = self.midstate;
             compress256(&mut state, slice::from_ref(&second.0));
-            // The hash consists of the state's words in big endian, so comparing the words compares the hashes. The
-            // first word nearly always decides.
+            // The hash consists of the state's words in big endian, so comparing the words compares
+            // the hashes. The first word nearly always decides.
             if state[0] <= self.target[0] && state <= self.target {
                 return (tried + 1, Some(nonce));
             }
@@ -67,7 +75,8 @@ impl Grind {
         (count, None)
     }
 
-    /// Runs `count` compressions and nothing else. The result depends on all of them, so that the compiler keeps them.
+    /// Runs `count` compressions and nothing else. The result depends on all of them, so that the
+    /// compiler keeps them.
     fn run_bare(&self, count: u64) -> u32 {
         let mut sum = 0;
         for _ in 0..count {
@@ -95,8 +104,8 @@ pub struct BenchRates {
 
 /// Measures the miner's loop and a bare loop of compressions for `duration` in total.
 ///
-/// The two loops take turns, one slice of hashes each, so that other work on the machine affects both alike. The rates
-/// are those of the median slices.
+/// The two loops take turns, one slice of hashes each, so that other work on the machine affects
+/// both alike. The rates are those of the median slices.
 pub fn bench(duration: Duration) -> BenchRates {
     let mut grind = Grind::new(&[7; 80], &[0; 32]);
     let (mut midstate, mut bare) = (Vec::new(), Vec::new());
@@ -130,7 +139,8 @@ mod tests {
 
     #[test]
     fn a_hash_is_the_sha_256_of_the_whole_preimage() {
-        let preimage = std::array::from_fn(|index| u8::try_from(index).expect("an index is below 80"));
+        let preimage =
+            std::array::from_fn(|index| u8::try_from(index).expect("an index is below 80"));
         for nonce in [0, 1, 0x0102_0304_0506_0708, u64::MAX] {
             let target = hash(preimage, nonce);
             // The nonce is valid if the target equals its hash, but not if the target is lower.
@@ -147,7 +157,9 @@ mod tests {
         let preimage = [9; 80];
         let mut target = [0xff; 32];
         target[0] = 0x03;
-        let expected = (500..).find(|nonce| hash(preimage, *nonce) <= target).expect("one nonce in 64 is valid");
+        let expected = (500..)
+            .find(|nonce| hash(preimage, *nonce) <= target)
+            .expect("one nonce in 64 is valid");
         let (tried, found) = Grind::new(&preimage, &target).run(500, 100_000);
         assert_eq!((tried, found), (expected - 500 + 1, Some(expected)));
     }

@@ -5,8 +5,8 @@ use std::time::Duration;
 /// The length of the window in seconds.
 const WINDOW_SECONDS: u64 = 5;
 
-/// The number of slots: one for each second of the window, one for the current second, and two for threads that report
-/// late.
+/// The number of slots: one for each second of the window, one for the current second, and two for
+/// threads that report late.
 const SLOTS: usize = 8;
 
 #[derive(Clone, Copy, Default)]
@@ -28,15 +28,16 @@ impl Meter {
     /// Adds `hashes` at `now`, the time since the start.
     pub(super) fn add(&mut self, now: Duration, hashes: u64) {
         let second = now.as_secs();
-        let slot = &mut self.slots[usize::try_from(second % SLOTS as u64).expect("below the number of slots")];
+        let slot = &mut self.slots
+            [usize::try_from(second % SLOTS as u64).expect("below the number of slots")];
         if slot.second != second {
             *slot = Slot { second, hashes: 0 };
         }
         slot.hashes += hashes;
     }
 
-    /// The hash rate over the last five whole seconds before `now`. During the first five seconds, it is the rate since
-    /// the start.
+    /// The hash rate over the last five whole seconds before `now`. During the first five seconds,
+    /// it is the rate since the start.
     pub(super) fn rate(&self, now: Duration) -> u64 {
         let second = now.as_secs();
         if second == 0 {
@@ -49,7 +50,11 @@ impl Meter {
 
     /// The number of hashes from the second `first` up to the second `end`, which does not count.
     fn hashes(&self, first: u64, end: u64) -> u64 {
-        self.slots.iter().filter(|slot| (first..end).contains(&slot.second)).map(|slot| slot.hashes).sum()
+        self.slots
+            .iter()
+            .filter(|slot| (first..end).contains(&slot.second))
+            .map(|slot| slot.hashes)
+            .sum()
     }
 }
 

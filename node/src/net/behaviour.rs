@@ -7,12 +7,14 @@ use std::time::Duration;
 
 use libp2p::connection_limits::{self, ConnectionLimits};
 use libp2p::gossipsub::{
-    self, IdentTopic, MaxCountSubscriptionFilter, MessageAuthenticity, MessageId, PeerScoreParams, PeerScoreThresholds,
-    TopicHash, TopicScoreParams, ValidationMode, WhitelistSubscriptionFilter,
+    self, IdentTopic, MaxCountSubscriptionFilter, MessageAuthenticity, MessageId, PeerScoreParams,
+    PeerScoreThresholds, TopicHash, TopicScoreParams, ValidationMode, WhitelistSubscriptionFilter,
 };
 use libp2p::swarm::NetworkBehaviour;
 use libp2p::swarm::behaviour::toggle::Toggle;
-use libp2p::{PeerId, StreamProtocol, allow_block_list, identify, kad, memory_connection_limits, ping};
+use libp2p::{
+    PeerId, StreamProtocol, allow_block_list, identify, kad, memory_connection_limits, ping,
+};
 use prometheus_client::registry::Registry;
 use sha2::{Digest as _, Sha256};
 
@@ -24,11 +26,13 @@ use super::{NetConfig, NetError, Topic};
 use crate::config::GossipKind;
 
 /// Gossipsub, restricted to the chain's two topics.
-pub(super) type Gossipsub =
-    gossipsub::Behaviour<gossipsub::IdentityTransform, MaxCountSubscriptionFilter<WhitelistSubscriptionFilter>>;
+pub(super) type Gossipsub = gossipsub::Behaviour<
+    gossipsub::IdentityTransform,
+    MaxCountSubscriptionFilter<WhitelistSubscriptionFilter>,
+>;
 
-/// All behaviours of a node. Those that can refuse a connection come first, so that the others never see a connection
-/// that is refused.
+/// All behaviours of a node. Those that can refuse a connection come first, so that the others
+/// never see a connection that is refused.
 #[derive(NetworkBehaviour)]
 pub(super) struct Behaviour {
     pub(super) limits: connection_limits::Behaviour,
@@ -64,18 +68,25 @@ impl ProtocolNames {
         };
         if !is_valid_name(&config.chain) || !is_valid_name(&config.genesis) {
             return Err(NetError::Config {
-                reason: "the chain's id and digest must have 1 to 64 letters, digits or hyphens".into(),
+                reason: "the chain's id and digest must have 1 to 64 letters, digits or hyphens"
+                    .into(),
             });
         }
         let chain = &config.chain;
         let protocol = |rest: &str| {
-            StreamProtocol::try_from_owned(format!("/synod/{chain}/{rest}")).expect("the name begins with a slash")
+            StreamProtocol::try_from_owned(format!("/synod/{chain}/{rest}"))
+                .expect("the name begins with a slash")
         };
         Ok(Self {
             frames: protocol("frames/1"),
             kad: protocol("kad"),
-            version: format!("{VERSION_PREFIX}{}/{}/{MESSAGES_VERSION}", config.genesis, config.gossip.name()),
-            topics: Topic::ALL.map(|topic| IdentTopic::new(format!("/synod/{chain}/{}", topic.name()))),
+            version: format!(
+                "{VERSION_PREFIX}{}/{}/{MESSAGES_VERSION}",
+                config.genesis,
+                config.gossip.name()
+            ),
+            topics: Topic::ALL
+                .map(|topic| IdentTopic::new(format!("/synod/{chain}/{}", topic.name()))),
         })
     }
 
@@ -119,7 +130,9 @@ impl Behaviour {
         registry: &mut Registry,
     ) -> Result<Self, NetError> {
         let local = config.keypair.public().to_peer_id();
-        let new_kad = |protocol, stores_providers| kademlia(local, protocol, config.discover, stores_providers);
+        let new_kad = |protocol, stores_providers| {
+            kademlia(local, protocol, config.discover, stores_providers)
+        };
         let kad_public = config.kad_public.then(|| new_kad(kad::PROTOCOL_NAME, false));
         let gossipsub = match config.gossip {
             GossipKind::Flood | GossipKind::Mesh => None,
@@ -159,7 +172,12 @@ fn limits(connections_max: usize) -> ConnectionLimits {
 }
 
 /// A Kademlia behaviour, with or without a store for provider records.
-fn kademlia(local: PeerId, protocol: StreamProtocol, discover: bool, stores_providers: bool) -> Kademlia {
+fn kademlia(
+    local: PeerId,
+    protocol: StreamProtocol,
+    discover: bool,
+    stores_providers: bool,
+) -> Kademlia {
     let mut config = kad::Config::new(protocol);
     config
         .set_query_timeout(QUERY_TIMEOUT)
@@ -176,17 +194,25 @@ fn kademlia(local: PeerId, protocol: StreamProtocol, discover: bool, stores_prov
         // The network task schedules random walks itself.
         .set_periodic_bootstrap_interval(None);
     if !discover {
-        // Lookups ask the peers in the routing table for further peers and dial those, so the table must stay empty.
+        // Lookups ask the peers in the routing table for further peers and dial those, so the table
+        // must stay empty.
         config.set_kbucket_inserts(kad::BucketInserts::Manual);
     }
     let mut kad = kad::Behaviour::with_config(local, ProviderStore::new(&local), config);
-    // The automatic mode waits for a confirmed external address, which nodes on loopback never have.
+    // The automatic mode waits for a confirmed external address, which nodes on loopback never
+    // have.
     kad.set_mode(Some(kad::Mode::Server));
     Kademlia(kad)
 }
 
-fn gossipsub(config: &NetConfig, names: &ProtocolNames, registry: &mut Registry) -> Result<Gossipsub, NetError> {
-    let config_error = |reason: &dyn std::fmt::Display| NetError::Config { reason: format!("gossipsub: {reason}") };
+fn gossipsub(
+    config: &NetConfig,
+    names: &ProtocolNames,
+    registry: &mut Registry,
+) -> Result<Gossipsub, NetError> {
+    let config_error = |reason: &dyn std::fmt::Display| NetError::Config {
+        reason: format!("gossipsub: {reason}"),
+    };
     let message_bytes_max = config.blocks_bytes_max.max(config.transactions_bytes_max);
     let mut builder = gossipsub::ConfigBuilder::default();
     builder
@@ -196,7 +222,8 @@ fn gossipsub(config: &NetConfig, names: &ProtocolNames, registry: &mut Registry)
         .max_control_messages_sent(CONTROL_IDS_MAX)
         .max_control_message_size(CONTROL_BYTES_MAX)
         .message_id_fn(message_id)
-        // The limit applies to the whole read buffer, which can contain the beginning of the next message.
+        // The limit applies to the whole read buffer, which can contain the beginning of the next
+        // message.
         .max_transmit_size(message_bytes_max.saturating_add(GOSSIP_SLACK_BYTES));
     for topic in Topic::ALL {
         let bytes_max = topic.bytes_max(config).saturating_add(GOSSIP_ENVELOPE_BYTES);
@@ -216,26 +243,30 @@ fn gossipsub(config: &NetConfig, names: &ProtocolNames, registry: &mut Registry)
         max_subscriptions_per_request: SUBSCRIPTIONS_MAX,
     };
     let gossipsub_config = builder.build().map_err(|error| config_error(&error))?;
-    let mut gossipsub = Gossipsub::new_with_subscription_filter(authenticity, gossipsub_config, filter)
+    let mut gossipsub =
+        Gossipsub::new_with_subscription_filter(authenticity, gossipsub_config, filter)
+            .map_err(|error| config_error(&error))?;
+    gossipsub = gossipsub
+        .with_metrics(registry.sub_registry_with_prefix("libp2p_gossip"), Default::default());
+    gossipsub
+        .with_peer_score(score(topics), PeerScoreThresholds::default())
         .map_err(|error| config_error(&error))?;
-    gossipsub = gossipsub.with_metrics(registry.sub_registry_with_prefix("libp2p_gossip"), Default::default());
-    gossipsub.with_peer_score(score(topics), PeerScoreThresholds::default()).map_err(|error| config_error(&error))?;
     for topic in Topic::ALL.into_iter().filter(|_| config.gossip_subscribed) {
         gossipsub.subscribe(names.topic(topic)).map_err(|error| config_error(&error))?;
     }
     Ok(gossipsub)
 }
 
-/// The message id depends only on topic and content, so that two messages with the same content are duplicates even if
-/// their authors differ.
+/// The message id depends only on topic and content, so that two messages with the same content are
+/// duplicates even if their authors differ.
 fn message_id(message: &gossipsub::Message) -> MessageId {
     let topic = message.topic.as_str();
     let digest = Sha256::new().chain_update((topic.len() as u64).to_le_bytes()).chain_update(topic);
     MessageId::new(&digest.chain_update(&message.data).finalize())
 }
 
-/// The score of a peer depends on its invalid messages and on gossipsub's own penalties. Delivery rates do not count,
-/// because a testbed has no normal traffic.
+/// The score of a peer depends on its invalid messages and on gossipsub's own penalties. Delivery
+/// rates do not count, because a testbed has no normal traffic.
 fn score(topics: [TopicHash; 2]) -> PeerScoreParams {
     let topic = TopicScoreParams {
         topic_weight: 1.0,
@@ -243,55 +274,62 @@ fn score(topics: [TopicHash; 2]) -> PeerScoreParams {
         first_message_deliveries_weight: 0.0,
         mesh_message_deliveries_weight: 0.0,
         mesh_failure_penalty_weight: 0.0,
-        // The penalty grows with the square of the count. With gossipsub's default thresholds, the first invalid
-        // message removes the peer from the mesh (score -10), the second stops gossip to the peer (-40), and after the
-        // third (-90), this node ignores the peer.
+        // The penalty grows with the square of the count. With gossipsub's default thresholds, the
+        // first invalid message removes the peer from the mesh (score -10), the second stops gossip
+        // to the peer (-40), and after the third (-90), this node ignores the peer.
         invalid_message_deliveries_weight: -10.0,
         invalid_message_deliveries_decay: gossipsub::score_parameter_decay(INVALID_MESSAGE_DECAY),
         ..TopicScoreParams::default()
     };
     PeerScoreParams {
         topics: topics.into_iter().map(|hash| (hash, topic.clone())).collect(),
-        // By default, the score falls quadratically with the number of peers that share an IP address. All nodes on one
-        // machine or behind one router do.
+        // By default, the score falls quadratically with the number of peers that share an IP
+        // address. All nodes on one machine or behind one router do.
         ip_colocation_factor_weight: 0.0,
         ..PeerScoreParams::default()
     }
 }
 
-/// The version of the messages between peers. Raise it when older programs would misunderstand or punish newer ones.
-/// Version 1, of release 157a69d, had validators that introduced themselves by a message. Version 2 had provider records
-/// without signatures.
+/// The version of the messages between peers. Raise it when older programs would misunderstand or
+/// punish newer ones. Version 1, of release 157a69d, had validators that introduced themselves by a
+/// message. Version 2 had provider records without signatures.
 pub(super) const MESSAGES_VERSION: &str = "3";
-/// The beginning of every node's identify version. The genesis's digest, the gossip protocol and [`MESSAGES_VERSION`]
-/// follow, separated by slashes.
+/// The beginning of every node's identify version. The genesis's digest, the gossip protocol and
+/// [`MESSAGES_VERSION`] follow, separated by slashes.
 pub(super) const VERSION_PREFIX: &str = "/synod/";
 
-/// New connections are refused if the process uses a larger share of the machine's memory. A node uses far less.
+/// New connections are refused if the process uses a larger share of the machine's memory. A node
+/// uses far less.
 const MEMORY_SHARE_MAX: f64 = 0.9;
-/// The limit on concurrent handshakes is at least this, because all nodes of a test network join through the same node.
+/// The limit on concurrent handshakes is at least this, because all nodes of a test network join
+/// through the same node.
 const PENDING_MIN: u32 = 64;
-/// The maximum number of connections with one peer: two for nodes that dial each other at the same time, and one to
-/// replace a connection that hangs. If only one were allowed, each of the two nodes could keep the connection that the
-/// other closes.
+/// The maximum number of connections with one peer: two for nodes that dial each other at the same
+/// time, and one to replace a connection that hangs. If only one were allowed, each of the two
+/// nodes could keep the connection that the other closes.
 const PER_PEER_MAX: u32 = 3;
 /// Long, because injected delays can make round trips long.
 const PING_TIMEOUT: Duration = Duration::from_secs(10);
-/// A sixth of libp2p's default, because peers of a testbed are near and failed lookups are repeated.
+/// A sixth of libp2p's default, because peers of a testbed are near and failed lookups are
+/// repeated.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(10);
-/// The maximum number of message ids in an IHAVE or IWANT. Gossipsub's default is 5,000, but its receivers close the
-/// stream if control messages exceed 16 KiB. An id takes 34 bytes, and one RPC may carry an IHAVE and an IWANT.
+/// The maximum number of message ids in an IHAVE or IWANT. Gossipsub's default is 5,000, but its
+/// receivers close the stream if control messages exceed 16 KiB. An id takes 34 bytes, and one RPC
+/// may carry an IHAVE and an IWANT.
 const CONTROL_IDS_MAX: usize = 200;
-/// The maximum size of the control messages in one received RPC: 5,000 ids, which other programs send by default.
+/// The maximum size of the control messages in one received RPC: 5,000 ids, which other programs
+/// send by default.
 const CONTROL_BYTES_MAX: usize = 176 * 1_024;
-/// The delay before the first heartbeat, which builds the mesh. Gossipsub's default of 5 s is too long for
-/// local processes.
+/// The delay before the first heartbeat, which builds the mesh. Gossipsub's default of 5 s is too
+/// long for local processes.
 const HEARTBEAT_INITIAL_DELAY: Duration = Duration::from_millis(200);
-/// Room in the read buffer for gossipsub's control messages and for the beginning of the next message.
+/// Room in the read buffer for gossipsub's control messages and for the beginning of the next
+/// message.
 const GOSSIP_SLACK_BYTES: usize = CONTROL_BYTES_MAX + 64 * 1_024;
 /// Twice the size of a message's author, sequence number, signature, key and topic.
 const GOSSIP_ENVELOPE_BYTES: usize = 1_024;
-/// The maximum number of subscriptions in one request: libp2p's default. Strangers may subscribe to other topics.
+/// The maximum number of subscriptions in one request: libp2p's default. Strangers may subscribe to
+/// other topics.
 const SUBSCRIPTIONS_MAX: usize = 100;
 /// The time after which an invalid message no longer counts.
 const INVALID_MESSAGE_DECAY: Duration = Duration::from_secs(600);
@@ -308,15 +346,30 @@ mod tests {
     async fn many_peers_behind_one_address_lose_no_score() {
         let config = crate::net::tests::config(&[]);
         let names = ProtocolNames::new(&config).expect("the names are valid");
-        let mut gossipsub = gossipsub(&config, &names, &mut Registry::default()).expect("the configuration is valid");
+        let mut gossipsub = gossipsub(&config, &names, &mut Registry::default())
+            .expect("the configuration is valid");
         // No socket is opened: the behaviour is only told of connections.
-        let address: libp2p::Multiaddr = "/ip4/192.0.2.1/tcp/4001".parse().expect("the address is valid");
-        let endpoint = &ConnectedPoint::Listener { local_addr: address.clone(), send_back_addr: address.clone() };
+        let address: libp2p::Multiaddr =
+            "/ip4/192.0.2.1/tcp/4001".parse().expect("the address is valid");
+        let endpoint = &ConnectedPoint::Listener {
+            local_addr: address.clone(),
+            send_back_addr: address.clone(),
+        };
         for number in 0..30 {
             let (peer_id, connection_id) = (PeerId::random(), ConnectionId::new_unchecked(number));
-            let _handler = gossipsub.handle_established_inbound_connection(connection_id, peer_id, &address, &address);
-            let established =
-                ConnectionEstablished { peer_id, connection_id, endpoint, failed_addresses: &[], other_established: 0 };
+            let _handler = gossipsub.handle_established_inbound_connection(
+                connection_id,
+                peer_id,
+                &address,
+                &address,
+            );
+            let established = ConnectionEstablished {
+                peer_id,
+                connection_id,
+                endpoint,
+                failed_addresses: &[],
+                other_established: 0,
+            };
             gossipsub.on_swarm_event(FromSwarm::ConnectionEstablished(established));
             assert_eq!(gossipsub.peer_score(&peer_id), Some(0.0), "peer {number}");
         }

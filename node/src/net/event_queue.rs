@@ -1,5 +1,6 @@
-//! Events from the network task to the engine. The task must not block, so its events wait here while the channel is
-//! full, up to a bound. Sessions write to the channel directly, and block while it is full.
+//! Events from the network task to the engine. The task must not block, so its events wait here
+//! while the channel is full, up to a bound. Sessions write to the channel directly, and block
+//! while it is full.
 
 use std::collections::VecDeque;
 
@@ -27,7 +28,8 @@ impl EventQueue {
         &self.events
     }
 
-    /// Sends an event now or later. Returns false if the queue is full; the event is then dropped and counted.
+    /// Sends an event now or later. Returns false if the queue is full; the event is then dropped
+    /// and counted.
     pub(super) fn push(&mut self, event: NetEvent) -> bool {
         let event = if self.waiting.is_empty() {
             match self.events.try_send(event) {
@@ -38,7 +40,9 @@ impl EventQueue {
             event
         };
         let is_gossip = matches!(event, NetEvent::Gossip { .. });
-        if self.waiting.len() >= WAITING_MAX || (is_gossip && self.waiting_gossip >= WAITING_GOSSIP_MAX) {
+        if self.waiting.len() >= WAITING_MAX
+            || (is_gossip && self.waiting_gossip >= WAITING_GOSSIP_MAX)
+        {
             self.metrics.events_dropped.inc();
             return false;
         }
@@ -47,8 +51,8 @@ impl EventQueue {
         true
     }
 
-    /// Sends the first waiting event as soon as the channel has room. Returns false if the engine is gone. If no event
-    /// is waiting, the future never completes. Cancelling it loses no event.
+    /// Sends the first waiting event as soon as the channel has room. Returns false if the engine
+    /// is gone. If no event is waiting, the future never completes. Cancelling it loses no event.
     pub(super) async fn forward_next(&mut self) -> bool {
         if self.waiting.is_empty() {
             return std::future::pending().await;
@@ -61,7 +65,8 @@ impl EventQueue {
     }
 }
 
-/// The maximum number of waiting events: many times the results of a lookup and the failures of a round of dials.
+/// The maximum number of waiting events: many times the results of a lookup and the failures of a
+/// round of dials.
 const WAITING_MAX: usize = 4_096;
 /// The maximum number of waiting gossip messages, each as large as a block at most.
 const WAITING_GOSSIP_MAX: usize = 256;
@@ -85,13 +90,19 @@ mod tests {
         let metrics = Metrics::new(&mut Registry::default());
         let mut event_queue = EventQueue::new(sender, metrics.clone());
         for number in 0..=WAITING_GOSSIP_MAX {
-            assert!(event_queue.push(gossip(number as u8)), "event {number} must fit into the channel or the queue");
+            assert!(
+                event_queue.push(gossip(number as u8)),
+                "event {number} must fit into the channel or the queue"
+            );
         }
         assert!(!event_queue.push(gossip(0)), "a full queue must refuse events");
         assert_eq!(metrics.events_dropped.get(), 1);
         for number in 0..=WAITING_GOSSIP_MAX {
             let event = receiver.recv().await.expect("an event");
-            assert!(matches!(event, NetEvent::Gossip { bytes, .. } if bytes == [number as u8]), "expected {number}");
+            assert!(
+                matches!(event, NetEvent::Gossip { bytes, .. } if bytes == [number as u8]),
+                "expected {number}"
+            );
             if number < WAITING_GOSSIP_MAX {
                 assert!(event_queue.forward_next().await);
             }

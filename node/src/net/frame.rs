@@ -4,8 +4,12 @@ use futures::{AsyncRead, AsyncReadExt};
 
 use super::FrameRefusal;
 
-/// Reads a frame of at most `bytes_max` bytes. Returns `None` if the stream ends or fails before the frame begins.
-pub async fn read(stream: &mut (impl AsyncRead + Unpin), bytes_max: usize) -> Result<Option<Vec<u8>>, FrameRefusal> {
+/// Reads a frame of at most `bytes_max` bytes. Returns `None` if the stream ends or fails before
+/// the frame begins.
+pub async fn read(
+    stream: &mut (impl AsyncRead + Unpin),
+    bytes_max: usize,
+) -> Result<Option<Vec<u8>>, FrameRefusal> {
     let mut prefix = [0; PREFIX_BYTES];
     let mut filled = 0;
     while filled < PREFIX_BYTES {
@@ -30,8 +34,8 @@ pub async fn read(stream: &mut (impl AsyncRead + Unpin), bytes_max: usize) -> Re
 
 /// The size of the length prefix, a `u32`.
 pub(super) const PREFIX_BYTES: usize = 4;
-/// The size up to which frames are combined into one write, and up to which a buffer is kept between writes: a quarter
-/// of Yamux's initial receive window.
+/// The size up to which frames are combined into one write, and up to which a buffer is kept
+/// between writes: a quarter of Yamux's initial receive window.
 pub(super) const BUFFER_BYTES_KEPT: usize = 64 * 1_024;
 
 #[cfg(test)]

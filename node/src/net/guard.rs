@@ -1,5 +1,5 @@
-//! Refuses connections that would bypass injected faults: all connections with peers that are cut off, and
-//! QUIC connections with peers whose link has faults.
+//! Refuses connections that would bypass injected faults: all connections with peers that are cut
+//! off, and QUIC connections with peers whose link has faults.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -8,8 +8,8 @@ use std::task::{Context, Poll};
 use libp2p::core::Endpoint;
 use libp2p::core::transport::PortUse;
 use libp2p::swarm::{
-    ConnectionDenied, ConnectionId, FromSwarm, NetworkBehaviour, THandler, THandlerInEvent, THandlerOutEvent, ToSwarm,
-    dummy,
+    ConnectionDenied, ConnectionId, FromSwarm, NetworkBehaviour, THandler, THandlerInEvent,
+    THandlerOutEvent, ToSwarm, dummy,
 };
 use libp2p::{Multiaddr, PeerId};
 
@@ -33,7 +33,11 @@ impl Guard {
         Self { links }
     }
 
-    fn admit(&self, peer: &PeerId, address: &Multiaddr) -> Result<dummy::ConnectionHandler, ConnectionDenied> {
+    fn admit(
+        &self,
+        peer: &PeerId,
+        address: &Multiaddr,
+    ) -> Result<dummy::ConnectionHandler, ConnectionDenied> {
         if self.links.is_cut(peer) {
             return Err(ConnectionDenied::new(Denied::Cut));
         }
@@ -84,7 +88,12 @@ impl NetworkBehaviour for Guard {
 
     fn on_swarm_event(&mut self, _: FromSwarm<'_>) {}
 
-    fn on_connection_handler_event(&mut self, _: PeerId, _: ConnectionId, event: THandlerOutEvent<Self>) {
+    fn on_connection_handler_event(
+        &mut self,
+        _: PeerId,
+        _: ConnectionId,
+        event: THandlerOutEvent<Self>,
+    ) {
         match event {}
     }
 

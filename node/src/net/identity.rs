@@ -47,7 +47,8 @@ pub enum IdentityError {
 }
 
 impl Identity {
-    /// Loads the key from the file. If there is no file, creates a key, and a file that only its owner can read.
+    /// Loads the key from the file. If there is no file, creates a key, and a file that only its
+    /// owner can read.
     pub fn load_or_create(path: &Path) -> Result<Self, IdentityError> {
         match File::open(path) {
             Ok(file) => Self::read(path, file),
@@ -56,16 +57,17 @@ impl Identity {
         }
     }
 
-    /// Whether the key in this file has never been used. A marker file beside it says so until [`use_up`](Self::use_up)
-    /// is called.
+    /// Whether the key in this file has never been used. A marker file beside it says so until
+    /// [`use_up`](Self::use_up) is called.
     pub fn is_unused(path: &Path) -> bool {
         marker_of(path).exists()
     }
 
-    /// Marks the key as used by removing the marker file. Must be called before the key signs anything.
+    /// Marks the key as used by removing the marker file. Must be called before the key signs
+    /// anything.
     ///
-    /// A key without a marker file must have a store. If there is none, it was lost, and the peer may have signed
-    /// messages that it no longer knows.
+    /// A key without a marker file must have a store. If there is none, it was lost, and the peer
+    /// may have signed messages that it no longer knows.
     pub fn use_up(path: &Path) -> io::Result<()> {
         match fs::remove_file(marker_of(path)) {
             Ok(()) => File::open(folder_of(path))?.sync_all(),
@@ -104,7 +106,8 @@ impl Identity {
         // One byte more than a key, to notice longer files.
         file.take(33).read_to_end(&mut bytes).map_err(failed)?;
         let got = bytes.len();
-        let secret = bytes.try_into().map_err(|_| IdentityError::Length { path: path.into(), got })?;
+        let secret =
+            bytes.try_into().map_err(|_| IdentityError::Length { path: path.into(), got })?;
         Ok(Self { secret })
     }
 
@@ -114,9 +117,13 @@ impl Identity {
         Self::store_new(path, secret)
     }
 
-    /// Writes the file of a new key, and the marker file. A crash leaves either a complete key file or none.
+    /// Writes the file of a new key, and the marker file. A crash leaves either a complete key file
+    /// or none.
     pub fn store_new(path: &Path, secret: [u8; 32]) -> Result<Self, IdentityError> {
-        let written = write_private_file(&marker_of(path), b"The key beside this file has signed nothing yet.\n");
+        let written = write_private_file(
+            &marker_of(path),
+            b"The key beside this file has signed nothing yet.\n",
+        );
         written
             .and_then(|()| write_private_file(path, &secret))
             .map_err(|source| IdentityError::File { path: path.into(), source })?;
@@ -136,8 +143,8 @@ fn folder_of(path: &Path) -> &Path {
     }
 }
 
-/// Writes a file that only its owner can read. It is written under a temporary name and renamed, so that a crash leaves
-/// the complete file or none.
+/// Writes a file that only its owner can read. It is written under a temporary name and renamed, so
+/// that a crash leaves the complete file or none.
 pub(crate) fn write_private_file(path: &Path, content: &[u8]) -> io::Result<()> {
     let folder = folder_of(path);
     fs::create_dir_all(folder)?;
@@ -158,7 +165,8 @@ pub(crate) fn write_private_file(path: &Path, content: &[u8]) -> io::Result<()> 
 
 /// The ed25519 public key in a peer id, or `None` if it contains no such key.
 pub fn public_key_of(peer: &PeerId) -> Option<[u8; 32]> {
-    // The id of a short key contains the key itself: its multihash has the code 0, "identity" (libp2p specs, peer-ids).
+    // The id of a short key contains the key itself: its multihash has the code 0, "identity"
+    // (libp2p specs, peer-ids).
     let multihash = peer.as_ref();
     if multihash.code() != 0 {
         return None;
@@ -197,7 +205,10 @@ mod tests {
         assert!(!Identity::is_unused(&path));
         Identity::use_up(&path).expect("a missing marker file is no error");
         assert_eq!(files(), 1);
-        assert_eq!(Identity::load_or_create(&path).expect("the key file is valid").secret(), created.secret());
+        assert_eq!(
+            Identity::load_or_create(&path).expect("the key file is valid").secret(),
+            created.secret()
+        );
         assert!(!Identity::is_unused(&path), "loading a key must not mark it as unused");
     }
 
@@ -210,7 +221,10 @@ mod tests {
             fs::set_permissions(&path, fs::Permissions::from_mode(mode)).expect("the file is ours");
             let error = Identity::load_or_create(&path).err().expect("the file is invalid");
             if mode == 0o600 {
-                assert!(matches!(error, IdentityError::Length { got, .. } if got == len), "{error}");
+                assert!(
+                    matches!(error, IdentityError::Length { got, .. } if got == len),
+                    "{error}"
+                );
             } else {
                 assert!(matches!(error, IdentityError::Mode { mode: 0o644, .. }), "{error}");
             }
@@ -224,7 +238,8 @@ mod tests {
         let key = public_key_of(&identity.peer()).expect("an ed25519 peer");
         assert_eq!(peer_of(&key), Some(identity.peer()));
         // A peer id that is a SHA-256 digest contains no key.
-        let digest = libp2p::multihash::Multihash::<64>::wrap(0x12, &[1; 32]).expect("32 bytes fit into 64");
+        let digest =
+            libp2p::multihash::Multihash::<64>::wrap(0x12, &[1; 32]).expect("32 bytes fit into 64");
         assert_eq!(public_key_of(&PeerId::from_multihash(digest).expect("a peer id")), None);
     }
 }

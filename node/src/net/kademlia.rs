@@ -1,8 +1,9 @@
 //! libp2p's Kademlia without its automatic bootstrap.
 //!
-//! Whenever a node that knows fewer than twenty peers learns of another one, libp2p looks up a key for each bucket, and
-//! has no setting against that. When a network starts, every node would connect to all others, several times over. The
-//! network task finds peers by its own, narrower lookups.
+//! Whenever a node that knows fewer than twenty peers learns of another one, libp2p looks up a key
+//! for each bucket, and has no setting against that. When a network starts, every node would
+//! connect to all others, several times over. The network task finds peers by its own, narrower
+//! lookups.
 
 use std::ops::{Deref, DerefMut};
 use std::task::{Context, Poll};
@@ -10,7 +11,8 @@ use std::task::{Context, Poll};
 use libp2p::core::Endpoint;
 use libp2p::core::transport::PortUse;
 use libp2p::swarm::{
-    ConnectionDenied, ConnectionId, FromSwarm, NetworkBehaviour, THandler, THandlerInEvent, THandlerOutEvent, ToSwarm,
+    ConnectionDenied, ConnectionId, FromSwarm, NetworkBehaviour, THandler, THandlerInEvent,
+    THandlerOutEvent, ToSwarm,
 };
 use libp2p::{Multiaddr, PeerId, kad};
 
@@ -74,13 +76,20 @@ impl NetworkBehaviour for Kademlia {
         self.0.on_swarm_event(event);
     }
 
-    fn on_connection_handler_event(&mut self, peer: PeerId, id: ConnectionId, event: THandlerOutEvent<Self>) {
+    fn on_connection_handler_event(
+        &mut self,
+        peer: PeerId,
+        id: ConnectionId,
+        event: THandlerOutEvent<Self>,
+    ) {
         self.0.on_connection_handler_event(peer, id, event);
     }
 
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<ToSwarm<kad::Event, THandlerInEvent<Self>>> {
-        let bootstraps =
-            self.0.iter_queries_mut().filter(|query| matches!(query.info(), kad::QueryInfo::Bootstrap { .. }));
+        let bootstraps = self
+            .0
+            .iter_queries_mut()
+            .filter(|query| matches!(query.info(), kad::QueryInfo::Bootstrap { .. }));
         bootstraps.for_each(|mut query| query.finish());
         self.0.poll(cx)
     }

@@ -44,21 +44,46 @@ impl Metrics {
         };
         let counters = Counters {
             dial_failures: counter("dial_failures", "Failed dials that the engine had asked for"),
-            events_dropped: counter("events_dropped", "Events dropped because the engine was too slow"),
-            frames_dropped: counter("frames_dropped", "Frames dropped: unknown peer, full queue or broken stream"),
+            events_dropped: counter(
+                "events_dropped",
+                "Events dropped because the engine was too slow",
+            ),
+            frames_dropped: counter(
+                "frames_dropped",
+                "Frames dropped: unknown peer, full queue or broken stream",
+            ),
             frames_received: counter("frames_received", "Frames received"),
-            frames_received_bytes: counter("frames_received_bytes", "Bytes of frames received, without framing"),
+            frames_received_bytes: counter(
+                "frames_received_bytes",
+                "Bytes of frames received, without framing",
+            ),
             frames_sent: counter("frames_sent", "Frames sent"),
-            frames_sent_bytes: counter("frames_sent_bytes", "Bytes of frames sent, without framing"),
-            gossip_ignored: counter("gossip_ignored", "Gossip messages ignored because the engine was too slow"),
+            frames_sent_bytes: counter(
+                "frames_sent_bytes",
+                "Bytes of frames sent, without framing",
+            ),
+            gossip_ignored: counter(
+                "gossip_ignored",
+                "Gossip messages ignored because the engine was too slow",
+            ),
             gossip_published: counter("gossip_published", "Messages published"),
-            gossip_unpublished: counter("gossip_unpublished", "Messages of this node that could not be published"),
+            gossip_unpublished: counter(
+                "gossip_unpublished",
+                "Messages of this node that could not be published",
+            ),
             peers: Gauge::default(),
-            verdicts_late: counter("verdicts_late", "Verdicts on gossip messages that were no longer cached"),
+            verdicts_late: counter(
+                "verdicts_late",
+                "Verdicts on gossip messages that were no longer cached",
+            ),
             refused: Family::default(),
         };
         registry.register("peers", "Connected peers", counters.peers.clone());
-        registry.register("refused", "Refused peers and messages, by reason", counters.refused.clone());
+        registry.register(
+            "refused",
+            "Refused peers and messages, by reason",
+            counters.refused.clone(),
+        );
         Self(Arc::new(counters))
     }
 

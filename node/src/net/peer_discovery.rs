@@ -1,5 +1,5 @@
-//! Schedules the search for peers: at the bootstrap addresses while no peer is connected, and by random walks
-//! in the DHT.
+//! Schedules the search for peers: at the bootstrap addresses while no peer is connected, and by
+//! random walks in the DHT.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -47,10 +47,9 @@ impl Bootstrap {
         self.due = now + self.interval;
         self.interval = (2 * self.interval).min(BOOTSTRAP_INTERVAL_MAX);
         let named = self.named.iter().map(|(peer, addresses)| dial(*peer, addresses.clone()));
-        let unnamed = self
-            .unnamed
-            .iter()
-            .map(|address| DialOpts::unknown_peer_id().address(address.clone()).allocate_new_port().build());
+        let unnamed = self.unnamed.iter().map(|address| {
+            DialOpts::unknown_peer_id().address(address.clone()).allocate_new_port().build()
+        });
         named.chain(unnamed).collect()
     }
 
@@ -61,8 +60,8 @@ impl Bootstrap {
     }
 }
 
-/// A dial of a disconnected peer, at these and other known addresses. It uses a new local port, because
-/// dialling from the listening port fails when two nodes dial each other at once.
+/// A dial of a disconnected peer, at these and other known addresses. It uses a new local port,
+/// because dialling from the listening port fails when two nodes dial each other at once.
 pub(super) fn dial(peer: PeerId, addresses: Vec<Multiaddr>) -> DialOpts {
     dial_options(peer, addresses).extend_addresses_through_behaviour().build()
 }
@@ -73,7 +72,10 @@ pub(super) fn dial_only(peer: PeerId, addresses: Vec<Multiaddr>) -> DialOpts {
 }
 
 fn dial_options(peer: PeerId, addresses: Vec<Multiaddr>) -> WithPeerIdWithAddresses {
-    DialOpts::peer_id(peer).condition(PeerCondition::DisconnectedAndNotDialing).addresses(addresses).allocate_new_port()
+    DialOpts::peer_id(peer)
+        .condition(PeerCondition::DisconnectedAndNotDialing)
+        .addresses(addresses)
+        .allocate_new_port()
 }
 
 /// The schedule of lookups for random keys in the DHT, which find more peers.
@@ -97,7 +99,8 @@ impl RandomWalks {
         self.quick_walks_left == QUICK_WALKS
     }
 
-    /// Whether a walk is due. If so, schedules the next one, depending on the number of known peers.
+    /// Whether a walk is due. If so, schedules the next one, depending on the number of known
+    /// peers.
     pub(super) fn begin_if_due(&mut self, now: Instant, known_peer_count: usize) -> bool {
         if known_peer_count == 0 || self.due.is_none_or(|due| now < due) {
             return false;
@@ -111,16 +114,18 @@ impl RandomWalks {
 
 /// The first interval between dials of the bootstrap addresses.
 const BOOTSTRAP_INTERVAL: Duration = Duration::from_secs(1);
-/// The longest interval between dials of the bootstrap addresses. After an outage, the network is found again within
-/// half a minute.
+/// The longest interval between dials of the bootstrap addresses. After an outage, the network is
+/// found again within half a minute.
 const BOOTSTRAP_INTERVAL_MAX: Duration = Duration::from_secs(30);
-/// The delay between the identification of the first peer and the first walk. Meanwhile, more peers can be identified.
+/// The delay between the identification of the first peer and the first walk. Meanwhile, more peers
+/// can be identified.
 const WALK_DELAY: Duration = Duration::from_millis(250);
 /// The interval of walks while few peers are known. A new network can double its size in this time.
 const QUICK_WALK_INTERVAL: Duration = Duration::from_secs(5);
 /// Kademlia's k, the size of a bucket. Walks are quick only while fewer peers are known.
 const BUCKET_SIZE: usize = 20;
-/// The maximum number of quick walks, which bounds the effort in networks with fewer than [`BUCKET_SIZE`] peers.
+/// The maximum number of quick walks, which bounds the effort in networks with fewer than
+/// [`BUCKET_SIZE`] peers.
 const QUICK_WALKS: u32 = 6;
 /// The interval of all other walks, which is the default of libp2p's periodic bootstrap.
 const WALK_INTERVAL: Duration = Duration::from_secs(300);
@@ -132,26 +137,36 @@ mod tests {
     #[tokio::test]
     async fn bootstrap_addresses_are_dialled_less_and_less_often_until_a_peer_is_up() {
         let (local, other) = (PeerId::random(), PeerId::random());
-        let address_of = |peer| format!("/ip4/127.0.0.1/tcp/1/p2p/{peer}").parse().expect("an address");
+        let address_of =
+            |peer| format!("/ip4/127.0.0.1/tcp/1/p2p/{peer}").parse().expect("an address");
         let unnamed = "/ip4/127.0.0.1/tcp/2".parse().expect("an address");
         let start = Instant::now();
-        let mut bootstrap = Bootstrap::new(&[address_of(local), address_of(other), unnamed], local, start);
+        let mut bootstrap =
+            Bootstrap::new(&[address_of(local), address_of(other), unnamed], local, start);
         assert_eq!(bootstrap.with_peer_id().keys().collect::<Vec<_>>(), [&other]);
         let dial_seconds = |bootstrap: &mut Bootstrap| {
-            let seconds = (0..100).filter(|s| !bootstrap.dials(start + Duration::from_secs(*s)).is_empty());
+            let seconds =
+                (0..100).filter(|s| !bootstrap.dials(start + Duration::from_secs(*s)).is_empty());
             seconds.collect::<Vec<_>>()
         };
         assert_eq!(dial_seconds(&mut bootstrap), [0, 1, 3, 7, 15, 31, 61, 91]);
         bootstrap.reset_interval(start);
         assert_eq!(bootstrap.dials(start).len(), 0);
-        assert_eq!(bootstrap.dials(start + Duration::from_secs(1)).len(), 2, "a node must not dial itself");
+        assert_eq!(
+            bootstrap.dials(start + Duration::from_secs(1)).len(),
+            2,
+            "a node must not dial itself"
+        );
     }
 
     #[tokio::test]
     async fn random_walks_are_frequent_at_first_and_then_rare() {
         let start = Instant::now();
         let mut random_walks = RandomWalks::new();
-        assert!(!random_walks.begin_if_due(start, 1), "no walk may be due before the first peer is known");
+        assert!(
+            !random_walks.begin_if_due(start, 1),
+            "no walk may be due before the first peer is known"
+        );
         random_walks.begin(start);
         let mut times = Vec::new();
         for second in 0..400 {
@@ -160,6 +175,9 @@ mod tests {
             }
         }
         assert_eq!(times, [1, 6, 11, 16, 21, 26, 31, 331]);
-        assert!(!random_walks.begin_if_due(start + Duration::from_secs(9_999), 0), "no walk may be due without peers");
+        assert!(
+            !random_walks.begin_if_due(start + Duration::from_secs(9_999), 0),
+            "no walk may be due without peers"
+        );
     }
 }

@@ -29,8 +29,8 @@ pub(super) struct Connection {
     /// The handle for injected faults, if this is a TCP connection.
     pub(super) link: Option<Arc<Link>>,
     pub(super) since: Instant,
-    /// The time of the last answer to a ping (at first, the time of the connection), or `None` if the remote node does
-    /// not support pings.
+    /// The time of the last answer to a ping (at first, the time of the connection), or `None` if
+    /// the remote node does not support pings.
     pub(super) last_pong_at: Option<Instant>,
     /// Whether the remote node's identity has arrived.
     pub(super) received_identity: bool,
@@ -50,9 +50,9 @@ pub(super) struct Peer {
     pub(super) agent: String,
     /// The addresses that it announced.
     pub(super) listen_addresses: Vec<Multiaddr>,
-    /// Whether one side wants the connection for more than a DHT lookup: this node dialled the remote node on command,
-    /// or the remote node opened a frame stream. Without this distinction, lookups would turn every small network into
-    /// a full mesh.
+    /// Whether one side wants the connection for more than a DHT lookup: this node dialled the
+    /// remote node on command, or the remote node opened a frame stream. Without this distinction,
+    /// lookups would turn every small network into a full mesh.
     pub(super) is_persistent: bool,
     pub(super) session: Option<SessionHandle>,
     /// Whether the session's task is still running.
@@ -87,14 +87,18 @@ pub(super) enum Refusal {
 }
 
 impl Kind {
-    /// The kind of a node that announces the identify version `version`, if this node announces `own`.
+    /// The kind of a node that announces the identify version `version`, if this node announces
+    /// `own`.
     pub(super) fn of(version: &str, own: &str) -> Self {
         if version == own {
             return Self::Peer;
         }
-        let (Some(theirs), Some(ours)) = (version_parts(version), version_parts(own)) else { return Self::Stranger };
+        let (Some(theirs), Some(ours)) = (version_parts(version), version_parts(own)) else {
+            return Self::Stranger;
+        };
         // Users see this text. Twelve digits are enough to tell digests apart.
-        let printable = |text: &str| text.chars().filter(char::is_ascii_alphanumeric).take(12).collect();
+        let printable =
+            |text: &str| text.chars().filter(char::is_ascii_alphanumeric).take(12).collect();
         let [genesis, gossip, messages] = theirs;
         Self::Refused(if genesis != ours[0] {
             Refusal::Chain(printable(genesis))
@@ -106,11 +110,16 @@ impl Kind {
     }
 }
 
-/// The genesis digest, the gossip protocol and the version of the messages in an identify version. Nodes whose messages
-/// have the first version leave that out, and also the gossip protocol if it is gossipsub.
+/// The genesis digest, the gossip protocol and the version of the messages in an identify version.
+/// Nodes whose messages have the first version leave that out, and also the gossip protocol if it
+/// is gossipsub.
 fn version_parts(version: &str) -> Option<[&str; 3]> {
     let mut parts = version.strip_prefix(VERSION_PREFIX)?.splitn(3, '/');
-    Some([parts.next()?, parts.next().unwrap_or(GossipKind::Gossipsub.name()), parts.next().unwrap_or("1")])
+    Some([
+        parts.next()?,
+        parts.next().unwrap_or(GossipKind::Gossipsub.name()),
+        parts.next().unwrap_or("1"),
+    ])
 }
 
 impl Connection {
@@ -139,7 +148,8 @@ impl Peers {
         self.connections.insert(id, connection);
     }
 
-    /// Removes a connection. With the last one, the node's identity is forgotten and its session ends.
+    /// Removes a connection. With the last one, the node's identity is forgotten and its session
+    /// ends.
     pub(super) fn remove(&mut self, id: ConnectionId) -> Option<Connection> {
         let connection = self.connections.remove(&id)?;
         let peer = self.peers.get_mut(&connection.peer).expect("a connection's peer is known");
@@ -175,15 +185,20 @@ impl Peers {
     }
 
     /// The connections of one peer.
-    pub(super) fn connections_of(&self, peer: &PeerId) -> impl Iterator<Item = (ConnectionId, &Connection)> {
-        let connections = self.connections.iter().filter(move |(_, connection)| connection.peer == *peer);
+    pub(super) fn connections_of(
+        &self,
+        peer: &PeerId,
+    ) -> impl Iterator<Item = (ConnectionId, &Connection)> {
+        let connections =
+            self.connections.iter().filter(move |(_, connection)| connection.peer == *peer);
         connections.map(|(id, connection)| (*id, connection))
     }
 
-    /// The oldest connections that only lookups have used and that are older than `opened_before`, as many as there are
-    /// connections above `count_max`.
+    /// The oldest connections that only lookups have used and that are older than `opened_before`,
+    /// as many as there are connections above `count_max`.
     pub(super) fn spare(&self, count_max: usize, opened_before: Instant) -> Vec<ConnectionId> {
-        let open = || self.connections.iter().filter(|(_, connection)| connection.closing_since.is_none());
+        let open =
+            || self.connections.iter().filter(|(_, connection)| connection.closing_since.is_none());
         let is_spare = |connection: &Connection| {
             let peer = &self.peers[&connection.peer];
             peer.kind == Kind::Peer && !peer.is_persistent && connection.since < opened_before
@@ -195,11 +210,13 @@ impl Peers {
 
     /// The redundant connections to a peer that this node must close.
     ///
-    /// If two nodes dial each other at the same time, there are two connections. The nodes keep the connection that the
-    /// smaller peer id opened, and the greater peer id closes the other one. If both nodes closed a connection, none
-    /// might be left.
+    /// If two nodes dial each other at the same time, there are two connections. The nodes keep the
+    /// connection that the smaller peer id opened, and the greater peer id closes the other one. If
+    /// both nodes closed a connection, none might be left.
     pub(super) fn redundant(&self, local: &PeerId, peer: &PeerId) -> Vec<ConnectionId> {
-        let open = || self.connections_of(peer).filter(|(_, connection)| connection.closing_since.is_none());
+        let open = || {
+            self.connections_of(peer).filter(|(_, connection)| connection.closing_since.is_none())
+        };
         if local < peer || !open().any(|(_, connection)| !connection.outbound) {
             return Vec::new();
         }
@@ -207,12 +224,16 @@ impl Peers {
     }
 }
 
-/// The usable addresses among those that a peer announced: a bounded number of valid ones, and loopback
-/// addresses only if the connection uses loopback as well.
+/// The usable addresses among those that a peer announced: a bounded number of valid ones, and
+/// loopback addresses only if the connection uses loopback as well.
 pub(super) fn usable_addresses(info: &Info, remote_address: &Multiaddr) -> Vec<Multiaddr> {
     let is_local = is_loopback(remote_address);
     let addresses = info.listen_addrs.iter().filter(|address| is_dialable(address));
-    addresses.filter(|address| is_local || !is_loopback(address)).take(ADDRESSES_MAX).cloned().collect()
+    addresses
+        .filter(|address| is_local || !is_loopback(address))
+        .take(ADDRESSES_MAX)
+        .cloned()
+        .collect()
 }
 
 /// Whether an address is a TCP or QUIC address with a definite IP address and port.
@@ -246,7 +267,8 @@ pub(super) fn printable_agent(agent: &str) -> String {
     agent.chars().filter(|character| !character.is_control()).take(AGENT_CHARS_MAX).collect()
 }
 
-/// The maximum number of addresses of a peer. A machine with a few interfaces has fewer, even with TCP and QUIC.
+/// The maximum number of addresses of a peer. A machine with a few interfaces has fewer, even with
+/// TCP and QUIC.
 const ADDRESSES_MAX: usize = 16;
 /// The longest program name that is shown.
 const AGENT_CHARS_MAX: usize = 64;
@@ -267,10 +289,22 @@ mod tests {
         assert_eq!(refused(hostile, "/synod/ab12"), Refusal::Chain("31mred012345".into()));
         assert_eq!(refused("/synod/ab13/mesh", "/synod/ab12/mesh"), Refusal::Chain("ab13".into()));
         assert_eq!(refused("/synod/ab12/mesh", "/synod/ab12"), Refusal::Gossip("mesh".into()));
-        assert_eq!(refused("/synod/ab12", "/synod/ab12/flood"), Refusal::Gossip("gossipsub".into()));
-        assert_eq!(refused("/synod/ab12/mesh", "/synod/ab12/mesh/2"), Refusal::Messages("1".into()));
-        assert_eq!(refused("/synod/ab12", "/synod/ab12/gossipsub/2"), Refusal::Messages("1".into()));
-        assert_eq!(refused("/synod/ab13", "/synod/ab12/gossipsub/2"), Refusal::Chain("ab13".into()));
+        assert_eq!(
+            refused("/synod/ab12", "/synod/ab12/flood"),
+            Refusal::Gossip("gossipsub".into())
+        );
+        assert_eq!(
+            refused("/synod/ab12/mesh", "/synod/ab12/mesh/2"),
+            Refusal::Messages("1".into())
+        );
+        assert_eq!(
+            refused("/synod/ab12", "/synod/ab12/gossipsub/2"),
+            Refusal::Messages("1".into())
+        );
+        assert_eq!(
+            refused("/synod/ab13", "/synod/ab12/gossipsub/2"),
+            Refusal::Chain("ab13".into())
+        );
         assert_eq!(Kind::of("/ipfs/0.1.0", "/synod/ab12"), Kind::Stranger);
         assert_eq!(Kind::of("", "/synod/ab12"), Kind::Stranger);
     }
@@ -280,7 +314,13 @@ mod tests {
         let dialable = |text: &str| is_dialable(&text.parse().expect("an address"));
         assert!(dialable("/ip4/10.0.0.1/tcp/4001"));
         assert!(dialable("/ip6/::1/udp/4001/quic-v1"));
-        for text in ["/ip4/0.0.0.0/tcp/4001", "/ip4/10.0.0.1/tcp/0", "/ip4/10.0.0.1/udp/4001", "/memory/7", "/tcp/7"] {
+        for text in [
+            "/ip4/0.0.0.0/tcp/4001",
+            "/ip4/10.0.0.1/tcp/0",
+            "/ip4/10.0.0.1/udp/4001",
+            "/memory/7",
+            "/tcp/7",
+        ] {
             assert!(!dialable(text), "{text}");
         }
     }
@@ -294,16 +334,26 @@ mod tests {
         let two_connections = |peer| {
             let mut peers = Peers::default();
             for (id, outbound) in [(1, true), (2, false)] {
-                let point = ConnectedPoint::Listener { local_addr: address.clone(), send_back_addr: address.clone() };
+                let point = ConnectedPoint::Listener {
+                    local_addr: address.clone(),
+                    send_back_addr: address.clone(),
+                };
                 let connection = Connection { outbound, ..Connection::new(peer, &point, None) };
                 peers.add(ConnectionId::new_unchecked(id), connection, true);
             }
             peers
         };
-        assert_eq!(two_connections(smaller).redundant(&greater, &smaller), [ConnectionId::new_unchecked(1)]);
+        assert_eq!(
+            two_connections(smaller).redundant(&greater, &smaller),
+            [ConnectionId::new_unchecked(1)]
+        );
         assert_eq!(two_connections(greater).redundant(&smaller, &greater), []);
         let mut one_connection = two_connections(smaller);
         one_connection.remove(ConnectionId::new_unchecked(2));
-        assert_eq!(one_connection.redundant(&greater, &smaller), [], "the last connection must not be redundant");
+        assert_eq!(
+            one_connection.redundant(&greater, &smaller),
+            [],
+            "the last connection must not be redundant"
+        );
     }
 }

@@ -14,17 +14,20 @@ use tokio::time::Instant;
 use super::NetEvent;
 use super::task::Task;
 
-/// The maximum number of provider records that are published at once. A node that starts has hundreds, and each opens a
-/// stream to many peers. All at once would hold up everything else on these connections for a minute.
+/// The maximum number of provider records that are published at once. A node that starts has
+/// hundreds, and each opens a stream to many peers. All at once would hold up everything else on
+/// these connections for a minute.
 const PUBLICATIONS_MAX: usize = 4;
 /// The shortest time after which a provider record is published again.
 const PROVIDER_INTERVAL_MIN: Duration = Duration::from_secs(10);
-/// How long new keys may delay one that is due. It is shorter than the rest of the record's lifetime.
+/// How long new keys may delay one that is due. It is shorter than the rest of the record's
+/// lifetime.
 const OVERDUE_MAX: Duration = Duration::from_secs(5 * 60);
 /// The interval at which expired provider records are removed.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
-/// The engine's lookups in progress, by libp2p's id of the lookup, and this node's provider records.
+/// The engine's lookups in progress, by libp2p's id of the lookup, and this node's provider
+/// records.
 pub(super) struct Queries {
     /// The engine's ids of lookups for the closest peers.
     pub(super) closest: HashMap<kad::QueryId, u64>,
@@ -32,7 +35,8 @@ pub(super) struct Queries {
     publications: HashMap<kad::QueryId, Bytes<32>>,
     /// How often each key is provided.
     provided: BTreeMap<Bytes<32>, u32>,
-    /// The keys that have never been published. The last one is next, because users wait for what they have just shared.
+    /// The keys that have never been published. The last one is next, because users wait for what
+    /// they have just shared.
     unpublished: Vec<Bytes<32>>,
     /// When keys are published again. Those that are no longer provided by then are skipped.
     due: BTreeSet<(Instant, Bytes<32>)>,
@@ -89,17 +93,22 @@ impl Task {
 
     pub(super) fn on_find_providers(&mut self, query: u64, key: &Bytes<32>, is_complete: bool) {
         let id = self.swarm.behaviour_mut().kad.get_providers(record_key(key));
-        self.queries.providers.insert(id, Search { query, key: record_key(key), found: BTreeSet::new(), is_complete });
+        self.queries.providers.insert(
+            id,
+            Search { query, key: record_key(key), found: BTreeSet::new(), is_complete },
+        );
     }
 
-    /// Counts one item more or less that needs a provider record. Other nodes keep a withdrawn record until it expires.
+    /// Counts one item more or less that needs a provider record. Other nodes keep a withdrawn
+    /// record until it expires.
     pub(super) fn on_provide(&mut self, key: &Bytes<32>, is_provided: bool) {
         let queries = &mut self.queries;
         let count = queries.provided.entry(*key).or_default();
         *count = if is_provided { *count + 1 } else { count.saturating_sub(1) };
         if *count == 0 {
             queries.provided.remove(key);
-            // Publishing may be slower than sharing for a long time, and would never come to this key.
+            // Publishing may be slower than sharing for a long time, and would never come to this
+            // key.
             if let Some(index) = queries.unpublished.iter().position(|other| other == key) {
                 queries.unpublished.remove(index);
                 queries.scheduled.remove(key);
@@ -113,13 +122,18 @@ impl Task {
     pub(super) fn on_published(&mut self, id: kad::QueryId, stats: &kad::QueryStats) {
         let Some(key) = self.queries.publications.remove(&id) else { return };
         let now = Instant::now();
-        // libp2p does not pass records to nodes that join later, and a young network is still growing.
-        let age = if stats.num_successes() == 0 { Duration::ZERO } else { now - self.queries.started_at };
-        self.queries.due.insert((now + (3 * age).clamp(PROVIDER_INTERVAL_MIN, PROVIDER_INTERVAL), key));
+        // libp2p does not pass records to nodes that join later, and a young network is still
+        // growing.
+        let age =
+            if stats.num_successes() == 0 { Duration::ZERO } else { now - self.queries.started_at };
+        self.queries
+            .due
+            .insert((now + (3 * age).clamp(PROVIDER_INTERVAL_MIN, PROVIDER_INTERVAL), key));
         self.publish_providers(now);
     }
 
-    /// Publishes the provider records that are due, and sweeps out those of others that have expired.
+    /// Publishes the provider records that are due, and sweeps out those of others that have
+    /// expired.
     pub(super) fn publish_providers(&mut self, now: Instant) {
         let kad = &mut self.swarm.behaviour_mut().kad;
         if now >= self.queries.swept_at + SWEEP_INTERVAL {
@@ -136,7 +150,12 @@ impl Task {
         }
     }
 
-    pub(super) fn on_closest(&mut self, query: u64, result: &kad::GetClosestPeersResult, stats: &kad::QueryStats) {
+    pub(super) fn on_closest(
+        &mut self,
+        query: u64,
+        result: &kad::GetClosestPeersResult,
+        stats: &kad::QueryStats,
+    ) {
         let found = match result {
             Ok(found) => &found.peers,
             Err(kad::GetClosestPeersError::Timeout { peers, .. }) => peers,
@@ -155,19 +174,29 @@ impl Task {
         let Some(search) = self.queries.providers.get_mut(&id) else { return };
         let key = search.key.clone();
         let new: Vec<PeerId> = match result {
-            Ok(kad::GetProvidersOk::FoundProviders { providers, .. }) => {
-                providers.into_iter().filter(|peer| *peer != self.local && search.found.insert(*peer)).collect()
-            }
+            Ok(kad::GetProvidersOk::FoundProviders { providers, .. }) => providers
+                .into_iter()
+                .filter(|peer| *peer != self.local && search.found.insert(*peer))
+                .collect(),
             Ok(kad::GetProvidersOk::FinishedWithNoAdditionalRecord { .. }) | Err(_) => Vec::new(),
         };
         let is_over = is_last || !search.is_complete && !new.is_empty();
         for peer in new {
-            // libp2p tells the addresses in a record only to a dial, and only while the lookup runs.
+            // libp2p tells the addresses in a record only to a dial, and only while the lookup
+            // runs.
             let (kad, dial) = (&mut self.swarm.behaviour_mut().kad, ConnectionId::new_unchecked(0));
-            let addresses = kad.handle_pending_outbound_connection(dial, Some(peer), &[], Endpoint::Dialer);
-            let stored = kad.store_mut().providers(&key).into_iter().filter(|record| record.provider == peer);
             let addresses =
-                addresses.unwrap_or_default().into_iter().chain(stored.flat_map(|record| record.addresses)).collect();
+                kad.handle_pending_outbound_connection(dial, Some(peer), &[], Endpoint::Dialer);
+            let stored = kad
+                .store_mut()
+                .providers(&key)
+                .into_iter()
+                .filter(|record| record.provider == peer);
+            let addresses = addresses
+                .unwrap_or_default()
+                .into_iter()
+                .chain(stored.flat_map(|record| record.addresses))
+                .collect();
             self.report_hearsay(peer, addresses);
         }
         if !is_over {

@@ -1,6 +1,8 @@
-//! The provider records of libp2p's Kademlia, in the same kind of store as those of this project's tables.
+//! The provider records of libp2p's Kademlia, in the same kind of store as those of this project's
+//! tables.
 //!
-//! libp2p's own store removes an expired record only when its key is asked for, and refuses new keys once it is full.
+//! libp2p's own store removes an expired record only when its key is asked for, and refuses new
+//! keys once it is full.
 
 use std::borrow::Cow;
 use std::cell::Cell;
@@ -17,7 +19,8 @@ use synod_machine::{Time, Wire, wire};
 
 use super::peers::is_dialable;
 
-/// The number of nodes that store a provider record. libp2p also names at most this many providers in one answer.
+/// The number of nodes that store a provider record. libp2p also names at most this many providers
+/// in one answer.
 pub(super) const REPLICAS: u8 = 8;
 /// The maximum number of addresses of a provider: one for TCP, one for QUIC, and one to spare.
 const ADDRESSES_MAX: usize = 3;
@@ -26,7 +29,8 @@ const ADDRESSES_MAX: usize = 3;
 pub(super) struct ProviderStore {
     store: Store,
     started_at: Instant,
-    /// Where the next answer begins among the providers of a key, so that repeated requests find all of them.
+    /// Where the next answer begins among the providers of a key, so that repeated requests find
+    /// all of them.
     cursor: Cell<usize>,
 }
 
@@ -80,9 +84,15 @@ impl RecordStore for ProviderStore {
     /// libp2p takes a record only from the provider itself, so it needs no signature.
     fn add_provider(&mut self, record: ProviderRecord) -> Result<()> {
         let now = self.time(Instant::now());
-        let addresses = record.addresses.iter().filter(|address| is_dialable(address)).take(ADDRESSES_MAX);
-        let provider = Provider(record.provider.to_bytes(), addresses.map(Multiaddr::to_vec).collect());
-        let entry = Entry { publisher: Id::of(&provider.0), version: now.0, value: wire::encode(&provider) };
+        let addresses =
+            record.addresses.iter().filter(|address| is_dialable(address)).take(ADDRESSES_MAX);
+        let provider =
+            Provider(record.provider.to_bytes(), addresses.map(Multiaddr::to_vec).collect());
+        let entry = Entry {
+            publisher: Id::of(&provider.0),
+            version: now.0,
+            value: wire::encode(&provider),
+        };
         let [a, b, c, d, ..] = synod_machine::Bytes::from(entry.publisher).0;
         let sender = synod_machine::PeerId(u32::from_le_bytes([a, b, c, d]));
         let lease = Lease { expires_at: now + PROVIDER_LIFETIME, replicas: REPLICAS, sender };
@@ -95,13 +105,15 @@ impl RecordStore for ProviderStore {
     fn providers(&self, key: &RecordKey) -> Vec<ProviderRecord> {
         let record = |(entry, _): (&Entry, Lease)| {
             let Provider(peer, addresses) = wire::decode(&entry.value).ok()?;
-            let addresses = addresses.into_iter().filter_map(|address| address.try_into().ok()).collect();
+            let addresses =
+                addresses.into_iter().filter_map(|address| address.try_into().ok()).collect();
             Some(ProviderRecord::new(key.clone(), PeerId::from_bytes(&peer).ok()?, addresses))
         };
         let live = self.store.live(self.time(Instant::now()), Id::of(key.as_ref()), None);
         let mut records: Vec<ProviderRecord> = live.filter_map(record).collect();
         if records.len() > usize::from(REPLICAS) {
-            let first = self.cursor.replace(self.cursor.get().wrapping_add(usize::from(REPLICAS))) % records.len();
+            let first = self.cursor.replace(self.cursor.get().wrapping_add(usize::from(REPLICAS)))
+                % records.len();
             records.rotate_left(first);
         }
         records
@@ -142,7 +154,12 @@ mod tests {
     fn repeated_requests_find_all_providers_of_a_key() {
         let mut store = ProviderStore::new(&PeerId::random());
         (0..40).for_each(|_| add(&mut store, 7, PeerId::random()));
-        let answer = |_| store.providers(&RecordKey::new(&7_u32.to_le_bytes())).into_iter().take(REPLICAS.into());
-        assert_eq!((0..5).flat_map(answer).map(|record| record.provider).collect::<BTreeSet<_>>().len(), 40);
+        let answer = |_| {
+            store.providers(&RecordKey::new(&7_u32.to_le_bytes())).into_iter().take(REPLICAS.into())
+        };
+        assert_eq!(
+            (0..5).flat_map(answer).map(|record| record.provider).collect::<BTreeSet<_>>().len(),
+            40
+        );
     }
 }

@@ -1,9 +1,9 @@
-//! The exchange of frames with one peer. A task opens this node's stream, waits for the peer's, and transfers
-//! frames until the peer disconnects. Only this task sends the engine the peer's [`NetEvent::Up`],
-//! [`NetEvent::Frame`] and [`NetEvent::Down`], so that they arrive in this order.
+//! The exchange of frames with one peer. A task opens this node's stream, waits for the peer's, and
+//! transfers frames until the peer disconnects. Only this task sends the engine the peer's
+//! [`NetEvent::Up`], [`NetEvent::Frame`] and [`NetEvent::Down`], so that they arrive in this order.
 //!
-//! Each direction has a stream of its own. If a stream breaks while the connection is intact, a new one is
-//! opened; frames in transit are lost.
+//! Each direction has a stream of its own. If a stream breaks while the connection is intact, a new
+//! one is opened; frames in transit are lost.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -29,7 +29,8 @@ pub(super) struct Session {
     pub(super) events: mpsc::Sender<NetEvent>,
     pub(super) metrics: Metrics,
     pub(super) table: Table,
-    /// Tells the network task that the peer is up, just before the engine receives [`NetEvent::Up`].
+    /// Tells the network task that the peer is up, just before the engine receives
+    /// [`NetEvent::Up`].
     pub(super) up_notifications: mpsc::UnboundedSender<PeerId>,
     pub(super) channels: SessionChannels,
 }
@@ -70,7 +71,12 @@ impl SessionHandle {
         let (inbound_sender, inbound) = mpsc::channel(INBOUND_STREAMS_MAX);
         let (outbox_sender, outbox) = mpsc::channel(QUEUE_FRAMES_MAX);
         let queued_bytes = Arc::new(AtomicUsize::new(0));
-        let channels = SessionChannels { closed_connections, inbound, outbox, queued_bytes: queued_bytes.clone() };
+        let channels = SessionChannels {
+            closed_connections,
+            inbound,
+            outbox,
+            queued_bytes: queued_bytes.clone(),
+        };
         let handle = Self {
             entry,
             is_up: false,
@@ -124,8 +130,10 @@ impl Session {
             Ok(streams) => streams,
             Err(end) => return (peer, end),
         };
-        let (events, metrics, table) = (self.events.clone(), self.metrics.clone(), self.table.clone());
-        // The network task must know first, because the engine may answer the event with a frame at once.
+        let (events, metrics, table) =
+            (self.events.clone(), self.metrics.clone(), self.table.clone());
+        // The network task must know first, because the engine may answer the event with a frame at
+        // once.
         let _ = self.up_notifications.send(peer);
         if events.send(self.up_event()).await.is_err() {
             return (peer, SessionEnd::Closed);
@@ -148,13 +156,14 @@ impl Session {
         }
     }
 
-    /// Opens this node's stream and waits for the peer's. If the peer closes this node's stream before it opens
-    /// its own, starts again.
+    /// Opens this node's stream and waits for the peer's. If the peer closes this node's stream
+    /// before it opens its own, starts again.
     async fn open_both(&mut self) -> Result<(Stream, Stream), SessionEnd> {
         let peer = self.entry.peer;
         let mut byte = [0];
         loop {
-            let mut outbound = open(&mut self.control, peer, &self.protocol, OPEN_ATTEMPTS_MAX).await?;
+            let mut outbound =
+                open(&mut self.control, peer, &self.protocol, OPEN_ATTEMPTS_MAX).await?;
             let inbound = tokio::select! {
                 biased;
                 inbound = self.channels.inbound.recv() => Some(inbound.ok_or(SessionEnd::Closed)?),
@@ -168,7 +177,8 @@ impl Session {
     }
 
     async fn transfer_frames(self, outbound: Stream, inbound: Stream) -> SessionEnd {
-        let Self { entry, protocol, frame_bytes_max, control, events, metrics, channels, .. } = self;
+        let Self { entry, protocol, frame_bytes_max, control, events, metrics, channels, .. } =
+            self;
         let mut closed_connections = channels.closed_connections.clone();
         let writer = Writer {
             entry: entry.clone(),
@@ -195,7 +205,8 @@ impl Session {
     }
 }
 
-/// Waits until the network task drops the session's handle, which it does when the last connection has closed.
+/// Waits until the network task drops the session's handle, which it does when the last connection
+/// has closed.
 async fn all_connections_closed(closed_connections: &mut watch::Receiver<u64>) {
     while closed_connections.changed().await.is_ok() {}
 }
@@ -207,7 +218,8 @@ async fn open(
     attempts_max: u32,
 ) -> Result<Stream, SessionEnd> {
     for attempt in 0..attempts_max {
-        // The first attempt may fail because it used a connection that is being closed as redundant.
+        // The first attempt may fail because it used a connection that is being closed as
+        // redundant.
         if attempt > 0 {
             sleep(OPEN_RETRY_DELAY * 2_u32.pow(attempt - 1)).await;
         }
@@ -249,16 +261,19 @@ impl Writer {
                 }
             }
             sleep(OPEN_RETRY_DELAY).await;
-            stream = match open(&mut self.control, self.entry.peer, &self.protocol, OPEN_ATTEMPTS_MAX).await {
-                Ok(stream) => stream,
-                Err(end) => return end,
-            };
+            stream =
+                match open(&mut self.control, self.entry.peer, &self.protocol, OPEN_ATTEMPTS_MAX)
+                    .await
+                {
+                    Ok(stream) => stream,
+                    Err(end) => return end,
+                };
         }
         SessionEnd::NoStream("the peer's frame streams keep breaking")
     }
 
-    /// Waits for the next frame, or returns `None` when the stream is closed. The peer never writes to this
-    /// stream, so a read ends only when the stream is closed.
+    /// Waits for the next frame, or returns `None` when the stream is closed. The peer never writes
+    /// to this stream, so a read ends only when the stream is closed.
     async fn next(&mut self, stream: &mut Stream) -> Option<Arc<[u8]>> {
         let mut byte = [0];
         tokio::select! {
@@ -272,8 +287,8 @@ impl Writer {
         }
     }
 
-    /// Fills the buffer with the first frame and those waiting in the queue, so that many small frames need only
-    /// one write. Returns the number of frames.
+    /// Fills the buffer with the first frame and those waiting in the queue, so that many small
+    /// frames need only one write. Returns the number of frames.
     fn combine_frames(&mut self, first: &[u8], buffer: &mut Vec<u8>) -> u64 {
         buffer.clear();
         self.append_frame(first, buffer);
@@ -288,7 +303,8 @@ impl Writer {
     }
 
     fn append_frame(&self, frame: &[u8], buffer: &mut Vec<u8>) {
-        let len = u32::try_from(frame.len()).expect("the network task refuses frames above the limit");
+        let len =
+            u32::try_from(frame.len()).expect("the network task refuses frames above the limit");
         buffer.extend_from_slice(&len.to_le_bytes());
         buffer.extend_from_slice(frame);
         self.queued_bytes.fetch_sub(frame.len(), Ordering::Relaxed);
@@ -324,7 +340,8 @@ impl Reader {
                     None => return SessionEnd::Closed,
                 },
             };
-            // Drop the stream at once, so that the rest of an oversized frame does not fill the receive window.
+            // Drop the stream at once, so that the rest of an oversized frame does not fill the
+            // receive window.
             drop(stream);
             self.report_refusal(refusal).await;
             stream = match timeout(OPEN_TIMEOUT, self.inbound.recv()).await {
@@ -338,8 +355,9 @@ impl Reader {
 
     async fn report_refusal(&mut self, refusal: Option<FrameRefusal>) {
         let Some(reason) = refusal else { return };
-        // When a connection breaks, its streams may end within a frame, which is not the peer's fault. Yamux does
-        // not say why a stream ended, so give the swarm time to report a closed connection.
+        // When a connection breaks, its streams may end within a frame, which is not the peer's
+        // fault. Yamux does not say why a stream ended, so give the swarm time to report a closed
+        // connection.
         if reason == FrameRefusal::Malformed
             && timeout(CLOSE_REPORT_TIMEOUT, self.closed_connections.changed()).await.is_ok()
         {
@@ -370,7 +388,8 @@ async fn read_all(
         metrics.frames_received.inc();
         metrics.frames_received_bytes.inc_by(bytes.len() as u64);
         entry.received_bytes.fetch_add(bytes.len() as u64, Ordering::Relaxed);
-        // While the engine is busy, this waits and the stream is not read, which slows the sender down.
+        // While the engine is busy, this waits and the stream is not read, which slows the sender
+        // down.
         events.send(NetEvent::Frame { peer: entry.peer, bytes }).await.ok()?;
     }
 }
@@ -379,19 +398,22 @@ async fn read_all(
 const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 /// The delay before the second attempt to open a stream. It doubles with each further attempt.
 const OPEN_RETRY_DELAY: Duration = Duration::from_millis(50);
-/// The maximum number of attempts to open a stream. The delays between them add up to about 1.5 seconds.
+/// The maximum number of attempts to open a stream. The delays between them add up to about 1.5
+/// seconds.
 const OPEN_ATTEMPTS_MAX: u32 = 6;
-/// How often a session's streams may break in each direction. An honest peer's streams break only when the
-/// connection does.
+/// How often a session's streams may break in each direction. An honest peer's streams break only
+/// when the connection does.
 pub(super) const REOPENS_MAX: u32 = 16;
-/// The time within which the swarm reports a broken connection after the connection's streams have ended.
+/// The time within which the swarm reports a broken connection after the connection's streams have
+/// ended.
 const CLOSE_REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 /// The maximum number of streams opened by one peer that wait for its session.
 const INBOUND_STREAMS_MAX: usize = 2;
-/// The maximum number of frames that wait for one peer: more than the blocks in flight and some seconds of small
-/// messages.
+/// The maximum number of frames that wait for one peer: more than the blocks in flight and some
+/// seconds of small messages.
 pub(super) const QUEUE_FRAMES_MAX: usize = 1_024;
-/// The maximum number of bytes that wait for one peer. With 64 connections this is half a gigabyte at worst.
+/// The maximum number of bytes that wait for one peer. With 64 connections this is half a gigabyte
+/// at worst.
 pub(super) const QUEUE_BYTES_MAX: usize = 8 * 1_024 * 1_024;
 
 #[cfg(test)]
@@ -404,12 +426,18 @@ mod tests {
         let entry = Arc::new(PeerEntry::new(PeerId::random(), address, true, String::new()));
         let (handle, _channels) = SessionHandle::new(entry);
         let longer_than_queue: Arc<[u8]> = vec![0; QUEUE_BYTES_MAX + 1].into();
-        assert!(handle.send(&longer_than_queue), "an empty queue must accept a frame of any length");
+        assert!(
+            handle.send(&longer_than_queue),
+            "an empty queue must accept a frame of any length"
+        );
         assert!(!handle.send(&vec![0].into()), "a full queue must refuse a frame");
         assert_eq!(handle.entry.dropped_frames.load(Ordering::Relaxed), 1);
 
         let (handle, _channels) = SessionHandle::new(handle.entry);
         let empty: Arc<[u8]> = Vec::new().into();
-        assert_eq!((0..=QUEUE_FRAMES_MAX).filter(|_| handle.send(&empty)).count(), QUEUE_FRAMES_MAX);
+        assert_eq!(
+            (0..=QUEUE_FRAMES_MAX).filter(|_| handle.send(&empty)).count(),
+            QUEUE_FRAMES_MAX
+        );
     }
 }

@@ -1,10 +1,11 @@
-//! Injected link faults between the TCP socket and Noise: delay, jitter, loss, a bandwidth limit, and a cut.
+//! Injected link faults between the TCP socket and Noise: delay, jitter, loss, a bandwidth limit,
+//! and a cut.
 //!
-//! Sent bytes wait in a queue until they are due. Received bytes are not delayed, because the sender delays
-//! them. A lost packet delays the stream by a retransmission timeout, which doubles if the retransmission is
-//! lost as well (RFC 6298). A cut stops the stream in both directions without losing bytes; the stream
-//! continues afterwards, unless unanswered pings have closed it. A link without faults costs one atomic load for
-//! each read and write.
+//! Sent bytes wait in a queue until they are due. Received bytes are not delayed, because the
+//! sender delays them. A lost packet delays the stream by a retransmission timeout, which doubles
+//! if the retransmission is lost as well (RFC 6298). A cut stops the stream in both directions
+//! without losing bytes; the stream continues afterwards, unless unanswered pings have closed it. A
+//! link without faults costs one atomic load for each read and write.
 
 use std::collections::VecDeque;
 use std::io;
@@ -89,12 +90,16 @@ impl Shape {
 impl Links {
     /// Creates links without faults. `seed` determines jitter and losses.
     pub(super) fn new(seed: u64) -> Self {
-        let inner = Inner { faults: Faults::default(), rng: Rng::new(seed, 0, "links"), streams: Vec::new() };
+        let inner = Inner {
+            faults: Faults::default(),
+            rng: Rng::new(seed, 0, "links"),
+            streams: Vec::new(),
+        };
         Self { inner: Mutex::new(inner) }
     }
 
-    /// Wraps a new socket. If the dialled address names the peer, its faults apply at once, otherwise only after
-    /// [`Links::bind`].
+    /// Wraps a new socket. If the dialled address names the peer, its faults apply at once,
+    /// otherwise only after [`Links::bind`].
     pub(super) fn wrap<S>(&self, socket: S, point: &ConnectedPoint) -> ShapedStream<S> {
         let mut inner = self.lock();
         let (remote, peer) = split_peer_id(remote(point));
@@ -108,11 +113,12 @@ impl Links {
         ShapedStream { inner: socket, link, pacer: None, rng }
     }
 
-    /// Assigns an established connection to its stream, applies the peer's faults and returns the stream's link, or
-    /// `None` for QUIC.
+    /// Assigns an established connection to its stream, applies the peer's faults and returns the
+    /// stream's link, or `None` for QUIC.
     ///
-    /// Simultaneous dials of the same address cannot be told apart, but all reach the same peer, so all get its
-    /// faults. The connection is assigned to the newest stream, which is least likely to hang.
+    /// Simultaneous dials of the same address cannot be told apart, but all reach the same peer, so
+    /// all get its faults. The connection is assigned to the newest stream, which is least likely
+    /// to hang.
     pub(super) fn bind(&self, peer: &PeerId, point: &ConnectedPoint) -> Option<Arc<Link>> {
         let mut inner = self.lock();
         let (remote, _) = split_peer_id(remote(point));
@@ -122,7 +128,8 @@ impl Links {
             stream.peer = Some(*peer);
             stream.apply(faults);
         }
-        let stream = streams.iter_mut().rfind(|stream| !stream.is_bound && stream.remote == remote)?;
+        let stream =
+            streams.iter_mut().rfind(|stream| !stream.is_bound && stream.remote == remote)?;
         stream.is_bound = true;
         stream.link.upgrade()
     }
@@ -178,7 +185,9 @@ pub(super) fn remote(point: &ConnectedPoint) -> &Multiaddr {
 
 /// Splits an address into the part before `/p2p/…` and the peer id.
 pub(super) fn split_peer_id(address: &Multiaddr) -> (Multiaddr, Option<PeerId>) {
-    let peer = address.iter().find_map(|part| if let Protocol::P2p(peer) = part { Some(peer) } else { None });
+    let peer = address
+        .iter()
+        .find_map(|part| if let Protocol::P2p(peer) = part { Some(peer) } else { None });
     (address.iter().filter(|part| !matches!(part, Protocol::P2p(_))).collect(), peer)
 }
 
@@ -274,8 +283,8 @@ struct Segment {
 }
 
 impl<S: AsyncWrite + Unpin> ShapedStream<S> {
-    /// Sends the segments that are due. Returns `Ready` if the queue is empty; otherwise the task is woken when the
-    /// next segment is due.
+    /// Sends the segments that are due. Returns `Ready` if the queue is empty; otherwise the task
+    /// is woken when the next segment is due.
     fn poll_drain(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         let Some(pacer) = &mut self.pacer else { return Poll::Ready(Ok(())) };
         while let Some(head) = pacer.queue.front_mut() {
@@ -284,7 +293,8 @@ impl<S: AsyncWrite + Unpin> ShapedStream<S> {
                 pacer.timer.as_mut().reset(head.due);
                 ready!(pacer.timer.as_mut().poll(cx));
             }
-            let sent = ready!(Pin::new(&mut self.inner).poll_write(cx, &head.bytes[head.sent_bytes..]))?;
+            let sent =
+                ready!(Pin::new(&mut self.inner).poll_write(cx, &head.bytes[head.sent_bytes..]))?;
             if sent == 0 {
                 return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
             }
@@ -327,7 +337,11 @@ impl<S: AsyncWrite + Unpin> ShapedStream<S> {
     }
 
     /// Registers the waker of a pending write, so that [`Link::kill`] can end it.
-    fn register_writer<T>(&self, cx: &Context<'_>, poll: Poll<io::Result<T>>) -> Poll<io::Result<T>> {
+    fn register_writer<T>(
+        &self,
+        cx: &Context<'_>,
+        poll: Poll<io::Result<T>>,
+    ) -> Poll<io::Result<T>> {
         if poll.is_pending() {
             // This call stores the waker. Its result matters only if the link is dead.
             if let Poll::Ready(Err(error)) = self.link.poll_writer(cx) {
@@ -346,8 +360,10 @@ impl Pacer {
     }
 
     fn push(&mut self, bytes: &[u8], shape: &Shape, rng: &mut Rng) {
-        self.free_at = self.free_at.max(Instant::now()) + transmission_time(bytes.len(), shape.bandwidth_bytes_per_s);
-        let due = self.free_at + random_delay(shape, rng) + retransmission_delay(bytes.len(), shape, rng);
+        self.free_at = self.free_at.max(Instant::now())
+            + transmission_time(bytes.len(), shape.bandwidth_bytes_per_s);
+        let due =
+            self.free_at + random_delay(shape, rng) + retransmission_delay(bytes.len(), shape, rng);
         // Segments must not overtake each other.
         let due = self.queue.back().map_or(due, |last| due.max(last.due));
         self.queued_bytes += bytes.len();
@@ -363,12 +379,13 @@ fn transmission_time(bytes: usize, bytes_per_s: u64) -> Duration {
 }
 
 fn random_delay(shape: &Shape, rng: &mut Rng) -> Duration {
-    let (delay_us, jitter_us) = (capped_delay(shape.delay_ms) * 1_000, capped_delay(shape.jitter_ms) * 1_000);
+    let (delay_us, jitter_us) =
+        (capped_delay(shape.delay_ms) * 1_000, capped_delay(shape.jitter_ms) * 1_000);
     Duration::from_micros((delay_us + rng.below(2 * jitter_us + 1)).saturating_sub(jitter_us))
 }
 
-/// How long lost packets delay a segment. Packets are retransmitted independently, so only the one that is lost most
-/// often counts.
+/// How long lost packets delay a segment. Packets are retransmitted independently, so only the one
+/// that is lost most often counts.
 fn retransmission_delay(bytes: usize, shape: &Shape, rng: &mut Rng) -> Duration {
     if shape.loss <= 0.0 {
         return Duration::ZERO;
@@ -377,7 +394,9 @@ fn retransmission_delay(bytes: usize, shape: &Shape, rng: &mut Rng) -> Duration 
     let lost_below = (shape.loss.min(1.0) * u64::MAX as f64) as u64;
     let timeout = RETRANSMISSION_MIN + Duration::from_millis(2 * capped_delay(shape.delay_ms));
     let losses_max = (0..bytes.div_ceil(PACKET_BYTES))
-        .map(|_| (0..RETRANSMISSIONS_MAX).take_while(|_| rng.next_u64() < lost_below).count() as u32)
+        .map(|_| {
+            (0..RETRANSMISSIONS_MAX).take_while(|_| rng.next_u64() < lost_below).count() as u32
+        })
         .max();
     // The sum of the timeouts, each twice as long as the one before.
     timeout * ((1 << losses_max.unwrap_or(0)) - 1)
@@ -387,21 +406,31 @@ fn capped_delay(ms: u64) -> u64 {
     ms.min(DELAY_MS_MAX)
 }
 
-/// How many bytes a link queues before it blocks the sender: those transmitted in one round trip, and a socket's
-/// send buffer.
+/// How many bytes a link queues before it blocks the sender: those transmitted in one round trip,
+/// and a socket's send buffer.
 fn window_bytes(shape: &Shape) -> usize {
     if shape.bandwidth_bytes_per_s == 0 {
         return WINDOW_BYTES_MAX;
     }
-    let round_trip_bytes =
-        shape.bandwidth_bytes_per_s.saturating_mul(2 * capped_delay(shape.delay_ms + shape.jitter_ms)) / 1_000;
-    usize::try_from(round_trip_bytes).unwrap_or(WINDOW_BYTES_MAX).saturating_add(SOCKET_BYTES).min(WINDOW_BYTES_MAX)
+    let round_trip_bytes = shape
+        .bandwidth_bytes_per_s
+        .saturating_mul(2 * capped_delay(shape.delay_ms + shape.jitter_ms))
+        / 1_000;
+    usize::try_from(round_trip_bytes)
+        .unwrap_or(WINDOW_BYTES_MAX)
+        .saturating_add(SOCKET_BYTES)
+        .min(WINDOW_BYTES_MAX)
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for ShapedStream<S> {
-    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut [u8]) -> Poll<io::Result<usize>> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut [u8],
+    ) -> Poll<io::Result<usize>> {
         if !self.has_no_faults() {
-            // Queued bytes must be sent here as well, because an idle connection is only polled for reading.
+            // Queued bytes must be sent here as well, because an idle connection is only polled for
+            // reading.
             if let Poll::Ready(Err(error)) = self.poll_drain(cx) {
                 return Poll::Ready(Err(error));
             }
@@ -412,7 +441,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for ShapedStream<S> {
 }
 
 impl<S: AsyncWrite + Unpin> AsyncWrite for ShapedStream<S> {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
         if !self.has_no_faults() {
             return self.poll_write_shaped(cx, bytes);
         }
@@ -426,7 +459,8 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for ShapedStream<S> {
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         if !self.has_no_faults() {
-            let bytes = slices.iter().find(|slice| !slice.is_empty()).map_or(&[][..], |slice| slice);
+            let bytes =
+                slices.iter().find(|slice| !slice.is_empty()).map_or(&[][..], |slice| slice);
             return self.poll_write_shaped(cx, bytes);
         }
         let poll = Pin::new(&mut self.inner).poll_write_vectored(cx, slices);
@@ -458,8 +492,8 @@ const DELAY_MS_MAX: u64 = 3_600_000;
 const PACKET_BYTES: usize = 1_460;
 /// Linux's smallest retransmission timeout (`TCP_RTO_MIN`).
 const RETRANSMISSION_MIN: Duration = Duration::from_millis(200);
-/// The maximum number of retransmissions of a packet. More would delay it until the connection is closed for
-/// unanswered pings.
+/// The maximum number of retransmissions of a packet. More would delay it until the connection is
+/// closed for unanswered pings.
 const RETRANSMISSIONS_MAX: u32 = 6;
 /// The longest segment. Noise frames can be longer and become several segments.
 const SEGMENT_BYTES_MAX: usize = 16 * 1_024;

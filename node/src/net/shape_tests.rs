@@ -8,7 +8,11 @@ use super::*;
 struct Pipe(DuplexStream);
 
 impl AsyncRead for Pipe {
-    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &mut [u8]) -> Poll<io::Result<usize>> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &mut [u8],
+    ) -> Poll<io::Result<usize>> {
         let mut buffer = tokio::io::ReadBuf::new(bytes);
         ready!(tokio::io::AsyncRead::poll_read(Pin::new(&mut self.0), cx, &mut buffer))?;
         Poll::Ready(Ok(buffer.filled().len()))
@@ -16,7 +20,11 @@ impl AsyncRead for Pipe {
 }
 
 impl AsyncWrite for Pipe {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
         tokio::io::AsyncWrite::poll_write(Pin::new(&mut self.0), cx, bytes)
     }
 
@@ -34,7 +42,16 @@ fn shaped(shape: Shape) -> (ShapedStream<Pipe>, Arc<Link>, Pipe) {
     let (near, far) = duplex(1_000_000);
     let link = Arc::new(Link::new());
     link.set(shape, Flow::Open);
-    (ShapedStream { inner: Pipe(near), link: link.clone(), pacer: None, rng: Rng::new(1, 0, "test") }, link, Pipe(far))
+    (
+        ShapedStream {
+            inner: Pipe(near),
+            link: link.clone(),
+            pacer: None,
+            rng: Rng::new(1, 0, "test"),
+        },
+        link,
+        Pipe(far),
+    )
 }
 
 async fn transfer_time(shape: Shape, bytes: usize) -> Duration {
@@ -70,7 +87,8 @@ async fn delay_and_bandwidth_take_the_configured_time() {
     let no_faults = Shape::default();
     let delayed = transfer_time(Shape { delay_ms: 80, ..no_faults }, 100_000).await;
     assert!(delayed >= Duration::from_millis(80), "{delayed:?}");
-    let narrow = transfer_time(Shape { bandwidth_bytes_per_s: 500_000, ..no_faults }, 100_000).await;
+    let narrow =
+        transfer_time(Shape { bandwidth_bytes_per_s: 500_000, ..no_faults }, 100_000).await;
     // 200 ms, except for rounding.
     assert!(narrow >= Duration::from_millis(199), "{narrow:?}");
     let jittery = transfer_time(Shape { delay_ms: 80, jitter_ms: 50, ..no_faults }, 100_000).await;
@@ -82,8 +100,10 @@ fn jitter_shortens_and_lengthens_the_delay() {
     let mut rng = Rng::new(1, 0, "jitter");
     let shape = Shape { delay_ms: 80, jitter_ms: 50, ..Shape::default() };
     let drawn: Vec<_> = (0..1_000).map(|_| random_delay(&shape, &mut rng).as_millis()).collect();
-    let (minimum, maximum) =
-        (drawn.iter().min().expect("it is not empty"), drawn.iter().max().expect("it is not empty"));
+    let (minimum, maximum) = (
+        drawn.iter().min().expect("it is not empty"),
+        drawn.iter().max().expect("it is not empty"),
+    );
     assert!((30..35).contains(minimum) && (125..=130).contains(maximum), "{minimum} to {maximum}");
     let less_than_jitter = Shape { delay_ms: 10, ..shape };
     let has_zero = (0..1_000).any(|_| random_delay(&less_than_jitter, &mut rng) == Duration::ZERO);
@@ -103,11 +123,15 @@ fn the_delay_doubles_with_each_loss_of_a_packet() {
 fn losses_have_the_configured_frequency() {
     let mut rng = Rng::new(1, 0, "losses");
     let shape = Shape { loss: 0.1, ..Shape::default() };
-    let delayed_count =
-        (0..10_000).filter(|_| retransmission_delay(PACKET_BYTES, &shape, &mut rng) > Duration::ZERO).count();
+    let delayed_count = (0..10_000)
+        .filter(|_| retransmission_delay(PACKET_BYTES, &shape, &mut rng) > Duration::ZERO)
+        .count();
     assert!((900..1_100).contains(&delayed_count), "{delayed_count}");
-    let delayed_count =
-        (0..1_000).filter(|_| retransmission_delay(PACKET_BYTES, &Shape::default(), &mut rng) > Duration::ZERO).count();
+    let delayed_count = (0..1_000)
+        .filter(|_| {
+            retransmission_delay(PACKET_BYTES, &Shape::default(), &mut rng) > Duration::ZERO
+        })
+        .count();
     assert_eq!(delayed_count, 0);
 }
 
@@ -125,7 +149,9 @@ async fn a_cut_stops_both_directions_and_loses_nothing() {
             _ = far.read_exact(&mut received_by_far) => "out",
         }
     };
-    timeout(Duration::from_millis(100), transfer).await.expect_err("a cut link must not transfer bytes");
+    timeout(Duration::from_millis(100), transfer)
+        .await
+        .expect_err("a cut link must not transfer bytes");
     link.set(Shape::default(), Flow::Open);
     near.read_exact(&mut received_by_near).await.expect("the pipe is open");
     near.flush().await.expect("the pipe is open");
@@ -138,9 +164,15 @@ async fn killing_a_link_ends_pending_operations() {
     let (mut near, link, _far) = shaped(Shape::default());
     let fill = vec![0; 2_000_000];
     let (written, ()) = tokio::join!(near.write_all(&fill), async { link.kill() });
-    assert_eq!(written.expect_err("a write to a dead link must fail").kind(), io::ErrorKind::ConnectionAborted);
+    assert_eq!(
+        written.expect_err("a write to a dead link must fail").kind(),
+        io::ErrorKind::ConnectionAborted
+    );
     let closed = near.close().await;
-    assert_eq!(closed.expect_err("closing a dead link must fail").kind(), io::ErrorKind::ConnectionAborted);
+    assert_eq!(
+        closed.expect_err("closing a dead link must fail").kind(),
+        io::ErrorKind::ConnectionAborted
+    );
     link.set(Shape::default(), Flow::Open);
     assert!(link.is_stopped(), "a dead link must stay dead");
 }
@@ -151,9 +183,14 @@ async fn a_link_queues_no_more_than_its_window() {
     assert_eq!(window_bytes(&shape), 20_000 + SOCKET_BYTES);
     let (mut near, _, _far) = shaped(shape);
     let fill = vec![0; 1_000_000];
-    timeout(Duration::from_millis(50), near.write_all(&fill)).await.expect_err("a full queue must block the sender");
+    timeout(Duration::from_millis(50), near.write_all(&fill))
+        .await
+        .expect_err("a full queue must block the sender");
     let queued = near.pacer.as_ref().expect("bytes are queued").queued_bytes;
-    assert!((20_000 + SOCKET_BYTES..20_000 + SOCKET_BYTES + SEGMENT_BYTES_MAX).contains(&queued), "{queued}");
+    assert!(
+        (20_000 + SOCKET_BYTES..20_000 + SOCKET_BYTES + SEGMENT_BYTES_MAX).contains(&queued),
+        "{queued}"
+    );
 }
 
 #[test]

@@ -25,18 +25,22 @@ impl Task {
                 self.on_established(peer_id, connection_id, &endpoint);
             }
             SwarmEvent::ConnectionClosed { connection_id, cause, .. } => {
-                let cause = cause.map_or_else(|| "the connection was closed".into(), |cause| cause.to_string());
+                let cause = cause
+                    .map_or_else(|| "the connection was closed".into(), |cause| cause.to_string());
                 self.on_closed(connection_id, &cause);
             }
             SwarmEvent::OutgoingConnectionError { connection_id, peer_id, error } => {
                 self.on_dial_error(connection_id, peer_id, &error);
             }
-            SwarmEvent::IncomingConnectionError { error: ListenError::Denied { cause }, .. } if is_limit(&cause) => {
+            SwarmEvent::IncomingConnectionError {
+                error: ListenError::Denied { cause }, ..
+            } if is_limit(&cause) => {
                 self.metrics.refuse("connections_max");
             }
             SwarmEvent::NewListenAddr { address, .. } => {
                 if self.config.kad_providers {
-                    // Provider records carry a node's external addresses, and are useless without any.
+                    // Provider records carry a node's external addresses, and are useless without
+                    // any.
                     self.swarm.add_external_address(address.clone());
                 }
                 self.event_queue.push(NetEvent::Listening(address));
@@ -81,8 +85,10 @@ impl Task {
         let is_requested = self.requested_dials.remove(&id) || self.requested_peers.contains(&peer);
         let link = self.links.bind(&peer, point);
         let mut connection = Connection::new(peer, point, link);
-        let is_persistent = is_requested || self.peers.peers.get(&peer).is_some_and(|known| known.is_persistent);
-        // The next lookups for provider records are likely to need the connection again, so it stays until it is idle.
+        let is_persistent =
+            is_requested || self.peers.peers.get(&peer).is_some_and(|known| known.is_persistent);
+        // The next lookups for provider records are likely to need the connection again, so it
+        // stays until it is idle.
         if connection.outbound && !is_persistent && !self.config.kad_providers {
             connection.close_at = Some(Instant::now() + LOOKUP_CONNECTION_TIMEOUT);
         }
@@ -95,8 +101,15 @@ impl Task {
     }
 
     fn on_closed(&mut self, id: ConnectionId, cause: &str) {
-        let Some(peer) = self.peers.connections.get(&id).map(|connection| connection.peer) else { return };
-        let mut addresses = self.peers.peers.get(&peer).map(|known| known.listen_addresses.clone()).unwrap_or_default();
+        let Some(peer) = self.peers.connections.get(&id).map(|connection| connection.peer) else {
+            return;
+        };
+        let mut addresses = self
+            .peers
+            .peers
+            .get(&peer)
+            .map(|known| known.listen_addresses.clone())
+            .unwrap_or_default();
         let was_up = self.peers.is_up(&peer);
         let Some(connection) = self.peers.remove(id) else { return };
         if self.peers.peers.get(&peer).is_some_and(|known| known.connections > 0) {
@@ -136,7 +149,9 @@ impl Task {
                     self.schedule_disconnect(connection_id);
                 }
             }
-            identify::Event::Error { peer_id, error, .. } => tracing::debug!(%peer_id, %error, "not identified"),
+            identify::Event::Error { peer_id, error, .. } => {
+                tracing::debug!(%peer_id, %error, "not identified")
+            }
             identify::Event::Pushed { .. } => {}
         }
     }
@@ -150,8 +165,8 @@ impl Task {
         known.agent = printable_agent(&info.agent_version);
         let is_changed = is_first || known.listen_addresses != listen_addresses;
         known.listen_addresses.clone_from(&listen_addresses);
-        // Without discovery, only report the addresses of peers with which one side wants to exchange frames, so that
-        // they can be dialled again.
+        // Without discovery, only report the addresses of peers with which one side wants to
+        // exchange frames, so that they can be dialled again.
         let must_report = is_changed && (self.config.discover || known.is_persistent);
         match known.kind.clone() {
             Kind::Peer => {
@@ -180,9 +195,14 @@ impl Task {
         }
     }
 
-    /// Adds the listen addresses of an identified node to Kademlia, which libp2p does not do by default. Without
-    /// discovery, Kademlia stays empty.
-    fn add_to_kademlia(&mut self, peer: &PeerId, info: &identify::Info, listen_addresses: &[Multiaddr]) {
+    /// Adds the listen addresses of an identified node to Kademlia, which libp2p does not do by
+    /// default. Without discovery, Kademlia stays empty.
+    fn add_to_kademlia(
+        &mut self,
+        peer: &PeerId,
+        info: &identify::Info,
+        listen_addresses: &[Multiaddr],
+    ) {
         if !self.config.discover {
             return;
         }
@@ -192,7 +212,9 @@ impl Task {
             if supports(&self.names.kad) {
                 behaviour.kad.add_address(peer, address.clone());
             }
-            if let Some(public) = behaviour.kad_public.as_mut().filter(|_| supports(&kad::PROTOCOL_NAME)) {
+            if let Some(public) =
+                behaviour.kad_public.as_mut().filter(|_| supports(&kad::PROTOCOL_NAME))
+            {
                 public.add_address(peer, address.clone());
             }
         }
@@ -202,13 +224,17 @@ impl Task {
         let (name, reason) = match refusal {
             Refusal::Chain(their_value) => {
                 let own_value = self.config.genesis.get(..12).unwrap_or(&self.config.genesis);
-                let reason = format!("it is on another chain: its genesis is {their_value}, ours is {own_value}");
+                let reason = format!(
+                    "it is on another chain: its genesis is {their_value}, ours is {own_value}"
+                );
                 ("other_chain", reason)
             }
             Refusal::Messages(their_value) => {
                 let own_value = MESSAGES_VERSION;
-                let reason =
-                    format!("its messages have version {their_value}, ours {own_value}: run the same release on both");
+                let reason = format!(
+                    "its messages have version {their_value}, ours {own_value}: run the same \
+                     release on both"
+                );
                 ("other_messages", reason)
             }
             Refusal::Gossip(their_value) => {
@@ -224,15 +250,16 @@ impl Task {
         self.event_queue.push(NetEvent::Refused { peer, reason });
     }
 
-    /// If the connection's node is refused, schedules the end of the connection, shortly after both sides have been
-    /// identified.
+    /// If the connection's node is refused, schedules the end of the connection, shortly after both
+    /// sides have been identified.
     fn schedule_disconnect(&mut self, id: ConnectionId) {
         let Some(connection) = self.peers.connections.get_mut(&id) else { return };
         let kind = self.peers.peers.get(&connection.peer).map(|known| &known.kind);
         if matches!(kind, Some(Kind::Refused(_))) {
             let is_exchanged = connection.received_identity && connection.sent_identity;
-            connection.close_at =
-                Some(Instant::now() + if is_exchanged { DISCONNECT_DELAY } else { DISCONNECT_DELAY_MAX });
+            connection.close_at = Some(
+                Instant::now() + if is_exchanged { DISCONNECT_DELAY } else { DISCONNECT_DELAY_MAX },
+            );
         }
     }
 
@@ -256,7 +283,9 @@ impl Task {
         let kad::Event::OutboundQueryProgressed { id, result, stats, step } = event else { return };
         let result = match result {
             kad::QueryResult::GetClosestPeers(result) => result,
-            kad::QueryResult::GetProviders(result) => return self.on_provider_result(id, result, &stats, step.last),
+            kad::QueryResult::GetProviders(result) => {
+                return self.on_provider_result(id, result, &stats, step.last);
+            }
             kad::QueryResult::StartProviding(_) => return self.on_published(id, &stats),
             // The enum is non-exhaustive.
             _ => return,
@@ -275,7 +304,8 @@ impl Task {
 
     /// Reports the addresses of a peer that a lookup has found.
     pub(super) fn report_hearsay(&mut self, peer: PeerId, addresses: Vec<Multiaddr>) {
-        let addresses: Vec<_> = addresses.into_iter().filter(is_dialable).take(FOUND_ADDRESSES_MAX).collect();
+        let addresses: Vec<_> =
+            addresses.into_iter().filter(is_dialable).take(FOUND_ADDRESSES_MAX).collect();
         if peer != self.local && !addresses.is_empty() {
             self.event_queue.push(NetEvent::Discovered { peer, addresses, is_hearsay: true });
         }
@@ -291,8 +321,11 @@ impl Task {
                     self.publish_queued(topic);
                 }
             }
-            gossipsub::Event::SlowPeer { peer_id, .. } => tracing::debug!(%peer_id, "the peer is too slow for gossip"),
-            gossipsub::Event::GossipsubNotSupported { .. } | gossipsub::Event::Unsubscribed { .. } => {}
+            gossipsub::Event::SlowPeer { peer_id, .. } => {
+                tracing::debug!(%peer_id, "the peer is too slow for gossip")
+            }
+            gossipsub::Event::GossipsubNotSupported { .. }
+            | gossipsub::Event::Unsubscribed { .. } => {}
         }
     }
 
@@ -300,14 +333,21 @@ impl Task {
         let Some(topic) = self.names.topic_of(&message.topic) else {
             return self.on_verdict(&id, &source, MessageAcceptance::Ignore);
         };
-        // Gossipsub's own limit leaves room for the envelope, so gossipsub accepts slightly longer contents.
+        // Gossipsub's own limit leaves room for the envelope, so gossipsub accepts slightly longer
+        // contents.
         if message.data.len() > topic.bytes_max(&self.config) {
             self.metrics.refuse("gossip_oversized");
             self.on_verdict(&id, &source, MessageAcceptance::Reject);
-            self.event_queue.push(NetEvent::GossipRefused { source, reason: GossipRefusal::Oversized });
+            self.event_queue
+                .push(NetEvent::GossipRefused { source, reason: GossipRefusal::Oversized });
             return;
         }
-        if !self.event_queue.push(NetEvent::Gossip { id: id.clone(), source, topic, bytes: message.data }) {
+        if !self.event_queue.push(NetEvent::Gossip {
+            id: id.clone(),
+            source,
+            topic,
+            bytes: message.data,
+        }) {
             self.metrics.gossip_ignored.inc();
             self.on_verdict(&id, &source, MessageAcceptance::Ignore);
         }
@@ -336,16 +376,20 @@ fn is_limit(cause: &ConnectionDenied) -> bool {
 }
 
 /// The innermost cause of an error.
-fn root_cause<'a>(error: &'a (dyn std::error::Error + 'static)) -> &'a (dyn std::error::Error + 'static) {
+fn root_cause<'a>(
+    error: &'a (dyn std::error::Error + 'static),
+) -> &'a (dyn std::error::Error + 'static) {
     error.source().map_or(error, root_cause)
 }
 
-/// A connection that was opened for a lookup is closed after this time, which is the lookup's timeout, unless one side
-/// wants to keep the connection.
+/// A connection that was opened for a lookup is closed after this time, which is the lookup's
+/// timeout, unless one side wants to keep the connection.
 const LOOKUP_CONNECTION_TIMEOUT: Duration = Duration::from_secs(10);
 /// The delay before closing a connection to a refused node, so that the last bytes can arrive.
 const DISCONNECT_DELAY: Duration = Duration::from_millis(500);
-/// The delay if one side has not been identified yet. Some nodes never request this node's identity.
+/// The delay if one side has not been identified yet. Some nodes never request this node's
+/// identity.
 const DISCONNECT_DELAY_MAX: Duration = Duration::from_secs(5);
-/// The maximum number of addresses reported for a peer that a lookup found: as many as a peer may announce itself.
+/// The maximum number of addresses reported for a peer that a lookup found: as many as a peer may
+/// announce itself.
 const FOUND_ADDRESSES_MAX: usize = 16;

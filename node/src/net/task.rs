@@ -45,7 +45,8 @@ pub(super) struct Task {
     pub(super) sessions: JoinSet<(PeerId, SessionEnd)>,
     /// The channel through which a session notifies this task that its peer is up.
     pub(super) up_notifications: (mpsc::UnboundedSender<PeerId>, mpsc::UnboundedReceiver<PeerId>),
-    /// Dials that the engine requested and dials of bootstrap addresses, as opposed to those of lookups.
+    /// Dials that the engine requested and dials of bootstrap addresses, as opposed to those of
+    /// lookups.
     pub(super) requested_dials: BTreeSet<ConnectionId>,
     /// Peers that the engine has asked to dial, until the result is known.
     pub(super) requested_peers: BTreeSet<PeerId>,
@@ -117,9 +118,13 @@ impl Task {
                 self.swarm.behaviour_mut().bans.unblock_peer(peer);
             }
             NetCommand::FindClosest { query, key } => self.on_find_closest(query, &key),
-            NetCommand::FindProviders { query, key, is_complete } => self.on_find_providers(query, &key, is_complete),
+            NetCommand::FindProviders { query, key, is_complete } => {
+                self.on_find_providers(query, &key, is_complete)
+            }
             NetCommand::Provide { key, is_provided } => self.on_provide(&key, is_provided),
-            NetCommand::Verdict { id, source, acceptance } => self.on_verdict(&id, &source, acceptance),
+            NetCommand::Verdict { id, source, acceptance } => {
+                self.on_verdict(&id, &source, acceptance)
+            }
         }
     }
 
@@ -140,10 +145,15 @@ impl Task {
 
     /// Dials a peer to exchange frames with it.
     pub(super) fn dial(&mut self, peer: PeerId, mut addresses: Vec<Multiaddr>) {
-        addresses.retain(|address| is_dialable(address) && !self.links.bypasses_faults(&peer, address));
-        // For links with faults, do not try other known addresses: a QUIC address could win the race and then
-        // be refused.
-        let options = if self.links.is_shaped(&peer) { dial_only(peer, addresses) } else { dial(peer, addresses) };
+        addresses
+            .retain(|address| is_dialable(address) && !self.links.bypasses_faults(&peer, address));
+        // For links with faults, do not try other known addresses: a QUIC address could win the
+        // race and then be refused.
+        let options = if self.links.is_shaped(&peer) {
+            dial_only(peer, addresses)
+        } else {
+            dial(peer, addresses)
+        };
         let id = options.connection_id();
         match self.swarm.dial(options) {
             Ok(()) => {
@@ -151,7 +161,9 @@ impl Task {
             }
             // A connection or dial exists already, and its result answers the command.
             Err(DialError::DialPeerConditionFalse(_)) => {}
-            Err(error) => self.report_dial_end(&peer, &dial_error_text(&error), is_over_limit(&error)),
+            Err(error) => {
+                self.report_dial_end(&peer, &dial_error_text(&error), is_over_limit(&error))
+            }
         }
     }
 
@@ -172,7 +184,11 @@ impl Task {
                 self.queued_gossip.pop_front();
                 self.metrics.gossip_unpublished.inc();
             }
-            return self.queued_gossip.push_back(QueuedGossip { since: Instant::now(), topic, bytes });
+            return self.queued_gossip.push_back(QueuedGossip {
+                since: Instant::now(),
+                topic,
+                bytes,
+            });
         }
         match gossipsub.publish(topic_hash, bytes) {
             Ok(_) => _ = self.metrics.gossip_published.inc(),
@@ -185,14 +201,14 @@ impl Task {
         }
     }
 
-    /// Publishes the waiting messages of a topic, because a peer has subscribed to it. Drops all messages that have
-    /// waited too long, whatever their topic.
+    /// Publishes the waiting messages of a topic, because a peer has subscribed to it. Drops all
+    /// messages that have waited too long, whatever their topic.
     pub(super) fn publish_queued(&mut self, topic: Topic) {
         let now = Instant::now();
-        let (ready_or_expired, waiting): (Vec<_>, Vec<_>) = self
-            .queued_gossip
-            .drain(..)
-            .partition(|message| message.topic == topic || now - message.since > QUEUED_GOSSIP_TIMEOUT);
+        let (ready_or_expired, waiting): (Vec<_>, Vec<_>) =
+            self.queued_gossip.drain(..).partition(|message| {
+                message.topic == topic || now - message.since > QUEUED_GOSSIP_TIMEOUT
+            });
         self.queued_gossip = waiting.into();
         for message in ready_or_expired {
             if now - message.since <= QUEUED_GOSSIP_TIMEOUT {
@@ -204,8 +220,8 @@ impl Task {
     }
 
     fn on_send(&mut self, to: &[PeerId], frame: &Arc<[u8]>) {
-        // The engine may send to a peer as soon as it knows that the peer is up. Sessions notify this task before the
-        // engine, so read their notifications first.
+        // The engine may send to a peer as soon as it knows that the peer is up. Sessions notify
+        // this task before the engine, so read their notifications first.
         while let Ok(peer) = self.up_notifications.1.try_recv() {
             self.on_up(&peer);
         }
@@ -239,9 +255,16 @@ impl Task {
         }
     }
 
-    pub(super) fn on_verdict(&mut self, id: &MessageId, source: &PeerId, acceptance: MessageAcceptance) {
+    pub(super) fn on_verdict(
+        &mut self,
+        id: &MessageId,
+        source: &PeerId,
+        acceptance: MessageAcceptance,
+    ) {
         let gossipsub = self.swarm.behaviour_mut().gossipsub.as_mut();
-        if !gossipsub.is_some_and(|gossipsub| gossipsub.report_message_validation_result(id, source, acceptance)) {
+        if !gossipsub.is_some_and(|gossipsub| {
+            gossipsub.report_message_validation_result(id, source, acceptance)
+        }) {
             self.metrics.verdicts_late.inc();
         }
     }
@@ -260,18 +283,22 @@ impl Task {
         let Some(known) = self.peers.peers.get_mut(peer) else { return };
         known.is_persistent = true;
         if !matches!(known.kind, Kind::Refused(_)) {
-            for connection in self.peers.connections.values_mut().filter(|connection| connection.peer == *peer) {
+            for connection in
+                self.peers.connections.values_mut().filter(|connection| connection.peer == *peer)
+            {
                 connection.close_at = None;
             }
         }
         self.begin_session(peer);
     }
 
-    /// Starts a session with a connected node, unless there is one already, if the node is an identified peer and one
-    /// side wants the connection for more than a lookup.
+    /// Starts a session with a connected node, unless there is one already, if the node is an
+    /// identified peer and one side wants the connection for more than a lookup.
     pub(super) fn begin_session(&mut self, peer: &PeerId) {
-        let Some((_, connection)) =
-            self.peers.connections_of(peer).find(|(_, connection)| connection.closing_since.is_none())
+        let Some((_, connection)) = self
+            .peers
+            .connections_of(peer)
+            .find(|(_, connection)| connection.closing_since.is_none())
         else {
             return;
         };
@@ -304,7 +331,10 @@ impl Task {
     fn on_up(&mut self, peer: &PeerId) {
         self.requested_peers.remove(peer);
         self.cut_off_peers.remove(peer);
-        let Some(session) = self.peers.peers.get_mut(peer).and_then(|known| known.session.as_mut()) else { return };
+        let Some(session) = self.peers.peers.get_mut(peer).and_then(|known| known.session.as_mut())
+        else {
+            return;
+        };
         session.is_up = true;
         self.bootstrap.reset_interval(Instant::now());
     }
@@ -328,11 +358,16 @@ impl Task {
         self.report_dial_end(peer, error, false);
     }
 
-    /// Like [`report_dial_failure`](Self::report_dial_failure), also for a dial that a limit has refused.
+    /// Like [`report_dial_failure`](Self::report_dial_failure), also for a dial that a limit has
+    /// refused.
     pub(super) fn report_dial_end(&mut self, peer: &PeerId, error: &str, is_refused: bool) {
         if self.requested_peers.remove(peer) {
             self.metrics.dial_failures.inc();
-            self.event_queue.push(NetEvent::DialFailed { peer: *peer, error: error.to_owned(), is_refused });
+            self.event_queue.push(NetEvent::DialFailed {
+                peer: *peer,
+                error: error.to_owned(),
+                is_refused,
+            });
         }
     }
 
@@ -343,7 +378,8 @@ impl Task {
         }
     }
 
-    /// Closes a connection. If its link is stopped, an orderly close would hang, so the link is killed first.
+    /// Closes a connection. If its link is stopped, an orderly close would hang, so the link is
+    /// killed first.
     pub(super) fn close(&mut self, id: ConnectionId) {
         let Some(connection) = self.peers.connections.get_mut(&id) else { return };
         if connection.closing_since.is_some() {
@@ -359,21 +395,31 @@ impl Task {
     fn on_tick(&mut self, now: Instant) {
         let (mut expired, silence_max) = (Vec::new(), SILENT_PINGS_MAX * self.config.ping_interval);
         for (id, connection) in &self.peers.connections {
-            let is_unresponsive = connection.last_pong_at.is_some_and(|last_pong_at| now - last_pong_at > silence_max);
-            let is_stuck = connection.closing_since.is_some_and(|closing_since| now - closing_since > CLOSE_TIMEOUT);
+            let is_unresponsive = connection
+                .last_pong_at
+                .is_some_and(|last_pong_at| now - last_pong_at > silence_max);
+            let is_stuck = connection
+                .closing_since
+                .is_some_and(|closing_since| now - closing_since > CLOSE_TIMEOUT);
             if let Some(link) = connection.link.as_ref().filter(|_| is_unresponsive || is_stuck) {
                 link.kill();
             }
-            let is_unidentified = !connection.received_identity && now - connection.since > IDENTIFY_TIMEOUT;
+            let is_unidentified =
+                !connection.received_identity && now - connection.since > IDENTIFY_TIMEOUT;
             if is_unidentified && connection.closing_since.is_none() {
                 self.metrics.refuse("unidentified");
             }
-            if is_unresponsive || is_unidentified || connection.close_at.is_some_and(|close_at| now >= close_at) {
+            if is_unresponsive
+                || is_unidentified
+                || connection.close_at.is_some_and(|close_at| now >= close_at)
+            {
                 expired.push(*id);
             }
         }
         // Inbound connections may use three quarters of the limit, so room is made from there on.
-        expired.extend(self.peers.spare(self.config.connections_max * 3 / 4, now - LOOKUP_REQUEST_TIME));
+        expired.extend(
+            self.peers.spare(self.config.connections_max * 3 / 4, now - LOOKUP_REQUEST_TIME),
+        );
         for id in expired {
             self.close(id);
         }
@@ -382,9 +428,10 @@ impl Task {
     }
 
     fn discover_peers(&mut self, now: Instant) {
-        // Peers that are not identified yet count as well. Otherwise, bootstrap addresses without a peer id would be
-        // dialled twice.
-        let is_possible_peer = |known: &Peer| known.is_persistent && matches!(known.kind, Kind::Peer | Kind::Unknown);
+        // Peers that are not identified yet count as well. Otherwise, bootstrap addresses without a
+        // peer id would be dialled twice.
+        let is_possible_peer =
+            |known: &Peer| known.is_persistent && matches!(known.kind, Kind::Peer | Kind::Unknown);
         if !self.peers.peers.values().any(is_possible_peer) {
             for options in self.bootstrap.dials(now) {
                 let id = options.connection_id();
@@ -403,7 +450,8 @@ impl Task {
     }
 }
 
-/// Forwards accepted streams at once, because libp2p-stream drops new streams while an earlier one waits.
+/// Forwards accepted streams at once, because libp2p-stream drops new streams while an earlier one
+/// waits.
 async fn forward(mut accepted: IncomingStreams, streams: mpsc::Sender<(PeerId, Stream)>) {
     while let Some(next) = accepted.next().await {
         if streams.send(next).await.is_err() {
@@ -424,10 +472,11 @@ const LOOKUP_REQUEST_TIME: Duration = Duration::from_secs(1);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time limit for identification: one and a half times libp2p's timeout for opening a stream.
 const IDENTIFY_TIMEOUT: Duration = Duration::from_secs(15);
-/// The maximum number of accepted frame streams that wait for the network task, enough for a few hundred peers.
+/// The maximum number of accepted frame streams that wait for the network task, enough for a few
+/// hundred peers.
 const ACCEPTED_MAX: usize = 256;
 /// The maximum number of messages that wait for a subscriber.
 const QUEUED_GOSSIP_MAX: usize = 256;
-/// How long messages wait for a subscriber. If they are dropped, the first peer still receives their contents by
-/// synchronisation.
+/// How long messages wait for a subscriber. If they are dropped, the first peer still receives
+/// their contents by synchronisation.
 const QUEUED_GOSSIP_TIMEOUT: Duration = Duration::from_secs(30);

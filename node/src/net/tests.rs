@@ -54,7 +54,9 @@ impl Node {
     /// Starts a node that holds at most `events_max` unread events.
     pub(super) async fn with_room_for(config: NetConfig, events_max: usize) -> Self {
         let (sender, events) = mpsc::channel(events_max);
-        let network = start(config, sender, &mut Registry::default()).await.expect("the configuration is valid");
+        let network = start(config, sender, &mut Registry::default())
+            .await
+            .expect("the configuration is valid");
         Self { network, events }
     }
 
@@ -71,15 +73,21 @@ impl Node {
     }
 
     pub(super) async fn dial(&self, other: &Self) {
-        self.command(NetCommand::Dial { peer: other.peer(), addresses: vec![other.address()] }).await;
+        self.command(NetCommand::Dial { peer: other.peer(), addresses: vec![other.address()] })
+            .await;
     }
 
     pub(super) async fn send(&self, to: &Self, bytes: &[u8]) {
         self.command(NetCommand::Send { to: vec![to.peer()], frame: bytes.into() }).await;
     }
 
-    /// Waits for the next event for which `select` returns a value, and returns this value. Skips all other events.
-    pub(super) async fn wait<T>(&mut self, what: impl Debug, mut select: impl FnMut(NetEvent) -> Option<T>) -> T {
+    /// Waits for the next event for which `select` returns a value, and returns this value. Skips
+    /// all other events.
+    pub(super) async fn wait<T>(
+        &mut self,
+        what: impl Debug,
+        mut select: impl FnMut(NetEvent) -> Option<T>,
+    ) -> T {
         let selected = async {
             loop {
                 let event = self.events.recv().await.expect("the network runs");
@@ -88,20 +96,24 @@ impl Node {
                 }
             }
         };
-        timeout(TIMEOUT, selected).await.unwrap_or_else(|_| panic!("timed out waiting for {what:?}"))
+        timeout(TIMEOUT, selected)
+            .await
+            .unwrap_or_else(|_| panic!("timed out waiting for {what:?}"))
     }
 
-    /// Waits until all earlier commands are done, by dialling the node itself: commands are executed in order, and
-    /// such a dial fails at once.
+    /// Waits until all earlier commands are done, by dialling the node itself: commands are
+    /// executed in order, and such a dial fails at once.
     pub(super) async fn finish_commands(&mut self) {
         let own = self.peer();
         self.command(NetCommand::Dial { peer: own, addresses: vec![] }).await;
-        let own_dial_failed = |event| matches!(event, NetEvent::DialFailed { peer, .. } if peer == own).then_some(());
+        let own_dial_failed =
+            |event| matches!(event, NetEvent::DialFailed { peer, .. } if peer == own).then_some(());
         self.wait("the end of earlier commands", own_dial_failed).await;
     }
 
     pub(super) async fn wait_up(&mut self, other: PeerId) {
-        let is_up = |event| matches!(event, NetEvent::Up { peer, .. } if peer == other).then_some(());
+        let is_up =
+            |event| matches!(event, NetEvent::Up { peer, .. } if peer == other).then_some(());
         self.wait("the peer to be up", is_up).await;
     }
 

@@ -26,7 +26,8 @@ pub(super) fn build(
     links: Arc<Links>,
     registry: &mut Registry,
 ) -> Result<Boxed<(PeerId, StreamMuxerBox)>, NetError> {
-    let noise = noise::Config::new(keypair).map_err(|error| NetError::Config { reason: format!("noise: {error}") })?;
+    let noise = noise::Config::new(keypair)
+        .map_err(|error| NetError::Config { reason: format!("noise: {error}") })?;
     let tcp = tcp::tokio::Transport::new(tcp::Config::default())
         .map(move |stream, point| links.wrap(stream, &point))
         .upgrade(Version::V1Lazy)
@@ -47,8 +48,8 @@ pub(super) fn build(
 /// The result of [`listen`].
 #[derive(Default)]
 pub(super) struct Listening {
-    /// The addresses at which the swarm listens. An unspecified address such as `0.0.0.0` is replaced by the addresses
-    /// of all interfaces.
+    /// The addresses at which the swarm listens. An unspecified address such as `0.0.0.0` is
+    /// replaced by the addresses of all interfaces.
     pub(super) addresses: Vec<Multiaddr>,
     /// Other events that arrived before all addresses were confirmed.
     pub(super) early_events: Vec<Event>,
@@ -58,11 +59,15 @@ pub(super) struct Listening {
 pub(super) type Event = SwarmEvent<BehaviourEvent>;
 
 /// Listens at the addresses and waits until the swarm has confirmed them.
-pub(super) async fn listen(swarm: &mut Swarm<Behaviour>, addresses: &[Multiaddr]) -> Result<Listening, NetError> {
+pub(super) async fn listen(
+    swarm: &mut Swarm<Behaviour>,
+    addresses: &[Multiaddr],
+) -> Result<Listening, NetError> {
     let mut pending = Vec::new();
     for address in addresses {
         check_port(address)?;
-        let id = swarm.listen_on(address.clone()).map_err(|error| address_error(address, &error))?;
+        let id =
+            swarm.listen_on(address.clone()).map_err(|error| address_error(address, &error))?;
         pending.push((id, address.clone()));
     }
     let mut listening = Listening::default();
@@ -76,7 +81,10 @@ pub(super) async fn listen(swarm: &mut Swarm<Behaviour>, addresses: &[Multiaddr]
         Ok(result) => result.map(|()| listening),
         Err(_) => {
             let (_, address) = pending.swap_remove(0);
-            Err(NetError::Address { address, reason: "no network interface has this address".into() })
+            Err(NetError::Address {
+                address,
+                reason: "no network interface has this address".into(),
+            })
         }
     }
 }
@@ -93,7 +101,8 @@ fn on_listen_event(
         }
         SwarmEvent::ListenerClosed { listener_id, reason, .. } => {
             if let Some((_, address)) = pending.iter().find(|(id, _)| *id == listener_id) {
-                let reason = reason.err().map_or_else(|| "it was closed".into(), |error| error.to_string());
+                let reason =
+                    reason.err().map_or_else(|| "it was closed".into(), |error| error.to_string());
                 return Err(NetError::Address { address: address.clone(), reason });
             }
         }
@@ -107,15 +116,22 @@ fn on_listen_event(
     Ok(())
 }
 
-/// Checks that a port is free by binding it briefly. libp2p's own sockets cannot detect this, because they allow
-/// other processes of the same user to bind the same port (`SO_REUSEPORT`).
+/// Checks that a port is free by binding it briefly. libp2p's own sockets cannot detect this,
+/// because they allow other processes of the same user to bind the same port (`SO_REUSEPORT`).
 fn check_port(address: &Multiaddr) -> Result<(), NetError> {
-    let (socket, is_tcp) = socket_of(address)
-        .ok_or_else(|| address_error(address, &"expected /ip4/…/tcp/… or /ip4/…/udp/…/quic-v1 (or /ip6/…)"))?;
-    let bound = if is_tcp { TcpListener::bind(socket).map(drop) } else { UdpSocket::bind(socket).map(drop) };
+    let (socket, is_tcp) = socket_of(address).ok_or_else(|| {
+        address_error(address, &"expected /ip4/…/tcp/… or /ip4/…/udp/…/quic-v1 (or /ip6/…)")
+    })?;
+    let bound = if is_tcp {
+        TcpListener::bind(socket).map(drop)
+    } else {
+        UdpSocket::bind(socket).map(drop)
+    };
     match bound {
         Ok(()) => Ok(()),
-        Err(error) if error.kind() == io::ErrorKind::AddrInUse => Err(NetError::PortInUse { address: address.clone() }),
+        Err(error) if error.kind() == io::ErrorKind::AddrInUse => {
+            Err(NetError::PortInUse { address: address.clone() })
+        }
         Err(error) => Err(address_error(address, &error)),
     }
 }
@@ -134,7 +150,9 @@ fn socket_of(address: &Multiaddr) -> Option<(SocketAddr, bool)> {
     };
     match (parts.next()?, parts.next(), parts.next()) {
         (Protocol::Tcp(port), None, None) => Some((SocketAddr::new(ip, port), true)),
-        (Protocol::Udp(port), Some(Protocol::QuicV1), None) => Some((SocketAddr::new(ip, port), false)),
+        (Protocol::Udp(port), Some(Protocol::QuicV1), None) => {
+            Some((SocketAddr::new(ip, port), false))
+        }
         _ => None,
     }
 }
@@ -151,9 +169,20 @@ mod tests {
     #[test]
     fn only_tcp_and_quic_addresses_are_accepted() {
         let socket = |text: &str| socket_of(&text.parse().expect("the address is valid"));
-        assert_eq!(socket("/ip4/127.0.0.1/tcp/7"), Some(("127.0.0.1:7".parse().expect("the address is valid"), true)));
-        assert_eq!(socket("/ip6/::1/udp/7/quic-v1"), Some(("[::1]:7".parse().expect("the address is valid"), false)));
-        for text in ["/ip4/127.0.0.1/udp/7", "/dns4/localhost/tcp/7", "/ip4/127.0.0.1/tcp/7/ws", "/ip4/127.0.0.1"] {
+        assert_eq!(
+            socket("/ip4/127.0.0.1/tcp/7"),
+            Some(("127.0.0.1:7".parse().expect("the address is valid"), true))
+        );
+        assert_eq!(
+            socket("/ip6/::1/udp/7/quic-v1"),
+            Some(("[::1]:7".parse().expect("the address is valid"), false))
+        );
+        for text in [
+            "/ip4/127.0.0.1/udp/7",
+            "/dns4/localhost/tcp/7",
+            "/ip4/127.0.0.1/tcp/7/ws",
+            "/ip4/127.0.0.1",
+        ] {
             assert_eq!(socket(text), None, "{text}");
         }
     }

@@ -45,7 +45,11 @@ pub(super) fn params(
 }
 
 /// The parameters of the full or light chain node.
-fn chain_node_params(config: &Config, chain: &Arc<Chain>, identity: &Identity) -> Result<ChainNodeParams, StartError> {
+fn chain_node_params(
+    config: &Config,
+    chain: &Arc<Chain>,
+    identity: &Identity,
+) -> Result<ChainNodeParams, StartError> {
     let key = PublicIdentity(Bytes(public_key(identity)));
     if config.light {
         if validators(chain).contains(&key) {
@@ -53,7 +57,9 @@ fn chain_node_params(config: &Config, chain: &Arc<Chain>, identity: &Identity) -
             return Err(StartError::Light { why });
         }
         let params = light::Params::new(Arc::clone(chain), light::Limits::default());
-        return params.map(ChainNodeParams::Light).map_err(|error| StartError::Light { why: error.to_string() });
+        return params
+            .map(ChainNodeParams::Light)
+            .map_err(|error| StartError::Light { why: error.to_string() });
     }
     let mining = config.mining.as_ref().filter(|mining| mining.hash_rate > 0 && mining.threads > 0);
     let mining = mining.filter(|_| !chain.genesis().is_play());
@@ -68,8 +74,9 @@ fn chain_node_params(config: &Config, chain: &Arc<Chain>, identity: &Identity) -
     }))
 }
 
-/// How much a replica keeps in memory. The limit on recent blocks also sets that on coins, which take several times as much:
-/// each recent block keeps its own version of them, and a snapshot copies them on its way to the disk.
+/// How much a replica keeps in memory. The limit on recent blocks also sets that on coins, which
+/// take several times as much: each recent block keeps its own version of them, and a snapshot
+/// copies them on its way to the disk.
 fn limits(chain: &Chain) -> Limits {
     // Validators have up to 16 proposals open, and their votes wait for each snapshot.
     if chain.about().is_final() {
@@ -78,17 +85,25 @@ fn limits(chain: &Chain) -> Limits {
     Limits { bodies_bytes_max: BLOCK_BYTES_MAX, ..Limits::default() }
 }
 
-/// The chain's validators. Every peer stays connected to all of them, so that it can send a payment to all if the
-/// primary is faulty (Castro and Liskov 1999, section 4.1).
+/// The chain's validators. Every peer stays connected to all of them, so that it can send a payment
+/// to all if the primary is faulty (Castro and Liskov 1999, section 4.1).
 fn validators(chain: &Chain) -> BTreeSet<PublicIdentity> {
-    chain.genesis().engine.validators().iter().map(|validator| PublicIdentity(validator.key.0)).collect()
+    chain
+        .genesis()
+        .engine
+        .validators()
+        .iter()
+        .map(|validator| PublicIdentity(validator.key.0))
+        .collect()
 }
 
-/// The node's behaviour as a validator, or an error if the chain lacks the role that the configured adversary needs.
+/// The node's behaviour as a validator, or an error if the chain lacks the role that the configured
+/// adversary needs.
 pub(super) fn check_adversary(config: &Config, chain: &Chain) -> Result<Behaviour, StartError> {
     let Some(name) = config.adversary.as_deref() else { return Ok(Behaviour::Honest) };
     let engine = &chain.genesis().engine;
-    // The role that an adversary needs if it is not a validator, and whether the chain has that role.
+    // The role that an adversary needs if it is not a validator, and whether the chain has that
+    // role.
     let miner_role = match name {
         GRINDER | MULTI_MINTER => Some(("stakers", matches!(engine, Engine::Pos(_)))),
         SABOTEUR => Some(("overlays", config.overlays.is_on())),
@@ -100,9 +115,12 @@ pub(super) fn check_adversary(config: &Config, chain: &Chain) -> Result<Behaviou
         return has_role.then_some(Behaviour::Honest).ok_or_else(missing);
     }
     let timeout = chain.pbft().map(|rule| Duration::from_millis(rule.params().view_timeout_ms));
-    let added = chain.other().and_then(|rule| rule.engine().adversaries().iter().find(|known| **known == name));
-    let behaviour =
-        timeout.and_then(|timeout| Behaviour::named(name, timeout)).or(added.map(|it| Behaviour::Other(it)));
+    let added = chain
+        .other()
+        .and_then(|rule| rule.engine().adversaries().iter().find(|known| **known == name));
+    let behaviour = timeout
+        .and_then(|timeout| Behaviour::named(name, timeout))
+        .or(added.map(|it| Behaviour::Other(it)));
     behaviour.ok_or_else(|| StartError::Adversary { name: name.to_owned(), role: "validators" })
 }
 
@@ -114,8 +132,8 @@ fn gossip(kind: GossipKind, rng: Rng) -> GossipParams {
     }
 }
 
-/// The parameters of the gossip protocol `mesh`. They equal those of the node's gossipsub, so that the two can be
-/// compared.
+/// The parameters of the gossip protocol `mesh`. They equal those of the node's gossipsub, so that
+/// the two can be compared.
 pub fn mesh_params(rng: Rng) -> mesh::Params {
     mesh::Params { flood_publish: false, ..mesh::Params::new(rng) }
 }

@@ -1,4 +1,5 @@
-//! What is special about a peer of a chain to play with: it listens on this machine only, and meets no copies of its network.
+//! What is special about a peer of a chain to play with: it listens on this machine only, and meets
+//! no copies of its network.
 
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::MetadataExt as _;
@@ -16,20 +17,25 @@ pub(super) fn start(config: &Config, chain: &Chain) -> Play {
     Play::new(reward_to, chain.genesis().is_play().then_some(config.mine))
 }
 
-/// Checks that other machines cannot reach a peer of a chain to play with: its keys may be known to everybody.
+/// Checks that other machines cannot reach a peer of a chain to play with: its keys may be known to
+/// everybody.
 pub(super) fn check(config: &Config, chain: &Chain) -> Result<(), StartError> {
-    let is_loopback =
-        |address: &Multiaddr| ["/ip4/127.", "/ip6/::1/"].iter().any(|start| address.to_string().starts_with(start));
-    let public = config.listen.iter().find(|address| !is_loopback(address)).map(ToString::to_string);
-    let public = public.or_else(|| (!config.api.ip().is_loopback()).then(|| config.api.to_string()));
+    let is_loopback = |address: &Multiaddr| {
+        ["/ip4/127.", "/ip6/::1/"].iter().any(|start| address.to_string().starts_with(start))
+    };
+    let public =
+        config.listen.iter().find(|address| !is_loopback(address)).map(ToString::to_string);
+    let public =
+        public.or_else(|| (!config.api.ip().is_loopback()).then(|| config.api.to_string()));
     match public.filter(|_| chain.genesis().is_play()) {
         Some(address) => Err(StartError::PlayPublic { address }),
         None => Ok(()),
     }
 }
 
-/// A name for the network to which this peer belongs, if its chain is for play. Such chains are copied, and created again
-/// from the same seed, and then have the same keys and addresses. The peers of one network share a genesis file.
+/// A name for the network to which this peer belongs, if its chain is for play. Such chains are
+/// copied, and created again from the same seed, and then have the same keys and addresses. The
+/// peers of one network share a genesis file.
 pub(super) fn instance(config: &Config) -> Result<String, StartError> {
     let failed = |source| StartError::Data { path: config.genesis.clone(), source };
     let path = config.genesis.canonicalize().map_err(failed)?;

@@ -9,23 +9,26 @@ use synod_peer::Record;
 use super::runs::{self, MergeTree};
 use super::{RECORDS, Store, StoreError, Write, decode, storage, write_schema};
 
-/// The coins, each under the name of its [`Key`]. Only a merge of all runs drops spent coins, so runs have no limit.
-pub(super) const COINS: MergeTree<32> = MergeTree { table: "coins", meta: "coin_runs", run_blocks_max: u64::MAX };
+/// The coins, each under the name of its [`Key`]. Only a merge of all runs drops spent coins, so
+/// runs have no limit.
+pub(super) const COINS: MergeTree<32> =
+    MergeTree { table: "coins", meta: "coin_runs", run_blocks_max: u64::MAX };
 
 /// The version that had a record for each coin, and this copy of all coins.
 const SCHEMA_WITH_COIN_RECORDS: u32 = 3;
 const COINS_BY_OWNER: TableDefinition<&[u8; 53], &[u8]> = TableDefinition::new("coins_by_owner");
 
 impl Store {
-    /// Moves the coins of a full peer to disk, if they are not there yet. The replica then connects all blocks of the store
-    /// once more, and stores the coins that these leave. Older programs refuse the store
-    /// from here on.
+    /// Moves the coins of a full peer to disk, if they are not there yet. The replica then connects
+    /// all blocks of the store once more, and stores the coins that these leave. Older programs
+    /// refuse the store from here on.
     pub fn prepare_coins(&self, chain: &Chain) -> Result<(), StoreError> {
         if self.get(&ReplicaRecord::snapshot_key())?.is_some() {
             return Ok(());
         }
         let records = ReplicaRecord::first_snapshot(chain).into_iter();
-        let writes = records.map(|(key, record)| Write::Put { key, bytes: wire::encode(&Record::Replica(record)) });
+        let writes = records
+            .map(|(key, record)| Write::Put { key, bytes: wire::encode(&Record::Replica(record)) });
         self.commit_with(&writes.collect::<Vec<_>>(), write_schema)
     }
 
@@ -54,18 +57,25 @@ impl Store {
         transaction.commit().map_err(storage)
     }
 
-    /// The coins of `owner` on disk, or `None` if the disk has another snapshot than `snapshot`. This reads all coins.
-    pub fn coins_of(&self, snapshot: &Snapshot, owner: &Address) -> Result<Option<Vec<(OutPoint, Coin)>>, StoreError> {
+    /// The coins of `owner` on disk, or `None` if the disk has another snapshot than `snapshot`.
+    /// This reads all coins.
+    pub fn coins_of(
+        &self,
+        snapshot: &Snapshot,
+        owner: &Address,
+    ) -> Result<Option<Vec<(OutPoint, Coin)>>, StoreError> {
         // One transaction reads the snapshot and the coins, so that they belong together.
         let transaction = self.database.begin_read().map_err(storage)?;
         let records = transaction.open_table(RECORDS).map_err(storage)?;
         let key = ReplicaRecord::snapshot_key();
         let stored = records.get(&key.to_bytes()).map_err(storage)?;
         let stored = stored.map(|bytes| decode(&key, bytes.value())).transpose()?;
-        if !matches!(stored, Some(Record::Replica(ReplicaRecord::Snapshot(stored))) if *stored == *snapshot) {
+        if !matches!(stored, Some(Record::Replica(ReplicaRecord::Snapshot(stored))) if *stored == *snapshot)
+        {
             return Ok(None);
         }
-        let names_owner = |record: &[u8]| record.windows(owner.0.0.len()).any(|bytes| *bytes == owner.0.0);
+        let names_owner =
+            |record: &[u8]| record.windows(owner.0.0.len()).any(|bytes| *bytes == owner.0.0);
         let mut coins = Vec::new();
         for (name, record) in COINS.open(&transaction)?.find_all(names_owner)? {
             let key = coin_key(name);
@@ -101,18 +111,26 @@ mod tests {
     fn a_store_gets_its_coins_once_and_finds_those_of_an_address() {
         let chain = chain();
         let folder = tempfile::tempdir().expect("a temporary folder");
-        let identity = StoreIdentity { chain: "test".into(), genesis: Bytes([7; 32]), peer: Bytes([8; 32]) };
-        let store = Store::open(&folder.path().join("store.redb"), &identity).expect("a new file becomes a store");
+        let identity =
+            StoreIdentity { chain: "test".into(), genesis: Bytes([7; 32]), peer: Bytes([8; 32]) };
+        let store = Store::open(&folder.path().join("store.redb"), &identity)
+            .expect("a new file becomes a store");
         let snapshot = chain.state().first_snapshot().snapshot;
-        assert_eq!(store.coins_of(&snapshot, &address(ALICE)).expect("the store is readable"), None);
+        assert_eq!(
+            store.coins_of(&snapshot, &address(ALICE)).expect("the store is readable"),
+            None
+        );
         store.prepare_coins(&chain).expect("the store is writable");
-        let coins = |user| store.coins_of(&snapshot, &address(user)).expect("the store is readable");
+        let coins =
+            |user| store.coins_of(&snapshot, &address(user)).expect("the store is readable");
         for user in [ALICE, BOB, 77] {
             assert_eq!(coins(user), Some(chain.state().coins_of(&address(user))));
         }
         // A coin that is spent later must not come back with the next start.
         let spent = chain.state().coins_of(&address(ALICE))[0];
-        store.commit(&[Write::Delete { key: ReplicaRecord::coin_key(&spent.0) }]).expect("the store is writable");
+        store
+            .commit(&[Write::Delete { key: ReplicaRecord::coin_key(&spent.0) }])
+            .expect("the store is writable");
         store.prepare_coins(&chain).expect("the store is writable");
         assert_eq!(coins(ALICE).map(|coins| coins.len()), Some(9));
         // The commit that returns a coin may also spend it.
@@ -130,7 +148,8 @@ mod tests {
     fn a_store_with_a_record_for_each_coin_is_migrated() {
         let chain = chain();
         let folder = tempfile::tempdir().expect("a temporary folder");
-        let identity = StoreIdentity { chain: "test".into(), genesis: Bytes([7; 32]), peer: Bytes([8; 32]) };
+        let identity =
+            StoreIdentity { chain: "test".into(), genesis: Bytes([7; 32]), peer: Bytes([8; 32]) };
         let path = folder.path().join("store.redb");
         let store = Store::open(&path, &identity).expect("a new file becomes a store");
         let transaction = store.begin().expect("the store is writable");
@@ -153,7 +172,8 @@ mod tests {
             assert_eq!(store.schema().expect("the store is readable"), SCHEMA);
             let snapshot = chain.state().first_snapshot().snapshot;
             for user in [ALICE, BOB, 77] {
-                let coins = store.coins_of(&snapshot, &address(user)).expect("the store is readable");
+                let coins =
+                    store.coins_of(&snapshot, &address(user)).expect("the store is readable");
                 assert_eq!(coins, Some(chain.state().coins_of(&address(user))));
             }
             let moved = record_count - store.sizes().expect("the store is readable").records;

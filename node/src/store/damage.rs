@@ -11,12 +11,14 @@ thread_local! {
     static IS_EXPECTED: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Runs `work` and returns [`StoreError::Corrupt`] if it panics: redb trusts the pages of a file, and panics if one
-/// makes no sense.
+/// Runs `work` and returns [`StoreError::Corrupt`] if it panics: redb trusts the pages of a file,
+/// and panics if one makes no sense.
 ///
-/// After a panic, nothing that `work` has changed may be used again, except a [`Database`](redb::Database), which
-/// stays consistent.
-pub(super) fn catch_damage<T>(work: impl FnOnce() -> Result<T, StoreError>) -> Result<T, StoreError> {
+/// After a panic, nothing that `work` has changed may be used again, except a
+/// [`Database`](redb::Database), which stays consistent.
+pub(super) fn catch_damage<T>(
+    work: impl FnOnce() -> Result<T, StoreError>,
+) -> Result<T, StoreError> {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
         let print = panic::take_hook();
@@ -30,7 +32,13 @@ pub(super) fn catch_damage<T>(work: impl FnOnce() -> Result<T, StoreError>) -> R
     let result = catch_unwind(AssertUnwindSafe(work));
     IS_EXPECTED.set(was_expected);
     result.unwrap_or_else(|panic| {
-        let reason = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref().copied());
-        Err(StoreError::Corrupt(format!("its pages are inconsistent ({})", reason.unwrap_or("no details"))))
+        let reason = panic
+            .downcast_ref::<String>()
+            .map(String::as_str)
+            .or_else(|| panic.downcast_ref().copied());
+        Err(StoreError::Corrupt(format!(
+            "its pages are inconsistent ({})",
+            reason.unwrap_or("no details")
+        )))
     })
 }

@@ -67,20 +67,28 @@ impl StoreError {
     pub const fn hint(&self) -> &'static str {
         match self {
             Self::Corrupt(_) | Self::Failed | Self::Io(_) => {
-                "check the disk; as a last resort move the file away, and the node fetches the chain from its peers"
+                "check the disk; as a last resort move the file away, and the node fetches the \
+                 chain from its peers"
             }
-            Self::DiskFull => "free disk space and start the node again; no acknowledged payment is lost",
+            Self::DiskFull => {
+                "free disk space and start the node again; no acknowledged payment is lost"
+            }
             Self::Empty | Self::Foreign => {
-                "restore the file from a copy, or move it away, and the node fetches the chain from its peers"
+                "restore the file from a copy, or move it away, and the node fetches the chain \
+                 from its peers"
             }
             Self::Locked => "stop the other node that uses this folder",
             Self::NewerSchema { .. } => "use the program that wrote the store, or a newer one",
             Self::OlderSchema { .. } => {
-                "use the program that wrote the store, or move the file away, and the node fetches the chain from its \
-                 peers"
+                "use the program that wrote the store, or move the file away, and the node fetches \
+                 the chain from its peers"
             }
-            Self::OtherNetwork { .. } => "this folder belongs to another network: use another `data` folder",
-            Self::OtherPeer { .. } => "this folder belongs to another peer: restore its identity.key",
+            Self::OtherNetwork { .. } => {
+                "this folder belongs to another network: use another `data` folder"
+            }
+            Self::OtherPeer { .. } => {
+                "this folder belongs to another peer: restore its identity.key"
+            }
         }
     }
 
@@ -98,10 +106,12 @@ impl StoreError {
 pub(super) fn storage(error: impl Into<redb::Error>) -> StoreError {
     match error.into() {
         redb::Error::DatabaseAlreadyOpen | redb::Error::LockProtocolMismatch => StoreError::Locked,
-        redb::Error::DatabaseClosed | redb::Error::LockPoisoned(_) | redb::Error::PreviousIo => StoreError::Failed,
+        redb::Error::DatabaseClosed | redb::Error::LockPoisoned(_) | redb::Error::PreviousIo => {
+            StoreError::Failed
+        }
         redb::Error::Io(error) => StoreError::from_io(error),
-        // All other errors that the store can get mean a damaged file: wrong types, missing tables, wrong checksums, an
-        // unknown format.
+        // All other errors that the store can get mean a damaged file: wrong types, missing tables,
+        // wrong checksums, an unknown format.
         other => StoreError::Corrupt(other.to_string()),
     }
 }

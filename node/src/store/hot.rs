@@ -12,7 +12,8 @@ use synod_machine::{Bytes, Key, Wire};
 use super::{RECORDS, RecordKey, Store, StoreError, catch_damage, decode, payment_log, storage};
 
 impl Store {
-    /// Iterates over all records in hot keyspaces, which are those below [`Key::COLD`], in the order of their keys.
+    /// Iterates over all records in hot keyspaces, which are those below [`Key::COLD`], in the
+    /// order of their keys.
     pub fn hot<R: Wire>(&self) -> Result<Hot<R>, StoreError> {
         let bytes = catch_damage(|| HotBytes::new(&self.database))?;
         Ok(Hot { bytes: Some(bytes), record: PhantomData })
@@ -70,7 +71,8 @@ impl Iterator for HotBytes {
             return self.payments.next().map(|(name, bytes)| Ok((payment_key(name), bytes)));
         };
         Some(entry.map_err(storage).map(|(key, bytes)| {
-            let key = Key::from_bytes(key.value()).expect("all keys of the table have the length of an encoded key");
+            let key = Key::from_bytes(key.value())
+                .expect("all keys of the table have the length of an encoded key");
             (key, bytes.value().to_vec())
         }))
     }

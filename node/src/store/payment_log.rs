@@ -1,16 +1,21 @@
 //! The log of acknowledged payments.
 //!
-//! Each payment is written once and deleted soon after, in about the order of arrival. In a B-tree sorted by ids, both
-//! rewrite a page for each payment. So the payments of a commit are appended as *segments*, and a deletion rewrites or
-//! removes a segment. So a commit writes few pages, however many payments it has. An entry is a name, the length of its record in four
-//! bytes, and the record.
+//! Each payment is written once and deleted soon after, in about the order of arrival. In a B-tree
+//! sorted by ids, both rewrite a page for each payment. So the payments of a commit are appended as
+//! *segments*, and a deletion rewrites or removes a segment. So a commit writes few pages, however
+//! many payments it has. An entry is a name, the length of its record in four bytes, and the
+//! record.
 //!
-//! Stores up to schema 5 have their payments among the other records, where they stay until they are deleted.
+//! Stores up to schema 5 have their payments among the other records, where they stay until they
+//! are deleted.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use redb::{ReadOnlyTable, ReadTransaction, ReadableTable as _, TableDefinition, TableError, WriteTransaction};
+use redb::{
+    ReadOnlyTable, ReadTransaction, ReadableTable as _, TableDefinition, TableError,
+    WriteTransaction,
+};
 
 use super::{StoreError, storage, write_schema};
 
@@ -44,12 +49,21 @@ impl PaymentLog {
     }
 
     /// The record with this name.
-    pub(super) fn get(&self, transaction: &ReadTransaction, name: &Name) -> Result<Option<Vec<u8>>, StoreError> {
+    pub(super) fn get(
+        &self,
+        transaction: &ReadTransaction,
+        name: &Name,
+    ) -> Result<Option<Vec<u8>>, StoreError> {
         let number = self.numbers().get(name).copied();
-        let (Some(number), Some(segments)) = (number, segments(transaction)?) else { return Ok(None) };
+        let (Some(number), Some(segments)) = (number, segments(transaction)?) else {
+            return Ok(None);
+        };
         // The segment is missing if its commit has not ended.
         let Some(segment) = segments.get(number).map_err(storage)? else { return Ok(None) };
-        Ok(entries(segment.value())?.into_iter().find(|(found, _)| *found == name).map(|(_, record)| record.to_vec()))
+        Ok(entries(segment.value())?
+            .into_iter()
+            .find(|(found, _)| *found == name)
+            .map(|(_, record)| record.to_vec()))
     }
 
     /// Applies changes in their order. `None` deletes a name.
@@ -63,11 +77,14 @@ impl PaymentLog {
         }
         let mut segments = transaction.open_table(SEGMENTS).map_err(storage)?;
         let mut numbers = self.numbers();
-        let outdated: BTreeSet<u64> = changes.iter().filter_map(|(name, _)| numbers.remove(name)).collect();
+        let outdated: BTreeSet<u64> =
+            changes.iter().filter_map(|(name, _)| numbers.remove(name)).collect();
         for number in outdated {
             let mut rest = Vec::new();
             if let Some(segment) = segments.remove(number).map_err(storage)? {
-                let kept = entries(segment.value())?.into_iter().filter(|(name, _)| numbers.contains_key(*name));
+                let kept = entries(segment.value())?
+                    .into_iter()
+                    .filter(|(name, _)| numbers.contains_key(*name));
                 kept.for_each(|(name, record)| push_entry(&mut rest, name, record));
             }
             if !rest.is_empty() {
@@ -75,12 +92,14 @@ impl PaymentLog {
             }
         }
 
-        let last_changes: HashMap<&Name, usize> = changes.iter().map(|(name, _)| name).zip(0..).collect();
+        let last_changes: HashMap<&Name, usize> =
+            changes.iter().map(|(name, _)| name).zip(0..).collect();
         let first = segments.last().map_err(storage)?.map_or(0, |(last, _)| last.value() + 1);
         let mut appended: Vec<Vec<u8>> = Vec::new();
         for (position, (name, record)) in changes.iter().enumerate() {
             let Some(record) = record.filter(|_| last_changes[name] == position) else { continue };
-            if appended.last().is_none_or(|last| last.len() + entry_len(record) > SEGMENT_BYTES_MAX) {
+            if appended.last().is_none_or(|last| last.len() + entry_len(record) > SEGMENT_BYTES_MAX)
+            {
                 appended.push(Vec::new());
             }
             let last = appended.len() - 1;
@@ -95,30 +114,40 @@ impl PaymentLog {
     }
 
     fn numbers(&self) -> MutexGuard<'_, HashMap<Name, u64>> {
-        // After a commit that panics or fails, the numbers may be wrong. The store must be opened again then.
+        // After a commit that panics or fails, the numbers may be wrong. The store must be opened
+        // again then.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// All records in the log, by name.
-pub(super) fn records(transaction: &ReadTransaction) -> Result<BTreeMap<Name, Vec<u8>>, StoreError> {
+pub(super) fn records(
+    transaction: &ReadTransaction,
+) -> Result<BTreeMap<Name, Vec<u8>>, StoreError> {
     let mut records = BTreeMap::new();
     scan(transaction, |_, name, record| _ = records.insert(*name, record.to_vec()))?;
     Ok(records)
 }
 
 /// Passes each entry to `visit`, with the number of its segment.
-fn scan(transaction: &ReadTransaction, mut visit: impl FnMut(u64, &Name, &[u8])) -> Result<(), StoreError> {
+fn scan(
+    transaction: &ReadTransaction,
+    mut visit: impl FnMut(u64, &Name, &[u8]),
+) -> Result<(), StoreError> {
     let Some(segments) = segments(transaction)? else { return Ok(()) };
     for segment in segments.iter().map_err(storage)? {
         let (number, segment) = segment.map_err(storage)?;
-        entries(segment.value())?.into_iter().for_each(|(name, record)| visit(number.value(), name, record));
+        entries(segment.value())?
+            .into_iter()
+            .for_each(|(name, record)| visit(number.value(), name, record));
     }
     Ok(())
 }
 
 /// The table, which exists from the first payment on.
-fn segments(transaction: &ReadTransaction) -> Result<Option<ReadOnlyTable<u64, &'static [u8]>>, StoreError> {
+fn segments(
+    transaction: &ReadTransaction,
+) -> Result<Option<ReadOnlyTable<u64, &'static [u8]>>, StoreError> {
     match transaction.open_table(SEGMENTS) {
         Err(TableError::TableDoesNotExist(_)) => Ok(None),
         opened => opened.map(Some).map_err(storage),
@@ -131,7 +160,9 @@ const fn entry_len(record: &[u8]) -> usize {
 
 fn push_entry(segment: &mut Vec<u8>, name: &Name, record: &[u8]) {
     segment.extend_from_slice(name);
-    segment.extend_from_slice(&u32::try_from(record.len()).expect("a record has less than 4 GiB").to_le_bytes());
+    segment.extend_from_slice(
+        &u32::try_from(record.len()).expect("a record has less than 4 GiB").to_le_bytes(),
+    );
     segment.extend_from_slice(record);
 }
 
@@ -141,7 +172,8 @@ fn entries(mut segment: &[u8]) -> Result<Vec<(&Name, &[u8])>, StoreError> {
     while !segment.is_empty() {
         let (name, rest) = segment.split_first_chunk().ok_or_else(damage)?;
         let (len, rest) = rest.split_first_chunk().ok_or_else(damage)?;
-        let (record, rest) = rest.split_at_checked(u32::from_le_bytes(*len) as usize).ok_or_else(damage)?;
+        let (record, rest) =
+            rest.split_at_checked(u32::from_le_bytes(*len) as usize).ok_or_else(damage)?;
         entries.push((name, record));
         segment = rest;
     }
@@ -167,7 +199,8 @@ mod tests {
     fn the_log_and_the_records_of_older_programs_behave_like_one_map() {
         let (_folder, path) = folder_with_store();
         let mut store = Store::open(&path, &identity()).expect("reopened");
-        let mut model: BTreeMap<Key, Vec<u8>> = (0..100).map(|number| (key(2 * number), vec![7; 50])).collect();
+        let mut model: BTreeMap<Key, Vec<u8>> =
+            (0..100).map(|number| (key(2 * number), vec![7; 50])).collect();
         let transaction = store.begin().expect("the store is writable");
         for (key, bytes) in &model {
             let mut records = transaction.open_table(RECORDS).expect("the table exists");
@@ -180,7 +213,8 @@ mod tests {
         for round in 0..100 {
             let mut writes = Vec::new();
             for _ in 0..rng.below(if round % 10 == 0 { 300 } else { 10 }) {
-                let (key, len_max) = (key(rng.below(256)), if rng.below(50) == 0 { 40_000 } else { 400 });
+                let (key, len_max) =
+                    (key(rng.below(256)), if rng.below(50) == 0 { 40_000 } else { 400 });
                 if rng.below(2) == 0 {
                     model.remove(&key);
                     writes.push(Write::Delete { key });
@@ -196,7 +230,11 @@ mod tests {
                 store = Store::open(&path, &identity()).expect("reopened");
             }
             for key in (0..256).map(key) {
-                assert_eq!(store.get(&key).expect("read").as_ref(), model.get(&key), "round {round}");
+                assert_eq!(
+                    store.get(&key).expect("read").as_ref(),
+                    model.get(&key),
+                    "round {round}"
+                );
             }
             let hot = super::super::hot::HotBytes::new(&store.database).expect("read");
             assert!(hot.map(|record| record.expect("read")).eq(model.clone()), "round {round}");
@@ -207,7 +245,9 @@ mod tests {
         store
             .commit(&(0..256).map(|number| Write::Delete { key: key(number) }).collect::<Vec<_>>())
             .expect("committed");
-        let segments = segments(&store.database.begin_read().expect("read")).expect("read").expect("the table exists");
+        let segments = segments(&store.database.begin_read().expect("read"))
+            .expect("read")
+            .expect("the table exists");
         assert_eq!(segments.len().expect("read"), 0, "deleted payments must leave nothing behind");
     }
 

@@ -1,6 +1,7 @@
 //! A look at a store's file that leaves the file as it is.
 //!
-//! redb writes to every file that it opens, and repairs a file after a crash. [`Preview`] keeps these writes in memory.
+//! redb writes to every file that it opens, and repairs a file after a crash. [`Preview`] keeps
+//! these writes in memory.
 
 use std::collections::BTreeMap;
 use std::fs::OpenOptions;
@@ -26,7 +27,8 @@ pub(super) struct Preview {
 
 #[derive(Debug)]
 struct Changes {
-    /// The length of the unchanged beginning of the file. Behind it, all bytes are zero until they are written.
+    /// The length of the unchanged beginning of the file. Behind it, all bytes are zero until they
+    /// are written.
     file_len: u64,
     len: u64,
     /// The pages that have been written, by their numbers.
@@ -36,10 +38,14 @@ struct Changes {
 impl Preview {
     pub(super) fn open(path: &Path) -> Result<Self, StoreError> {
         // The locks need write access.
-        let file = OpenOptions::new().read(true).write(true).open(path).map_err(StoreError::from_io)?;
+        let file =
+            OpenOptions::new().read(true).write(true).open(path).map_err(StoreError::from_io)?;
         let file = FileBackend::new(file).map_err(storage)?;
         let len = file.len().map_err(StoreError::from_io)?;
-        Ok(Self { file, changes: Mutex::new(Changes { file_len: len, len, pages: BTreeMap::new() }) })
+        Ok(Self {
+            file,
+            changes: Mutex::new(Changes { file_len: len, len, pages: BTreeMap::new() }),
+        })
     }
 }
 
@@ -51,7 +57,9 @@ impl Changes {
             out.copy_from_slice(&page[start..start + out.len()]);
             return Ok(());
         }
-        let stored = usize::try_from(self.file_len.saturating_sub(offset)).unwrap_or(usize::MAX).min(out.len());
+        let stored = usize::try_from(self.file_len.saturating_sub(offset))
+            .unwrap_or(usize::MAX)
+            .min(out.len());
         out[stored..].fill(0);
         if stored == 0 { Ok(()) } else { file.read(offset, &mut out[..stored]) }
     }
@@ -63,7 +71,8 @@ fn place(offset: u64) -> (u64, usize) {
     (offset / page_bytes, usize::try_from(offset % page_bytes).expect("less than a page"))
 }
 
-/// Splits a range of bytes at the borders of pages: the offset of each part, and its place within the range.
+/// Splits a range of bytes at the borders of pages: the offset of each part, and its place within
+/// the range.
 fn parts(offset: u64, len: usize) -> impl Iterator<Item = (u64, std::ops::Range<usize>)> {
     let mut done = 0;
     std::iter::from_fn(move || {
@@ -84,7 +93,8 @@ impl StorageBackend for Preview {
         if offset.saturating_add(out.len() as u64) > changes.len {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        parts(offset, out.len()).try_for_each(|(offset, part)| changes.read(&self.file, offset, &mut out[part]))
+        parts(offset, out.len())
+            .try_for_each(|(offset, part)| changes.read(&self.file, offset, &mut out[part]))
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {

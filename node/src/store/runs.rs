@@ -1,15 +1,19 @@
-//! A log-structured merge tree (O'Neil et al. 1996) inside the store's file, for the coins and the index of transactions.
+//! A log-structured merge tree (O'Neil et al. 1996) inside the store's file, for the coins and the
+//! index of transactions.
 //!
-//! Both are sorted by hashes, so a commit changes them all over. A B-tree would rewrite a page for each change, and need
-//! twice the space meanwhile. So the changes of a commit become a *run*: a table of sorted blocks. A run is merged with the
-//! older ones that are not much larger, so there are few, and each entry is rewritten a few times only. An entry is a name,
-//! the length of its record in one byte, and the record. Of several entries with one name, that of the newest run counts.
+//! Both are sorted by hashes, so a commit changes them all over. A B-tree would rewrite a page for
+//! each change, and need twice the space meanwhile. So the changes of a commit become a *run*: a
+//! table of sorted blocks. A run is merged with the older ones that are not much larger, so there
+//! are few, and each entry is rewritten a few times only. An entry is a name, the length of its
+//! record in one byte, and the record. Of several entries with one name, that of the newest run
+//! counts.
 
 use std::collections::BTreeMap;
 use std::iter;
 
 use redb::{
-    ReadOnlyTable, ReadTransaction, ReadableTable, ReadableTableMetadata as _, Table, TableDefinition, WriteTransaction,
+    ReadOnlyTable, ReadTransaction, ReadableTable, ReadableTableMetadata as _, Table,
+    TableDefinition, WriteTransaction,
 };
 
 use super::{META, META_SCHEMA, SCHEMA, StoreError, storage};
@@ -44,8 +48,8 @@ impl<const N: usize> Runs<N> {
         Ok(entry.filter(|record| !record.is_empty()))
     }
 
-    /// Passes the entries from `first` on to `visit`, one run after the other and each in order. `visit` returns whether it
-    /// wants more of the current run.
+    /// Passes the entries from `first` on to `visit`, one run after the other and each in order.
+    /// `visit` returns whether it wants more of the current run.
     pub(super) fn scan(
         &self,
         first: &[u8; N],
@@ -53,7 +57,8 @@ impl<const N: usize> Runs<N> {
     ) -> Result<(), StoreError> {
         'runs: for run in &self.0 {
             let before = run.range::<&[u8; N]>(..first).map_err(storage)?.next_back();
-            for block in before.into_iter().chain(run.range::<&[u8; N]>(first..).map_err(storage)?) {
+            for block in before.into_iter().chain(run.range::<&[u8; N]>(first..).map_err(storage)?)
+            {
                 let (_, block) = block.map_err(storage)?;
                 let mut entries = block.value();
                 while let Some((name, record)) = take_entry(&mut entries)? {
@@ -66,26 +71,34 @@ impl<const N: usize> Runs<N> {
         Ok(())
     }
 
-    /// The number of entries in all runs, if all records have this length. All blocks of a run but the last are full.
+    /// The number of entries in all runs, if all records have this length. All blocks of a run but
+    /// the last are full.
     pub(super) fn entry_count(&self, record_bytes: usize) -> Result<u64, StoreError> {
         let entries_in = |bytes: usize| (bytes / (N + 1 + record_bytes)) as u64;
         let mut count = 0;
         for run in &self.0 {
             let Some((_, last)) = run.last().map_err(storage)? else { continue };
-            count += (run.len().map_err(storage)? - 1) * entries_in(BLOCK_BYTES_MAX) + entries_in(last.value().len());
+            count += (run.len().map_err(storage)? - 1) * entries_in(BLOCK_BYTES_MAX)
+                + entries_in(last.value().len());
         }
         Ok(count)
     }
 
     /// The records that `is_wanted`, which only sees their bytes, in no particular order.
-    pub(super) fn find_all(&self, is_wanted: impl Fn(&[u8]) -> bool) -> Result<Vec<OwnedEntry<N>>, StoreError> {
+    pub(super) fn find_all(
+        &self,
+        is_wanted: impl Fn(&[u8]) -> bool,
+    ) -> Result<Vec<OwnedEntry<N>>, StoreError> {
         let mut found = Vec::new();
         for (age, run) in self.0.iter().enumerate() {
             for block in run.iter().map_err(storage)? {
                 let (_, block) = block.map_err(storage)?;
                 let mut entries = block.value();
                 while let Some((name, record)) = take_entry(&mut entries)? {
-                    if !record.is_empty() && is_wanted(record) && find(&self.0[..age], name)?.is_none() {
+                    if !record.is_empty()
+                        && is_wanted(record)
+                        && find(&self.0[..age], name)?.is_none()
+                    {
                         found.push((*name, record.to_vec()));
                     }
                 }
@@ -117,7 +130,8 @@ impl<const N: usize> MergeTree<N> {
         self.write_blocks(transaction, block.len().div_ceil(BLOCK_BYTES_MAX), iter::once(Ok(block)))
     }
 
-    /// Adds a run with the entries of `blocks`, which are sorted and about as long as `block_count` full blocks.
+    /// Adds a run with the entries of `blocks`, which are sorted and about as long as `block_count`
+    /// full blocks.
     pub(super) fn write_blocks(
         &self,
         transaction: &WriteTransaction,
@@ -128,7 +142,8 @@ impl<const N: usize> MergeTree<N> {
         let mut merged: Vec<RunTable<'_, N>> = Vec::new();
         let mut size = block_count as u64;
         for run in &runs {
-            let table = transaction.open_table(definition(&self.table_name(*run))).map_err(storage)?;
+            let table =
+                transaction.open_table(definition(&self.table_name(*run))).map_err(storage)?;
             let len = table.len().map_err(storage)?;
             if len > 2 * size || size + len > self.run_blocks_max {
                 break;
@@ -137,12 +152,16 @@ impl<const N: usize> MergeTree<N> {
             merged.push(table);
         }
         let new_run = runs.iter().max().map_or(0, |last| last + 1);
-        let table = transaction.open_table(definition::<N>(&self.table_name(new_run))).map_err(storage)?;
-        let mut writer = BlockWriter { table, block: Vec::new(), is_oldest: merged.len() == runs.len() };
+        let table =
+            transaction.open_table(definition::<N>(&self.table_name(new_run))).map_err(storage)?;
+        let mut writer =
+            BlockWriter { table, block: Vec::new(), is_oldest: merged.len() == runs.len() };
         let mut sources = vec![Source::new(Box::new(blocks))?];
         for run in &merged {
             let blocks = run.iter().map_err(storage)?;
-            sources.push(Source::new(Box::new(blocks.map(|block| Ok(block.map_err(storage)?.1.value().to_vec()))))?);
+            sources.push(Source::new(Box::new(
+                blocks.map(|block| Ok(block.map_err(storage)?.1.value().to_vec())),
+            ))?);
         }
         merge(&mut sources, &mut writer)?;
         drop((sources, writer));
@@ -165,7 +184,10 @@ impl<const N: usize> MergeTree<N> {
     }
 
     /// The numbers of all runs, the newest first.
-    fn run_numbers(&self, meta: &impl ReadableTable<&'static str, &'static [u8]>) -> Result<Vec<u32>, StoreError> {
+    fn run_numbers(
+        &self,
+        meta: &impl ReadableTable<&'static str, &'static [u8]>,
+    ) -> Result<Vec<u32>, StoreError> {
         let numbers = meta.get(self.meta).map_err(storage)?;
         let numbers = numbers.as_ref().map_or(&[][..], |numbers| numbers.value());
         Ok(numbers.as_chunks().0.iter().map(|run| u32::from_le_bytes(*run)).collect())
@@ -180,7 +202,9 @@ pub(super) fn push_entry(block: &mut Vec<u8>, name: &[u8], record: &[u8]) {
 }
 
 /// Takes the first entry off a block.
-fn take_entry<'a, const N: usize>(block: &mut &'a [u8]) -> Result<Option<Entry<'a, N>>, StoreError> {
+fn take_entry<'a, const N: usize>(
+    block: &mut &'a [u8],
+) -> Result<Option<Entry<'a, N>>, StoreError> {
     if block.is_empty() {
         return Ok(None);
     }
@@ -192,10 +216,13 @@ fn take_entry<'a, const N: usize>(block: &mut &'a [u8]) -> Result<Option<Entry<'
     Ok(Some((name, record)))
 }
 
-/// The record of `name` in the newest of the `runs` that has one. It is empty if the name was deleted.
+/// The record of `name` in the newest of the `runs` that has one. It is empty if the name was
+/// deleted.
 fn find<const N: usize>(runs: &[Run<N>], name: &[u8; N]) -> Result<Option<Vec<u8>>, StoreError> {
     for run in runs {
-        let Some(block) = run.range::<&[u8; N]>(..=name).map_err(storage)?.next_back() else { continue };
+        let Some(block) = run.range::<&[u8; N]>(..=name).map_err(storage)?.next_back() else {
+            continue;
+        };
         let (_, block) = block.map_err(storage)?;
         let mut entries = block.value();
         while let Some((found, record)) = take_entry(&mut entries)? {
@@ -207,8 +234,12 @@ fn find<const N: usize>(runs: &[Run<N>], name: &[u8; N]) -> Result<Option<Vec<u8
     Ok(None)
 }
 
-/// Writes each name of the sources once, in order. Of several entries, that of the first source counts.
-fn merge<const N: usize>(sources: &mut [Source<'_, N>], writer: &mut BlockWriter<'_, N>) -> Result<(), StoreError> {
+/// Writes each name of the sources once, in order. Of several entries, that of the first source
+/// counts.
+fn merge<const N: usize>(
+    sources: &mut [Source<'_, N>],
+    writer: &mut BlockWriter<'_, N>,
+) -> Result<(), StoreError> {
     while let Some(name) = sources.iter().filter_map(Source::name).min().copied() {
         let mut is_written = false;
         for source in sources.iter_mut().filter(|source| source.name() == Some(&name)) {
@@ -225,12 +256,15 @@ fn merge<const N: usize>(sources: &mut [Source<'_, N>], writer: &mut BlockWriter
 struct Source<'a, const N: usize> {
     blocks: Box<dyn Iterator<Item = Result<Vec<u8>, StoreError>> + 'a>,
     block: Vec<u8>,
-    /// Where the current entry begins in `block`, and where the next one does. Equal after the last entry.
+    /// Where the current entry begins in `block`, and where the next one does. Equal after the last
+    /// entry.
     entry: std::ops::Range<usize>,
 }
 
 impl<'a, const N: usize> Source<'a, N> {
-    fn new(blocks: Box<dyn Iterator<Item = Result<Vec<u8>, StoreError>> + 'a>) -> Result<Self, StoreError> {
+    fn new(
+        blocks: Box<dyn Iterator<Item = Result<Vec<u8>, StoreError>> + 'a>,
+    ) -> Result<Self, StoreError> {
         let mut source = Self { blocks, block: Vec::new(), entry: 0..0 };
         source.advance()?;
         Ok(source)
@@ -290,7 +324,9 @@ impl<const N: usize> BlockWriter<'_, N> {
     }
 }
 
-const fn definition<const N: usize>(name: &str) -> TableDefinition<'_, &'static [u8; N], &'static [u8]> {
+const fn definition<const N: usize>(
+    name: &str,
+) -> TableDefinition<'_, &'static [u8; N], &'static [u8]> {
     TableDefinition::new(name)
 }
 
@@ -302,7 +338,8 @@ mod tests {
 
     use super::*;
 
-    const TREE: MergeTree<32> = MergeTree { table: "test", meta: "test_runs", run_blocks_max: u64::MAX };
+    const TREE: MergeTree<32> =
+        MergeTree { table: "test", meta: "test_runs", run_blocks_max: u64::MAX };
 
     fn name(rng: &mut Rng) -> [u8; 32] {
         let mut name = [0; 32];
@@ -314,7 +351,9 @@ mod tests {
     #[test]
     fn runs_behave_like_an_ordered_map_and_stay_few() {
         let mut rng = Rng::new(1, 0, "coins");
-        let database = redb::Builder::new().create_with_backend(InMemoryBackend::new()).expect("a new database");
+        let database = redb::Builder::new()
+            .create_with_backend(InMemoryBackend::new())
+            .expect("a new database");
         let mut model: BTreeMap<[u8; 32], Vec<u8>> = BTreeMap::new();
         for round in 0..300 {
             let mut changes: BTreeMap<[u8; 32], Vec<u8>> = BTreeMap::new();
@@ -330,10 +369,20 @@ mod tests {
             let runs = TREE.open(&database.begin_read().expect("a transaction")).expect("readable");
             assert!(runs.0.len() <= 10, "{} runs after {round} rounds", runs.0.len());
             for name in (0..50).map(|_| name(&mut rng)) {
-                assert_eq!(runs.get(&name).expect("readable"), model.get(&name).cloned(), "round {round}");
+                assert_eq!(
+                    runs.get(&name).expect("readable"),
+                    model.get(&name).cloned(),
+                    "round {round}"
+                );
             }
-            let found: BTreeMap<_, _> = runs.find_all(|_| true).expect("readable").into_iter().collect();
-            assert!(found == model, "round {round}: {} coins, expected {}", found.len(), model.len());
+            let found: BTreeMap<_, _> =
+                runs.find_all(|_| true).expect("readable").into_iter().collect();
+            assert!(
+                found == model,
+                "round {round}: {} coins, expected {}",
+                found.len(),
+                model.len()
+            );
         }
         assert!(model.len() > 1_000, "{} coins", model.len());
     }
@@ -341,11 +390,14 @@ mod tests {
     #[test]
     fn no_merge_exceeds_the_limit_of_a_run() {
         let tree = MergeTree::<32> { run_blocks_max: 4, ..TREE };
-        let database = redb::Builder::new().create_with_backend(InMemoryBackend::new()).expect("a new database");
+        let database = redb::Builder::new()
+            .create_with_backend(InMemoryBackend::new())
+            .expect("a new database");
         let transaction = database.begin_write().expect("a transaction");
         // A block has room for 17 of these entries.
         for name in 0..200 {
-            tree.write(&transaction, &BTreeMap::from([([name; 32], [7; 200])])).expect("the entry is written");
+            tree.write(&transaction, &BTreeMap::from([([name; 32], [7; 200])]))
+                .expect("the entry is written");
         }
         transaction.commit().expect("committed");
         let runs = tree.open(&database.begin_read().expect("a transaction")).expect("readable");
@@ -358,9 +410,15 @@ mod tests {
     fn a_damaged_block_is_an_error() {
         let mut block = Vec::new();
         push_entry(&mut block, &[1; 32], &[7; 5]);
-        assert_eq!(take_entry(&mut &block[..]).expect("a whole entry"), Some((&[1; 32], &[7; 5][..])));
+        assert_eq!(
+            take_entry(&mut &block[..]).expect("a whole entry"),
+            Some((&[1; 32], &[7; 5][..]))
+        );
         for len in 1..block.len() {
-            assert!(matches!(take_entry::<32>(&mut &block[..len]), Err(StoreError::Corrupt(_))), "{len} bytes");
+            assert!(
+                matches!(take_entry::<32>(&mut &block[..len]), Err(StoreError::Corrupt(_))),
+                "{len} bytes"
+            );
         }
     }
 }

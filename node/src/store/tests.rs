@@ -1,5 +1,5 @@
-//! The store keeps all acknowledged commits, applies each commit completely or not at all, and refuses other files with
-//! a clear error.
+//! The store keeps all acknowledged commits, applies each commit completely or not at all, and
+//! refuses other files with a clear error.
 
 mod crash;
 mod disk;
@@ -12,7 +12,8 @@ use serde::{Deserialize, Serialize};
 use synod_machine::{Bytes, Key, Rng, Wire, wire};
 
 use super::{
-    META, META_SCHEMA, RECORDS, SCHEMA, SCHEMA_WITHOUT_RUNS, Store, StoreError, StoreIdentity, StoreSizes, Write,
+    META, META_SCHEMA, RECORDS, SCHEMA, SCHEMA_WITHOUT_RUNS, Store, StoreError, StoreIdentity,
+    StoreSizes, Write,
 };
 use disk::{Disk, Image};
 
@@ -40,7 +41,8 @@ fn put(key: Key, note: u64) -> Write {
 }
 
 pub(super) fn new_store() -> Store {
-    Store::open_with_backend(Disk::new(Image::default()), &identity()).expect("an empty disk becomes a store")
+    Store::open_with_backend(Disk::new(Image::default()), &identity())
+        .expect("an empty disk becomes a store")
 }
 
 /// Creates a folder with an empty store. Returns the folder and the store's path.
@@ -65,9 +67,15 @@ pub(super) fn fill(rng: &mut Rng, bytes: &mut [u8]) {
 fn records_are_read_as_they_were_written_and_survive_reopening() {
     let (_folder, path) = folder_with_store();
     let store = Store::open(&path, &identity()).expect("reopened");
-    store.commit(&[put(key(1, 1), 10), put(key(1, 2), 20), put(key(0x80, 3), 30)]).expect("committed");
     store
-        .commit(&[put(key(1, 1), 11), Write::Delete { key: key(1, 2) }, Write::Delete { key: key(1, 9) }])
+        .commit(&[put(key(1, 1), 10), put(key(1, 2), 20), put(key(0x80, 3), 30)])
+        .expect("committed");
+    store
+        .commit(&[
+            put(key(1, 1), 11),
+            Write::Delete { key: key(1, 2) },
+            Write::Delete { key: key(1, 9) },
+        ])
         .expect("committed");
     drop(store);
     let store = Store::open(&path, &identity()).expect("reopened");
@@ -82,7 +90,9 @@ fn records_are_read_as_they_were_written_and_survive_reopening() {
 #[test]
 fn the_last_write_to_a_key_in_a_commit_wins() {
     let store = new_store();
-    store.commit(&[put(key(1, 1), 1), Write::Delete { key: key(1, 1) }, put(key(1, 1), 2)]).expect("committed");
+    store
+        .commit(&[put(key(1, 1), 1), Write::Delete { key: key(1, 1) }, put(key(1, 1), 2)])
+        .expect("committed");
     store.commit(&[put(key(1, 2), 1), Write::Delete { key: key(1, 2) }]).expect("committed");
     assert_eq!(store.record(&key(1, 1)).expect("read"), Some(Note(2)));
     assert_eq!(store.record::<Note>(&key(1, 2)).expect("read"), None);
@@ -93,7 +103,8 @@ fn hot_records_are_listed_in_key_order_without_cold_ones() {
     let store = new_store();
     let keys = [key(0x80, 0), key(0x7f, 0xff), key(0, 0), key(1, 200), key(1, 3), key(0xff, 1)];
     store.commit(&keys.map(|key| put(key, u64::from(key.shelf)))).expect("committed");
-    let hot: Vec<(Key, Note)> = store.hot().expect("read").map(|entry| entry.expect("decoded")).collect();
+    let hot: Vec<(Key, Note)> =
+        store.hot().expect("read").map(|entry| entry.expect("decoded")).collect();
     let expected = [key(0, 0), key(1, 3), key(1, 200), key(0x7f, 0xff)];
     assert_eq!(hot, expected.map(|key| (key, Note(u64::from(key.shelf)))));
 }
@@ -116,13 +127,19 @@ fn a_transaction_is_found_in_every_block_that_contains_it() {
     let store = new_store();
     let (tx, other) = (Bytes([4; 32]), Bytes([5; 32]));
     let index = |tx, block, position| Write::Index { tx, block: Bytes([block; 32]), position };
-    store.commit(&[index(tx, 9, 1), index(tx, 0, 2), index(other, 3, 3), index(tx, 0xff, 4)]).expect("committed");
+    store
+        .commit(&[index(tx, 9, 1), index(tx, 0, 2), index(other, 3, 3), index(tx, 0xff, 4)])
+        .expect("committed");
     let expected = [(Bytes([0; 32]), 2), (Bytes([9; 32]), 1), (Bytes([0xff; 32]), 4)];
     assert_eq!(store.tx_blocks(&tx).expect("read"), expected);
     assert_eq!(store.tx_blocks(&Bytes([6; 32])).expect("read"), []);
-    let txs = |last: u8, count_max| store.txs_between(&tx, &Bytes([last; 32]), count_max).expect("read");
+    let txs =
+        |last: u8, count_max| store.txs_between(&tx, &Bytes([last; 32]), count_max).expect("read");
     assert_eq!((txs(4, 9), txs(9, 9), txs(9, 1)), (vec![tx], vec![tx, other], vec![tx]));
-    assert_eq!(store.sizes().expect("read"), StoreSizes { file_bytes: 0, index_entries: 4, records: 0 });
+    assert_eq!(
+        store.sizes().expect("read"),
+        StoreSizes { file_bytes: 0, index_entries: 4, records: 0 }
+    );
 }
 
 #[test]
@@ -157,7 +174,11 @@ fn set_schema(path: &Path, schema: u32) {
     let database = redb::Database::open(path).expect("a database");
     let transaction = database.begin_write().expect("a transaction");
     let schema = schema.to_le_bytes();
-    transaction.open_table(META).expect("the table").insert(META_SCHEMA, schema.as_slice()).expect("inserted");
+    transaction
+        .open_table(META)
+        .expect("the table")
+        .insert(META_SCHEMA, schema.as_slice())
+        .expect("inserted");
     transaction.commit().expect("committed");
 }
 
@@ -190,10 +211,16 @@ fn stores_of_other_schemas_are_refused_and_not_changed() {
     let (_folder, path) = folder_with_store();
     set_schema(&path, SCHEMA + 1);
     let newer = refusal(&path);
-    assert!(matches!(newer, StoreError::NewerSchema { expected: SCHEMA, got } if got == SCHEMA + 1), "{newer:?}");
+    assert!(
+        matches!(newer, StoreError::NewerSchema { expected: SCHEMA, got } if got == SCHEMA + 1),
+        "{newer:?}"
+    );
     set_schema(&path, SCHEMA_WITHOUT_RUNS - 1);
     let older = refusal(&path);
-    assert!(matches!(older, StoreError::OlderSchema { expected: SCHEMA_WITHOUT_RUNS, got: 1 }), "{older:?}");
+    assert!(
+        matches!(older, StoreError::OlderSchema { expected: SCHEMA_WITHOUT_RUNS, got: 1 }),
+        "{older:?}"
+    );
 }
 
 #[test]
@@ -256,12 +283,21 @@ fn a_page_of_zeros_is_reported_as_damage_when_the_store_is_opened_or_the_page_is
         fs::write(&path, &bytes).expect("written");
         match Store::open(&path, &identity()) {
             Ok(store) => {
-                assert_eq!(store.hot::<Note>().expect("read").filter(Result::is_ok).count(), 60, "page {page}");
-                damaged += keys(0x80).filter(|key| matches!(store.get(key), Err(StoreError::Corrupt(_)))).count();
+                assert_eq!(
+                    store.hot::<Note>().expect("read").filter(Result::is_ok).count(),
+                    60,
+                    "page {page}"
+                );
+                damaged += keys(0x80)
+                    .filter(|key| matches!(store.get(key), Err(StoreError::Corrupt(_))))
+                    .count();
             }
             Err(StoreError::Corrupt(_) | StoreError::Foreign) => {
                 refused += 1;
-                assert!(fs::read(&path).expect("read") == bytes, "a refused file must not change (page {page})");
+                assert!(
+                    fs::read(&path).expect("read") == bytes,
+                    "a refused file must not change (page {page})"
+                );
             }
             Err(error) => panic!("page {page}: {error:?}"),
         }
@@ -281,13 +317,18 @@ fn an_incomplete_file_of_a_crash_does_not_prevent_a_new_store() {
     drop(store);
     let store = Store::open(&path, &identity()).expect("reopened");
     assert_eq!(store.record(&key(1, 1)).expect("read"), Some(Note(1)));
-    assert_eq!(fs::read_dir(folder.path()).expect("read").count(), 1, "only the store must be left in the folder");
+    assert_eq!(
+        fs::read_dir(folder.path()).expect("read").count(),
+        1,
+        "only the store must be left in the folder"
+    );
 }
 
 #[test]
 fn a_folder_that_does_not_exist_is_an_io_error() {
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let refusal = Store::open(&folder.path().join("none/store.redb"), &identity()).expect_err("no such folder");
+    let refusal = Store::open(&folder.path().join("none/store.redb"), &identity())
+        .expect_err("no such folder");
     assert!(matches!(refusal, StoreError::Io(_)), "{refusal:?}");
 }
 
@@ -331,7 +372,8 @@ fn open_elsewhere(path: &std::path::Path) -> String {
 #[test]
 fn opening_a_store_with_a_flipped_bit_does_not_panic() {
     let disk = Disk::new(Image::default());
-    let store = Store::open_with_backend(disk.clone(), &identity()).expect("an empty disk becomes a store");
+    let store =
+        Store::open_with_backend(disk.clone(), &identity()).expect("an empty disk becomes a store");
     for name in 0..40 {
         let body = Write::Put { key: key(0x80, name), bytes: vec![name; 3000] };
         store.commit(&[put(key(1, name), 1), body]).expect("committed");
@@ -341,7 +383,8 @@ fn opening_a_store_with_a_flipped_bit_does_not_panic() {
     let mut refused = 0;
     for _ in 0..1000 {
         let mut image = disk.image();
-        // Half of the flips are in redb's header of 320 bytes, the others anywhere in the used part of the file.
+        // Half of the flips are in redb's header of 320 bytes, the others anywhere in the used part
+        // of the file.
         let region_bytes = if rng.below(2) == 0 { 320 } else { 150_000 };
         image.flip(usize::try_from(rng.below(region_bytes * 8)).expect("the region is small"));
         match Store::open_with_backend(Disk::new(image), &identity()) {
@@ -365,10 +408,15 @@ fn the_first_writes_are_applied_only_to_a_new_store() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let path = folder.path().join("store.redb");
     let first_writes = [put(key(9, 1), 5)];
-    let store = Store::open_or_create(&path, &identity(), &first_writes).expect("a new file becomes a store");
+    let store = Store::open_or_create(&path, &identity(), &first_writes)
+        .expect("a new file becomes a store");
     assert_eq!(store.record::<Note>(&key(9, 1)).expect("readable"), Some(Note(5)));
     store.commit(&[Write::Delete { key: key(9, 1) }]).expect("written");
     drop(store);
     let store = Store::open_or_create(&path, &identity(), &first_writes).expect("the store exists");
-    assert_eq!(store.record::<Note>(&key(9, 1)).expect("readable"), None, "an existing store must not change");
+    assert_eq!(
+        store.record::<Note>(&key(9, 1)).expect("readable"),
+        None,
+        "an existing store must not change"
+    );
 }

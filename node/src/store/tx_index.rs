@@ -1,10 +1,14 @@
 //! The index from transactions to the blocks that contain them.
 //!
-//! New entries go to [sorted runs](super::runs). Stores up to schema 4 have theirs in a B-tree, where they stay.
+//! New entries go to [sorted runs](super::runs). Stores up to schema 4 have theirs in a B-tree,
+//! where they stay.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use redb::{ReadTransaction, ReadableDatabase as _, ReadableTableMetadata as _, TableDefinition, WriteTransaction};
+use redb::{
+    ReadTransaction, ReadableDatabase as _, ReadableTableMetadata as _, TableDefinition,
+    WriteTransaction,
+};
 use synod_machine::Bytes;
 
 use super::runs::MergeTree;
@@ -15,8 +19,8 @@ type Name = [u8; 64];
 /// The transaction's position in the block, in little-endian order.
 type Position = [u8; 4];
 
-/// A run ends at 32 MB, or 467,000 entries, which bounds the time of a commit. The price is that a lookup reads one more
-/// page for each such run.
+/// A run ends at 32 MB, or 467,000 entries, which bounds the time of a commit. The price is that a
+/// lookup reads one more page for each such run.
 const RUNS: MergeTree<64> = MergeTree { table: "txs", meta: "tx_runs", run_blocks_max: 8_192 };
 /// The entries from before schema 5.
 pub(super) const OLD_ENTRIES: TableDefinition<&Name, u32> = TableDefinition::new("tx_index");
@@ -48,8 +52,8 @@ impl Store {
         Ok(lowest.into_iter().collect())
     }
 
-    /// Passes the transaction, block and position of the entries from `first` to `last` to `visit`, one sorted run after the
-    /// other. `visit` returns whether it wants more of the current run.
+    /// Passes the transaction, block and position of the entries from `first` to `last` to `visit`,
+    /// one sorted run after the other. `visit` returns whether it wants more of the current run.
     fn scan_index(
         &self,
         first: &Bytes<32>,
@@ -122,20 +126,31 @@ mod tests {
             let mut txs = vec![shared; 1 + rng.below(100) as usize];
             txs[1..].iter_mut().for_each(|tx| fill(&mut rng, &mut tx.0));
             let entries = || txs.iter().copied().zip(0_u32..);
-            entries().for_each(|(tx, position)| model.entry(tx).or_default().push((block, position)));
+            entries()
+                .for_each(|(tx, position)| model.entry(tx).or_default().push((block, position)));
             if number < 10 {
                 let transaction = store.begin().expect("a transaction");
                 let mut table = transaction.open_table(OLD_ENTRIES).expect("the table exists");
-                entries().for_each(|(tx, position)| drop(table.insert(&name(&tx, &block), position).expect("written")));
+                entries().for_each(|(tx, position)| {
+                    drop(table.insert(&name(&tx, &block), position).expect("written"))
+                });
                 drop(table);
                 transaction.commit().expect("committed");
             } else {
-                let writes: Vec<Write> = entries().map(|(tx, position)| Write::Index { tx, block, position }).collect();
+                let writes: Vec<Write> =
+                    entries().map(|(tx, position)| Write::Index { tx, block, position }).collect();
                 store.commit(&writes).expect("committed");
             }
         }
-        assert_eq!(store.schema().expect("read"), SCHEMA, "older programs would miss the new entries");
-        assert_eq!(store.sizes().expect("read").index_entries as usize, model.values().map(Vec::len).sum::<usize>());
+        assert_eq!(
+            store.schema().expect("read"),
+            SCHEMA,
+            "older programs would miss the new entries"
+        );
+        assert_eq!(
+            store.sizes().expect("read").index_entries as usize,
+            model.values().map(Vec::len).sum::<usize>()
+        );
         for (tx, blocks) in &model {
             assert_eq!(store.tx_blocks(tx).expect("read"), *blocks);
             let next: Vec<_> = model.range(tx..).map(|(tx, _)| *tx).take(3).collect();

@@ -65,7 +65,10 @@ fn forged() -> Tx {
 fn a_submitted_payment_is_persisted_first_and_then_sent_to_all_neighbours() {
     let mut host = peer(flood());
     for neighbour in [4, 5] {
-        assert_eq!(summaries(&mut host, Input::PeerUp(PeerId(neighbour))), [format!("tip to p{neighbour}")]);
+        assert_eq!(
+            summaries(&mut host, Input::PeerUp(PeerId(neighbour))),
+            [format!("tip to p{neighbour}")]
+        );
     }
     let effects = summaries(&mut host, Input::Command(submit()));
     assert_eq!(effects, ["Pooled", "persist payment", "push_payment to [p4, p5]", "Submitted"]);
@@ -79,7 +82,11 @@ fn a_received_payment_is_validated_and_forwarded_in_one_step() {
     }
     let item = Item::Payment(payment());
     assert_eq!(summaries(&mut host, push(5, item.clone())), ["Pooled", "push_payment to [p4, p6]"]);
-    assert_eq!(summaries(&mut host, push(4, item)), Vec::<String>::new(), "a duplicate must be ignored");
+    assert_eq!(
+        summaries(&mut host, push(4, item)),
+        Vec::<String>::new(),
+        "a duplicate must be ignored"
+    );
     assert_eq!(host.protocol().replica().mempool().len(), 1);
 }
 
@@ -91,7 +98,11 @@ fn an_invalid_payment_is_rejected_and_not_forwarded() {
     }
     let item = Item::Payment(forged());
     assert_eq!(summaries(&mut host, push(5, item.clone())), ["reject p5: tx_signature"]);
-    assert_eq!(summaries(&mut host, push(4, item)), Vec::<String>::new(), "a duplicate must be ignored");
+    assert_eq!(
+        summaries(&mut host, push(4, item)),
+        Vec::<String>::new(),
+        "a duplicate must be ignored"
+    );
     assert_eq!(
         summaries(&mut host, push(4, Item::Payment(payment()))),
         ["Pooled", "push_payment to [p5]"],
@@ -115,11 +126,21 @@ fn without_a_gossip_protocol_items_go_to_the_host_and_gossip_messages_are_reject
 fn timers_reach_the_gossip_protocol() {
     let mut host = peer(GossipParams::Mesh(mesh::Params::new(Rng::new(1, 0, "mesh"))));
     assert_eq!(summaries(&mut host, Input::PeerUp(PeerId(4))), ["graft to p4", "tip to p4"]);
-    let pruned = summaries(&mut host, Input::Message { from: PeerId(4), message: Message::Gossip(Gossip::Prune) });
-    assert_eq!(pruned, Vec::<String>::new(), "no effects are expected, because `Host` keeps the timer");
+    let pruned = summaries(
+        &mut host,
+        Input::Message { from: PeerId(4), message: Message::Gossip(Gossip::Prune) },
+    );
+    assert_eq!(
+        pruned,
+        Vec::<String>::new(),
+        "no effects are expected, because `Host` keeps the timer"
+    );
     let mut effects = Vec::new();
     host.fire(Time::from_secs(63), |effect| effects.push(summary(&effect)));
-    assert!(effects.contains(&"graft to [p4]".to_string()), "the peer must try again after the back-off: {effects:?}");
+    assert!(
+        effects.contains(&"graft to [p4]".to_string()),
+        "the peer must try again after the back-off: {effects:?}"
+    );
 }
 
 #[test]
@@ -127,7 +148,12 @@ fn each_gossip_protocol_spreads_a_payment_to_all_peers_of_a_ring() {
     let protocols: [fn(u32) -> GossipParams; 3] = [
         |_| flood(),
         |id| GossipParams::Mesh(mesh::Params::new(Rng::new(1, u64::from(id), "mesh"))),
-        |id| GossipParams::Rumour(rumour::Params::new(PeerId(id), Rng::new(1, u64::from(id), "rumour"))),
+        |id| {
+            GossipParams::Rumour(rumour::Params::new(
+                PeerId(id),
+                Rng::new(1, u64::from(id), "rumour"),
+            ))
+        },
     ];
     for (index, protocol) in protocols.into_iter().enumerate() {
         let mut hosts: Vec<Host<Peer>> = (0..6).map(|id| peer(protocol(id))).collect();
@@ -142,10 +168,13 @@ fn each_gossip_protocol_spreads_a_payment_to_all_peers_of_a_ring() {
                 host.fire(Time::from_millis(millis), |effect| enqueue(id, effect, &mut inputs));
             }
             while let Some((to, input)) = inputs.pop_front() {
-                hosts[to as usize].step(Time::from_millis(millis), input, |effect| enqueue(to, effect, &mut inputs));
+                hosts[to as usize].step(Time::from_millis(millis), input, |effect| {
+                    enqueue(to, effect, &mut inputs)
+                });
             }
         }
-        let pooled: Vec<usize> = hosts.iter().map(|host| host.protocol().replica().mempool().len()).collect();
+        let pooled: Vec<usize> =
+            hosts.iter().map(|host| host.protocol().replica().mempool().len()).collect();
         assert_eq!(pooled, [1; 6], "protocol {index}");
     }
 }
@@ -158,9 +187,15 @@ fn enqueue(from: u32, effect: Effect<Peer>, inputs: &mut VecDeque<(u32, Input<Pe
                 inputs.push_back((to, Input::Message { from, message: message.clone() }));
             }
         }
-        Effect::Send { to: PeerId(to), message } => inputs.push_back((to, Input::Message { from, message })),
+        Effect::Send { to: PeerId(to), message } => {
+            inputs.push_back((to, Input::Message { from, message }))
+        }
         Effect::Reject { peer, reason } => panic!("{from:?} rejects {peer:?}: {reason}"),
-        Effect::Cancel(_) | Effect::Emit(_) | Effect::Forget(_) | Effect::Persist { .. } | Effect::Set { .. } => {}
+        Effect::Cancel(_)
+        | Effect::Emit(_)
+        | Effect::Forget(_)
+        | Effect::Persist { .. }
+        | Effect::Set { .. } => {}
     }
 }
 
@@ -176,7 +211,10 @@ fn fingerprints_cover_signatures_and_encoded_len_matches_the_encoding() {
         assert_eq!(synod_consensus::GossipItem::from(item.clone()), item.clone().into());
         assert_eq!(Item::from(synod_consensus::GossipItem::from(item.clone())), item);
     }
-    assert!(forged().fingerprint() != payment().fingerprint(), "signatures must be part of the fingerprint");
+    assert!(
+        forged().fingerprint() != payment().fingerprint(),
+        "signatures must be part of the fingerprint"
+    );
 }
 
 #[test]

@@ -16,9 +16,12 @@ const OTHER: PeerId = PeerId(7);
 fn peer(mode: RelayMode, bytes_min: u32) -> Host<Peer> {
     let mut params = params();
     params.gossip = GossipParams::Flood(flood::Params { rng: Rng::new(1, 0, "flood") });
-    let ChainNodeParams::Full(replica) = &mut params.keeper else { unreachable!("the test peer is full") };
+    let ChainNodeParams::Full(replica) = &mut params.keeper else {
+        unreachable!("the test peer is full")
+    };
     let genesis = chain().genesis().clone();
-    replica.chain = Chain::simulated_with_relay(genesis, BlockRelay { mode, bytes_min }).expect("a valid genesis");
+    replica.chain = Chain::simulated_with_relay(genesis, BlockRelay { mode, bytes_min })
+        .expect("a valid genesis");
     replica.miner = Some(payment().outputs[0].to);
     let mut host = Host::start(Peer::restore(params, core::iter::empty()), NOW, |_| {});
     host.step(NOW, Input::PeerUp(OTHER), |_| {});
@@ -52,7 +55,9 @@ fn mine(miner: &mut Host<Peer>) -> Message {
     }
     let job = miner.protocol().replica().job().expect("the peer mines").id;
     let mined = ReplicaCommand::Mined { job, seen: Solution::Declared { draw: 1 } };
-    let [first] = step(miner, Input::Command(Command::Replica(mined))).try_into().expect("one message is sent");
+    let [first] = step(miner, Input::Command(Command::Replica(mined)))
+        .try_into()
+        .expect("one message is sent");
     let replica = miner.protocol().replica();
     assert_eq!(replica.block(&replica.tip()).expect("the block is in memory").payments().len(), 1);
     first
@@ -66,7 +71,11 @@ fn exchange(first: Message, miner: &mut Host<Peer>, receiver: &mut Host<Peer>) -
         let Some(answer) = receive(next, all[all.len() - 1].clone()).pop() else { break };
         all.push(answer);
     }
-    assert_eq!(receiver.protocol().replica().tip(), miner.protocol().replica().tip(), "the block must arrive");
+    assert_eq!(
+        receiver.protocol().replica().tip(),
+        miner.protocol().replica().tip(),
+        "the block must arrive"
+    );
     all
 }
 
@@ -111,7 +120,10 @@ fn a_compact_block_with_wrong_payments_is_requested_whole() {
     let compact = mine(&mut miner);
     let nothing = Message::Payments(compact.block_id(), Vec::new());
     assert_eq!(kinds(&receive(&mut receiver, compact)), ["get_block_payments"]);
-    assert_eq!(kinds(&exchange(nothing, &mut miner, &mut receiver)), ["block_payments", "get_block", "relay_block"]);
+    assert_eq!(
+        kinds(&exchange(nothing, &mut miner, &mut receiver)),
+        ["block_payments", "get_block", "relay_block"]
+    );
 }
 
 #[test]
@@ -119,7 +131,10 @@ fn a_request_for_one_payment_many_times_is_not_answered() {
     let mut miner = peer(RelayMode::Compact, 0);
     let id = mine(&mut miner).block_id();
     assert_eq!(receive(&mut miner, Message::GetPayments(id, vec![0, 0])), []);
-    assert_eq!(receive(&mut miner, Message::GetPayments(id, vec![9])), [Message::Payments(id, Vec::new())]);
+    assert_eq!(
+        receive(&mut miner, Message::GetPayments(id, vec![9])),
+        [Message::Payments(id, Vec::new())]
+    );
 }
 
 #[test]

@@ -1,11 +1,13 @@
-//! A double spend against honest miners that receive each other's blocks after a delay. Some honest blocks therefore
-//! become stale, while the attacker mines alone and loses none.
+//! A double spend against honest miners that receive each other's blocks after a delay. Some honest
+//! blocks therefore become stale, while the attacker mines alone and loses none.
 //!
-//! The model has many small honest miners, which all receive a block at the same moment. A miner could only build on a
-//! block that the others lack if it found two in a row, which is rare. A few replicas represent the miners: a randomly
-//! drawn replica that has no block in transit mines the next honest block. The other replicas and the merchant, which
-//! does not mine, receive the block after the delay. Of competing branches with equal work, each replica follows the
-//! one that it received first. The attacker receives honest blocks at once, so it knows when its branch is longer.
+//! The model has many small honest miners, which all receive a block at the same moment. A miner
+//! could only build on a block that the others lack if it found two in a row, which is rare. A few
+//! replicas represent the miners: a randomly drawn replica that has no block in transit mines the
+//! next honest block. The other replicas and the merchant, which does not mine, receive the block
+//! after the delay. Of competing branches with equal work, each replica follows the one that it
+//! received first. The attacker receives honest blocks at once, so it knows when its branch is
+//! longer.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -17,8 +19,8 @@ use crate::direct_replica::{BLOCK_TIME, BLOCKS_MAX, DirectReplica, race};
 use crate::duel::{DuelOutcome, DuelParams, DuelSetup};
 use crate::race::Race;
 
-/// The number of replicas that represent the honest miners. At the longest permitted delay, one block time, the
-/// probability of nine or more blocks in transit is about one in a million.
+/// The number of replicas that represent the honest miners. At the longest permitted delay, one
+/// block time, the probability of nine or more blocks in transit is about one in a million.
 const MINERS: usize = 9;
 
 /// The result of a double spend and the number of stale honest blocks.
@@ -28,12 +30,19 @@ pub(super) struct DelayedOutcome {
 }
 
 /// Simulates one double spend. `delay` is in block times.
-pub(super) fn run_double_spend(setup: &DuelSetup, seed: u64, params: &DuelParams, delay: f64) -> DelayedOutcome {
+pub(super) fn run_double_spend(
+    setup: &DuelSetup,
+    seed: u64,
+    params: &DuelParams,
+    delay: f64,
+) -> DelayedOutcome {
     let mut attack = DoubleSpend::new(setup, seed, params, BLOCK_TIME.mul_f64(delay));
     attack.begin();
     loop {
         let next_block_at = attack.now + attack.race.wait();
-        while let Some(at) = attack.in_transit.front().map(|(at, ..)| *at).filter(|at| *at <= next_block_at) {
+        while let Some(at) =
+            attack.in_transit.front().map(|(at, ..)| *at).filter(|at| *at <= next_block_at)
+        {
             attack.now = at;
             attack.deliver();
             if let Some(is_ahead) = attack.decision() {
@@ -59,7 +68,8 @@ struct DoubleSpend<'a> {
     attacker: DirectReplica,
     merchant: DirectReplica,
     miners: Vec<DirectReplica>,
-    /// Blocks that the other miners have not received yet: arrival time, index of the miner that found it, and block.
+    /// Blocks that the other miners have not received yet: arrival time, index of the miner that
+    /// found it, and block.
     in_transit: VecDeque<(Time, usize, Block)>,
     /// The height of the highest honest block.
     honest_height: u64,
@@ -107,7 +117,11 @@ impl<'a> DoubleSpend<'a> {
         }
         let is_idle = |index: &usize| self.in_transit.iter().all(|(_, finder, _)| finder != index);
         let idle: Vec<usize> = (0..MINERS).filter(is_idle).collect();
-        let index = self.finder.pick(&idle).copied().unwrap_or_else(|| self.finder.below(MINERS as u64) as usize);
+        let index = self
+            .finder
+            .pick(&idle)
+            .copied()
+            .unwrap_or_else(|| self.finder.below(MINERS as u64) as usize);
         let block = self.miners[index].mine(self.now, nonce);
         self.honest_height = self.honest_height.max(block.height().0);
         self.honest_found += 1;
@@ -124,11 +138,15 @@ impl<'a> DoubleSpend<'a> {
         }
     }
 
-    /// Returns `Some(true)` if the attacker's branch is longer than every honest one, and `Some(false)` if the attacker
-    /// gives up. Returns `None` before the merchant has handed over the goods and while the race is undecided.
+    /// Returns `Some(true)` if the attacker's branch is longer than every honest one, and
+    /// `Some(false)` if the attacker gives up. Returns `None` before the merchant has handed over
+    /// the goods and while the race is undecided.
     fn decision(&self) -> Option<bool> {
         let (honest, attacker) = (self.honest_height, self.attacker.height());
-        assert!(honest.max(attacker) < BLOCKS_MAX as u64, "the race exceeds the maximum chain length");
+        assert!(
+            honest.max(attacker) < BLOCKS_MAX as u64,
+            "the race exceeds the maximum chain length"
+        );
         if self.merchant.height() < self.params.confirmations {
             return None;
         }
@@ -140,9 +158,11 @@ impl<'a> DoubleSpend<'a> {
 
     fn end(mut self, is_ahead: bool) -> DelayedOutcome {
         let attacker = self.attacker.height();
-        let is_reversed = is_ahead && self.setup.publish_branch(self.now, &mut self.attacker, &mut self.merchant);
+        let is_reversed =
+            is_ahead && self.setup.publish_branch(self.now, &mut self.attacker, &mut self.merchant);
         let depth = if is_reversed { self.merchant.depth } else { 0 };
-        let outcome = DuelOutcome { is_reversed, depth, honest: self.honest_found, attacker, at: self.now };
+        let outcome =
+            DuelOutcome { is_reversed, depth, honest: self.honest_found, attacker, at: self.now };
         DelayedOutcome { outcome, stale: self.honest_found - self.honest_height }
     }
 }
@@ -152,8 +172,14 @@ mod tests {
     use super::*;
     use crate::duel::Wait;
 
-    const PARAMS: DuelParams =
-        DuelParams { honest: 3, attacker: 1, confirmations: 3, in_hand: 1, wait: Wait::Raced, behind_max: 6 };
+    const PARAMS: DuelParams = DuelParams {
+        honest: 3,
+        attacker: 1,
+        confirmations: 3,
+        in_hand: 1,
+        wait: Wait::Raced,
+        behind_max: 6,
+    };
 
     /// The number of stale honest blocks in 100 double spends.
     fn stale_blocks(delay: f64) -> u64 {
@@ -165,7 +191,11 @@ mod tests {
     fn without_a_delay_many_miners_give_the_same_result_as_one_replica() {
         let setup = DuelSetup::new();
         for seed in 0..100 {
-            assert_eq!(run_double_spend(&setup, seed, &PARAMS, 0.0).outcome, setup.run(seed, &PARAMS), "seed {seed}");
+            assert_eq!(
+                run_double_spend(&setup, seed, &PARAMS, 0.0).outcome,
+                setup.run(seed, &PARAMS),
+                "seed {seed}"
+            );
         }
     }
 
@@ -187,7 +217,8 @@ mod tests {
     #[test]
     fn an_attacker_without_hash_power_gives_up_at_the_configured_deficit() {
         let params = DuelParams { attacker: 0, ..PARAMS };
-        let DelayedOutcome { outcome, stale } = run_double_spend(&DuelSetup::new(), 1, &params, 0.5);
+        let DelayedOutcome { outcome, stale } =
+            run_double_spend(&DuelSetup::new(), 1, &params, 0.5);
         assert!(!outcome.is_reversed, "{outcome:?}");
         assert_eq!((outcome.attacker, outcome.honest - stale, outcome.depth), (1, 7, 0));
     }
@@ -196,7 +227,9 @@ mod tests {
     fn a_seed_determines_the_duel() {
         let setup = DuelSetup::new();
         let outcomes = |from: u64| {
-            (from..from + 8).map(|seed| run_double_spend(&setup, seed, &PARAMS, 0.3).outcome).collect::<Vec<_>>()
+            (from..from + 8)
+                .map(|seed| run_double_spend(&setup, seed, &PARAMS, 0.3).outcome)
+                .collect::<Vec<_>>()
         };
         assert_eq!(outcomes(1), outcomes(1));
         assert_ne!(outcomes(1), outcomes(100));

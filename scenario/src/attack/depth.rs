@@ -1,14 +1,16 @@
-//! Simulates reorganisations after a network partition (Saad, Cook, Nguyen, Thai and Mohaisen 2019, "Partitioning
-//! attacks on Bitcoin") and compares their depth with theory.
+//! Simulates reorganisations after a network partition (Saad, Cook, Nguyen, Thai and Mohaisen 2019,
+//! "Partitioning attacks on Bitcoin") and compares their depth with theory.
 //!
-//! Each of the two parts has a share of the hash power and mines on its own branch. When the partition ends, the parts
-//! exchange their blocks, and the part with less work reorganises. If both branches have equal work, the next block
-//! decides. The shorter branch is therefore disconnected as a whole, and the reorganisation is at least d blocks deep
-//! if both parts found at least d blocks. The numbers of blocks that the parts find are independent. Each has a Poisson
-//! distribution, whose mean is the part's share of the hash power times the duration ([`theory::partition_depth`]).
+//! Each of the two parts has a share of the hash power and mines on its own branch. When the
+//! partition ends, the parts exchange their blocks, and the part with less work reorganises. If
+//! both branches have equal work, the next block decides. The shorter branch is therefore
+//! disconnected as a whole, and the reorganisation is at least d blocks deep if both parts found at
+//! least d blocks. The numbers of blocks that the parts find are independent. Each has a Poisson
+//! distribution, whose mean is the part's share of the hash power times the duration
+//! ([`theory::partition_depth`]).
 //!
-//! The seed of a run is derived from the grid's seed, the cell's share and the run's index. Cells that differ only in
-//! the duration therefore use the same block times.
+//! The seed of a run is derived from the grid's seed, the cell's share and the run's index. Cells
+//! that differ only in the duration therefore use the same block times.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -27,9 +29,11 @@ use crate::stats::{Interval, probability};
 /// The parameters of the simulation: each share is combined with each duration.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct PartitionGrid {
-    /// The shares of the total hash power in one of the two parts, from 0 to 1. They are rounded to millionths.
+    /// The shares of the total hash power in one of the two parts, from 0 to 1. They are rounded to
+    /// millionths.
     pub shares: Vec<f64>,
-    /// The durations of the partition, from 0 to [`SPAN_MAX`], in block times of the total hash power.
+    /// The durations of the partition, from 0 to [`SPAN_MAX`], in block times of the total hash
+    /// power.
     pub spans: Vec<f64>,
     /// The number of runs per cell, from 1 to [`RUNS_MAX`].
     pub runs: u64,
@@ -37,15 +41,16 @@ pub struct PartitionGrid {
     pub seed: u64,
 }
 
-/// The maximum duration of a partition, in block times. With ten-minute blocks, this is about 33 hours.
+/// The maximum duration of a partition, in block times. With ten-minute blocks, this is about 33
+/// hours.
 pub const SPAN_MAX: f64 = 200.0;
 /// The maximum number of runs per cell.
 pub const RUNS_MAX: u64 = 10_000_000;
 
 impl Default for PartitionGrid {
     fn default() -> Self {
-        // Equal parts give the deepest reorganisations. With ten-minute blocks, the durations are 20 minutes, 2 hours
-        // and 8 hours.
+        // Equal parts give the deepest reorganisations. With ten-minute blocks, the durations are
+        // 20 minutes, 2 hours and 8 hours.
         Self { shares: vec![0.2, 0.5], spans: vec![2.0, 12.0, 48.0], runs: 5_000, seed: 1 }
     }
 }
@@ -85,11 +90,13 @@ pub struct PartitionGridReport {
     pub cells: Vec<PartitionCell>,
     /// The total number of runs.
     pub runs: u64,
-    /// Whether all runs were completed. If not, the simulation was stopped and the report covers the first runs.
+    /// Whether all runs were completed. If not, the simulation was stopped and the report covers
+    /// the first runs.
     pub is_complete: bool,
     /// The number of depths, over all cells, with enough expected occurrences to test.
     pub depths_tested: u64,
-    /// Whether all tested depths agree with theory, at 99 per cent confidence for all of them together.
+    /// Whether all tested depths agree with theory, at 99 per cent confidence for all of them
+    /// together.
     pub is_as_expected: bool,
 }
 
@@ -102,7 +109,8 @@ pub struct PartitionCell {
     pub span: f64,
     /// The number of completed runs.
     pub runs: u64,
-    /// The depths from 1 up to the deepest that occurred or has a theoretical probability of at least [`EXPECTED_MIN`].
+    /// The depths from 1 up to the deepest that occurred or has a theoretical probability of at
+    /// least [`EXPECTED_MIN`].
     pub depths: Vec<ReorgDepth>,
     /// The mean depth of the reorganisation, in blocks.
     pub depth_mean: f64,
@@ -121,13 +129,15 @@ pub struct ReorgDepth {
     pub runs: u64,
     /// The share of runs with a reorganisation of at least this depth.
     pub probability: f64,
-    /// The 99 per cent confidence interval of the probability, for this depth alone (Clopper and Pearson).
+    /// The 99 per cent confidence interval of the probability, for this depth alone (Clopper and
+    /// Pearson).
     pub interval: Interval,
     /// The confidence interval at 99 per cent for all tested depths together (Bonferroni).
     pub interval_together: Interval,
     /// The theoretical probability ([`theory::partition_depth`]).
     pub expected: f64,
-    /// Whether fewer than [`SUCCESSES_MIN`] occurrences were expected. Such a depth is not compared with theory.
+    /// Whether fewer than [`SUCCESSES_MIN`] occurrences were expected. Such a depth is not compared
+    /// with theory.
     pub is_untested: bool,
 }
 
@@ -139,8 +149,8 @@ impl ReorgDepth {
 }
 
 impl PartitionGrid {
-    /// Simulates the grid on the given number of threads. `watch` receives progress reports and can stop the
-    /// simulation.
+    /// Simulates the grid on the given number of threads. `watch` receives progress reports and can
+    /// stop the simulation.
     pub fn run(
         &self,
         threads: usize,
@@ -156,15 +166,23 @@ impl PartitionGrid {
         watch: &mut dyn FnMut(GridProgress) -> Watch,
     ) -> Result<PartitionGridReport, PartitionGridError> {
         self.check()?;
-        let with_each_span =
-            |share: &f64| self.spans.iter().map(|span| Partition { share_parts: parts(*share), span: *span }).collect();
-        let partitions: Vec<Partition> =
-            self.shares.iter().flat_map(|share: &f64| -> Vec<Partition> { with_each_span(share) }).collect();
+        let with_each_span = |share: &f64| {
+            self.spans
+                .iter()
+                .map(|span| Partition { share_parts: parts(*share), span: *span })
+                .collect()
+        };
+        let partitions: Vec<Partition> = self
+            .shares
+            .iter()
+            .flat_map(|share: &f64| -> Vec<Partition> { with_each_span(share) })
+            .collect();
         let chain = chain("depth");
         let simulate = |cell: usize, runs: Range<u64>| {
             let mut sums = Sums::default();
             for run_index in runs {
-                let depth = partitions[cell].run(&chain, partitions[cell].seed_of(self.seed, run_index));
+                let depth =
+                    partitions[cell].run(&chain, partitions[cell].seed_of(self.seed, run_index));
                 *sums.depths.entry(depth).or_default() += 1;
             }
             sums
@@ -190,17 +208,26 @@ impl PartitionGrid {
         Ok(())
     }
 
-    fn report(&self, partitions: &[Partition], sums: &[Sums], is_complete: bool) -> PartitionGridReport {
-        let is_tested =
-            |partition: &Partition, depth: u64| partition.expected(depth) * self.runs as f64 >= SUCCESSES_MIN;
-        let tested_count: usize =
-            partitions.iter().map(|partition| (1..).take_while(|depth| is_tested(partition, *depth)).count()).sum();
+    fn report(
+        &self,
+        partitions: &[Partition],
+        sums: &[Sums],
+        is_complete: bool,
+    ) -> PartitionGridReport {
+        let is_tested = |partition: &Partition, depth: u64| {
+            partition.expected(depth) * self.runs as f64 >= SUCCESSES_MIN
+        };
+        let tested_count: usize = partitions
+            .iter()
+            .map(|partition| (1..).take_while(|depth| is_tested(partition, *depth)).count())
+            .sum();
         let joint_significance = SIGNIFICANCE / tested_count.max(1) as f64;
         let cell = |(partition, sums): (&Partition, &Sums)| {
             partition.cell(sums, joint_significance, |depth| is_tested(partition, depth))
         };
         let cells: Vec<PartitionCell> = partitions.iter().zip(sums).map(cell).collect();
-        let mut tested_depths = cells.iter().flat_map(|cell| &cell.depths).filter(|depth| !depth.is_untested);
+        let mut tested_depths =
+            cells.iter().flat_map(|cell| &cell.depths).filter(|depth| !depth.is_untested);
         let is_as_expected = tested_depths.all(ReorgDepth::is_as_expected);
         let runs = cells.iter().map(|cell| cell.runs).sum();
         PartitionGridReport {
@@ -223,7 +250,8 @@ fn parts(share: f64) -> u64 {
 
 /// The parameters of a cell.
 struct Partition {
-    /// The share of the total hash power in one of the two parts of the network, in units of 1 / [`PARTS`].
+    /// The share of the total hash power in one of the two parts of the network, in units of
+    /// 1 / [`PARTS`].
     share_parts: u64,
     span: f64,
 }
@@ -251,7 +279,8 @@ impl Partition {
         loop {
             let next_block_at = now + race.wait();
             let [one, other] = &sides;
-            // If both branches are equally long at the end, the next block decides, unless both are empty.
+            // If both branches are equally long at the end, the next block decides, unless both are
+            // empty.
             if next_block_at > end && (one.height() != other.height() || one.height() == 0) {
                 break;
             }
@@ -265,7 +294,12 @@ impl Partition {
         one.depth.max(other.depth)
     }
 
-    fn cell(&self, sums: &Sums, joint_significance: f64, is_tested: impl Fn(u64) -> bool) -> PartitionCell {
+    fn cell(
+        &self,
+        sums: &Sums,
+        joint_significance: f64,
+        is_tested: impl Fn(u64) -> bool,
+    ) -> PartitionCell {
         let runs: u64 = sums.depths.values().sum();
         let depth_max = sums.depths.keys().next_back().copied().unwrap_or_default();
         let reorg_depth = |depth: u64| {
@@ -285,7 +319,8 @@ impl Partition {
                 is_untested: !is_tested(depth),
             }
         };
-        let is_relevant = |depth: &u64| *depth <= depth_max || self.expected(*depth) >= EXPECTED_MIN;
+        let is_relevant =
+            |depth: &u64| *depth <= depth_max || self.expected(*depth) >= EXPECTED_MIN;
         let depth_sum: u64 = sums.depths.iter().map(|(depth, count)| depth * count).sum();
         PartitionCell {
             share: self.share(),
@@ -293,7 +328,10 @@ impl Partition {
             runs,
             depths: (1..).take_while(is_relevant).map(reorg_depth).collect(),
             depth_mean: depth_sum as f64 / runs.max(1) as f64,
-            expected_mean: (1..).map(|depth| self.expected(depth)).take_while(|chance| *chance > MEAN_TERM_MIN).sum(),
+            expected_mean: (1..)
+                .map(|depth| self.expected(depth))
+                .take_while(|chance| *chance > MEAN_TERM_MIN)
+                .sum(),
             depth_max,
         }
     }
@@ -351,7 +389,12 @@ mod tests {
     use super::*;
 
     fn small() -> PartitionGrid {
-        PartitionGrid { shares: vec![0.0, 0.3, 0.5], spans: vec![0.0, 4.0, 12.0], runs: 400, seed: 1 }
+        PartitionGrid {
+            shares: vec![0.0, 0.3, 0.5],
+            spans: vec![0.0, 4.0, 12.0],
+            runs: 400,
+            seed: 1,
+        }
     }
 
     fn run(grid: &PartitionGrid, threads: usize) -> PartitionGridReport {
@@ -365,12 +408,22 @@ mod tests {
         assert!(report.depths_tested > 10, "{report:#?}");
         let means: Vec<f64> = report.cells.iter().map(|cell| cell.depth_mean).collect();
         assert_eq!(means[..3], [0.0; 3], "a part without hash power must find no blocks");
-        assert_eq!((means[3], means[6]), (0.0, 0.0), "a partition of no duration must have no blocks");
+        assert_eq!(
+            (means[3], means[6]),
+            (0.0, 0.0),
+            "a partition of no duration must have no blocks"
+        );
         assert!(means[4] < means[5] && means[5] < means[8] && means[7] < means[8], "{means:?}");
         for cell in &report.cells {
             assert!((cell.depth_mean - cell.expected_mean).abs() < 0.5, "{cell:?}");
-            assert!(cell.depths.is_sorted_by_key(|depth| std::cmp::Reverse(depth.runs)), "{cell:?}");
-            assert!(cell.depths.iter().filter(|depth| depth.runs > 0).count() as u64 == cell.depth_max, "{cell:?}");
+            assert!(
+                cell.depths.is_sorted_by_key(|depth| std::cmp::Reverse(depth.runs)),
+                "{cell:?}"
+            );
+            assert!(
+                cell.depths.iter().filter(|depth| depth.runs > 0).count() as u64 == cell.depth_max,
+                "{cell:?}"
+            );
         }
     }
 
@@ -383,32 +436,57 @@ mod tests {
 
     #[test]
     fn an_invalid_grid_is_rejected_with_the_reason() {
-        let refused = |grid: PartitionGrid| grid.run(1, |_| Watch::Stop).expect_err("the grid is invalid");
+        let refused =
+            |grid: PartitionGrid| grid.run(1, |_| Watch::Stop).expect_err("the grid is invalid");
         assert_eq!(refused(PartitionGrid { shares: vec![], ..small() }), PartitionGridError::Empty);
         assert_eq!(refused(PartitionGrid { spans: vec![], ..small() }), PartitionGridError::Empty);
         for got in [-0.1, 1.1] {
-            assert_eq!(refused(PartitionGrid { shares: vec![got], ..small() }), PartitionGridError::Share { got });
+            assert_eq!(
+                refused(PartitionGrid { shares: vec![got], ..small() }),
+                PartitionGridError::Share { got }
+            );
         }
         for got in [-1.0, SPAN_MAX + 1.0] {
-            assert_eq!(refused(PartitionGrid { spans: vec![got], ..small() }), PartitionGridError::Span { got });
+            assert_eq!(
+                refused(PartitionGrid { spans: vec![got], ..small() }),
+                PartitionGridError::Span { got }
+            );
         }
         for got in [0, RUNS_MAX + 1] {
-            assert_eq!(refused(PartitionGrid { runs: got, ..small() }), PartitionGridError::Runs { got });
+            assert_eq!(
+                refused(PartitionGrid { runs: got, ..small() }),
+                PartitionGridError::Runs { got }
+            );
         }
     }
 
     #[test]
     fn the_json_field_names_of_a_report_are_stable() {
         let report = serde_json::to_value(run(&small(), 2)).expect("a report can be serialised");
-        let names =
-            |value: &serde_json::Value| value.as_object().expect("an object").keys().cloned().collect::<Vec<_>>();
-        assert_eq!(names(&report), ["cells", "depths_tested", "grid", "is_as_expected", "is_complete", "runs"]);
+        let names = |value: &serde_json::Value| {
+            value.as_object().expect("an object").keys().cloned().collect::<Vec<_>>()
+        };
+        assert_eq!(
+            names(&report),
+            ["cells", "depths_tested", "grid", "is_as_expected", "is_complete", "runs"]
+        );
         assert_eq!(names(&report["grid"]), ["runs", "seed", "shares", "spans"]);
         let cell = &report["cells"][8];
-        assert_eq!(names(cell), ["depth_max", "depth_mean", "depths", "expected_mean", "runs", "share", "span"]);
+        assert_eq!(
+            names(cell),
+            ["depth_max", "depth_mean", "depths", "expected_mean", "runs", "share", "span"]
+        );
         assert_eq!(
             names(&cell["depths"][0]),
-            ["depth", "expected", "interval", "interval_together", "is_untested", "probability", "runs"]
+            [
+                "depth",
+                "expected",
+                "interval",
+                "interval_together",
+                "is_untested",
+                "probability",
+                "runs"
+            ]
         );
     }
 }

@@ -1,11 +1,11 @@
-//! Simulates double spends for combinations of the attacker's share of the hash power, the merchant's number of
-//! confirmations and the delay of honest blocks. Each run is a race between real replicas ([`crate::duel`]), and the
-//! success rate is compared with [theory].
+//! Simulates double spends for combinations of the attacker's share of the hash power, the
+//! merchant's number of confirmations and the delay of honest blocks. Each run is a race between
+//! real replicas ([`crate::duel`]), and the success rate is compared with [theory].
 //!
-//! The seed of a run is derived from the grid's seed, the cell's share and confirmations, and the run's index. The
-//! results of a cell therefore depend neither on the rest of the grid nor on the number of threads, and a larger sample
-//! begins with the runs of a smaller one. Cells that differ only in the delay use the same block times, so their
-//! results differ only because of the delay.
+//! The seed of a run is derived from the grid's seed, the cell's share and confirmations, and the
+//! run's index. The results of a cell therefore depend neither on the rest of the grid nor on the
+//! number of threads, and a larger sample begins with the runs of a smaller one. Cells that differ
+//! only in the delay use the same block times, so their results differ only because of the delay.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -22,28 +22,34 @@ use crate::Watch;
 use crate::duel::{DuelParams, DuelSetup, Wait};
 use crate::stats::{Interval, probability};
 
-/// The parameters of the simulation: each share is combined with each number of confirmations and each delay.
+/// The parameters of the simulation: each share is combined with each number of confirmations and
+/// each delay.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct DoubleSpendGrid {
-    /// The attacker's shares of the total hash power, at least 0 and below 1. They are rounded to millionths.
+    /// The attacker's shares of the total hash power, at least 0 and below 1. They are rounded to
+    /// millionths.
     pub shares: Vec<f64>,
-    /// Numbers of confirmations after which the merchant delivers, from 1 (the block with the payment) to
-    /// [`BLOCKS_MAX`].
+    /// Numbers of confirmations after which the merchant delivers, from 1 (the block with the
+    /// payment) to [`BLOCKS_MAX`].
     pub confirmations: Vec<u64>,
-    /// The times that an honest block takes to reach the other honest miners and the merchant, from 0 to [`DELAY_MAX`],
-    /// in block times of the total hash power. At 0, a single replica represents the honest miners and the merchant.
+    /// The times that an honest block takes to reach the other honest miners and the merchant, from
+    /// 0 to [`DELAY_MAX`], in block times of the total hash power. At 0, a single replica
+    /// represents the honest miners and the merchant.
     pub delays: Vec<f64>,
-    /// The length of the attacker's private branch when the merchant is paid, in blocks; at most [`BLOCKS_MAX`].
+    /// The length of the attacker's private branch when the merchant is paid, in blocks; at most
+    /// [`BLOCKS_MAX`].
     pub in_hand: u64,
-    /// How honest blocks are timed until the payment has its confirmations. With a delay, this must be [`Wait::Raced`].
+    /// How honest blocks are timed until the payment has its confirmations. With a delay, this must
+    /// be [`Wait::Raced`].
     pub wait: Wait,
-    /// After delivery, the attacker gives up when its branch is this many blocks behind: from 1 to [`BEHIND_MAX`].
+    /// After delivery, the attacker gives up when its branch is this many blocks behind: from 1 to
+    /// [`BEHIND_MAX`].
     pub behind_max: u64,
     /// The minimum number of runs per cell; above 0.
     pub runs_min: u64,
-    /// The maximum number of runs per cell, up to [`RUNS_MAX`]. A cell gets as many runs as are needed to expect
-    /// [`SUCCESSES_MIN`] successes, but at least `runs_min`. If it would need more than the maximum, it gets `runs_min`
-    /// runs and is marked as untested.
+    /// The maximum number of runs per cell, up to [`RUNS_MAX`]. A cell gets as many runs as are
+    /// needed to expect [`SUCCESSES_MIN`] successes, but at least `runs_min`. If it would need more
+    /// than the maximum, it gets `runs_min` runs and is marked as untested.
     pub runs_max: u64,
     /// The seed from which the seeds of all runs are derived.
     pub seed: u64,
@@ -52,7 +58,8 @@ pub struct DoubleSpendGrid {
 impl Default for DoubleSpendGrid {
     fn default() -> Self {
         Self {
-            // Nakamoto 2008, section 11, has 0.1 and 0.3; Rosenfeld 2014, table 1, continues to one half.
+            // Nakamoto 2008, section 11, has 0.1 and 0.3; Rosenfeld 2014, table 1, continues to one
+            // half.
             shares: vec![0.1, 0.2, 0.3, 0.4],
             confirmations: (1..=6).collect(),
             // As in both papers.
@@ -60,7 +67,8 @@ impl Default for DoubleSpendGrid {
             // Rosenfeld 2014, section 4: one block is mined before the attack begins.
             in_hand: 1,
             wait: Wait::Raced,
-            // With a share of 0.3, the probability of catching up from this deficit is about one in ten thousand.
+            // With a share of 0.3, the probability of catching up from this deficit is about one in
+            // ten thousand.
             behind_max: 10,
             runs_min: 2_000,
             runs_max: 50_000,
@@ -71,7 +79,8 @@ impl Default for DoubleSpendGrid {
 
 /// The maximum number of confirmations and of blocks mined in advance.
 pub const BLOCKS_MAX: u64 = 1_000;
-/// The maximum of `behind_max`. With equal hash power, the length of a race grows with the square of `behind_max`.
+/// The maximum of `behind_max`. With equal hash power, the length of a race grows with the square
+/// of `behind_max`.
 pub const BEHIND_MAX: u64 = 100;
 /// The maximum delay: one block time.
 pub const DELAY_MAX: f64 = 1.0;
@@ -82,7 +91,10 @@ pub const RUNS_MAX: u64 = 10_000_000;
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum DoubleSpendGridError {
     /// `behind_max` is out of range.
-    #[error("invalid deficit of {got} blocks at which the attacker gives up: expected 1 to {BEHIND_MAX}")]
+    #[error(
+        "invalid deficit of {got} blocks at which the attacker gives up: expected 1 to \
+         {BEHIND_MAX}"
+    )]
     Behind {
         /// The rejected value.
         got: u64,
@@ -103,7 +115,9 @@ pub enum DoubleSpendGridError {
     #[error("empty grid: expected at least one share, one number of confirmations and one delay")]
     Empty,
     /// A delay is combined with [`Wait::Held`].
-    #[error("delays cannot be combined with blocks at fixed times: use `raced` or remove the delays")]
+    #[error(
+        "delays cannot be combined with blocks at fixed times: use `raced` or remove the delays"
+    )]
     Held,
     /// `in_hand` is too large.
     #[error("too many blocks mined in advance: got {got}, expected at most {BLOCKS_MAX}")]
@@ -112,7 +126,10 @@ pub enum DoubleSpendGridError {
         got: u64,
     },
     /// The minimum or maximum number of runs is out of range, or the minimum exceeds the maximum.
-    #[error("invalid number of runs per cell, {min} to {max}: expected 1 to {RUNS_MAX}, with the minimum first")]
+    #[error(
+        "invalid number of runs per cell, {min} to {max}: expected 1 to {RUNS_MAX}, with the \
+         minimum first"
+    )]
     Runs {
         /// The minimum.
         min: u64,
@@ -136,11 +153,13 @@ pub struct DoubleSpendGridReport {
     pub cells: Vec<DoubleSpendCell>,
     /// The total number of runs.
     pub runs: u64,
-    /// Whether all runs were completed. If not, the simulation was stopped and the report covers the first runs.
+    /// Whether all runs were completed. If not, the simulation was stopped and the report covers
+    /// the first runs.
     pub is_complete: bool,
     /// The number of cells with enough expected successes to test.
     pub cells_tested: u64,
-    /// Whether all tested cells agree with theory, at 99 per cent confidence for all of them together.
+    /// Whether all tested cells agree with theory, at 99 per cent confidence for all of them
+    /// together.
     pub is_as_expected: bool,
 }
 
@@ -155,38 +174,43 @@ pub struct DoubleSpendCell {
     pub delay: f64,
     /// The number of runs.
     pub runs: u64,
-    /// The number of runs in which the merchant's replica reverted the payment and confirmed the conflicting one.
+    /// The number of runs in which the merchant's replica reverted the payment and confirmed the
+    /// conflicting one.
     pub successes: u64,
     /// The success rate; 0 without runs.
     pub success: f64,
-    /// The 99 per cent confidence interval of the probability, for this cell alone (Clopper and Pearson).
+    /// The 99 per cent confidence interval of the probability, for this cell alone (Clopper and
+    /// Pearson).
     pub interval: Interval,
     /// The confidence interval at 99 per cent for all tested cells together (Bonferroni).
     pub interval_together: Interval,
-    /// The theoretical success probability with this delay if the attacker gives up at the grid's `behind_max`
-    /// ([`theory::success`], [`theory::success_with_delay`]).
+    /// The theoretical success probability with this delay if the attacker gives up at the grid's
+    /// `behind_max` ([`theory::success`], [`theory::success_with_delay`]).
     pub expected: f64,
     /// The theoretical success probability without a delay if the attacker never gives up
-    /// ([`theory::success_without_end`]). With one block mined in advance, this is Rosenfeld's value or, for
-    /// [`Wait::Held`], Nakamoto's.
+    /// ([`theory::success_without_end`]). With one block mined in advance, this is Rosenfeld's
+    /// value or, for [`Wait::Held`], Nakamoto's.
     pub expected_without_end: f64,
-    /// Whether fewer than [`SUCCESSES_MIN`] successes were expected. Such a cell is not compared with theory.
+    /// Whether fewer than [`SUCCESSES_MIN`] successes were expected. Such a cell is not compared
+    /// with theory.
     pub is_untested: bool,
-    /// The number of successful runs by the number of blocks that the merchant's replica disconnected.
+    /// The number of successful runs by the number of blocks that the merchant's replica
+    /// disconnected.
     pub depths: BTreeMap<u64, u64>,
     /// The mean number of disconnected blocks in successful runs; `None` without a success.
     pub depth_mean: Option<f64>,
-    /// The mean number of blocks found by the attacker per run, including those mined in advance: the cost of an
-    /// attempt in work.
+    /// The mean number of blocks found by the attacker per run, including those mined in advance:
+    /// the cost of an attempt in work.
     pub attacker_blocks_mean: f64,
-    /// The attacker's blocks in failed runs, divided by the number of all runs. These blocks earn no reward.
+    /// The attacker's blocks in failed runs, divided by the number of all runs. These blocks earn
+    /// no reward.
     pub attacker_blocks_lost_mean: f64,
     /// The mean number of honest blocks per run.
     pub honest_blocks_mean: f64,
     /// The mean number of stale honest blocks per run, caused by the delay.
     pub honest_blocks_stale_mean: f64,
-    /// The mean duration of a run, from the first block mined in advance to the end. In seconds of virtual time, with a
-    /// block every ten minutes.
+    /// The mean duration of a run, from the first block mined in advance to the end. In seconds of
+    /// virtual time, with a block every ten minutes.
     pub seconds_mean: f64,
 }
 
@@ -198,9 +222,10 @@ impl DoubleSpendCell {
 }
 
 impl DoubleSpendGridReport {
-    /// Returns how often the merchant's replica disconnected at least d blocks in a cell, for each d from the number of
-    /// confirmations, and compares it with [`theory::depths`]. The joint intervals hold at 99 per cent for all depths
-    /// of this cell. The result is empty for a cell with a delay, for which theory does not predict depths.
+    /// Returns how often the merchant's replica disconnected at least d blocks in a cell, for each
+    /// d from the number of confirmations, and compares it with [`theory::depths`]. The joint
+    /// intervals hold at 99 per cent for all depths of this cell. The result is empty for a cell
+    /// with a delay, for which theory does not predict depths.
     pub fn depths(&self, cell: &DoubleSpendCell) -> Vec<ReorgDepth> {
         if cell.delay > 0.0 {
             return Vec::new();
@@ -216,7 +241,11 @@ impl DoubleSpendGridReport {
                 runs,
                 probability: runs as f64 / cell.runs.max(1) as f64,
                 interval: interval(runs, cell.runs, SIGNIFICANCE),
-                interval_together: interval(runs, cell.runs, SIGNIFICANCE / tested_count.max(1) as f64),
+                interval_together: interval(
+                    runs,
+                    cell.runs,
+                    SIGNIFICANCE / tested_count.max(1) as f64,
+                ),
                 expected,
                 is_untested: !is_tested(expected),
             }
@@ -226,8 +255,8 @@ impl DoubleSpendGridReport {
 }
 
 impl DoubleSpendGrid {
-    /// Simulates the grid on the given number of threads. `watch` receives progress reports and can stop the
-    /// simulation.
+    /// Simulates the grid on the given number of threads. `watch` receives progress reports and can
+    /// stop the simulation.
     pub fn run(
         &self,
         threads: usize,
@@ -246,7 +275,8 @@ impl DoubleSpendGrid {
         let plans = self.plans();
         let setup = DuelSetup::new();
         let runs: Vec<u64> = plans.iter().map(|plan| plan.sample_size.runs).collect();
-        let simulate = |cell: usize, runs: Range<u64>| plans[cell].run_many(&setup, self.seed, runs);
+        let simulate =
+            |cell: usize, runs: Range<u64>| plans[cell].run_many(&setup, self.seed, runs);
         let (sums, is_complete) = tally::run_cells(&runs, threads, simulate, watch);
         Ok(self.report(&plans, &sums, is_complete))
     }
@@ -255,10 +285,14 @@ impl DoubleSpendGrid {
         if self.shares.is_empty() || self.confirmations.is_empty() || self.delays.is_empty() {
             return Err(DoubleSpendGridError::Empty);
         }
-        if let Some(&got) = self.shares.iter().find(|share| !(0.0..1.0).contains(*share) || parts(**share) == PARTS) {
+        if let Some(&got) =
+            self.shares.iter().find(|share| !(0.0..1.0).contains(*share) || parts(**share) == PARTS)
+        {
             return Err(DoubleSpendGridError::Share { got });
         }
-        if let Some(&got) = self.confirmations.iter().find(|number| !(1..=BLOCKS_MAX).contains(*number)) {
+        if let Some(&got) =
+            self.confirmations.iter().find(|number| !(1..=BLOCKS_MAX).contains(*number))
+        {
             return Err(DoubleSpendGridError::Confirmations { got });
         }
         if let Some(&got) = self.delays.iter().find(|delay| !(0.0..=DELAY_MAX).contains(*delay)) {
@@ -280,14 +314,22 @@ impl DoubleSpendGrid {
     }
 
     fn plans(&self) -> Vec<CellPlan> {
-        let pairs = self.shares.iter().flat_map(|share| self.confirmations.iter().map(move |count| (*share, *count)));
-        let cells = pairs.flat_map(|(share, count)| self.delays.iter().map(move |delay| (share, count, *delay)));
+        let pairs = self
+            .shares
+            .iter()
+            .flat_map(|share| self.confirmations.iter().map(move |count| (*share, *count)));
+        let cells = pairs
+            .flat_map(|(share, count)| self.delays.iter().map(move |delay| (share, count, *delay)));
         cells.map(|(share, confirmations, delay)| self.plan(share, confirmations, delay)).collect()
     }
 
     fn plan(&self, share: f64, confirmations: u64, delay: f64) -> CellPlan {
         let params = self.duel_params(share, confirmations);
-        let expected = if delay > 0.0 { theory::success_with_delay(&params, delay) } else { theory::success(&params) };
+        let expected = if delay > 0.0 {
+            theory::success_with_delay(&params, delay)
+        } else {
+            theory::success(&params)
+        };
         let sample_size = SampleSize::of(expected, self.runs_min, self.runs_max);
         CellPlan { params, delay, sample_size, expected }
     }
@@ -298,12 +340,21 @@ impl DoubleSpendGrid {
         DuelParams { honest: PARTS - attacker, attacker, confirmations, in_hand, wait, behind_max }
     }
 
-    fn report(&self, plans: &[CellPlan], sums: &[Sums], is_complete: bool) -> DoubleSpendGridReport {
+    fn report(
+        &self,
+        plans: &[CellPlan],
+        sums: &[Sums],
+        is_complete: bool,
+    ) -> DoubleSpendGridReport {
         let cells_tested = plans.iter().filter(|plan| !plan.sample_size.is_untested).count();
         let joint_significance = SIGNIFICANCE / cells_tested.max(1) as f64;
-        let cells: Vec<DoubleSpendCell> =
-            plans.iter().zip(sums).map(|(plan, sums)| plan.cell(sums, joint_significance)).collect();
-        let is_as_expected = cells.iter().filter(|cell| !cell.is_untested).all(DoubleSpendCell::is_as_expected);
+        let cells: Vec<DoubleSpendCell> = plans
+            .iter()
+            .zip(sums)
+            .map(|(plan, sums)| plan.cell(sums, joint_significance))
+            .collect();
+        let is_as_expected =
+            cells.iter().filter(|cell| !cell.is_untested).all(DoubleSpendCell::is_as_expected);
         let runs = sums.iter().map(|sums| sums.runs).sum();
         DoubleSpendGridReport {
             grid: self.clone(),
@@ -345,8 +396,8 @@ impl CellPlan {
         sums
     }
 
-    /// Derives the seed of a run from the grid's seed, 20 bits of share, 10 bits of confirmations and 34 bits of run
-    /// index.
+    /// Derives the seed of a run from the grid's seed, 20 bits of share, 10 bits of confirmations
+    /// and 34 bits of run index.
     fn seed_of(&self, grid_seed: u64, run_index: u64) -> u64 {
         assert!(run_index < 1 << 34, "a run index must fit in 34 bits");
         let name = self.params.attacker << 44 | self.params.confirmations << 34 | run_index;
@@ -384,7 +435,11 @@ impl CellPlan {
 
 /// Returns the confidence interval of a probability, or 0 to 1 without runs.
 fn interval(successes: u64, runs: u64, significance: f64) -> Interval {
-    if runs == 0 { Interval { low: 0.0, high: 1.0 } } else { probability(successes, runs, significance) }
+    if runs == 0 {
+        Interval { low: 0.0, high: 1.0 }
+    } else {
+        probability(successes, runs, significance)
+    }
 }
 
 /// The sums over several runs.
@@ -477,22 +532,31 @@ mod tests {
         let report = run(&small(), 1);
         assert_eq!(run(&small(), 3), report);
         let other = run(&DoubleSpendGrid { seed: 2, ..small() }, 3);
-        assert!(other.cells.iter().zip(&report.cells).any(|(other, one)| other.depths != one.depths));
+        assert!(
+            other.cells.iter().zip(&report.cells).any(|(other, one)| other.depths != one.depths)
+        );
     }
 
     #[test]
     fn a_cell_does_not_depend_on_the_rest_of_the_grid() {
-        let alone = run(&DoubleSpendGrid { shares: vec![0.6], confirmations: vec![3], ..small() }, 2);
+        let alone =
+            run(&DoubleSpendGrid { shares: vec![0.6], confirmations: vec![3], ..small() }, 2);
         let full = run(&small(), 2);
         let DoubleSpendCell { depths, attacker_blocks_mean, .. } = &full.cells[5];
-        assert_eq!((&alone.cells[0].depths, &alone.cells[0].attacker_blocks_mean), (depths, attacker_blocks_mean));
+        assert_eq!(
+            (&alone.cells[0].depths, &alone.cells[0].attacker_blocks_mean),
+            (depths, attacker_blocks_mean)
+        );
     }
 
     #[test]
     fn cells_get_enough_runs_for_a_hundred_expected_successes_or_are_untested() {
         let report = run(&small(), 2);
-        let runs: Vec<(f64, u64, u64, bool)> =
-            report.cells.iter().map(|cell| (cell.share, cell.confirmations, cell.runs, cell.is_untested)).collect();
+        let runs: Vec<(f64, u64, u64, bool)> = report
+            .cells
+            .iter()
+            .map(|cell| (cell.share, cell.confirmations, cell.runs, cell.is_untested))
+            .collect();
         let expected = |index: usize| (100.0 / report.cells[index].expected).ceil() as u64;
         assert_eq!(
             runs,
@@ -520,18 +584,31 @@ mod tests {
             assert!(cell.honest_blocks_mean >= cell.confirmations as f64, "{cell:?}");
             assert!(cell.interval_together.contains(cell.interval.low), "{cell:?}");
         }
-        // Without hash power, the attacker loses the block that it mined in advance, and no block is reverted.
-        let DoubleSpendCell { successes, depth_mean, attacker_blocks_mean, attacker_blocks_lost_mean, .. } =
-            report.cells[1];
-        assert_eq!((successes, depth_mean, attacker_blocks_mean, attacker_blocks_lost_mean), (0, None, 1.0, 1.0));
+        // Without hash power, the attacker loses the block that it mined in advance, and no block
+        // is reverted.
+        let DoubleSpendCell {
+            successes,
+            depth_mean,
+            attacker_blocks_mean,
+            attacker_blocks_lost_mean,
+            ..
+        } = report.cells[1];
+        assert_eq!(
+            (successes, depth_mean, attacker_blocks_mean, attacker_blocks_lost_mean),
+            (0, None, 1.0, 1.0)
+        );
         // The attacker, one block ahead at the start, is three behind after four honest blocks.
         assert_eq!(report.cells[1].honest_blocks_mean, 4.0);
     }
 
     #[test]
     fn a_longer_delay_makes_more_double_spends_succeed() {
-        let grid =
-            DoubleSpendGrid { shares: vec![0.3], confirmations: vec![3], delays: vec![0.0, 0.1, 0.5], ..small() };
+        let grid = DoubleSpendGrid {
+            shares: vec![0.3],
+            confirmations: vec![3],
+            delays: vec![0.0, 0.1, 0.5],
+            ..small()
+        };
         let [none, short, long] = &run(&grid, 2).cells[..] else { panic!("expected three cells") };
         assert_eq!([none.delay, short.delay, long.delay], [0.0, 0.1, 0.5]);
         assert!(none.expected < short.expected && short.expected < long.expected);
@@ -545,14 +622,26 @@ mod tests {
     #[test]
     fn reorganisation_depths_agree_with_theory() {
         let report = run(
-            &DoubleSpendGrid { shares: vec![0.4], confirmations: vec![2], runs_min: 2_100, runs_max: 2_100, ..small() },
+            &DoubleSpendGrid {
+                shares: vec![0.4],
+                confirmations: vec![2],
+                runs_min: 2_100,
+                runs_max: 2_100,
+                ..small()
+            },
             2,
         );
         let depths = report.depths(&report.cells[0]);
-        assert!(depths.iter().filter(|depth| !depth.is_untested).all(ReorgDepth::is_as_expected), "{depths:#?}");
+        assert!(
+            depths.iter().filter(|depth| !depth.is_untested).all(ReorgDepth::is_as_expected),
+            "{depths:#?}"
+        );
         assert_eq!((depths[0].depth, depths[0].runs), (2, report.cells[0].successes));
         assert!(depths.iter().filter(|depth| !depth.is_untested).count() >= 3, "{depths:#?}");
-        assert!(!depths[0].interval_together.contains(depths[1].expected), "the sample must separate the depths");
+        assert!(
+            !depths[0].interval_together.contains(depths[1].expected),
+            "the sample must separate the depths"
+        );
         let delayed = DoubleSpendGrid { delays: vec![0.5], ..small() };
         let report = run(&delayed, 2);
         assert_eq!(report.depths(&report.cells[2]), []);
@@ -567,15 +656,23 @@ mod tests {
         });
         let full = full.expect("the grid is valid");
         let last = seen.last().expect("progress was reported");
-        assert_eq!((last.cells_done, last.cells, last.runs_done, last.runs), (6, 6, full.runs, full.runs));
+        assert_eq!(
+            (last.cells_done, last.cells, last.runs_done, last.runs),
+            (6, 6, full.runs, full.runs)
+        );
         assert!(seen.is_sorted_by_key(|progress| (progress.runs_done, progress.cells_done)));
 
-        let stop = |progress: GridProgress| if progress.cells_done == 1 { Watch::Stop } else { Watch::GoOn };
+        let stop = |progress: GridProgress| {
+            if progress.cells_done == 1 { Watch::Stop } else { Watch::GoOn }
+        };
         let stopped = small().run(2, stop).expect("the grid is valid");
         assert!(!stopped.is_complete);
         assert_eq!(
             stopped.cells[0],
-            DoubleSpendCell { interval_together: stopped.cells[0].interval_together, ..full.cells[0].clone() }
+            DoubleSpendCell {
+                interval_together: stopped.cells[0].interval_together,
+                ..full.cells[0].clone()
+            }
         );
         assert_eq!((stopped.runs, stopped.cells[5].runs), (100, 0));
         assert_eq!(stopped.cells[5].interval, Interval { low: 0.0, high: 1.0 });
@@ -584,12 +681,26 @@ mod tests {
     #[test]
     fn the_json_field_names_of_a_report_are_stable() {
         let report = serde_json::to_value(run(&small(), 2)).expect("a report can be serialised");
-        let names =
-            |value: &serde_json::Value| value.as_object().expect("an object").keys().cloned().collect::<Vec<_>>();
-        assert_eq!(names(&report), ["cells", "cells_tested", "grid", "is_as_expected", "is_complete", "runs"]);
+        let names = |value: &serde_json::Value| {
+            value.as_object().expect("an object").keys().cloned().collect::<Vec<_>>()
+        };
+        assert_eq!(
+            names(&report),
+            ["cells", "cells_tested", "grid", "is_as_expected", "is_complete", "runs"]
+        );
         assert_eq!(
             names(&report["grid"]),
-            ["behind_max", "confirmations", "delays", "in_hand", "runs_max", "runs_min", "seed", "shares", "wait"]
+            [
+                "behind_max",
+                "confirmations",
+                "delays",
+                "in_hand",
+                "runs_max",
+                "runs_min",
+                "seed",
+                "shares",
+                "wait"
+            ]
         );
         assert_eq!(report["grid"]["wait"], "raced");
         let cell = &report["cells"][5];
@@ -618,15 +729,22 @@ mod tests {
         );
         assert_eq!(names(&cell["interval"]), ["high", "low"]);
         assert!(names(&cell["depths"]).contains(&"3".to_string()), "{cell}");
-        assert!(report["cells"][0]["depth_mean"].is_null(), "an attacker without hash power must revert no blocks");
+        assert!(
+            report["cells"][0]["depth_mean"].is_null(),
+            "an attacker without hash power must revert no blocks"
+        );
     }
 
     #[test]
     fn an_invalid_grid_is_rejected_with_the_reason() {
-        let refused =
-            |grid: DoubleSpendGrid| grid.run(1, |_| Watch::Stop).expect_err("the grid is invalid").to_string();
+        let refused = |grid: DoubleSpendGrid| {
+            grid.run(1, |_| Watch::Stop).expect_err("the grid is invalid").to_string()
+        };
         for share in [-0.1, 1.0, 0.999_999_9, f64::NAN] {
-            assert!(refused(DoubleSpendGrid { shares: vec![share], ..small() }).contains("share"), "{share}");
+            assert!(
+                refused(DoubleSpendGrid { shares: vec![share], ..small() }).contains("share"),
+                "{share}"
+            );
         }
         for grid in [
             DoubleSpendGrid { shares: vec![], ..small() },

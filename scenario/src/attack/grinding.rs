@@ -1,23 +1,27 @@
-//! Simulates a wallet that grinds the lottery of a proof-of-stake chain, and measures which share of the blocks it makes.
+//! Simulates a wallet that grinds the lottery of a proof-of-stake chain, and measures which share
+//! of the blocks it makes.
 //!
-//! The attacker extends all of its branches in secret, tries many variants of each block, and publishes a branch as soon
-//! as it is longer than the public one. Blocks are empty headers without signatures, but draws, seeds and the block tree
-//! are those of real replicas. Messages take no time, so honest wallets lose no blocks to each other.
+//! The attacker extends all of its branches in secret, tries many variants of each block, and
+//! publishes a branch as soon as it is longer than the public one. Blocks are empty headers without
+//! signatures, but draws, seeds and the block tree are those of real replicas. Messages take no
+//! time, so honest wallets lose no blocks to each other.
 //!
-//! With [`Lottery::Parent`], each variant is another ticket for the next block. With [`Lottery::Epoch`], a block decides
-//! one bit of a later seed. The simulation measures what these choices gain, and nothing else: the attacker withholds no
-//! blocks, although it knows who wins in this epoch and the next, and it starts no branch deep below the tip.
+//! With [`Lottery::Parent`], each variant is another ticket for the next block. With
+//! [`Lottery::Epoch`], a block decides one bit of a later seed. The simulation measures what these
+//! choices gain, and nothing else: the attacker withholds no blocks, although it knows who wins in
+//! this epoch and the next, and it starts no branch deep below the tip.
 //!
-//! For comparison, the results have the bound q/(1 − q) for a share q of the stake, at which each of the attacker's blocks
-//! replaces an honest one. That is what the proof of Snow White allows (Daian, Pass and Shi 2019).
+//! For comparison, the results have the bound q/(1 − q) for a share q of the stake, at which each
+//! of the attacker's blocks replaces an honest one. That is what the proof of Snow White allows
+//! (Daian, Pass and Shi 2019).
 
 use std::cmp::Reverse;
 
 use serde::Serialize;
 use synod_consensus::PosRule;
 use synod_ledger::{
-    Address, Amount, BlockTree, Header, Lottery, PosParams, PublicKey, Retarget, RulesVersion, Seal, SecretKey,
-    SharedHeader, Signature, U256,
+    Address, Amount, BlockTree, Header, Lottery, PosParams, PublicKey, Retarget, RulesVersion,
+    Seal, SecretKey, SharedHeader, Signature, U256,
 };
 use synod_machine::{Bytes, PeerId, Rng, Time};
 
@@ -30,7 +34,8 @@ use crate::stats::{Interval, ratio};
 /// The parameters of the simulation. All combinations of the lists are simulated.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct GrindingGrid {
-    /// The attacker's shares of the total stake, from 0 to [`SHARE_MAX`]. They are rounded to millionths.
+    /// The attacker's shares of the total stake, from 0 to [`SHARE_MAX`]. They are rounded to
+    /// millionths.
     pub shares: Vec<f64>,
     /// From which seeds stakes draw.
     pub lotteries: Vec<Lottery>,
@@ -105,9 +110,11 @@ pub struct GrindingGridReport {
     pub grid: GrindingGrid,
     /// The cells, ordered by lottery, then variants, then share.
     pub cells: Vec<GrindingCell>,
-    /// Whether all runs were completed. If not, the simulation was stopped and the report covers the first runs.
+    /// Whether all runs were completed. If not, the simulation was stopped and the report covers
+    /// the first runs.
     pub is_complete: bool,
-    /// Whether no cell with [`Lottery::Epoch`] exceeds its bound, at 99 per cent confidence for each.
+    /// Whether no cell with [`Lottery::Epoch`] exceeds its bound, at 99 per cent confidence for
+    /// each.
     pub is_as_expected: bool,
 }
 
@@ -130,8 +137,8 @@ pub struct GrindingCell {
     pub revenue: f64,
     /// The 99 per cent confidence interval of that share.
     pub interval: Interval,
-    /// The share at which each of the attacker's blocks replaces an honest one, q/(1 − q). There is no bound for
-    /// [`Lottery::Parent`].
+    /// The share at which each of the attacker's blocks replaces an honest one, q/(1 − q). There is
+    /// no bound for [`Lottery::Parent`].
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bound: Option<f64>,
 }
@@ -156,8 +163,8 @@ struct Setup {
 const STAKE: u64 = 1_000_000;
 
 impl GrindingGrid {
-    /// Simulates the grid on the given number of threads. `watch` receives progress reports and can stop the
-    /// simulation.
+    /// Simulates the grid on the given number of threads. `watch` receives progress reports and can
+    /// stop the simulation.
     pub fn run(
         &self,
         threads: usize,
@@ -174,8 +181,12 @@ impl GrindingGrid {
         let runs: Vec<(usize, u64)> =
             (0..setups.len()).flat_map(|cell| (0..self.runs).map(move |run| (cell, run))).collect();
         let mut own_blocks: Vec<Vec<u64>> = vec![Vec::new(); setups.len()];
-        let mut progress =
-            GridProgress { cells_done: 0, cells: setups.len() as u64, runs_done: 0, runs: runs.len() as u64 };
+        let mut progress = GridProgress {
+            cells_done: 0,
+            cells: setups.len() as u64,
+            runs_done: 0,
+            runs: runs.len() as u64,
+        };
         let race = |(cell, run): &(usize, u64)| {
             let rng = Rng::new(self.seed, *run, "grinding");
             Race::new(setups[*cell], rng).run(self.blocks)
@@ -186,8 +197,11 @@ impl GrindingGrid {
             progress.cells_done += u64::from(run + 1 == self.runs);
             watch(progress)
         });
-        let cells: Vec<GrindingCell> =
-            setups.iter().zip(&own_blocks).map(|(setup, own)| cell(*setup, own, self.blocks)).collect();
+        let cells: Vec<GrindingCell> = setups
+            .iter()
+            .zip(&own_blocks)
+            .map(|(setup, own)| cell(*setup, own, self.blocks))
+            .collect();
         Ok(GrindingGridReport {
             grid: self.clone(),
             is_complete: ended == Watch::GoOn || progress.runs_done == progress.runs,
@@ -203,7 +217,9 @@ impl GrindingGrid {
         if let Some(&got) = self.shares.iter().find(|share| !(0.0..=SHARE_MAX).contains(*share)) {
             return Err(GrindingGridError::Share { got });
         }
-        if let Some(&got) = self.variants.iter().find(|variants| !(1..=VARIANTS_MAX).contains(*variants)) {
+        if let Some(&got) =
+            self.variants.iter().find(|variants| !(1..=VARIANTS_MAX).contains(*variants))
+        {
             return Err(GrindingGridError::Variants { got });
         }
         if !(1..=BLOCKS_MAX).contains(&self.blocks) {
@@ -218,7 +234,8 @@ impl GrindingGrid {
 
 fn cell(setup: Setup, own_blocks: &[u64], blocks: u64) -> GrindingCell {
     let (own, all) = (own_blocks.iter().sum::<u64>(), own_blocks.len() as u64 * blocks);
-    let pairs: Vec<(f64, f64)> = own_blocks.iter().map(|own| (*own as f64, blocks as f64)).collect();
+    let pairs: Vec<(f64, f64)> =
+        own_blocks.iter().map(|own| (*own as f64, blocks as f64)).collect();
     let share = setup.stake as f64 / STAKE as f64;
     GrindingCell {
         lottery: setup.lottery,
@@ -293,10 +310,15 @@ impl Race {
         };
         // The runs differ in the id of the genesis, from which the first seed comes.
         let root = Bytes(core::array::from_fn(|_| rng.next_u64() as u8));
-        let genesis = SharedHeader::from(Header { root, ..chain("grinding").block().header().clone() });
+        let genesis =
+            SharedHeader::from(Header { root, ..chain("grinding").block().header().clone() });
         let tree = BlockTree::new(genesis.clone(), U256::ZERO);
         let pos = PosRule::with_version(params, RulesVersion::NEWEST).with_lottery(setup.lottery);
-        let wallet = |secret: SecretKey, stake| Wallet { key: secret.public(), address: secret.address(), stake };
+        let wallet = |secret: SecretKey, stake| Wallet {
+            key: secret.public(),
+            address: secret.address(),
+            stake,
+        };
         let honest_stake = Amount((STAKE - setup.stake) / u64::from(HONEST));
         let mut race = Self {
             setup,
@@ -312,7 +334,8 @@ impl Race {
         race
     }
 
-    /// Runs until the public chain has this length. Returns the number of the attacker's blocks in it.
+    /// Runs until the public chain has this length. Returns the number of the attacker's blocks in
+    /// it.
     fn run(mut self, blocks: u64) -> u64 {
         let mut second = 1;
         while self.public.height.0 < blocks {
@@ -321,22 +344,46 @@ impl Race {
             self.mint_honestly(second);
             second += 1;
         }
-        let chain = self.tree.ancestry(&self.public.id()).skip((self.public.height.0 - blocks) as usize);
-        chain.filter(|header| matches!(header.seal, Seal::Stake { key, .. } if key == self.attacker.key)).count() as u64
+        let chain =
+            self.tree.ancestry(&self.public.id()).skip((self.public.height.0 - blocks) as usize);
+        chain
+            .filter(
+                |header| matches!(header.seal, Seal::Stake { key, .. } if key == self.attacker.key),
+            )
+            .count() as u64
     }
 
     fn has_won(&self, wallet: &Wallet, seed: &Bytes<32>, second: u64) -> bool {
         let difficulty = self.pos.params().difficulty;
-        self.pos.next_win(seed, &wallet.address, wallet.stake, difficulty, second..second + 1).is_some()
+        self.pos
+            .next_win(seed, &wallet.address, wallet.stake, difficulty, second..second + 1)
+            .is_some()
     }
 
     /// A child of `parent`. Different values of `variant` give different blocks.
-    fn child(&self, parent: &SharedHeader, key: PublicKey, second: u64, variant: u64) -> SharedHeader {
+    fn child(
+        &self,
+        parent: &SharedHeader,
+        key: PublicKey,
+        second: u64,
+        variant: u64,
+    ) -> SharedHeader {
         let mut root = Bytes::ZERO;
         root.0[..8].copy_from_slice(&variant.to_le_bytes());
-        let seal = Seal::Stake { key, difficulty: self.pos.params().difficulty, signature: Signature::NONE };
+        let seal = Seal::Stake {
+            key,
+            difficulty: self.pos.params().difficulty,
+            signature: Signature::NONE,
+        };
         let (height, time) = (parent.height.next(), Time::from_secs(second));
-        SharedHeader::from(Header { parent: parent.id(), height, time, root, seal, ..Header::clone(parent) })
+        SharedHeader::from(Header {
+            parent: parent.id(),
+            height,
+            time,
+            root,
+            seal,
+            ..Header::clone(parent)
+        })
     }
 
     fn insert(&mut self, header: &SharedHeader) {
@@ -345,8 +392,8 @@ impl Race {
         }
     }
 
-    /// Adds a block that the attacker may extend. Most variants are never extended, so the tree gets them only if it is
-    /// needed for the seed.
+    /// Adds a block that the attacker may extend. Most variants are never extended, so the tree
+    /// gets them only if it is needed for the seed.
     fn add_tip(&mut self, header: SharedHeader) {
         let seed = match self.setup.lottery {
             Lottery::Parent => header.id().0,
@@ -358,20 +405,23 @@ impl Race {
         self.tips.push(Tip { header, seed });
     }
 
-    /// The attacker extends the branches on which it wins this second, the highest first, with all useful variants of a
-    /// block.
+    /// The attacker extends the branches on which it wins this second, the highest first, with all
+    /// useful variants of a block.
     fn grind(&mut self, second: u64) {
-        let is_winner =
-            |tip: &&Tip| tip.header.time < Time::from_secs(second) && self.has_won(&self.attacker, &tip.seed, second);
-        let parents: Vec<SharedHeader> = self.tips.iter().filter(is_winner).map(|tip| tip.header.clone()).collect();
+        let is_winner = |tip: &&Tip| {
+            tip.header.time < Time::from_secs(second)
+                && self.has_won(&self.attacker, &tip.seed, second)
+        };
+        let parents: Vec<SharedHeader> =
+            self.tips.iter().filter(is_winner).map(|tip| tip.header.clone()).collect();
         let tips_before = self.tips.len();
         for parent in parents {
             if self.tips.len() >= tips_before + BRANCHES_MAX {
                 break;
             }
             self.insert(&parent);
-            let mut variants =
-                (0..self.setup.variants).map(|variant| self.child(&parent, self.attacker.key, second, variant));
+            let mut variants = (0..self.setup.variants)
+                .map(|variant| self.child(&parent, self.attacker.key, second, variant));
             let useful: Vec<SharedHeader> = match self.setup.lottery {
                 Lottery::Parent => variants.collect(),
                 // Two variants that add the same bit to the seed have the same future.
@@ -402,18 +452,21 @@ impl Race {
         self.insert(&self.public.clone());
     }
 
-    /// If a block is the last of an epoch, the number of the attacker's wins in the epoch that will draw from its seed.
+    /// If a block is the last of an epoch, the number of the attacker's wins in the epoch that will
+    /// draw from its seed.
     fn wins_in_decided_epoch(&self, header: &SharedHeader, second: u64) -> usize {
         let epoch_blocks = self.pos.epoch_blocks();
         if self.setup.lottery == Lottery::Parent || !header.height.0.is_multiple_of(epoch_blocks) {
             return 0;
         }
-        let (seed, epoch_secs) = (self.pos.seed_of_epoch(&self.tree, header), epoch_blocks * BLOCK_SECS);
+        let (seed, epoch_secs) =
+            (self.pos.seed_of_epoch(&self.tree, header), epoch_blocks * BLOCK_SECS);
         let seconds = second + epoch_secs..second + 2 * epoch_secs;
         seconds.filter(|second| self.has_won(&self.attacker, &seed, *second)).count()
     }
 
-    /// The first honest wallet that wins this second makes the next public block. Which is first depends on the run.
+    /// The first honest wallet that wins this second makes the next public block. Which is first
+    /// depends on the run.
     fn mint_honestly(&mut self, second: u64) {
         if self.public.time >= Time::from_secs(second) {
             return;

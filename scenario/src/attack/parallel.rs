@@ -1,5 +1,5 @@
-//! Runs independent work items on several threads and reports their results in order. The results are therefore the
-//! same for any number of threads, and an early stop yields the first of them.
+//! Runs independent work items on several threads and reports their results in order. The results
+//! are therefore the same for any number of threads, and an early stop yields the first of them.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -7,9 +7,9 @@ use std::sync::mpsc;
 
 use crate::Watch;
 
-/// Runs `work` for each item on the given number of threads and passes the results to `on_result` in the order of the
-/// items. When `on_result` returns [`Watch::Stop`], this function discards all further results and returns the same
-/// value.
+/// Runs `work` for each item on the given number of threads and passes the results to `on_result`
+/// in the order of the items. When `on_result` returns [`Watch::Stop`], this function discards all
+/// further results and returns the same value.
 pub(super) fn run_in_order<T: Sync, R: Send>(
     items: &[T],
     threads: usize,
@@ -78,7 +78,10 @@ mod tests {
     #[test]
     fn an_early_stop_yields_a_prefix_of_the_results() {
         for threads in [1, 2, 7] {
-            assert_eq!(squares(threads, 10), (0..10).map(|number| number * number).collect::<Vec<u64>>());
+            assert_eq!(
+                squares(threads, 10),
+                (0..10).map(|number| number * number).collect::<Vec<u64>>()
+            );
         }
     }
 }

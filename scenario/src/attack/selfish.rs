@@ -1,23 +1,27 @@
-//! Simulates selfish mining (Eyal and Sirer 2014). A pool with the share α of the hash power follows Algorithm 1
-//! ([`SelfishMining`](synod_consensus::adversary::SelfishMining)), honest miners have the rest, and the simulation
-//! measures which share of the main chain's rewards each side earns.
+//! Simulates selfish mining (Eyal and Sirer 2014). A pool with the share α of the hash power
+//! follows Algorithm 1 ([`SelfishMining`](synod_consensus::adversary::SelfishMining)), honest
+//! miners have the rest, and the simulation measures which share of the main chain's rewards each
+//! side earns.
 //!
-//! Real replicas build, seal, verify, connect and disconnect the blocks, and rewards are read from the coinbases of the
-//! main chain. The order in which replicas receive blocks determines γ, so the simulation delivers the blocks directly,
-//! without a simulated network.
+//! Real replicas build, seal, verify, connect and disconnect the blocks, and rewards are read from
+//! the coinbases of the main chain. The order in which replicas receive blocks determines γ, so the
+//! simulation delivers the blocks directly, without a simulated network.
 //!
-//! **Ties and γ.** Of two branches with equal work, a replica stays on the one that it received first. In the paper,
-//! honest miners are many and small, and the share γ of their power receives the pool's block before the competing
-//! honest block. Two replicas, `near` and `far`, represent the honest power. When the pool answers an honest block with
-//! its own, `near` receives the pool's block first and `far` receives the honest block first. In the tie that follows,
-//! `near` therefore mines on the pool's block and `far` on the honest block. The next honest block comes from `near`
-//! with the probability γ, otherwise from `far`. While both have the same tip, `far` mines all honest blocks. If the
-//! pool leads by two or more blocks, it does not matter which replica mines, because all honest blocks are lost.
+//! **Ties and γ.** Of two branches with equal work, a replica stays on the one that it received
+//! first. In the paper, honest miners are many and small, and the share γ of their power receives
+//! the pool's block before the competing honest block. Two replicas, `near` and `far`, represent
+//! the honest power. When the pool answers an honest block with its own, `near` receives the pool's
+//! block first and `far` receives the honest block first. In the tie that follows, `near` therefore
+//! mines on the pool's block and `far` on the honest block. The next honest block comes from `near`
+//! with the probability γ, otherwise from `far`. While both have the same tip, `far` mines all
+//! honest blocks. If the pool leads by two or more blocks, it does not matter which replica mines,
+//! because all honest blocks are lost.
 //!
-//! A run ends when the given number of blocks has been found and all replicas are on one chain. From then on, the
-//! process does not depend on its past (a renewal point). By Wald's equation, the expected number of the pool's blocks
-//! divided by the expected length of the main chain is therefore exactly the pool's long-term share. The confidence
-//! interval is that of a ratio of means over independent runs ([`ratio`]).
+//! A run ends when the given number of blocks has been found and all replicas are on one chain.
+//! From then on, the process does not depend on its past (a renewal point). By Wald's equation, the
+//! expected number of the pool's blocks divided by the expected length of the main chain is
+//! therefore exactly the pool's long-term share. The confidence interval is that of a ratio of
+//! means over independent runs ([`ratio`]).
 
 mod pool;
 
@@ -34,10 +38,11 @@ use crate::stats::{Interval, ratio};
 /// The parameters of the simulation: each α is combined with each γ.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct SelfishMiningGrid {
-    /// The pool's shares of the total hash power, from 0 to [`ALPHA_MAX`]. They are rounded to millionths.
-    pub alphas: Vec<f64>,
-    /// The shares of the honest hash power that mine on the pool's block in a tie, from 0 to 1. They are rounded to
+    /// The pool's shares of the total hash power, from 0 to [`ALPHA_MAX`]. They are rounded to
     /// millionths.
+    pub alphas: Vec<f64>,
+    /// The shares of the honest hash power that mine on the pool's block in a tie, from 0 to 1.
+    /// They are rounded to millionths.
     pub gammas: Vec<f64>,
     /// The number of independent runs per cell, from 2 to [`RUNS_MAX`].
     pub runs: u64,
@@ -86,7 +91,10 @@ pub enum SelfishMiningGridError {
     #[error("empty grid: expected at least one α and one γ")]
     Empty,
     /// A γ is out of range.
-    #[error("invalid γ, the share of honest miners that follow the pool in a tie, {got}: expected 0 to 1")]
+    #[error(
+        "invalid γ, the share of honest miners that follow the pool in a tie, {got}: expected 0 \
+         to 1"
+    )]
     Gamma {
         /// The rejected value.
         got: f64,
@@ -106,9 +114,11 @@ pub struct SelfishMiningGridReport {
     pub grid: SelfishMiningGrid,
     /// The cells, ordered by γ, then α.
     pub cells: Vec<SelfishMiningCell>,
-    /// Whether all runs were completed. If not, the simulation was stopped and the report covers the first runs.
+    /// Whether all runs were completed. If not, the simulation was stopped and the report covers
+    /// the first runs.
     pub is_complete: bool,
-    /// Whether all cells agree with the paper's equation 8, at 99 per cent confidence for all of them together.
+    /// Whether all cells agree with the paper's equation 8, at 99 per cent confidence for all of
+    /// them together.
     pub is_as_expected: bool,
 }
 
@@ -157,13 +167,14 @@ pub struct SelfishMiningCell {
     pub gain: Gain,
 }
 
-/// The number of ties, which are two competing branches of one block each, by the block that ended them.
+/// The number of ties, which are two competing branches of one block each, by the block that ended
+/// them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Ties {
     /// Ended by an honest block on the honest branch.
     pub others_on_others: u64,
-    /// Ended by an honest block on the pool's branch. Theory expects the fraction γ of all ties that an honest block
-    /// ended.
+    /// Ended by an honest block on the pool's branch. Theory expects the fraction γ of all ties
+    /// that an honest block ended.
     pub others_on_pool: u64,
     /// Ended by a block of the pool.
     pub pool: u64,
@@ -177,8 +188,8 @@ impl SelfishMiningCell {
 }
 
 impl SelfishMiningGrid {
-    /// Simulates the grid on the given number of threads. `watch` receives progress reports and can stop the
-    /// simulation.
+    /// Simulates the grid on the given number of threads. `watch` receives progress reports and can
+    /// stop the simulation.
     pub fn run(
         &self,
         threads: usize,
@@ -196,14 +207,20 @@ impl SelfishMiningGrid {
         self.check()?;
         let gammas = self.gammas.iter().map(|gamma| parts(*gamma));
         let powers: Vec<Power> = gammas
-            .flat_map(|gamma| self.alphas.iter().map(move |alpha| Power { pool: parts(*alpha), gamma }))
+            .flat_map(|gamma| {
+                self.alphas.iter().map(move |alpha| Power { pool: parts(*alpha), gamma })
+            })
             .collect();
         let runs: Vec<(usize, u64)> =
             (0..powers.len()).flat_map(|cell| (0..self.runs).map(move |run| (cell, run))).collect();
         let chain = chain("selfish");
         let mut mined: Vec<Vec<Mined>> = vec![Vec::new(); powers.len()];
-        let mut progress =
-            GridProgress { cells_done: 0, cells: powers.len() as u64, runs_done: 0, runs: runs.len() as u64 };
+        let mut progress = GridProgress {
+            cells_done: 0,
+            cells: powers.len() as u64,
+            runs_done: 0,
+            runs: runs.len() as u64,
+        };
         let mine = |(cell, run): &(usize, u64)| {
             let power = powers[*cell];
             pool::mine(&chain, power, self.blocks, seed_of(self.seed, power, *run))
@@ -216,8 +233,11 @@ impl SelfishMiningGrid {
         });
         let is_complete = ended == Watch::GoOn || progress.runs_done == progress.runs;
         let joint_significance = SIGNIFICANCE / powers.len() as f64;
-        let cells: Vec<SelfishMiningCell> =
-            powers.iter().zip(&mined).map(|(power, mined)| cell(*power, mined, joint_significance)).collect();
+        let cells: Vec<SelfishMiningCell> = powers
+            .iter()
+            .zip(&mined)
+            .map(|(power, mined)| cell(*power, mined, joint_significance))
+            .collect();
         let is_as_expected = cells.iter().all(SelfishMiningCell::is_as_expected);
         Ok(SelfishMiningGridReport { grid: self.clone(), cells, is_complete, is_as_expected })
     }
@@ -246,8 +266,8 @@ fn parts(share: f64) -> u64 {
     (share * PARTS as f64).round() as u64
 }
 
-/// Derives the seed of a run from the grid's seed, 20 bits of α, 20 bits of γ and 24 bits of run index, so that a cell
-/// does not depend on the rest of the grid.
+/// Derives the seed of a run from the grid's seed, 20 bits of α, 20 bits of γ and 24 bits of run
+/// index, so that a cell does not depend on the rest of the grid.
 fn seed_of(grid_seed: u64, power: Power, run_index: u64) -> u64 {
     assert!(run_index < 1 << 24, "a run index must fit in 24 bits");
     Rng::new(grid_seed, power.pool << 44 | power.gamma << 24 | run_index, "selfish").next_u64()
@@ -285,8 +305,10 @@ fn interval(mined: &[Mined], significance: f64) -> Interval {
     if mined.len() < 2 {
         return Interval { low: 0.0, high: 1.0 };
     }
-    let pairs: Vec<(f64, f64)> =
-        mined.iter().map(|mined| (mined.pool_main as f64, (mined.pool_main + mined.others_main) as f64)).collect();
+    let pairs: Vec<(f64, f64)> = mined
+        .iter()
+        .map(|mined| (mined.pool_main as f64, (mined.pool_main + mined.others_main) as f64))
+        .collect();
     ratio(&pairs, significance)
 }
 

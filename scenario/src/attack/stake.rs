@@ -1,23 +1,25 @@
-//! Simulates double spends on a proof-of-stake chain, with or without Slasher: the attacker mints a private branch.
-//! Success rates are compared with theory.
+//! Simulates double spends on a proof-of-stake chain, with or without Slasher: the attacker mints a
+//! private branch. Success rates are compared with theory.
 //!
-//! The race has the same payments and ends under the same conditions as with proof of work ([`crate::duel`]). Each
-//! second, a wallet has one attempt on each tip that it knows, with a success probability proportional to its stake.
-//! Blocks therefore arrive as with proof of work, but minting on one branch does not slow down another. The attacker
-//! has two options:
+//! The race has the same payments and ends under the same conditions as with proof of work
+//! ([`crate::duel`]). Each second, a wallet has one attempt on each tip that it knows, with a
+//! success probability proportional to its stake. Blocks therefore arrive as with proof of work,
+//! but minting on one branch does not slow down another. The attacker has two options:
 //!
-//! - *Secret:* it mints only on its own branch. The next block of either branch is the attacker's with a probability
-//!   equal to its share q of the stake, as in Rosenfeld's race if the attacker gives up at some deficit
-//!   ([`theory::success`]). It signs one header per height, which is not an offence.
-//! - *Both:* it also mints on the public branch, where it earns rewards if the attack fails. This is the
-//!   nothing-at-stake problem. The public branch then grows at the rate of the total stake and the private one at q
-//!   times that rate, so the next block is on the private branch with the probability q/(1 + q), as in a race with a
-//!   smaller share. Two signed headers for the same height are an offence, which becomes visible when the attacker
-//!   publishes the private branch.
+//! - *Secret:* it mints only on its own branch. The next block of either branch is the attacker's
+//!   with a probability equal to its share q of the stake, as in Rosenfeld's race if the attacker
+//!   gives up at some deficit ([`theory::success`]). It signs one header per height, which is not
+//!   an offence.
+//! - *Both:* it also mints on the public branch, where it earns rewards if the attack fails. This
+//!   is the nothing-at-stake problem. The public branch then grows at the rate of the total stake
+//!   and the private one at q times that rate, so the next block is on the private branch with the
+//!   probability q/(1 + q), as in a race with a smaller share. Two signed headers for the same
+//!   height are an offence, which becomes visible when the attacker publishes the private branch.
 //!
-//! Each run has its own chain, because the genesis determines which wallet wins in which second. Difficulty adjustment
-//! is off, and all stakes together win once per [`BLOCK_TIME`] on average. After the attacker publishes, the merchant's
-//! wallet mints the next block, which includes any evidence, and the run ends.
+//! Each run has its own chain, because the genesis determines which wallet wins in which second.
+//! Difficulty adjustment is off, and all stakes together win once per [`BLOCK_TIME`] on average.
+//! After the attacker publishes, the merchant's wallet mints the next block, which includes any
+//! evidence, and the run ends.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -62,27 +64,29 @@ impl Branches {
 pub struct StakeAttackGrid {
     /// The attacker's shares of the total stake, from 0.01 to 0.99. They are rounded to millionths.
     pub shares: Vec<f64>,
-    /// Numbers of confirmations after which the merchant delivers, from 1 (the block with the payment) to
-    /// [`CONFIRMATIONS_MAX`].
+    /// Numbers of confirmations after which the merchant delivers, from 1 (the block with the
+    /// payment) to [`CONFIRMATIONS_MAX`].
     pub confirmations: Vec<u64>,
     /// The branches on which the attacker mints.
     pub branches: Vec<Branches>,
-    /// Whether Slasher is on, which destroys the stake of a wallet that signs two headers of the same height.
+    /// Whether Slasher is on, which destroys the stake of a wallet that signs two headers of the
+    /// same height.
     pub slashers: Vec<bool>,
-    /// After delivery, the attacker gives up when its branch is this many blocks behind: from 1 to [`BEHIND_MAX`].
+    /// After delivery, the attacker gives up when its branch is this many blocks behind: from 1 to
+    /// [`BEHIND_MAX`].
     pub behind_max: u64,
     /// The minimum number of runs per cell; above 0.
     pub runs_min: u64,
-    /// The maximum number of runs per cell, up to [`RUNS_MAX`]. A cell gets as many runs as are needed to expect
-    /// [`SUCCESSES_MIN`](super::SUCCESSES_MIN) successes, but at least `runs_min`. If it would need more than the
-    /// maximum, it gets `runs_min` runs and is marked as untested.
+    /// The maximum number of runs per cell, up to [`RUNS_MAX`]. A cell gets as many runs as are
+    /// needed to expect [`SUCCESSES_MIN`](super::SUCCESSES_MIN) successes, but at least `runs_min`.
+    /// If it would need more than the maximum, it gets `runs_min` runs and is marked as untested.
     pub runs_max: u64,
     /// The seed from which the seeds of all runs are derived.
     pub seed: u64,
 }
 
-/// The minimum share of either side. A wallet computes a hash for every second of virtual time, so smaller shares would
-/// take too long.
+/// The minimum share of either side. A wallet computes a hash for every second of virtual time, so
+/// smaller shares would take too long.
 const SHARE_MIN: f64 = 0.01;
 
 impl Default for StakeAttackGrid {
@@ -102,21 +106,25 @@ impl Default for StakeAttackGrid {
     }
 }
 
-/// The maximum number of confirmations. The evidence against the attacker must be included before its stake can be
-/// unlocked.
+/// The maximum number of confirmations. The evidence against the attacker must be included before
+/// its stake can be unlocked.
 pub const CONFIRMATIONS_MAX: u64 = 50;
 /// The maximum of `behind_max`.
 pub const BEHIND_MAX: u64 = 50;
 /// The maximum number of runs per cell.
 pub const RUNS_MAX: u64 = 1_000_000;
-/// The mean time between blocks if all stakes mint. Two wallets win in the same second about once in 300 blocks.
+/// The mean time between blocks if all stakes mint. Two wallets win in the same second about once
+/// in 300 blocks.
 pub const BLOCK_TIME: Duration = Duration::from_secs(300);
 
 /// An invalid grid.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum StakeAttackGridError {
     /// `behind_max` is out of range.
-    #[error("invalid deficit of {got} blocks at which the attacker gives up: expected 1 to {BEHIND_MAX}")]
+    #[error(
+        "invalid deficit of {got} blocks at which the attacker gives up: expected 1 to \
+         {BEHIND_MAX}"
+    )]
     Behind {
         /// The rejected value.
         got: u64,
@@ -129,11 +137,15 @@ pub enum StakeAttackGridError {
     },
     /// A list of parameters is empty.
     #[error(
-        "empty grid: expected at least one share, one number of confirmations, one choice of branches and one Slasher setting"
+        "empty grid: expected at least one share, one number of confirmations, one choice of \
+         branches and one Slasher setting"
     )]
     Empty,
     /// The minimum or maximum number of runs is out of range, or the minimum exceeds the maximum.
-    #[error("invalid number of runs per cell, {min} to {max}: expected 1 to {RUNS_MAX}, with the minimum first")]
+    #[error(
+        "invalid number of runs per cell, {min} to {max}: expected 1 to {RUNS_MAX}, with the \
+         minimum first"
+    )]
     Runs {
         /// The minimum.
         min: u64,
@@ -142,7 +154,8 @@ pub enum StakeAttackGridError {
     },
     /// A share is out of range.
     #[error(
-        "invalid attacker's share of the stake, {got}: expected 0.01 to 0.99, because a smaller stake takes days of virtual time to mint a block"
+        "invalid attacker's share of the stake, {got}: expected 0.01 to 0.99, because a smaller \
+         stake takes days of virtual time to mint a block"
     )]
     Share {
         /// The rejected value.
@@ -159,11 +172,13 @@ pub struct StakeAttackGridReport {
     pub cells: Vec<StakeAttackCell>,
     /// The total number of runs.
     pub runs: u64,
-    /// Whether all runs were completed. If not, the simulation was stopped and the report covers the first runs.
+    /// Whether all runs were completed. If not, the simulation was stopped and the report covers
+    /// the first runs.
     pub is_complete: bool,
     /// The number of cells with enough expected successes to test.
     pub cells_tested: u64,
-    /// Whether all tested cells agree with theory, at 99 per cent confidence for all of them together.
+    /// Whether all tested cells agree with theory, at 99 per cent confidence for all of them
+    /// together.
     pub is_as_expected: bool,
 }
 
@@ -180,18 +195,20 @@ pub struct StakeAttackCell {
     pub slasher: bool,
     /// The number of runs.
     pub runs: u64,
-    /// The number of runs in which the merchant's replica reverted the payment and confirmed the conflicting one.
+    /// The number of runs in which the merchant's replica reverted the payment and confirmed the
+    /// conflicting one.
     pub successes: u64,
     /// The success rate; 0 without runs.
     pub success: f64,
-    /// The 99 per cent confidence interval of the probability, for this cell alone (Clopper and Pearson).
+    /// The 99 per cent confidence interval of the probability, for this cell alone (Clopper and
+    /// Pearson).
     pub interval: Interval,
     /// The confidence interval at 99 per cent for all tested cells together (Bonferroni).
     pub interval_together: Interval,
     /// The theoretical success probability.
     pub expected: f64,
-    /// Whether fewer than [`SUCCESSES_MIN`](super::SUCCESSES_MIN) successes were expected. Such a cell is not compared
-    /// with theory.
+    /// Whether fewer than [`SUCCESSES_MIN`](super::SUCCESSES_MIN) successes were expected. Such a
+    /// cell is not compared with theory.
     pub is_untested: bool,
     /// The number of runs after which the attacker had lost its stake. All of them are successes.
     pub stakes_lost: u64,
@@ -207,8 +224,8 @@ impl StakeAttackCell {
 }
 
 impl StakeAttackGrid {
-    /// Simulates the grid on the given number of threads. `watch` receives progress reports and can stop the
-    /// simulation.
+    /// Simulates the grid on the given number of threads. `watch` receives progress reports and can
+    /// stop the simulation.
     pub fn run(
         &self,
         threads: usize,
@@ -228,15 +245,21 @@ impl StakeAttackGrid {
         let runs: Vec<u64> = plans.iter().map(|plan| plan.sample_size.runs).collect();
         let simulate = |cell: usize, runs: Range<u64>| {
             let mut sums = Sums::default();
-            runs.for_each(|run_index| sums.record(&plans[cell].run_once(plans[cell].seed_of(self.seed, run_index))));
+            runs.for_each(|run_index| {
+                sums.record(&plans[cell].run_once(plans[cell].seed_of(self.seed, run_index)))
+            });
             sums
         };
         let (sums, is_complete) = tally::run_cells(&runs, threads, simulate, watch);
         let cells_tested = plans.iter().filter(|plan| !plan.sample_size.is_untested).count();
         let joint_significance = SIGNIFICANCE / cells_tested.max(1) as f64;
-        let cells: Vec<StakeAttackCell> =
-            plans.iter().zip(&sums).map(|(plan, sums)| plan.cell(sums, joint_significance)).collect();
-        let is_as_expected = cells.iter().filter(|cell| !cell.is_untested).all(StakeAttackCell::is_as_expected);
+        let cells: Vec<StakeAttackCell> = plans
+            .iter()
+            .zip(&sums)
+            .map(|(plan, sums)| plan.cell(sums, joint_significance))
+            .collect();
+        let is_as_expected =
+            cells.iter().filter(|cell| !cell.is_untested).all(StakeAttackCell::is_as_expected);
         let runs = sums.iter().map(|sums| sums.runs).sum();
         Ok(StakeAttackGridReport {
             grid: self.clone(),
@@ -250,13 +273,21 @@ impl StakeAttackGrid {
 
     fn check(&self) -> Result<(), StakeAttackGridError> {
         let Self { shares, confirmations, branches, slashers, behind_max, .. } = self;
-        if shares.is_empty() || confirmations.is_empty() || branches.is_empty() || slashers.is_empty() {
+        if shares.is_empty()
+            || confirmations.is_empty()
+            || branches.is_empty()
+            || slashers.is_empty()
+        {
             return Err(StakeAttackGridError::Empty);
         }
-        if let Some(&got) = shares.iter().find(|share| !(SHARE_MIN..=1.0 - SHARE_MIN).contains(*share)) {
+        if let Some(&got) =
+            shares.iter().find(|share| !(SHARE_MIN..=1.0 - SHARE_MIN).contains(*share))
+        {
             return Err(StakeAttackGridError::Share { got });
         }
-        if let Some(&got) = confirmations.iter().find(|number| !(1..=CONFIRMATIONS_MAX).contains(*number)) {
+        if let Some(&got) =
+            confirmations.iter().find(|number| !(1..=CONFIRMATIONS_MAX).contains(*number))
+        {
             return Err(StakeAttackGridError::Confirmations { got });
         }
         if !(1..=BEHIND_MAX).contains(behind_max) {
@@ -274,7 +305,9 @@ impl StakeAttackGrid {
             for &confirmations in &self.confirmations {
                 for &branches in &self.branches {
                     plans.extend(
-                        self.slashers.iter().map(|slasher| self.plan(*share, confirmations, branches, *slasher)),
+                        self.slashers
+                            .iter()
+                            .map(|slasher| self.plan(*share, confirmations, branches, *slasher)),
                     );
                 }
             }
@@ -289,8 +322,14 @@ impl StakeAttackGrid {
             Branches::Secret => PARTS - attacker,
         };
         // Rosenfeld 2014, section 4: one block is mined before the attack begins.
-        let params =
-            DuelParams { honest, attacker, confirmations, in_hand: 1, wait: Wait::Raced, behind_max: self.behind_max };
+        let params = DuelParams {
+            honest,
+            attacker,
+            confirmations,
+            in_hand: 1,
+            wait: Wait::Raced,
+            behind_max: self.behind_max,
+        };
         let expected = theory::success(&params);
         let sample_size = SampleSize::of(expected, self.runs_min, self.runs_max);
         CellPlan { attacker, branches, slasher, params, expected, sample_size }
@@ -323,8 +362,8 @@ const SECRET: PeerId = PeerId(1);
 const PUBLIC: PeerId = PeerId(2);
 
 impl CellPlan {
-    /// Derives the seed of a run from the grid's seed, 20 bits of share, 10 bits of confirmations and 34 bits of run
-    /// index.
+    /// Derives the seed of a run from the grid's seed, 20 bits of share, 10 bits of confirmations
+    /// and 34 bits of run index.
     fn seed_of(&self, grid_seed: u64, run_index: u64) -> u64 {
         assert!(run_index < 1 << 34, "a run index must fit in 34 bits");
         let name = self.attacker << 44 | self.params.confirmations << 34 | run_index;
@@ -335,7 +374,13 @@ impl CellPlan {
     fn chain(&self, seed: u64) -> Arc<Chain> {
         let stake = |own: PeerId, parts: u64| {
             let amount = Amount(parts * STAKE_PER_PART);
-            Balance { name: format!("peer{}", own.0), address: signer(own).address(), amount, stake: amount, coins: 1 }
+            Balance {
+                name: format!("peer{}", own.0),
+                address: signer(own).address(),
+                amount,
+                stake: amount,
+                coins: 1,
+            }
         };
         let stakes = [stake(MERCHANT, PARTS - self.attacker), stake(SECRET, self.attacker)];
         let pos = PosParams {
@@ -362,8 +407,9 @@ impl CellPlan {
 
     fn run_once(&self, seed: u64) -> RunOutcome {
         let setup = DuelSetup::on(self.chain(seed));
-        let new_staker =
-            |own: PeerId, key: PeerId, now: Time| DirectReplica::new_staker(&setup.chain, own, signer(key), now);
+        let new_staker = |own: PeerId, key: PeerId, now: Time| {
+            DirectReplica::new_staker(&setup.chain, own, signer(key), now)
+        };
         let mut secret = new_staker(SECRET, SECRET, Time::ZERO);
         secret.submit(Time::ZERO, &setup.conflicting_payment);
         let mut now = Time::ZERO;
@@ -379,7 +425,10 @@ impl CellPlan {
         };
         loop {
             let (public_height, secret_height) = (merchant.height(), secret.height());
-            assert!(public_height.max(secret_height) < BLOCKS_MAX as u64, "the race exceeds the maximum chain length");
+            assert!(
+                public_height.max(secret_height) < BLOCKS_MAX as u64,
+                "the race exceeds the maximum chain length"
+            );
             if public_height >= self.params.confirmations {
                 if secret_height > public_height {
                     break;
@@ -394,7 +443,8 @@ impl CellPlan {
         // The next block includes the evidence.
         let height = merchant.height();
         while merchant.height() == height {
-            let now = merchant.next_deadline().expect("a wallet with a stake always has a deadline");
+            let now =
+                merchant.next_deadline().expect("a wallet with a stake always has a deadline");
             merchant.fire(now);
         }
         self.end(&merchant, is_reversed)
@@ -435,13 +485,22 @@ impl CellPlan {
 /// The stake that corresponds to a share of 1 / [`PARTS`], in the smallest currency unit.
 const STAKE_PER_PART: u64 = 1_000_000;
 
-/// Advances to the next deadline and lets the wallets mint. Blocks of the public branch arrive immediately. Returns the
-/// new time.
-fn advance(merchant: &mut DirectReplica, secret: &mut DirectReplica, public: Option<&mut DirectReplica>) -> Time {
+/// Advances to the next deadline and lets the wallets mint. Blocks of the public branch arrive
+/// immediately. Returns the new time.
+fn advance(
+    merchant: &mut DirectReplica,
+    secret: &mut DirectReplica,
+    public: Option<&mut DirectReplica>,
+) -> Time {
     const HAS_DEADLINE: &str = "a wallet with a stake always has a deadline";
-    let [merchant_due, secret_due] = [&*merchant, &*secret].map(|replica| replica.next_deadline().expect(HAS_DEADLINE));
+    let [merchant_due, secret_due] =
+        [&*merchant, &*secret].map(|replica| replica.next_deadline().expect(HAS_DEADLINE));
     let public_due = public.as_ref().map(|replica| replica.next_deadline().expect(HAS_DEADLINE));
-    let now = public_due.into_iter().chain([merchant_due, secret_due]).min().expect("two wallets have deadlines");
+    let now = public_due
+        .into_iter()
+        .chain([merchant_due, secret_due])
+        .min()
+        .expect("two wallets have deadlines");
     let deliver = |block: Option<Block>, from: PeerId, to: &mut DirectReplica| {
         if let Some(block) = block {
             to.receive_block(now, from, &block);
@@ -513,15 +572,27 @@ mod tests {
     #[test]
     fn minting_on_both_branches_succeeds_less_often_and_costs_the_stake_under_slasher() {
         let report = run(&small(), 2);
-        assert!(report.is_complete && report.is_as_expected && report.cells_tested == 8, "{report:#?}");
+        assert!(
+            report.is_complete && report.is_as_expected && report.cells_tested == 8,
+            "{report:#?}"
+        );
         for cells in report.cells.chunks(4) {
             let [secret, secret_no_slasher, both, both_no_slasher] = cells else {
                 panic!("expected four cells per share")
             };
             assert_eq!((secret.branches, secret.slasher), (Branches::Secret, true));
-            assert_eq!((both_no_slasher.branches, both_no_slasher.slasher), (Branches::Both, false));
-            assert_eq!((secret.stakes_lost, secret_no_slasher.stakes_lost, both_no_slasher.stakes_lost), (0, 0, 0));
-            assert!(both.stakes_lost > both.successes / 2 && both.stakes_lost <= both.successes, "{both:?}");
+            assert_eq!(
+                (both_no_slasher.branches, both_no_slasher.slasher),
+                (Branches::Both, false)
+            );
+            assert_eq!(
+                (secret.stakes_lost, secret_no_slasher.stakes_lost, both_no_slasher.stakes_lost),
+                (0, 0, 0)
+            );
+            assert!(
+                both.stakes_lost > both.successes / 2 && both.stakes_lost <= both.successes,
+                "{both:?}"
+            );
             assert!(both.expected < secret.expected && both.success < secret.success, "{both:?}");
         }
     }
@@ -536,9 +607,13 @@ mod tests {
 
     #[test]
     fn an_invalid_grid_is_rejected_with_the_reason() {
-        let refused = |grid: StakeAttackGrid| grid.run(1, |_| Watch::Stop).expect_err("the grid is invalid");
+        let refused =
+            |grid: StakeAttackGrid| grid.run(1, |_| Watch::Stop).expect_err("the grid is invalid");
         for got in [-0.1, 0.0, 1.0] {
-            assert_eq!(refused(StakeAttackGrid { shares: vec![got], ..small() }), StakeAttackGridError::Share { got });
+            assert_eq!(
+                refused(StakeAttackGrid { shares: vec![got], ..small() }),
+                StakeAttackGridError::Share { got }
+            );
         }
         for got in [0, CONFIRMATIONS_MAX + 1] {
             assert_eq!(
@@ -547,7 +622,10 @@ mod tests {
             );
         }
         for got in [0, BEHIND_MAX + 1] {
-            assert_eq!(refused(StakeAttackGrid { behind_max: got, ..small() }), StakeAttackGridError::Behind { got });
+            assert_eq!(
+                refused(StakeAttackGrid { behind_max: got, ..small() }),
+                StakeAttackGridError::Behind { got }
+            );
         }
         for (min, max) in [(0, 1), (2, 1), (1, RUNS_MAX + 1)] {
             assert_eq!(
@@ -555,19 +633,36 @@ mod tests {
                 StakeAttackGridError::Runs { min, max }
             );
         }
-        assert_eq!(refused(StakeAttackGrid { slashers: vec![], ..small() }), StakeAttackGridError::Empty);
+        assert_eq!(
+            refused(StakeAttackGrid { slashers: vec![], ..small() }),
+            StakeAttackGridError::Empty
+        );
     }
 
     #[test]
     fn the_json_field_names_of_a_report_are_stable() {
-        let report = run(&StakeAttackGrid { shares: vec![0.6], runs_min: 10, runs_max: 10, ..small() }, 2);
+        let report =
+            run(&StakeAttackGrid { shares: vec![0.6], runs_min: 10, runs_max: 10, ..small() }, 2);
         let report = serde_json::to_value(report).expect("a report can be serialised");
-        let names =
-            |value: &serde_json::Value| value.as_object().expect("an object").keys().cloned().collect::<Vec<_>>();
-        assert_eq!(names(&report), ["cells", "cells_tested", "grid", "is_as_expected", "is_complete", "runs"]);
+        let names = |value: &serde_json::Value| {
+            value.as_object().expect("an object").keys().cloned().collect::<Vec<_>>()
+        };
+        assert_eq!(
+            names(&report),
+            ["cells", "cells_tested", "grid", "is_as_expected", "is_complete", "runs"]
+        );
         assert_eq!(
             names(&report["grid"]),
-            ["behind_max", "branches", "confirmations", "runs_max", "runs_min", "seed", "shares", "slashers"]
+            [
+                "behind_max",
+                "branches",
+                "confirmations",
+                "runs_max",
+                "runs_min",
+                "seed",
+                "shares",
+                "slashers"
+            ]
         );
         assert_eq!(
             names(&report["cells"][0]),
@@ -587,6 +682,9 @@ mod tests {
                 "successes"
             ]
         );
-        assert_eq!((&report["cells"][0]["branches"], &report["cells"][0]["slasher"]), (&"secret".into(), &true.into()));
+        assert_eq!(
+            (&report["cells"][0]["branches"], &report["cells"][0]["slasher"]),
+            (&"secret".into(), &true.into())
+        );
     }
 }

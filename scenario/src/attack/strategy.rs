@@ -1,12 +1,12 @@
-//! Simulates double spends that exploit the merchant's position in the network: an eclipse, a race of two conflicting
-//! payments, and blocks that are shown to the merchant alone (Vector76). Real replicas take part, and success rates are
-//! compared with the [theory] of the same attack. Attacks that use only hash power are in
-//! [`double_spend`](super::double_spend).
+//! Simulates double spends that exploit the merchant's position in the network: an eclipse, a race
+//! of two conflicting payments, and blocks that are shown to the merchant alone (Vector76). Real
+//! replicas take part, and success rates are compared with the [theory] of the same attack. Attacks
+//! that use only hash power are in [`double_spend`](super::double_spend).
 //!
-//! The seed of a run is derived from the grid's seed and strategy, the cell's shares and confirmations, and the number
-//! of the run. The results of a cell therefore depend neither on the rest of the grid nor on the number of threads, and
-//! a larger sample begins with the runs of a smaller one. Cells that differ only in the duration or the delay use the
-//! same block times.
+//! The seed of a run is derived from the grid's seed and strategy, the cell's shares and
+//! confirmations, and the number of the run. The results of a cell therefore depend neither on the
+//! rest of the grid nor on the number of threads, and a larger sample begins with the runs of a
+//! smaller one. Cells that differ only in the duration or the delay use the same block times.
 
 mod eclipse;
 mod outcome;
@@ -30,13 +30,14 @@ use crate::stats::{Interval, probability};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Strategy {
-    /// For a while, the attacker controls all of the merchant's connections (Heilman et al. 2015, section 1.1).
+    /// For a while, the attacker controls all of the merchant's connections (Heilman et al. 2015,
+    /// section 1.1).
     Eclipse,
-    /// The attacker sends the payment to the merchant's peer and, at the same time, a conflicting one to all others
-    /// (Karame et al. 2012).
+    /// The attacker sends the payment to the merchant's peer and, at the same time, a conflicting
+    /// one to all others (Karame et al. 2012).
     Race,
-    /// The attacker secretly mines a branch with the payment, and shows it to the merchant alone when the other miners'
-    /// branch is as long (vector76 2011).
+    /// The attacker secretly mines a branch with the payment, and shows it to the merchant alone
+    /// when the other miners' branch is as long (vector76 2011).
     Vector76,
 }
 
@@ -56,25 +57,27 @@ impl Strategy {
 pub struct StrategyGrid {
     /// The strategy of the attacker.
     pub strategy: Strategy,
-    /// The attacker's shares of the total hash power, at least 0 and below 1. They are rounded to millionths.
+    /// The attacker's shares of the total hash power, at least 0 and below 1. They are rounded to
+    /// millionths.
     pub shares: Vec<f64>,
-    /// The shares of the honest hash power, from 0 to 1, on the merchant's side. In an eclipse, these miners are
-    /// isolated with the merchant; in the other attacks, they mine at the merchant's peer.
+    /// The shares of the honest hash power, from 0 to 1, on the merchant's side. In an eclipse,
+    /// these miners are isolated with the merchant; in the other attacks, they mine at the
+    /// merchant's peer.
     pub merchant_shares: Vec<f64>,
-    /// Numbers of confirmations after which the merchant delivers, from 0 (as soon as it receives the payment) to
-    /// [`BLOCKS_MAX`]. Vector76 needs at least 1.
+    /// Numbers of confirmations after which the merchant delivers, from 0 (as soon as it receives
+    /// the payment) to [`BLOCKS_MAX`]. Vector76 needs at least 1.
     pub confirmations: Vec<u64>,
-    /// The durations of an eclipse in block times of the total hash power, above 0 and up to [`SPAN_MAX`]. For other
-    /// strategies, the only valid value is 0.
+    /// The durations of an eclipse in block times of the total hash power, above 0 and up to
+    /// [`SPAN_MAX`]. For other strategies, the only valid value is 0.
     pub spans: Vec<f64>,
-    /// The times that a block takes to reach the other peers in a race, in block times, from 0 to [`DELAY_MAX`]. For
-    /// other strategies, the only valid value is 0.
+    /// The times that a block takes to reach the other peers in a race, in block times, from 0 to
+    /// [`DELAY_MAX`]. For other strategies, the only valid value is 0.
     pub delays: Vec<f64>,
     /// The minimum number of runs per cell; above 0.
     pub runs_min: u64,
-    /// The maximum number of runs per cell, up to [`RUNS_MAX`]. A cell gets as many runs as are needed to expect
-    /// [`SUCCESSES_MIN`](super::SUCCESSES_MIN) successes. If that exceeds the maximum, the cell gets `runs_min` runs
-    /// and is marked as untested.
+    /// The maximum number of runs per cell, up to [`RUNS_MAX`]. A cell gets as many runs as are
+    /// needed to expect [`SUCCESSES_MIN`](super::SUCCESSES_MIN) successes. If that exceeds the
+    /// maximum, the cell gets `runs_min` runs and is marked as untested.
     pub runs_max: u64,
     /// The seed from which the seeds of all runs are derived.
     pub seed: u64,
@@ -82,7 +85,8 @@ pub struct StrategyGrid {
 
 /// The maximum number of confirmations.
 pub const BLOCKS_MAX: u64 = 1_000;
-/// The maximum duration of an eclipse, in block times. With ten-minute blocks, this is about three and a half days.
+/// The maximum duration of an eclipse, in block times. With ten-minute blocks, this is about three
+/// and a half days.
 pub const SPAN_MAX: f64 = 500.0;
 /// The maximum delay: one block time.
 pub const DELAY_MAX: f64 = 1.0;
@@ -97,8 +101,11 @@ impl StrategyGrid {
         let fifth = || vec![0.2];
         let (merchant_shares, confirmations, spans, delays) = match strategy {
             // From less time than the attacker needs for one block to more than it needs for six.
-            Strategy::Eclipse => (zero(), vec![1, 3, 6], vec![1.0, 2.0, 5.0, 10.0, 20.0, 40.0, 80.0, 160.0], zero()),
-            // No delay; Bitcoin's delay by Decker and Wattenhofer 2013, 12.6 s of ten minutes; and half a block time.
+            Strategy::Eclipse => {
+                (zero(), vec![1, 3, 6], vec![1.0, 2.0, 5.0, 10.0, 20.0, 40.0, 80.0, 160.0], zero())
+            }
+            // No delay; Bitcoin's delay by Decker and Wattenhofer 2013, 12.6 s of ten minutes; and
+            // half a block time.
             Strategy::Race => (fifth(), vec![0, 1, 2, 6], zero(), vec![0.0, 0.021, 0.5]),
             Strategy::Vector76 => (fifth(), vec![1, 2, 3], zero(), zero()),
         };
@@ -136,16 +143,24 @@ pub enum StrategyGridError {
         got: f64,
     },
     /// A list of parameters is empty.
-    #[error("empty grid: expected at least one share, merchant's share, number of confirmations, duration and delay")]
+    #[error(
+        "empty grid: expected at least one share, merchant's share, number of confirmations, \
+         duration and delay"
+    )]
     Empty,
     /// A share of the honest hash power on the merchant's side is out of range.
-    #[error("invalid share of the honest hash power on the merchant's side, {got}: expected 0 to 1")]
+    #[error(
+        "invalid share of the honest hash power on the merchant's side, {got}: expected 0 to 1"
+    )]
     MerchantShare {
         /// The rejected value.
         got: f64,
     },
     /// The minimum or maximum number of runs is out of range, or the minimum exceeds the maximum.
-    #[error("invalid number of runs per cell, {min} to {max}: expected 1 to {RUNS_MAX}, with the minimum first")]
+    #[error(
+        "invalid number of runs per cell, {min} to {max}: expected 1 to {RUNS_MAX}, with the \
+         minimum first"
+    )]
     Runs {
         /// The minimum.
         min: u64,
@@ -158,9 +173,11 @@ pub enum StrategyGridError {
         /// The rejected value.
         got: f64,
     },
-    /// The duration of an eclipse is out of range, or is not 0 although the strategy is not an eclipse.
+    /// The duration of an eclipse is out of range, or is not 0 although the strategy is not an
+    /// eclipse.
     #[error(
-        "invalid eclipse of {got} block times: expected more than 0 and up to {SPAN_MAX}, or 0 for other strategies"
+        "invalid eclipse of {got} block times: expected more than 0 and up to {SPAN_MAX}, or 0 \
+         for other strategies"
     )]
     Span {
         /// The rejected value.
@@ -173,15 +190,18 @@ pub enum StrategyGridError {
 pub struct StrategyGridReport {
     /// The simulated grid.
     pub grid: StrategyGrid,
-    /// The cells, grouped by `share`, then by `merchant_share`, `confirmations`, `span` and `delay`.
+    /// The cells, grouped by `share`, then by `merchant_share`, `confirmations`, `span` and
+    /// `delay`.
     pub cells: Vec<StrategyCell>,
     /// The total number of runs.
     pub runs: u64,
-    /// Whether all runs were completed. If not, the simulation was stopped and the report covers the first runs.
+    /// Whether all runs were completed. If not, the simulation was stopped and the report covers
+    /// the first runs.
     pub is_complete: bool,
     /// The number of cells that are compared with theory.
     pub cells_tested: u64,
-    /// Whether all tested cells agree with theory, at 99 per cent confidence for all of them together.
+    /// Whether all tested cells agree with theory, at 99 per cent confidence for all of them
+    /// together.
     pub is_as_expected: bool,
 }
 
@@ -202,41 +222,44 @@ pub struct StrategyCell {
     pub runs: u64,
     /// The number of attacks in which the merchant delivered.
     pub delivered: u64,
-    /// The number of attacks in which the merchant delivered and its replica then reverted the payment and confirmed
-    /// the conflicting one.
+    /// The number of attacks in which the merchant delivered and its replica then reverted the
+    /// payment and confirmed the conflicting one.
     pub successes: u64,
     /// The success rate over all attacks; 0 without attacks.
     pub success: f64,
-    /// The 99 per cent confidence interval of the success probability, for this cell alone (Clopper and Pearson).
+    /// The 99 per cent confidence interval of the success probability, for this cell alone (Clopper
+    /// and Pearson).
     pub interval: Interval,
     /// The confidence interval at 99 per cent for all tested cells together (Bonferroni).
     pub interval_together: Interval,
     /// The theoretical success probability; `None` without a closed form.
     pub expected: Option<f64>,
-    /// The success probability of an attack by hash power alone, with the same share and confirmations
-    /// ([`theory::rosenfeld`]). For a share of one half or more, it is 1.
+    /// The success probability of an attack by hash power alone, with the same share and
+    /// confirmations ([`theory::rosenfeld`]). For a share of one half or more, it is 1.
     pub expected_of_majority: f64,
     /// Whether the cell is not compared with theory, because no closed form exists or fewer than
-    /// [`SUCCESSES_MIN`](super::SUCCESSES_MIN) successes were expected. Cells in which success is impossible are
-    /// compared.
+    /// [`SUCCESSES_MIN`](super::SUCCESSES_MIN) successes were expected. Cells in which success is
+    /// impossible are compared.
     pub is_untested: bool,
-    /// The number of successful attacks for each depth of the deepest reorganisation of the merchant's replica.
+    /// The number of successful attacks for each depth of the deepest reorganisation of the
+    /// merchant's replica.
     pub depths: BTreeMap<u64, u64>,
-    /// The mean number of blocks that the attacker found for an attack. If an eclipse or Vector76 attack succeeds,
-    /// these blocks earn no reward.
+    /// The mean number of blocks that the attacker found for an attack. If an eclipse or Vector76
+    /// attack succeeds, these blocks earn no reward.
     pub attacker_blocks_mean: f64,
 }
 
 impl StrategyCell {
-    /// Whether `interval_together` contains the theoretical probability. Also true if there is no closed form.
+    /// Whether `interval_together` contains the theoretical probability. Also true if there is no
+    /// closed form.
     pub fn is_as_expected(&self) -> bool {
         self.expected.is_none_or(|expected| self.interval_together.contains(expected))
     }
 }
 
 impl StrategyGrid {
-    /// Simulates the grid on the given number of threads. `watch` receives progress reports and can stop the
-    /// simulation.
+    /// Simulates the grid on the given number of threads. `watch` receives progress reports and can
+    /// stop the simulation.
     pub fn run(
         &self,
         threads: usize,
@@ -255,7 +278,9 @@ impl StrategyGrid {
         let plans = self.plans();
         let setup = DuelSetup::new();
         let run_counts: Vec<u64> = plans.iter().map(|plan| plan.sample_size.runs).collect();
-        let work = |cell: usize, run_numbers: Range<u64>| self.run_batch(&setup, &plans[cell].params, run_numbers);
+        let work = |cell: usize, run_numbers: Range<u64>| {
+            self.run_batch(&setup, &plans[cell].params, run_numbers)
+        };
         let (sums, is_complete) = tally::run_cells(&run_counts, threads, work, watch);
         Ok(self.report(&plans, &sums, is_complete))
     }
@@ -266,18 +291,23 @@ impl StrategyGrid {
         if axes.iter().any(|axis| axis.is_empty()) || confirmations.is_empty() {
             return Err(StrategyGridError::Empty);
         }
-        if let Some(&got) = shares.iter().find(|share| !(0.0..1.0).contains(*share) || parts(**share) == PARTS) {
+        if let Some(&got) =
+            shares.iter().find(|share| !(0.0..1.0).contains(*share) || parts(**share) == PARTS)
+        {
             return Err(StrategyGridError::Share { got });
         }
         if let Some(&got) = merchant_shares.iter().find(|share| !(0.0..=1.0).contains(*share)) {
             return Err(StrategyGridError::MerchantShare { got });
         }
         let minimum = u64::from(self.strategy == Strategy::Vector76);
-        if let Some(&got) = confirmations.iter().find(|number| !(minimum..=BLOCKS_MAX).contains(*number)) {
+        if let Some(&got) =
+            confirmations.iter().find(|number| !(minimum..=BLOCKS_MAX).contains(*number))
+        {
             return Err(StrategyGridError::Confirmations { expected: minimum, got });
         }
         let is_eclipse = self.strategy == Strategy::Eclipse;
-        let is_span = |span: &f64| if is_eclipse { *span > 0.0 && *span <= SPAN_MAX } else { *span == 0.0 };
+        let is_span =
+            |span: &f64| if is_eclipse { *span > 0.0 && *span <= SPAN_MAX } else { *span == 0.0 };
         if let Some(&got) = spans.iter().find(|span| !is_span(span)) {
             return Err(StrategyGridError::Span { got });
         }
@@ -298,7 +328,13 @@ impl StrategyGrid {
                 for &confirmations in &self.confirmations {
                     for &span in &self.spans {
                         let plan_for = |delay: &f64| {
-                            self.plan(AttackParams::new(*share, *merchant_share, confirmations, span, *delay))
+                            self.plan(AttackParams::new(
+                                *share,
+                                *merchant_share,
+                                confirmations,
+                                span,
+                                *delay,
+                            ))
                         };
                         plans.extend(self.delays.iter().map(plan_for));
                     }
@@ -313,7 +349,8 @@ impl StrategyGrid {
         let Self { runs_min, runs_max, .. } = *self;
         let sample_size = match expected {
             None => SampleSize { runs: runs_min, is_untested: true },
-            // If success is impossible, a single success contradicts theory, so the minimum number of runs suffices.
+            // If success is impossible, a single success contradicts theory, so the minimum number
+            // of runs suffices.
             Some(0.0) => SampleSize { runs: runs_min, is_untested: false },
             Some(expected) => SampleSize::of(expected, runs_min, runs_max),
         };
@@ -336,11 +373,22 @@ impl StrategyGrid {
     fn report(&self, plans: &[CellPlan], sums: &[Sums], is_complete: bool) -> StrategyGridReport {
         let tested = plans.iter().filter(|plan| !plan.sample_size.is_untested).count();
         let joint_significance = SIGNIFICANCE / tested.max(1) as f64;
-        let cells: Vec<StrategyCell> =
-            plans.iter().zip(sums).map(|(plan, sums)| plan.cell(sums, joint_significance)).collect();
-        let is_as_expected = cells.iter().filter(|cell| !cell.is_untested).all(StrategyCell::is_as_expected);
+        let cells: Vec<StrategyCell> = plans
+            .iter()
+            .zip(sums)
+            .map(|(plan, sums)| plan.cell(sums, joint_significance))
+            .collect();
+        let is_as_expected =
+            cells.iter().filter(|cell| !cell.is_untested).all(StrategyCell::is_as_expected);
         let runs = sums.iter().map(|sums| sums.runs).sum();
-        StrategyGridReport { grid: self.clone(), cells, runs, is_complete, cells_tested: tested as u64, is_as_expected }
+        StrategyGridReport {
+            grid: self.clone(),
+            cells,
+            runs,
+            is_complete,
+            cells_tested: tested as u64,
+            is_as_expected,
+        }
     }
 }
 
@@ -371,11 +419,16 @@ impl AttackParams {
     }
 
     fn expected(&self, strategy: Strategy) -> Option<f64> {
-        let (share, merchant) = (self.attacker as f64 / PARTS as f64, self.merchant as f64 / PARTS as f64);
+        let (share, merchant) =
+            (self.attacker as f64 / PARTS as f64, self.merchant as f64 / PARTS as f64);
         match strategy {
-            Strategy::Eclipse => Some(theory::eclipse(share, merchant, self.confirmations, self.span)),
+            Strategy::Eclipse => {
+                Some(theory::eclipse(share, merchant, self.confirmations, self.span))
+            }
             Strategy::Race if self.delay > 0.0 => None,
-            Strategy::Race => Some(if self.confirmations == 0 { self.others_and_attacker() } else { 0.0 }),
+            Strategy::Race => {
+                Some(if self.confirmations == 0 { self.others_and_attacker() } else { 0.0 })
+            }
             Strategy::Vector76 => Some(theory::vector76(share, merchant, self.confirmations)),
         }
     }
@@ -385,11 +438,12 @@ impl AttackParams {
         (self.others + self.attacker) as f64 / PARTS as f64
     }
 
-    /// Derives the seed of a run from the seed of the grid. Each share takes 20 bits, the confirmations take 10 and the
-    /// run number takes 34.
+    /// Derives the seed of a run from the seed of the grid. Each share takes 20 bits, the
+    /// confirmations take 10 and the run number takes 34.
     fn seed_of(&self, grid_seed: u64, strategy: Strategy, run_number: u64) -> u64 {
         assert!(run_number < 1 << 34, "a run number must fit in 34 bits");
-        let shares_seed = Rng::new(grid_seed, self.attacker << 20 | self.merchant, strategy.name()).next_u64();
+        let shares_seed =
+            Rng::new(grid_seed, self.attacker << 20 | self.merchant, strategy.name()).next_u64();
         Rng::new(shares_seed, self.confirmations << 34 | run_number, "run").next_u64()
     }
 }

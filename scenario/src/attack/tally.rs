@@ -5,7 +5,8 @@ use std::ops::Range;
 use super::{GridProgress, parallel};
 use crate::Watch;
 
-/// The sum of the results of several runs. It consists of integers, so the order of addition does not matter.
+/// The sum of the results of several runs. It consists of integers, so the order of addition does
+/// not matter.
 pub(super) trait Sum: Clone + Default + Send {
     /// Adds the results of other runs.
     fn add(&mut self, other: &Self);
@@ -20,8 +21,9 @@ pub(super) struct SampleSize {
 }
 
 impl SampleSize {
-    /// Returns the number of runs in which [`SUCCESSES_MIN`] successes are expected, but at least `runs_min`. If this
-    /// exceeds `runs_max`, the cell gets `runs_min` runs and is marked as untested.
+    /// Returns the number of runs in which [`SUCCESSES_MIN`] successes are expected, but at least
+    /// `runs_min`. If this exceeds `runs_max`, the cell gets `runs_min` runs and is marked as
+    /// untested.
     pub(super) fn of(success_probability: f64, runs_min: u64, runs_max: u64) -> Self {
         let runs_needed = (SUCCESSES_MIN / success_probability).ceil();
         let is_untested = runs_needed > runs_max as f64;
@@ -33,20 +35,27 @@ impl SampleSize {
 /// The number of expected successes below which a cell is not compared with theory.
 pub const SUCCESSES_MIN: f64 = 100.0;
 
-/// Runs each cell `run_counts[cell]` times on the given number of threads. `work` receives the index of a cell and a
-/// range of run numbers; `watch` receives progress reports. Returns the sum for each cell and whether all runs were
-/// completed.
+/// Runs each cell `run_counts[cell]` times on the given number of threads. `work` receives the
+/// index of a cell and a range of run numbers; `watch` receives progress reports. Returns the sum
+/// for each cell and whether all runs were completed.
 pub(super) fn run_cells<S: Sum>(
     run_counts: &[u64],
     threads: usize,
     work: impl Fn(usize, Range<u64>) -> S + Sync,
     mut watch: impl FnMut(GridProgress) -> Watch,
 ) -> (Vec<S>, bool) {
-    let batches: Vec<Batch> =
-        run_counts.iter().enumerate().flat_map(|(cell, run_count)| Batch::of(cell, *run_count)).collect();
+    let batches: Vec<Batch> = run_counts
+        .iter()
+        .enumerate()
+        .flat_map(|(cell, run_count)| Batch::of(cell, *run_count))
+        .collect();
     let mut sums = vec![S::default(); run_counts.len()];
-    let mut progress =
-        GridProgress { cells_done: 0, cells: run_counts.len() as u64, runs_done: 0, runs: run_counts.iter().sum() };
+    let mut progress = GridProgress {
+        cells_done: 0,
+        cells: run_counts.len() as u64,
+        runs_done: 0,
+        runs: run_counts.iter().sum(),
+    };
     let ended = parallel::run_in_order(
         &batches,
         threads,
@@ -71,7 +80,8 @@ impl Batch {
     /// Splits the runs of a cell into batches.
     fn of(cell: usize, run_count: u64) -> impl Iterator<Item = Self> {
         let starts = (0..run_count.div_ceil(BATCH_RUNS)).map(|batch| batch * BATCH_RUNS);
-        starts.map(move |start| Self { cell, run_numbers: start..run_count.min(start + BATCH_RUNS) })
+        starts
+            .map(move |start| Self { cell, run_numbers: start..run_count.min(start + BATCH_RUNS) })
     }
 }
 
@@ -94,12 +104,15 @@ mod tests {
     #[test]
     fn each_cell_gets_its_number_of_runs_numbered_from_0() {
         let mut reported = Vec::new();
-        let work = |cell: usize, run_numbers: Range<u64>| Numbers(run_numbers.map(|run| (cell, run)).collect());
+        let work = |cell: usize, run_numbers: Range<u64>| {
+            Numbers(run_numbers.map(|run| (cell, run)).collect())
+        };
         let (sums, is_complete) = run_cells(&[100, 0, 64], 3, work, |progress| {
             reported.push((progress.runs_done, progress.cells_done));
             Watch::GoOn
         });
-        let all = |cell: usize, run_count: u64| Numbers((0..run_count).map(|run| (cell, run)).collect());
+        let all =
+            |cell: usize, run_count: u64| Numbers((0..run_count).map(|run| (cell, run)).collect());
         assert_eq!(sums, [all(0, 100), all(1, 0), all(2, 64)]);
         assert!(is_complete);
         // A report follows each batch, so a cell without runs is never counted as done.

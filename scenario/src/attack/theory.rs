@@ -1,87 +1,99 @@
 //! Success probabilities of attacks in closed form.
 //!
-//! **Double spends.** The honest miners find the next block with the probability p, the attacker with q = 1 − p, its
-//! *share* of the hash power. While the honest miners find the z blocks that confirm the merchant's payment, the
-//! attacker finds m blocks. By Rosenfeld 2014, section 4, m has the negative binomial distribution C(m + z − 1,
-//! m)·p^z·q^m. Nakamoto 2008, section 11, assumes that the z blocks arrive at their expected times, so m has a Poisson
-//! distribution with the mean z·q/p. After that, the race is a gambler's ruin problem. Rosenfeld requires that the
-//! attacker's branch becomes longer, but lets the attacker mine one block in advance; Nakamoto requires only a tie.
-//! Both conditions are equivalent.
+//! **Double spends.** The honest miners find the next block with the probability p, the attacker
+//! with q = 1 − p, its *share* of the hash power. While the honest miners find the z blocks that
+//! confirm the merchant's payment, the attacker finds m blocks. By Rosenfeld 2014, section 4, m has
+//! the negative binomial distribution C(m + z − 1, m)·p^z·q^m. Nakamoto 2008, section 11, assumes
+//! that the z blocks arrive at their expected times, so m has a Poisson distribution with the mean
+//! z·q/p. After that, the race is a gambler's ruin problem. Rosenfeld requires that the attacker's
+//! branch becomes longer, but lets the attacker mine one block in advance; Nakamoto requires only a
+//! tie. Both conditions are equivalent.
 //!
-//! **The simulated race** ([`crate::duel`]). A replica reorganises only to a branch with strictly more work, and all
-//! blocks have the same work, so the attacker's branch must be one block longer. The attacker has mined `in_hand`
-//! blocks when the payment is made. After delivery, it gives up when its branch is `behind_max` blocks behind. Let d be
-//! the attacker's deficit in blocks. The race after delivery is a random walk that starts at d = z − in_hand − m,
-//! decreases by one with the probability q and increases by one with the probability p. The attacker wins at d = −1 or
-//! below and loses at `behind_max` or above. The probability of winning satisfies W(d) = q·W(d − 1) + p·W(d + 1), which
-//! has the solutions 1 and (q/p)^d. With W(−1) = 1 and W(B) = 0, where B is `behind_max`, this gives
+//! **The simulated race** ([`crate::duel`]). A replica reorganises only to a branch with strictly
+//! more work, and all blocks have the same work, so the attacker's branch must be one block longer.
+//! The attacker has mined `in_hand` blocks when the payment is made. After delivery, it gives up
+//! when its branch is `behind_max` blocks behind. Let d be the attacker's deficit in blocks. The
+//! race after delivery is a random walk that starts at d = z − in_hand − m, decreases by one with
+//! the probability q and increases by one with the probability p. The attacker wins at d = −1 or
+//! below and loses at `behind_max` or above. The probability of winning satisfies
+//! W(d) = q·W(d − 1) + p·W(d + 1), which has the solutions 1 and (q/p)^d. With W(−1) = 1 and
+//! W(B) = 0, where B is `behind_max`, this gives
 //!
-//! > W(d) = (r^(d + 1) − r^(B + 1)) / (1 − r^(B + 1)), with r = q/p, and 1 − (d + 1)/(B + 1) where r = 1.
+//! > W(d) = (r^(d + 1) − r^(B + 1)) / (1 − r^(B + 1)), with r = q/p, and 1 − (d + 1)/(B + 1) where
+//! r = 1.
 //!
-//! If the attacker never gives up, W(d) is r^(d + 1), or 1 for q ≥ p. With one block mined in advance, d + 1 = z − m,
-//! which gives the formulas of both papers.
+//! If the attacker never gives up, W(d) is r^(d + 1), or 1 for q ≥ p. With one block mined in
+//! advance, d + 1 = z − m, which gives the formulas of both papers.
 //!
-//! **Delay.** Many small honest miners and the merchant receive honest blocks D block times after they are found. While
-//! a block is in transit, no honest block can extend it, and competing honest blocks become stale. The honest chain
-//! therefore grows by one block per D + 1/p block times on average, the lower bound on the growth of any network by
-//! Sompolinsky and Zohar 2015, "Secure high-rate transaction processing in Bitcoin". While a block is in transit, the
-//! attacker finds a number of blocks with a Poisson distribution of mean q·D. Let V(d) be the probability of winning
-//! while no block is in transit: V(d) = q·V(d − 1) + p·W(d + 1). Here, W(d) is the probability at the moment when an
-//! honest block has been found: 0 for d ≥ B, and otherwise the mean of V(d − a), where a is the number of blocks that
-//! the attacker finds while the honest block is in transit.
+//! **Delay.** Many small honest miners and the merchant receive honest blocks D block times after
+//! they are found. While a block is in transit, no honest block can extend it, and competing honest
+//! blocks become stale. The honest chain therefore grows by one block per D + 1/p block times on
+//! average, the lower bound on the growth of any network by Sompolinsky and Zohar 2015, "Secure
+//! high-rate transaction processing in Bitcoin". While a block is in transit, the attacker finds a
+//! number of blocks with a Poisson distribution of mean q·D. Let V(d) be the probability of winning
+//! while no block is in transit: V(d) = q·V(d − 1) + p·W(d + 1). Here, W(d) is the probability at
+//! the moment when an honest block has been found: 0 for d ≥ B, and otherwise the mean of V(d − a),
+//! where a is the number of blocks that the attacker finds while the honest block is in transit.
 //!
-//! **Eclipse.** The attacker and the honest miners that are isolated with the merchant have the share s of the hash
-//! power. They extend the merchant's branch at the rate s, and the other miners extend theirs at the rate 1 − s; both
-//! are independent Poisson processes. After T block times, the merchant has delivered if its side found n ≥ z blocks.
-//! The attacker stops mining after delivery. Each of the n − z later blocks would have been the attacker's with the
-//! probability q/s, and is then missing. The number j of the later blocks that remain has a binomial distribution. The
-//! attack succeeds if the other miners have more than z + j blocks. If no miners are isolated with the merchant, j is
-//! 0. Delivery and the length of the other miners' branch are then independent, so the probability of success is the
-//! product of two Poisson tail probabilities.
+//! **Eclipse.** The attacker and the honest miners that are isolated with the merchant have the
+//! share s of the hash power. They extend the merchant's branch at the rate s, and the other miners
+//! extend theirs at the rate 1 − s; both are independent Poisson processes. After T block times,
+//! the merchant has delivered if its side found n ≥ z blocks. The attacker stops mining after
+//! delivery. Each of the n − z later blocks would have been the attacker's with the probability
+//! q/s, and is then missing. The number j of the later blocks that remain has a binomial
+//! distribution. The attack succeeds if the other miners have more than z + j blocks. If no miners
+//! are isolated with the merchant, j is
+//! 0. Delivery and the length of the other miners' branch are then independent, so the probability
+//!    of success is the product of two Poisson tail probabilities.
 //!
-//! **Vector76.** The attacker must find at least z blocks while the honest miners find z; the number of its blocks is
-//! distributed as in a race. The last of the honest blocks, and the block after it, must not be found by the merchant's
-//! peer.
+//! **Vector76.** The attacker must find at least z blocks while the honest miners find z; the
+//! number of its blocks is distributed as in a race. The last of the honest blocks, and the block
+//! after it, must not be found by the merchant's peer.
 //!
-//! **Selfish mining.** Eyal and Sirer 2014, "Majority is not enough: Bitcoin mining is vulnerable", section 4.
+//! **Selfish mining.** Eyal and Sirer 2014, "Majority is not enough: Bitcoin mining is vulnerable",
+//! section 4.
 
 use statrs::function::gamma::gamma_lr;
 
 use crate::duel::{DuelParams, Wait};
 
-/// Returns the probability that an attacker with this share of the hash power, which never gives up, reverts a payment
-/// with this number of confirmations (Nakamoto 2008, section 11).
+/// Returns the probability that an attacker with this share of the hash power, which never gives
+/// up, reverts a payment with this number of confirmations (Nakamoto 2008, section 11).
 pub fn nakamoto(share: f64, confirmations: u64) -> f64 {
     Attack { share, confirmations, in_hand: 1, wait: Wait::Held, behind_max: None }.success()
 }
 
-/// Returns the same probability as [`nakamoto`] by the formula of Rosenfeld 2014, section 4, equation 1.
+/// Returns the same probability as [`nakamoto`] by the formula of Rosenfeld 2014, section 4,
+/// equation 1.
 pub fn rosenfeld(share: f64, confirmations: u64) -> f64 {
     Attack { share, confirmations, in_hand: 1, wait: Wait::Raced, behind_max: None }.success()
 }
 
-/// Returns the probability that [`DuelSetup::run`](crate::duel::DuelSetup::run) ends with the payment reverted.
-/// With one block mined in advance and a large `behind_max`, this is close to Rosenfeld's value or, for [`Wait::Held`],
-/// Nakamoto's.
+/// Returns the probability that [`DuelSetup::run`](crate::duel::DuelSetup::run) ends with the
+/// payment reverted. With one block mined in advance and a large `behind_max`, this is close to
+/// Rosenfeld's value or, for [`Wait::Held`], Nakamoto's.
 pub fn success(params: &DuelParams) -> f64 {
     Attack::new(params, Some(params.behind_max)).success()
 }
 
-/// Returns the same probability as [`success`] for an attacker that never gives up. With one block mined in advance,
-/// this is Rosenfeld's value or, for [`Wait::Held`], Nakamoto's.
+/// Returns the same probability as [`success`] for an attacker that never gives up. With one block
+/// mined in advance, this is Rosenfeld's value or, for [`Wait::Held`], Nakamoto's.
 pub fn success_without_end(params: &DuelParams) -> f64 {
     Attack::new(params, None).success()
 }
 
-/// Returns the same probability as [`success`] if honest miners and the merchant receive honest blocks after `delay`,
-/// in block times of the total hash power. Blocks arrive at random times; [`DuelParams::wait`] is ignored.
+/// Returns the same probability as [`success`] if honest miners and the merchant receive honest
+/// blocks after `delay`, in block times of the total hash power. Blocks arrive at random times;
+/// [`DuelParams::wait`] is ignored.
 pub fn success_with_delay(params: &DuelParams, delay: f64) -> f64 {
     let attack = Attack::new(&DuelParams { wait: Wait::Raced, ..*params }, Some(params.behind_max));
     let Some(behind) = params.confirmations.checked_sub(params.in_hand) else { return 1.0 };
-    // The distributions of the number of blocks that the attacker finds before delivery, while no honest block is in
-    // transit and while one is.
-    let (between, in_transit) =
-        (attack.chances(behind), poisson(attack.share * delay * params.confirmations as f64, behind));
+    // The distributions of the number of blocks that the attacker finds before delivery, while no
+    // honest block is in transit and while one is.
+    let (between, in_transit) = (
+        attack.chances(behind),
+        poisson(attack.share * delay * params.confirmations as f64, behind),
+    );
     let win_chances = WinChances::solve(attack.share, delay, params.behind_max);
     let lost = (0..=behind as usize).map(|found| {
         let chance: f64 = (0..=found).map(|first| between[first] * in_transit[found - first]).sum();
@@ -90,9 +102,10 @@ pub fn success_with_delay(params: &DuelParams, delay: f64) -> f64 {
     (1.0 - lost.sum::<f64>()).max(0.0)
 }
 
-/// Returns W(d) of the module documentation: the probability that an attacker with this share of the hash power, whose
-/// branch is `behind` blocks behind (negative if it is ahead), ever gets one block ahead. The attacker gives up when
-/// its branch is `behind_max` blocks behind; with `None`, it never gives up.
+/// Returns W(d) of the module documentation: the probability that an attacker with this share of
+/// the hash power, whose branch is `behind` blocks behind (negative if it is ahead), ever gets one
+/// block ahead. The attacker gives up when its branch is `behind_max` blocks behind; with `None`,
+/// it never gives up.
 pub fn catch_up(share: f64, behind: i64, behind_max: Option<u64>) -> f64 {
     if behind < 0 {
         return 1.0;
@@ -102,33 +115,39 @@ pub fn catch_up(share: f64, behind: i64, behind_max: Option<u64>) -> f64 {
     if behind as u64 >= behind_max {
         return 0.0;
     }
-    // For r close to 1, both powers are close to 1. `exp_m1` avoids the loss of precision in their difference.
+    // For r close to 1, both powers are close to 1. `exp_m1` avoids the loss of precision in their
+    // difference.
     let barrier = behind_max as f64 + 1.0;
     if log_r == 0.0 {
         1.0 - missing / barrier
     } else if log_r < 0.0 {
-        (missing * log_r).exp() * ((barrier - missing) * log_r).exp_m1() / (barrier * log_r).exp_m1()
+        (missing * log_r).exp() * ((barrier - missing) * log_r).exp_m1()
+            / (barrier * log_r).exp_m1()
     } else {
         ((missing - barrier) * log_r).exp_m1() / (-barrier * log_r).exp_m1()
     }
 }
 
-/// Returns the smallest number of confirmations with which an attacker that never gives up reverts a payment with at
-/// most the probability `risk`: the number that a merchant should wait for. `wait` selects the formula:
-/// [`Wait::Raced`], the realistic one, is Rosenfeld's and [`Wait::Held`] is Nakamoto's. Returns `None` if more than
-/// [`CONFIRMATIONS_MAX`] would be needed, if the attacker has half of the hash power or more, or if `risk` is 0.
+/// Returns the smallest number of confirmations with which an attacker that never gives up reverts
+/// a payment with at most the probability `risk`: the number that a merchant should wait for.
+/// `wait` selects the formula: [`Wait::Raced`], the realistic one, is Rosenfeld's and
+/// [`Wait::Held`] is Nakamoto's. Returns `None` if more than [`CONFIRMATIONS_MAX`] would be needed,
+/// if the attacker has half of the hash power or more, or if `risk` is 0.
 pub fn confirmations(wait: Wait, share: f64, risk: f64) -> Option<u64> {
-    let is_enough =
-        |confirmations| Attack { share, confirmations, in_hand: 1, wait, behind_max: None }.success() <= risk;
+    let is_enough = |confirmations| {
+        Attack { share, confirmations, in_hand: 1, wait, behind_max: None }.success() <= risk
+    };
     if risk >= 1.0 {
         return Some(0);
     }
     if share >= 0.5 || risk <= 0.0 {
         return None;
     }
-    let powers_of_two = (0..).map(|power| 1_u64 << power).take_while(|number| *number < CONFIRMATIONS_MAX);
+    let powers_of_two =
+        (0..).map(|power| 1_u64 << power).take_while(|number| *number < CONFIRMATIONS_MAX);
     let upper_bound = powers_of_two.chain([CONFIRMATIONS_MAX]).find(|number| is_enough(*number))?;
-    // The probability decreases with each confirmation, so a binary search finds the smallest number.
+    // The probability decreases with each confirmation, so a binary search finds the smallest
+    // number.
     let (mut low, mut high) = (0, upper_bound);
     while low < high {
         let middle = low.midpoint(high);
@@ -141,27 +160,34 @@ pub fn confirmations(wait: Wait, share: f64, risk: f64) -> Option<u64> {
     Some(low)
 }
 
-/// The maximum number of confirmations considered. With ten-minute blocks, these take about two years.
+/// The maximum number of confirmations considered. With ten-minute blocks, these take about two
+/// years.
 pub const CONFIRMATIONS_MAX: u64 = 100_000;
 
-/// Returns the probability that an attacker with this share of the total hash power reverts a payment with this number
-/// of confirmations at the end of an eclipse. `merchant` is the share of the total hash power that is isolated with the
-/// merchant; `span` is the duration of the eclipse in block times.
+/// Returns the probability that an attacker with this share of the total hash power reverts a
+/// payment with this number of confirmations at the end of an eclipse. `merchant` is the share of
+/// the total hash power that is isolated with the merchant; `span` is the duration of the eclipse
+/// in block times.
 pub fn eclipse(share: f64, merchant: f64, confirmations: u64, span: f64) -> f64 {
-    // The mean numbers of blocks on the two sides. Rounding may make the remaining share slightly negative.
-    let (merchant_mean, others_mean) = ((share + merchant) * span, (1.0 - share - merchant).max(0.0) * span);
-    // More blocks than this, at least twelve standard deviations above the mean, have a negligible probability.
+    // The mean numbers of blocks on the two sides. Rounding may make the remaining share slightly
+    // negative.
+    let (merchant_mean, others_mean) =
+        ((share + merchant) * span, (1.0 - share - merchant).max(0.0) * span);
+    // More blocks than this, at least twelve standard deviations above the mean, have a negligible
+    // probability.
     let upto = (merchant_mean + 12.0 * merchant_mean.sqrt() + 30.0).ceil() as u64;
     let upto = upto.max(confirmations);
     let merchant_side = poisson(merchant_mean, upto);
     // The probability that the other miners have more than `length` blocks.
-    let outweighed: Vec<f64> = (confirmations..=upto).map(|length| poisson_above(others_mean, length)).collect();
+    let outweighed: Vec<f64> =
+        (confirmations..=upto).map(|length| poisson_above(others_mean, length)).collect();
     let honest_share = if share + merchant > 0.0 { merchant / (share + merchant) } else { 0.0 };
     // The distribution of j in the module documentation.
     let mut later = vec![1.0];
     let mut sum = 0.0;
     for chance in merchant_side.iter().skip(confirmations as usize) {
-        let wins: f64 = later.iter().zip(&outweighed).map(|(later, outweighed)| later * outweighed).sum();
+        let wins: f64 =
+            later.iter().zip(&outweighed).map(|(later, outweighed)| later * outweighed).sum();
         sum += chance * wins;
         later = add_trial(&later, honest_share);
     }
@@ -181,25 +207,27 @@ fn poisson_above(mean: f64, length: u64) -> f64 {
     if mean <= 0.0 {
         return 0.0;
     }
-    // The time until `length + 1` events have occurred has an Erlang distribution. Its distribution function is the
-    // regularised lower incomplete gamma function.
+    // The time until `length + 1` events have occurred has an Erlang distribution. Its distribution
+    // function is the regularised lower incomplete gamma function.
     gamma_lr((length + 1) as f64, mean)
 }
 
-/// Returns the probability that a reorganisation after a network partition is at least `depth` blocks deep, which
-/// requires that both parts found that many blocks. One part has this share of the total hash power; `span` is the
-/// duration of the partition in block times. `depth` is at least 1.
+/// Returns the probability that a reorganisation after a network partition is at least `depth`
+/// blocks deep, which requires that both parts found that many blocks. One part has this share of
+/// the total hash power; `span` is the duration of the partition in block times. `depth` is at
+/// least 1.
 pub fn partition_depth(share: f64, span: f64, depth: u64) -> f64 {
     poisson_above(share * span, depth - 1) * poisson_above((1.0 - share) * span, depth - 1)
 }
 
-/// Returns the probabilities that a double spend as in [`success`] succeeds and disconnects at least d blocks. The
-/// first element is for d = `confirmations`, the next for one block more, and so on. The list ends before the first
-/// probability that is not above `min`.
+/// Returns the probabilities that a double spend as in [`success`] succeeds and disconnects at
+/// least d blocks. The first element is for d = `confirmations`, the next for one block more, and
+/// so on. The list ends before the first probability that is not above `min`.
 pub fn depths(params: &DuelParams, min: f64) -> Vec<f64> {
     let attack = Attack::new(params, Some(params.behind_max));
     let share = attack.share;
-    // The probability of each deficit after the current number of honest blocks. If the attacker is ahead, it has won.
+    // The probability of each deficit after the current number of honest blocks. If the attacker is
+    // ahead, it has won.
     let mut deficits = vec![0.0; params.behind_max as usize];
     let mut chance = attack.success();
     // The probability that the attacker wins before the next honest block.
@@ -232,9 +260,9 @@ pub fn depths(params: &DuelParams, min: f64) -> Vec<f64> {
     depths
 }
 
-/// Returns the success probability of a Vector76 attack: the attacker shows blocks to the merchant alone and then
-/// reverts them. `share` is the attacker's share of the total hash power and `merchant` that of the merchant's peer.
-/// `confirmations` is at least 1.
+/// Returns the success probability of a Vector76 attack: the attacker shows blocks to the merchant
+/// alone and then reverts them. `share` is the attacker's share of the total hash power and
+/// `merchant` that of the merchant's peer. `confirmations` is at least 1.
 pub fn vector76(share: f64, merchant: f64, confirmations: u64) -> f64 {
     // The probability that an honest block is not found by the merchant's peer.
     let by_others = (1.0 - merchant / (1.0 - share)).max(0.0);
@@ -243,16 +271,17 @@ pub fn vector76(share: f64, merchant: f64, confirmations: u64) -> f64 {
     (1.0 - too_few).max(0.0) * by_others * (1.0 - merchant)
 }
 
-/// Returns the share of the main chain's blocks that belong to a selfish pool with the share α of the hash power. In a
-/// tie, the share γ of the honest miners mines on the pool's block (Eyal and Sirer 2014, equation 8). α must be below
-/// one half; a larger pool eventually gets all blocks.
+/// Returns the share of the main chain's blocks that belong to a selfish pool with the share α of
+/// the hash power. In a tie, the share γ of the honest miners mines on the pool's block (Eyal and
+/// Sirer 2014, equation 8). α must be below one half; a larger pool eventually gets all blocks.
 pub fn selfish_revenue(alpha: f64, gamma: f64) -> f64 {
-    let pool = alpha * (1.0 - alpha).powi(2) * (4.0 * alpha + gamma * (1.0 - 2.0 * alpha)) - alpha.powi(3);
+    let pool =
+        alpha * (1.0 - alpha).powi(2) * (4.0 * alpha + gamma * (1.0 - 2.0 * alpha)) - alpha.powi(3);
     pool / (1.0 - alpha * (1.0 + (2.0 - alpha) * alpha))
 }
 
-/// Returns the α above which a selfish pool earns more than its share of the hash power, given γ (Eyal and Sirer 2014,
-/// observation 1).
+/// Returns the α above which a selfish pool earns more than its share of the hash power, given γ
+/// (Eyal and Sirer 2014, observation 1).
 pub fn selfish_threshold(gamma: f64) -> f64 {
     (1.0 - gamma) / (3.0 - 2.0 * gamma)
 }
@@ -273,11 +302,14 @@ impl Attack {
         Self { share, confirmations, in_hand, wait, behind_max }
     }
 
-    /// Sums W(z − in_hand − m) over all m, weighted with their probabilities. The sum has no subtractions, so small
-    /// probabilities keep their relative precision. Probabilities are multiplied as logarithms because (1 − q)^z
-    /// underflows for large z.
+    /// Sums W(z − in_hand − m) over all m, weighted with their probabilities. The sum has no
+    /// subtractions, so small probabilities keep their relative precision. Probabilities are
+    /// multiplied as logarithms because (1 − q)^z underflows for large z.
     fn success(&self) -> f64 {
-        assert!((0.0..1.0).contains(&self.share), "the attacker's share must be at least 0 and below 1");
+        assert!(
+            (0.0..1.0).contains(&self.share),
+            "the attacker's share must be at least 0 and below 1"
+        );
         let mut log_chance = self.log_of_none();
         let mut sum = 0.0;
         for found in 0_u64.. {
@@ -292,7 +324,8 @@ impl Attack {
         sum.min(1.0)
     }
 
-    /// Returns the probabilities that the attacker finds 0, 1, … `upto` blocks until the payment has its confirmations.
+    /// Returns the probabilities that the attacker finds 0, 1, … `upto` blocks until the payment
+    /// has its confirmations.
     fn chances(&self, upto: u64) -> Vec<f64> {
         let steps = (0..upto).scan(self.log_of_none(), |log, found| {
             *log += self.log_of_one_more(found);
@@ -301,13 +334,14 @@ impl Attack {
         [self.log_of_none()].into_iter().chain(steps).map(f64::exp).collect()
     }
 
-    /// The mean number of blocks that the attacker finds until the payment has its confirmations. The distribution
-    /// decreases above it.
+    /// The mean number of blocks that the attacker finds until the payment has its confirmations.
+    /// The distribution decreases above it.
     fn mean(&self) -> f64 {
         self.confirmations as f64 * self.share / (1.0 - self.share)
     }
 
-    /// The logarithm of the probability that the attacker finds no block until the payment has its confirmations.
+    /// The logarithm of the probability that the attacker finds no block until the payment has its
+    /// confirmations.
     fn log_of_none(&self) -> f64 {
         match self.wait {
             Wait::Held => -self.mean(),
@@ -338,8 +372,8 @@ fn poisson(mean: f64, upto: u64) -> Vec<f64> {
 struct WinChances(Vec<f64>);
 
 impl WinChances {
-    /// Solves the equations for V(d) by fixed-point iteration from 0. The values increase monotonically and converge
-    /// because the race ends with probability 1.
+    /// Solves the equations for V(d) by fixed-point iteration from 0. The values increase
+    /// monotonically and converge because the race ends with probability 1.
     fn solve(share: f64, delay: f64, behind_max: u64) -> Self {
         let in_transit = poisson(share * delay, behind_max);
         let mut win_chances = Self(vec![0.0; behind_max as usize]);
@@ -363,15 +397,17 @@ impl WinChances {
         usize::try_from(behind).map_or(1.0, |behind| self.0.get(behind).copied().unwrap_or(0.0))
     }
 
-    /// W(d) of the module documentation: the probability of winning at the moment when an honest block has been found.
-    /// `in_transit` is the distribution of the number of blocks that the attacker finds while that block is in transit.
+    /// W(d) of the module documentation: the probability of winning at the moment when an honest
+    /// block has been found. `in_transit` is the distribution of the number of blocks that the
+    /// attacker finds while that block is in transit.
     fn after_honest_block(&self, in_transit: &[f64], behind: i64) -> f64 {
         if behind as usize >= self.0.len() {
             return 0.0;
         }
         let not_ahead = &in_transit[..=behind as usize];
         let ahead = 1.0 - not_ahead.iter().sum::<f64>();
-        (0..).zip(not_ahead).map(|(found, chance)| chance * self.at(behind - found)).sum::<f64>() + ahead
+        (0..).zip(not_ahead).map(|(found, chance)| chance * self.at(behind - found)).sum::<f64>()
+            + ahead
     }
 }
 

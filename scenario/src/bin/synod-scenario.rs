@@ -1,5 +1,6 @@
-//! Runs one scenario and prints its results as JSON: `synod-scenario FILE [SEED]`. Tests use it to compare the results
-//! of two processes. Unlike `synod sim`, this program is built without the network code.
+//! Runs one scenario and prints its results as JSON: `synod-scenario FILE [SEED]`. Tests use it to
+//! compare the results of two processes. Unlike `synod sim`, this program is built without the
+//! network code.
 
 use std::error::Error;
 use std::path::Path;

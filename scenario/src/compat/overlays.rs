@@ -98,7 +98,12 @@ pub(crate) mod overlay_chord {
 
         /// The old name of [`run_lookups`](Self::run_lookups).
         #[deprecated(note = "renamed to `run_lookups`")]
-        pub fn look_up_many(&mut self, count: usize, distance: Duration, style: LookupStyle) -> Vec<CompletedRequest> {
+        pub fn look_up_many(
+            &mut self,
+            count: usize,
+            distance: Duration,
+            style: LookupStyle,
+        ) -> Vec<CompletedRequest> {
             self.run_lookups(count, distance, style)
         }
 
@@ -124,7 +129,9 @@ pub(crate) mod overlay_chord {
 
 /// Names in [`overlay::compare`](crate::overlay::compare).
 pub(crate) mod overlay_compare {
-    use crate::overlay::compare::{ComparisonConfig, ComparisonFigures, MessageLoad, Workload, workload};
+    use crate::overlay::compare::{
+        ComparisonConfig, ComparisonFigures, MessageLoad, Workload, workload,
+    };
 
     /// The old name of [`Workload`].
     #[deprecated(note = "renamed to `Workload`")]
@@ -160,8 +167,9 @@ pub(crate) mod overlay_kademlia {
 
     pub use crate::overlay::kademlia::KademliaProtocol as Machine;
     use crate::overlay::kademlia::{
-        CompletedRequest, KademliaExperiment, KademliaProtocol, KademliaReport, Network, NetworkAction, NetworkConfig,
-        RandomNetwork, RequestResult, compile_links, generate, run_checked, run_seed,
+        CompletedRequest, KademliaExperiment, KademliaProtocol, KademliaReport, Network,
+        NetworkAction, NetworkConfig, RandomNetwork, RequestResult, compile_links, generate,
+        run_checked, run_seed,
     };
 
     /// The old name of [`RequestResult`].
@@ -308,8 +316,8 @@ pub(crate) mod overlay_search {
     use crate::overlay::OverlayVerdict;
     pub use crate::overlay::search::SearchProtocol as Mode;
     use crate::overlay::search::{
-        Content, ReceivedHit, SearchAction, SearchConfig, SearchExperiment, SearchFigures, SearchKind, SearchProtocol,
-        SearchRecord, SearchRun, run_seed,
+        Content, ReceivedHit, SearchAction, SearchConfig, SearchExperiment, SearchFigures,
+        SearchKind, SearchProtocol, SearchRecord, SearchRun, run_seed,
     };
 
     /// The old name of [`SearchRecord`].

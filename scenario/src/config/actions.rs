@@ -14,7 +14,12 @@ use crate::forge::Forgery;
 
 /// A fault or another change at a set time.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
-#[serde(tag = "do", rename_all = "kebab-case", rename_all_fields = "kebab-case", deny_unknown_fields)]
+#[serde(
+    tag = "do",
+    rename_all = "kebab-case",
+    rename_all_fields = "kebab-case",
+    deny_unknown_fields
+)]
 pub enum Action {
     /// Changes clocks and their speed.
     Clock {
@@ -25,14 +30,16 @@ pub enum Action {
         /// Sets the clocks forward by this time.
         #[serde(default, skip_serializing_if = "is_zero")]
         ahead: Span,
-        /// Sets the clocks back by this time. For a protocol, time stands still until the clock has caught up.
+        /// Sets the clocks back by this time. For a protocol, time stands still until the clock has
+        /// caught up.
         #[serde(default, skip_serializing_if = "is_zero")]
         behind: Span,
         /// The error of the clocks' speed in parts per million; positive if they are too fast.
         #[serde(default)]
         drift_ppm: i64,
     },
-    /// Crashes peers. They stay offline until a `start` or `heal`, even if churn would bring them back.
+    /// Crashes peers. They stay offline until a `start` or `heal`, even if churn would bring them
+    /// back.
     Crash {
         /// The time since the beginning.
         at: Span,
@@ -51,8 +58,8 @@ pub enum Action {
         /// The direction in which messages are lost.
         #[serde(default)]
         direction: Direction,
-        /// The time after which both ends notice the closed connections. By default they never do, and
-        /// messages are lost.
+        /// The time after which both ends notice the closed connections. By default they never do,
+        /// and messages are lost.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         notice: Option<Span>,
     },
@@ -65,8 +72,8 @@ pub enum Action {
         /// The rule that the forgery breaks.
         what: Forgery,
     },
-    /// Ends all cuts, omissions, pauses, wrong clocks, dishonest behaviour and churn, and starts all peers
-    /// that are offline.
+    /// Ends all cuts, omissions, pauses, wrong clocks, dishonest behaviour and churn, and starts
+    /// all peers that are offline.
     Heal {
         /// The time since the beginning.
         at: Span,
@@ -161,7 +168,8 @@ pub enum PeerBehaviour {
     Deny,
     /// Claims to have a chain with the maximum possible work.
     Exaggerate,
-    /// Tries a thousand variants of each block that it mints, and publishes the one after which it wins again first.
+    /// Tries a thousand variants of each block that it mints, and publishes the one after which it
+    /// wins again first.
     Grind,
     /// Does not forward gossip: a free rider.
     Hoard,
@@ -173,8 +181,8 @@ pub enum PeerBehaviour {
     Mute,
     /// Sends every message three times.
     Repeat,
-    /// Withholds its blocks and publishes them when that costs others the most: selfish mining. Honest on chains
-    /// without proof of work.
+    /// Withholds its blocks and publishes them when that costs others the most: selfish mining.
+    /// Honest on chains without proof of work.
     Selfish,
 }
 
@@ -211,25 +219,36 @@ impl Action {
         }
     }
 
-    /// Returns the time of the action, and the action with its peers drawn, for a network of this many peers.
-    pub(super) fn fault_action(&self, peers: u32, seed: u64) -> Result<(Time, FaultAction), ScenarioError> {
-        let draw =
-            |selection: &PeerSelection| -> Result<Vec<PeerId>, ScenarioError> { selection.draw(peers, seed, "peers") };
+    /// Returns the time of the action, and the action with its peers drawn, for a network of this
+    /// many peers.
+    pub(super) fn fault_action(
+        &self,
+        peers: u32,
+        seed: u64,
+    ) -> Result<(Time, FaultAction), ScenarioError> {
+        let draw = |selection: &PeerSelection| -> Result<Vec<PeerId>, ScenarioError> {
+            selection.draw(peers, seed, "peers")
+        };
         let action = match self {
             Self::Clock { peers, ahead, behind, drift_ppm, .. } => {
                 if !(-DRIFT_PPM_MAX..=DRIFT_PPM_MAX).contains(drift_ppm) {
-                    let expected = format!("from -{DRIFT_PPM_MAX} to {DRIFT_PPM_MAX} parts per million");
+                    let expected =
+                        format!("from -{DRIFT_PPM_MAX} to {DRIFT_PPM_MAX} parts per million");
                     return Err(ScenarioError::field("drift-ppm", expected, drift_ppm));
                 }
                 let ahead_ns = ahead.nanos() as i64 - behind.nanos() as i64;
                 FaultAction::Clock { peers: draw(peers)?, ahead_ns, drift_ppm: *drift_ppm }
             }
-            Self::Crash { peers, tail, .. } => FaultAction::Crash { peers: draw(peers)?, tail: (*tail).into() },
+            Self::Crash { peers, tail, .. } => {
+                FaultAction::Crash { peers: draw(peers)?, tail: (*tail).into() }
+            }
             Self::Cut { peers, direction, notice, .. } => {
                 let notice: Option<Duration> = notice.map(Span::duration);
                 FaultAction::Cut { peers: draw(peers)?, direction: (*direction).into(), notice }
             }
-            Self::Forge { peers, what, .. } => FaultAction::Forge { peers: draw(peers)?, what: *what },
+            Self::Forge { peers, what, .. } => {
+                FaultAction::Forge { peers: draw(peers)?, what: *what }
+            }
             Self::Heal { .. } => FaultAction::Heal,
             Self::Omit { peers, sent, received, .. } => {
                 for (field, share) in [("sent", *sent), ("received", *received)] {
@@ -240,7 +259,9 @@ impl Action {
                 FaultAction::Omit { peers: draw(peers)?, sent: *sent, received: *received }
             }
             Self::Pause { peers, .. } => FaultAction::Pause { peers: draw(peers)? },
-            Self::Reap { peers, most: max, .. } => FaultAction::Reap { peers: draw(peers)?, most: *max as usize },
+            Self::Reap { peers, most: max, .. } => {
+                FaultAction::Reap { peers: draw(peers)?, most: *max as usize }
+            }
             Self::Reconnect { .. } => FaultAction::Reconnect,
             Self::Resume { peers, .. } => FaultAction::Resume { peers: draw(peers)? },
             Self::Start { peers, .. } => FaultAction::Start { peers: draw(peers)? },
@@ -253,7 +274,8 @@ impl Action {
     }
 }
 
-/// The largest error of a clock's speed: 50 per cent too fast or too slow. Quartz clocks are within 100 ppm.
+/// The largest error of a clock's speed: 50 per cent too fast or too slow. Quartz clocks are within
+/// 100 ppm.
 const DRIFT_PPM_MAX: i64 = 500_000;
 
 fn is_zero(span: &Span) -> bool {

@@ -17,14 +17,17 @@ use super::{EngineConfig, PeerSelection, ScenarioError};
 pub struct AdversaryConfig {
     /// The peers, which must be validators.
     pub peers: PeerSelection,
-    /// Their behaviour. An added engine has `replayer`, `silent`, `slow`, `twins`, and those that it brings.
+    /// Their behaviour. An added engine has `replayer`, `silent`, `slow`, `twins`, and those that
+    /// it brings.
     #[serde(serialize_with = "write_behaviour", deserialize_with = "read_behaviour")]
     #[schemars(with = "ValidatorBehaviour")]
     pub behaviour: ValidatorBehaviour,
 }
 
 /// The behaviour of a dishonest validator.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "kebab-case")]
 #[schemars(rename = "Vice")]
 pub enum ValidatorBehaviour {
@@ -32,13 +35,15 @@ pub enum ValidatorBehaviour {
     Colluder,
     /// As the primary, proposes one block to half of the peers and a different one to the others.
     EquivocatingPrimary,
-    /// Sends votes for the proposed block to half of the peers, and votes for an invented block to the others.
+    /// Sends votes for the proposed block to half of the peers, and votes for an invented block to
+    /// the others.
     EquivocatingVoter,
     /// Equivocates as primary and as voter.
     Equivocator,
     /// After each of its messages, sends a forged copy.
     Forger,
-    /// Hides prepared blocks in view changes and, as the new primary, sends two different new-view messages.
+    /// Hides prepared blocks in view changes and, as the new primary, sends two different new-view
+    /// messages.
     LyingChanger,
     /// Sends corrupt blocks to validators that are catching up.
     LyingDonor,
@@ -58,8 +63,10 @@ pub enum ValidatorBehaviour {
 impl ValidatorBehaviour {
     /// The behaviour with this name, if pBFT or an added engine has it.
     pub(crate) fn named(name: &str) -> Result<Self, de::value::Error> {
-        let added = engine::added().flat_map(|engine| engine.adversaries()).find(|known| **known == name);
-        Self::deserialize(name.into_deserializer()).or_else(|error| added.map(|name| Self::Other(name)).ok_or(error))
+        let added =
+            engine::added().flat_map(|engine| engine.adversaries()).find(|known| **known == name);
+        Self::deserialize(name.into_deserializer())
+            .or_else(|error| added.map(|name| Self::Other(name)).ok_or(error))
     }
 
     fn name(self) -> String {
@@ -78,10 +85,14 @@ impl ValidatorBehaviour {
             EngineConfig::Other(other) => {
                 let known = other.engine.adversaries();
                 let found = known.iter().find(|known| **known == self.name());
-                found.map(|name| Behaviour::Other(name)).ok_or_else(|| format!("one of {}", known.join(", ")))
+                found
+                    .map(|name| Behaviour::Other(name))
+                    .ok_or_else(|| format!("one of {}", known.join(", ")))
             }
-            EngineConfig::Pbft { view_timeout, .. } => Behaviour::named(&self.name(), view_timeout.duration())
-                .ok_or_else(|| format!("one of {}", Behaviour::NAMES.join(", "))),
+            EngineConfig::Pbft { view_timeout, .. } => {
+                Behaviour::named(&self.name(), view_timeout.duration())
+                    .ok_or_else(|| format!("one of {}", Behaviour::NAMES.join(", ")))
+            }
             EngineConfig::Pos { .. } | EngineConfig::Pow => {
                 Err("a chain with validators, such as a PBFT chain".to_owned())
             }
@@ -89,11 +100,16 @@ impl ValidatorBehaviour {
     }
 }
 
-fn write_behaviour<S: Serializer>(behaviour: &ValidatorBehaviour, serializer: S) -> Result<S::Ok, S::Error> {
+fn write_behaviour<S: Serializer>(
+    behaviour: &ValidatorBehaviour,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     serializer.serialize_str(&behaviour.name())
 }
 
-fn read_behaviour<'de, D: Deserializer<'de>>(deserializer: D) -> Result<ValidatorBehaviour, D::Error> {
+fn read_behaviour<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<ValidatorBehaviour, D::Error> {
     ValidatorBehaviour::named(&String::deserialize(deserializer)?).map_err(de::Error::custom)
 }
 
@@ -107,11 +123,17 @@ pub(super) fn draw(
     let mut drawn = BTreeMap::new();
     for (index, adversary) in adversaries.iter().enumerate() {
         let field = |name: &str| format!("adversaries[{index}].{name}");
-        let wrong = |expected| ScenarioError::field(field("behaviour"), expected, adversary.behaviour.name());
+        let wrong = |expected| {
+            ScenarioError::field(field("behaviour"), expected, adversary.behaviour.name())
+        };
         let behaviour = adversary.behaviour.behaviour(engine).map_err(wrong)?;
         for peer in adversary.peers.draw(peers, seed, &field("peers"))? {
             if peer.0 >= engine.validator_count(peers) {
-                return Err(ScenarioError::field(field("peers"), "validators", format!("peer {}", peer.0)));
+                return Err(ScenarioError::field(
+                    field("peers"),
+                    "validators",
+                    format!("peer {}", peer.0),
+                ));
             }
             drawn.insert(peer, behaviour);
         }

@@ -9,8 +9,8 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use synod_consensus::{BlockRelay, Chain, ChainError, RelayMode, pow};
 use synod_ledger::{
-    Amount, Balance, Engine, Genesis, LedgerParams, OtherParams, PbftParams, PosParams, PowParams, Validator,
-    VersionedGenesis,
+    Amount, Balance, Engine, Genesis, LedgerParams, OtherParams, PbftParams, PosParams, PowParams,
+    Validator, VersionedGenesis,
 };
 use synod_machine::PeerId;
 use synod_sim::model::{Span, number_or_text};
@@ -26,8 +26,8 @@ pub struct Coins(pub Amount);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct ChainConfig {
-    /// The consensus engine. `kind` may also name one that the program has added, with `validators` and its own
-    /// parameters beside it.
+    /// The consensus engine. `kind` may also name one that the program has added, with `validators`
+    /// and its own parameters beside it.
     #[serde(with = "super::other_engine")]
     #[schemars(with = "EngineConfig")]
     pub engine: EngineConfig,
@@ -35,59 +35,69 @@ pub struct ChainConfig {
     pub block_time: Span,
     /// The maximum size of a block in bytes. The default is Bitcoin's 1 MB.
     pub block_bytes_max: u32,
-    /// Gossip pads smaller blocks to this many bytes, as if they had payments that are not simulated. With it, large
-    /// networks with full blocks cost no more to simulate than with empty ones.
+    /// Gossip pads smaller blocks to this many bytes, as if they had payments that are not
+    /// simulated. With it, large networks with full blocks cost no more to simulate than with empty
+    /// ones.
     #[serde(default, skip_serializing_if = "is_default")]
     pub block_bytes_min: u32,
     /// How blocks travel from peer to peer.
     #[serde(default, skip_serializing_if = "is_default")]
     pub relay: Relay,
-    /// How the proof-of-work target adapts to the hash rate, or the proof-of-stake difficulty to the online stake.
+    /// How the proof-of-work target adapts to the hash rate, or the proof-of-stake difficulty to
+    /// the online stake.
     pub retarget: Retarget,
     /// From which seed stakes draw. Without effect unless the chain uses proof of stake.
     #[serde(default, skip_serializing_if = "is_default")]
     pub lottery: Lottery,
     /// The initial block subsidy. The default is Bitcoin's.
     pub subsidy: Coins,
-    /// The number of blocks between halvings of the subsidy. The default is lower than Bitcoin's 210,000, so
-    /// that a part of the 21 million coins is left for the genesis.
+    /// The number of blocks between halvings of the subsidy. The default is lower than Bitcoin's
+    /// 210,000, so that a part of the 21 million coins is left for the genesis.
     pub halving_interval: u64,
     /// The number of blocks after which a coinbase can be spent. The default is Bitcoin's.
     pub maturity: u64,
-    /// The lowest fee of a payment. The default is Bitcoin's 1 satoshi per byte for a payment of 1,000 bytes.
+    /// The lowest fee of a payment. The default is Bitcoin's 1 satoshi per byte for a payment of
+    /// 1,000 bytes.
     pub fee_min: Coins,
-    /// The initial balance of each of the eight wallets. The default is enough for long runs, and little compared
-    /// with the subsidies.
+    /// The initial balance of each of the eight wallets. The default is enough for long runs, and
+    /// little compared with the subsidies.
     pub balance: Coins,
-    /// The number of unspent outputs into which each initial balance is split. The more outputs a wallet has, the
-    /// fewer of its payments spend unconfirmed change.
+    /// The number of unspent outputs into which each initial balance is split. The more outputs a
+    /// wallet has, the fewer of its payments spend unconfirmed change.
     pub coins: u32,
 }
 
 /// The consensus engine.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(tag = "kind", rename_all = "kebab-case", rename_all_fields = "kebab-case", deny_unknown_fields)]
+#[serde(
+    tag = "kind",
+    rename_all = "kebab-case",
+    rename_all_fields = "kebab-case",
+    deny_unknown_fields
+)]
 pub enum EngineConfig {
     /// An engine that the program has added.
     #[serde(skip)]
     Other(OtherEngine),
-    /// Practical Byzantine fault tolerance. The first peers are the validators. The others accept blocks that have
-    /// a certificate of the validators.
+    /// Practical Byzantine fault tolerance. The first peers are the validators. The others accept
+    /// blocks that have a certificate of the validators.
     Pbft {
         /// The number of validators, from 4 to 128.
         validators: u32,
-        /// How long a payment may wait before the validators replace the primary. Doubles with each view without
-        /// progress. The default is enough for a few round trips between continents. Rounded up to milliseconds, like
-        /// `batch-delay`.
+        /// How long a payment may wait before the validators replace the primary. Doubles with each
+        /// view without progress. The default is enough for a few round trips between continents.
+        /// Rounded up to milliseconds, like `batch-delay`.
         #[serde(default = "two_seconds")]
         view_timeout: Span,
-        /// How long the primary collects payments for a proposal while another proposal is in progress.
+        /// How long the primary collects payments for a proposal while another proposal is in
+        /// progress.
         #[serde(default = "two_milliseconds")]
         batch_delay: Span,
         /// The maximum number of payments in a proposal.
         #[serde(default = "a_thousand")]
         batch_max: u32,
-        /// The number of blocks between checkpoints. The default is from Castro and Liskov (TOCS 2002, section 8).
+        /// The number of blocks between checkpoints. The default is from Castro and Liskov (TOCS
+        /// 2002, section 8).
         #[serde(default = "checkpoint_interval")]
         checkpoint_interval: u64,
         /// The number of blocks after the last checkpoint that validators may vote on, at least
@@ -95,28 +105,30 @@ pub enum EngineConfig {
         #[serde(default = "watermark_window")]
         watermark_window: u64,
     },
-    /// Proof of stake. The first peers have a stake, which changes during the run only if it is slashed.
+    /// Proof of stake. The first peers have a stake, which changes during the run only if it is
+    /// slashed.
     Pos {
         /// The number of peers with a stake.
         minters: u32,
         /// The stake of each of these peers, unless `shares` multiplies it.
         #[serde(default = "a_thousand_coins")]
         stake: Coins,
-        /// The factor by which `stake` is multiplied for each of these peers, in the order of their numbers. By
-        /// default 1 for each.
+        /// The factor by which `stake` is multiplied for each of these peers, in the order of their
+        /// numbers. By default 1 for each.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         shares: Vec<u32>,
         /// Whether a stake is slashed if its owner signs two blocks with the same height or time.
         #[serde(default)]
         slasher: bool,
-        /// The share of a slashed stake that goes to the producer of the block with the evidence, in 256ths. The
-        /// default is the same as in a genesis file.
+        /// The share of a slashed stake that goes to the producer of the block with the evidence,
+        /// in 256ths. The default is the same as in a genesis file.
         #[serde(default = "ten_parts")]
         finder_share: u8,
         /// The depth below a block's parent at which stakes are read.
         #[serde(default = "ten_blocks")]
         stake_depth: u32,
-        /// The number of blocks between the unlocking of a stake and the first block in which it can be spent.
+        /// The number of blocks between the unlocking of a stake and the first block in which it
+        /// can be spent.
         #[serde(default = "a_hundred_blocks")]
         unbonding: u64,
     },
@@ -161,13 +173,15 @@ const fn watermark_window() -> u64 {
     256
 }
 
-/// How the proof-of-work target adapts to the hash rate, or the proof-of-stake difficulty to the online stake.
+/// How the proof-of-work target adapts to the hash rate, or the proof-of-stake difficulty to the
+/// online stake.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "rule", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Retarget {
     /// By the linearly weighted moving average (LWMA) of the last block intervals.
     Lwma {
-        /// The number of intervals in the average, from 1 to 2016. The author of LWMA recommends 60.
+        /// The number of intervals in the average, from 1 to 2016. The author of LWMA
+        /// recommends 60.
         window: u32,
     },
     /// The target or difficulty is constant, so that runs of a scenario differ by chance only.
@@ -179,7 +193,8 @@ pub enum Retarget {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum Lottery {
-    /// One seed for a third of `stake-depth` blocks. Each of as many earlier blocks adds one bit to it.
+    /// One seed for a third of `stake-depth` blocks. Each of as many earlier blocks adds one bit to
+    /// it.
     #[default]
     Epoch,
     /// The parent's id, which its producer can choose among many.
@@ -201,9 +216,11 @@ impl From<Lottery> for synod_ledger::Lottery {
 pub enum Relay {
     /// Its id, and the block on request, as Bitcoin did until 2016.
     Announce,
-    /// Its header and short ids of its payments, and on request the payments that a neighbour lacks (BIP 152).
+    /// Its header and short ids of its payments, and on request the payments that a neighbour lacks
+    /// (BIP 152).
     Compact,
-    /// Its header, and the block on request (BIP 130). A neighbour with a longer chain does not request it.
+    /// Its header, and the block on request (BIP 130). A neighbour with a longer chain does not
+    /// request it.
     Headers,
     /// The block, as real synod nodes do.
     #[default]
@@ -236,8 +253,9 @@ impl Default for ChainConfig {
 }
 
 impl ChainConfig {
-    /// The chain for a seed. With proof of stake and added engines, the genesis determines who may produce blocks and when. The seed
-    /// is therefore used as the genesis's timestamp, and the scenario's name is no part of the genesis.
+    /// The chain for a seed. With proof of stake and added engines, the genesis determines who may
+    /// produce blocks and when. The seed is therefore used as the genesis's timestamp, and the
+    /// scenario's name is no part of the genesis.
     pub(super) fn chain(&self, peers: u32, seed: u64) -> Result<Arc<Chain>, ScenarioError> {
         let block_time_ms = self.block_time.nanos() / NANOS_PER_MILLI;
         if block_time_ms == 0 || block_time_ms * NANOS_PER_MILLI != self.block_time.nanos() {
@@ -259,20 +277,29 @@ impl ChainConfig {
         self.engine.check(peers)?;
         let genesis = Genesis {
             name: "simulated".to_owned(),
-            time_unix_ms: if matches!(self.engine, EngineConfig::Other(_) | EngineConfig::Pos { .. }) {
+            time_unix_ms: if matches!(
+                self.engine,
+                EngineConfig::Other(_) | EngineConfig::Pos { .. }
+            ) {
                 seed
             } else {
                 0
             },
-            engine: self.engine.engine(peers, PowParams { target, block_time_ms, retarget, declared: true }),
+            engine: self
+                .engine
+                .engine(peers, PowParams { target, block_time_ms, retarget, declared: true }),
             ledger,
             balances: [balances(self.coins, self.balance.0), self.engine.stakes()].concat(),
         };
         let genesis = VersionedGenesis::newest(genesis).with_lottery(self.lottery.into());
         Chain::simulated_with_relay(genesis, self.block_relay()?).map_err(|error| match error {
-            ChainError::Engine(error) => ScenarioError::field("engine", "parameters that the engine accepts", error),
+            ChainError::Engine(error) => {
+                ScenarioError::field("engine", "parameters that the engine accepts", error)
+            }
             ChainError::Genesis(error) => ScenarioError::Genesis(error),
-            ChainError::Declared => unreachable!("`Chain::simulated` must accept simulated proofs of work"),
+            ChainError::Declared => {
+                unreachable!("`Chain::simulated` must accept simulated proofs of work")
+            }
         })
     }
 
@@ -291,20 +318,25 @@ impl ChainConfig {
     }
 }
 
-/// How far the time of a block may be ahead of the receiver's clock with proof of stake: the same as the lowest such
-/// limit with proof of work, [`pow::FUTURE_MIN`]. Clocks that use NTP differ far less.
+/// How far the time of a block may be ahead of the receiver's clock with proof of stake: the same
+/// as the lowest such limit with proof of work, [`pow::FUTURE_MIN`]. Clocks that use NTP differ far
+/// less.
 const POS_FUTURE_MS: u64 = 10_000;
 
 impl EngineConfig {
     /// Checks what [`Genesis::check`] does not cover.
     fn check(&self, peers: u32) -> Result<(), ScenarioError> {
         match self {
-            Self::Other(other) if other.validator_count(peers) > peers => Err(ScenarioError::field(
-                "engine.validators",
-                format!("at most the {peers} peers"),
-                other.validator_count(peers),
-            )),
-            Self::Pos { minters, shares, .. } if !shares.is_empty() && shares.len() != *minters as usize => {
+            Self::Other(other) if other.validator_count(peers) > peers => {
+                Err(ScenarioError::field(
+                    "engine.validators",
+                    format!("at most the {peers} peers"),
+                    other.validator_count(peers),
+                ))
+            }
+            Self::Pos { minters, shares, .. }
+                if !shares.is_empty() && shares.len() != *minters as usize =>
+            {
                 let expected = format!("one share for each of the {minters} minters");
                 Err(ScenarioError::field("engine.shares", expected, shares.len()))
             }
@@ -312,10 +344,11 @@ impl EngineConfig {
         }
     }
 
-    /// The engine and its parameters in the genesis. Proof of stake has the block time and the retarget rule of
-    /// `pow_params`.
+    /// The engine and its parameters in the genesis. Proof of stake has the block time and the
+    /// retarget rule of `pow_params`.
     fn engine(&self, peers: u32, pow_params: PowParams) -> Engine {
-        let validator = |peer| Validator { name: format!("peer{peer}"), key: signer(PeerId(peer)).public() };
+        let validator =
+            |peer| Validator { name: format!("peer{peer}"), key: signer(PeerId(peer)).public() };
         let validators = (0..self.validator_count(peers)).map(validator).collect();
         match *self {
             Self::Other(OtherEngine { engine, ref params, .. }) => Engine::Other(OtherParams {
@@ -324,19 +357,25 @@ impl EngineConfig {
                 validators,
                 params: params.clone(),
             }),
-            Self::Pbft { view_timeout, batch_delay, batch_max, checkpoint_interval, watermark_window, .. } => {
-                Engine::Pbft(PbftParams {
-                    validators,
-                    view_timeout_ms: view_timeout.nanos().div_ceil(NANOS_PER_MILLI),
-                    batch_delay_ms: batch_delay.nanos().div_ceil(NANOS_PER_MILLI),
-                    batch_max,
-                    checkpoint_interval,
-                    watermark_window,
-                })
-            }
+            Self::Pbft {
+                view_timeout,
+                batch_delay,
+                batch_max,
+                checkpoint_interval,
+                watermark_window,
+                ..
+            } => Engine::Pbft(PbftParams {
+                validators,
+                view_timeout_ms: view_timeout.nanos().div_ceil(NANOS_PER_MILLI),
+                batch_delay_ms: batch_delay.nanos().div_ceil(NANOS_PER_MILLI),
+                batch_max,
+                checkpoint_interval,
+                watermark_window,
+            }),
             Self::Pos { stake_depth, unbonding, slasher, finder_share, .. } => {
                 let stakes = self.stakes();
-                let total_stake: u128 = stakes.iter().map(|balance| u128::from(balance.stake.0)).sum();
+                let total_stake: u128 =
+                    stakes.iter().map(|balance| u128::from(balance.stake.0)).sum();
                 let difficulty = total_stake * u128::from(pow_params.block_time_ms) / 1_000;
                 Engine::Pos(PosParams {
                     // On average, all stakes together win one block per block time.
@@ -374,13 +413,15 @@ impl EngineConfig {
         };
         let Self::Pos { minters, stake, shares, .. } = self else { return Vec::new() };
         let share = |peer: u32| u64::from(shares.get(peer as usize).copied().unwrap_or(1));
-        (0..*minters).map(|peer| balance(peer, Amount(stake.0.0.saturating_mul(share(peer))))).collect()
+        (0..*minters)
+            .map(|peer| balance(peer, Amount(stake.0.0.saturating_mul(share(peer)))))
+            .collect()
     }
 }
 
 const NANOS_PER_MILLI: u64 = 1_000_000;
-/// The hash rate, in hashes per second, from which the first target is computed. As nothing is hashed, the rate only
-/// has to be high enough for precise targets.
+/// The hash rate, in hashes per second, from which the first target is computed. As nothing is
+/// hashed, the rate only has to be high enough for precise targets.
 const NOMINAL_HASH_RATE: u64 = 1_000_000;
 
 impl fmt::Display for Coins {

@@ -68,7 +68,9 @@ impl fmt::Display for ScenarioError {
             position.fmt(f)?;
         }
         match self {
-            Self::Field { field, expected, got, .. } => write!(f, "{field}: expected {expected}, got {got}"),
+            Self::Field { field, expected, got, .. } => {
+                write!(f, "{field}: expected {expected}, got {got}")
+            }
             Self::Genesis(error) => write!(f, "chain: {error}"),
             Self::Network(error) => error.fmt(f),
             Self::Syntax { message, .. } => f.write_str(message.trim_end()),
@@ -91,8 +93,17 @@ impl From<TextError> for TextPosition {
 }
 
 impl ScenarioError {
-    pub(super) fn field(field: impl Into<String>, expected: impl Into<String>, got: impl ToString) -> Self {
-        Self::Field { field: field.into(), expected: expected.into(), got: got.to_string(), place: None }
+    pub(super) fn field(
+        field: impl Into<String>,
+        expected: impl Into<String>,
+        got: impl ToString,
+    ) -> Self {
+        Self::Field {
+            field: field.into(),
+            expected: expected.into(),
+            got: got.to_string(),
+            place: None,
+        }
     }
 
     pub(super) fn syntax(text: &str, error: &toml::de::Error) -> Self {
@@ -100,12 +111,17 @@ impl ScenarioError {
         Self::Syntax { message: error.message().to_owned(), place: position }
     }
 
-    /// Converts an error of the network model to an error of the scenario. `part` is the section of the model's fields.
+    /// Converts an error of the network model to an error of the scenario. `part` is the section of
+    /// the model's fields.
     pub(super) fn model(part: &str, error: ModelError) -> Self {
         match error {
             // `peers` is not in a section.
-            ModelError::Value { field, expected, got } if field == "peers" => Self::field(field, expected, got),
-            ModelError::Value { field, expected, got } => Self::field(format!("{part}.{field}"), expected, got),
+            ModelError::Value { field, expected, got } if field == "peers" => {
+                Self::field(field, expected, got)
+            }
+            ModelError::Value { field, expected, got } => {
+                Self::field(format!("{part}.{field}"), expected, got)
+            }
             ModelError::Form { expected, got } => Self::field(part, expected, got),
             ModelError::Edge { .. } | ModelError::File { .. } => Self::Network(error),
         }
@@ -135,7 +151,9 @@ impl ScenarioError {
     /// Removes the position, for scenarios whose text the user does not see.
     pub fn unplaced(self) -> Self {
         match self {
-            Self::Field { field, expected, got, .. } => Self::Field { field, expected, got, place: None },
+            Self::Field { field, expected, got, .. } => {
+                Self::Field { field, expected, got, place: None }
+            }
             Self::Syntax { message, .. } => Self::Syntax { message, place: None },
             Self::Genesis(_) | Self::Network(_) => self,
         }
@@ -153,7 +171,10 @@ impl ScenarioError {
 fn position_at(text: &str, span: &Range<usize>) -> TextPosition {
     let before = text.get(..span.start).unwrap_or(text);
     let line_start = before.rfind('\n').map_or(0, |newline| newline + 1);
-    TextPosition { line: before.matches('\n').count() + 1, column: before[line_start..].chars().count() + 1 }
+    TextPosition {
+        line: before.matches('\n').count() + 1,
+        column: before[line_start..].chars().count() + 1,
+    }
 }
 
 /// The span of a field's value, or of its section if the field is left out.

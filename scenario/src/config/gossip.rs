@@ -1,4 +1,5 @@
-//! The gossip protocol of a scenario and its parameters. Defaults are those of `dht`, which names their sources.
+//! The gossip protocol of a scenario and its parameters. Defaults are those of `dht`, which names
+//! their sources.
 
 use std::time::Duration;
 
@@ -37,15 +38,15 @@ impl Default for GossipConfig {
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct FloodConfig {}
 
-/// The parameters of the mesh. Defaults are gossipsub's (specification v1.0, "Parameters", and v1.1, "Overview of New
-/// Parameters"), which rust-libp2p follows.
+/// The parameters of the mesh. Defaults are gossipsub's (specification v1.0, "Parameters", and
+/// v1.1, "Overview of New Parameters"), which rust-libp2p follows.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct MeshConfig {
     /// The time after a `PRUNE` in which neither side grafts the other.
     pub back_off: Span,
-    /// The minimum number of mesh links. A smaller mesh is filled up to `degree`. The default is that of
-    /// rust-libp2p and go-libp2p.
+    /// The minimum number of mesh links. A smaller mesh is filled up to `degree`. The default is
+    /// that of rust-libp2p and go-libp2p.
     pub degree_low: usize,
     /// The target number of mesh links.
     pub degree: usize,
@@ -59,17 +60,18 @@ pub struct MeshConfig {
     pub heartbeat: Span,
     /// The number of heartbeats for which an item can be requested, at least `gossip-beats`.
     pub history_beats: u64,
-    /// The maximum total size, in bytes, of the items that can be requested. The default is enough for sixteen blocks
-    /// of the largest possible size. gossipsub has no such limit.
+    /// The maximum total size, in bytes, of the items that can be requested. The default is enough
+    /// for sixteen blocks of the largest possible size. gossipsub has no such limit.
     pub history_bytes_max: usize,
     /// The minimum number of links outside the mesh over which items are announced.
     pub lazy_min: usize,
-    /// Items are announced over at least one in this many of the links outside the mesh. The default is gossipsub's
-    /// factor of 0.25.
+    /// Items are announced over at least one in this many of the links outside the mesh. The
+    /// default is gossipsub's factor of 0.25.
     pub lazy_one_in: usize,
     /// How many times a peer can request the same item, from 0 to 255.
     pub retransmissions_max: u8,
-    /// The time after which a requested item may be requested from another peer. The default is one heartbeat.
+    /// The time after which a requested item may be requested from another peer. The default is one
+    /// heartbeat.
     pub want_time: Span,
 }
 
@@ -77,8 +79,8 @@ pub struct MeshConfig {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct RumourConfig {
-    /// When a peer stops spreading a rumour. The default is after four contacts that already knew it (Demers et al.
-    /// 1987, Table 1).
+    /// When a peer stops spreading a rumour. The default is after four contacts that already knew
+    /// it (Demers et al. 1987, Table 1).
     pub interest: Interest,
     /// Whether peers exchange ids first and send only missing items.
     pub lazy: bool,
@@ -88,13 +90,13 @@ pub struct RumourConfig {
     pub period: Span,
     /// How rounds are timed.
     pub phase: Phase,
-    /// The number of view entries that two peers swap in a shuffle. With 0 there are no shuffles, and a view contains
-    /// only neighbours. Voulgaris et al. 2005 evaluate 3 to 8.
+    /// The number of view entries that two peers swap in a shuffle. With 0 there are no shuffles,
+    /// and a view contains only neighbours. Voulgaris et al. 2005 evaluate 3 to 8.
     pub shuffle_length: usize,
     /// The time between two shuffles that the same peer starts.
     pub shuffle_period: Span,
-    /// The maximum number of peers in a view, at least 1. The default is what Jelasity et al. 2007, section 5, use for
-    /// ten thousand peers.
+    /// The maximum number of peers in a view, at least 1. The default is what Jelasity et al. 2007,
+    /// section 5, use for ten thousand peers.
     pub view_max: usize,
 }
 
@@ -102,7 +104,8 @@ pub struct RumourConfig {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Interest {
-    /// After a number of contacts that already knew the rumour: "feedback" and "counter" in Demers et al.
+    /// After a number of contacts that already knew the rumour: "feedback" and "counter" in Demers
+    /// et al.
     Counter {
         /// The number of contacts.
         contacts: u32,
@@ -139,7 +142,8 @@ pub enum Phase {
 }
 
 impl GossipConfig {
-    /// The protocol's parameters. Each peer's own number and random generator are set when the peer is created.
+    /// The protocol's parameters. Each peer's own number and random generator are set when the peer
+    /// is created.
     pub(super) fn params(&self, seed: u64) -> Result<GossipParams, ScenarioError> {
         let rng = Rng::new(seed, 0, "gossip");
         match self {
@@ -174,18 +178,29 @@ impl Default for MeshConfig {
 impl MeshConfig {
     /// Checks the parameters, which the protocol would otherwise assert.
     fn params(&self, rng: Rng) -> Result<mesh::Params, ScenarioError> {
-        let wrong = |field: &str, expected: String, got: usize| Err(ScenarioError::field(field, expected, got));
+        let wrong = |field: &str, expected: String, got: usize| {
+            Err(ScenarioError::field(field, expected, got))
+        };
         if self.degree < self.degree_low {
-            return wrong("degree", format!("at least degree-low, which is {}", self.degree_low), self.degree);
+            return wrong(
+                "degree",
+                format!("at least degree-low, which is {}", self.degree_low),
+                self.degree,
+            );
         }
         if self.degree_high < self.degree {
-            return wrong("degree-high", format!("at least degree, which is {}", self.degree), self.degree_high);
+            return wrong(
+                "degree-high",
+                format!("at least degree, which is {}", self.degree),
+                self.degree_high,
+            );
         }
         if self.degree_high > NEIGHBOURS_MAX {
             return wrong("degree-high", format!("at most {NEIGHBOURS_MAX}"), self.degree_high);
         }
         if self.history_beats < self.gossip_beats.max(1) {
-            let expected = format!("at least 1 and at least gossip-beats, which is {}", self.gossip_beats);
+            let expected =
+                format!("at least 1 and at least gossip-beats, which is {}", self.gossip_beats);
             return Err(ScenarioError::field("history-beats", expected, self.history_beats));
         }
         if self.lazy_one_in == 0 {
@@ -243,7 +258,11 @@ impl Default for RumourConfig {
 impl RumourConfig {
     fn params(&self, rng: Rng) -> Result<rumour::Params, ScenarioError> {
         if !(1..=NEIGHBOURS_MAX).contains(&self.view_max) {
-            return Err(ScenarioError::field("view-max", format!("from 1 to {NEIGHBOURS_MAX}"), self.view_max));
+            return Err(ScenarioError::field(
+                "view-max",
+                format!("from 1 to {NEIGHBOURS_MAX}"),
+                self.view_max,
+            ));
         }
         if self.shuffle_length > DESCRIPTORS_MAX {
             let expected = format!("at most {DESCRIPTORS_MAX}");
@@ -251,8 +270,10 @@ impl RumourConfig {
         }
         above_zero("period", self.period)?;
         let shuffle = (self.shuffle_length > 0).then(|| {
-            above_zero("shuffle-period", self.shuffle_period)
-                .map(|()| Shuffle { length: self.shuffle_length, period: self.shuffle_period.duration() })
+            above_zero("shuffle-period", self.shuffle_period).map(|()| Shuffle {
+                length: self.shuffle_length,
+                period: self.shuffle_period.duration(),
+            })
         });
         Ok(rumour::Params {
             interest: match self.interest {
@@ -281,7 +302,11 @@ impl RumourConfig {
 }
 
 fn above_zero(field: &str, span: Span) -> Result<(), ScenarioError> {
-    if span > Span::ZERO { Ok(()) } else { Err(ScenarioError::field(field, "a duration above 0", span)) }
+    if span > Span::ZERO {
+        Ok(())
+    } else {
+        Err(ScenarioError::field(field, "a duration above 0", span))
+    }
 }
 
 fn span(duration: Duration) -> Span {

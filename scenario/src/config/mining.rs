@@ -13,8 +13,8 @@ pub struct MiningConfig {
     pub miners: PeerSelection,
     /// The distribution of the hash power.
     pub power: Power,
-    /// The total hash rate, as a multiple of the rate that finds one block per block time at the first target.
-    /// 0 switches mining off.
+    /// The total hash rate, as a multiple of the rate that finds one block per block time at the
+    /// first target. 0 switches mining off.
     pub hash_rate: f64,
 }
 
@@ -29,7 +29,8 @@ pub enum Power {
         /// The hash power of each miner in any unit, in the order of their peer numbers.
         shares: Vec<u64>,
     },
-    /// The k-th miner has a share proportional to k^-exponent, so that a few miners have most of the hash power.
+    /// The k-th miner has a share proportional to k^-exponent, so that a few miners have most of
+    /// the hash power.
     Zipf {
         /// The exponent, from 0 to 10.
         exponent: f64,
@@ -58,15 +59,25 @@ impl MiningConfig {
                     return Err(ScenarioError::field("power.shares", expected, shares.len()));
                 }
                 if shares.iter().try_fold(0_u64, |sum, share| sum.checked_add(*share)).is_none() {
-                    return Err(ScenarioError::field("power.shares", "a sum that fits into 64 bits", "more"));
+                    return Err(ScenarioError::field(
+                        "power.shares",
+                        "a sum that fits into 64 bits",
+                        "more",
+                    ));
                 }
                 shares.clone()
             }
             Power::Zipf { exponent } => {
                 if !(0.0..=10.0).contains(exponent) {
-                    return Err(ScenarioError::field("power.exponent", "a number from 0 to 10", exponent));
+                    return Err(ScenarioError::field(
+                        "power.exponent",
+                        "a number from 0 to 10",
+                        exponent,
+                    ));
                 }
-                let share = |rank: usize| (ZIPF_FIRST * (rank as f64).powf(-exponent)).round().max(1.0) as u64;
+                let share = |rank: usize| {
+                    (ZIPF_FIRST * (rank as f64).powf(-exponent)).round().max(1.0) as u64
+                };
                 (1..=miners.len()).map(share).collect()
             }
         };
@@ -78,8 +89,9 @@ impl MiningConfig {
     }
 }
 
-/// The highest valid [`MiningConfig::hash_rate`]. A thousand blocks per block time are beyond any retarget rule.
+/// The highest valid [`MiningConfig::hash_rate`]. A thousand blocks per block time are beyond any
+/// retarget rule.
 const HASH_RATE_MAX: f64 = 1_000.0;
-/// The hash power of the first miner with [`Power::Zipf`]. It is so high that with an exponent of 1, even a million
-/// miners still have different shares after rounding.
+/// The hash power of the first miner with [`Power::Zipf`]. It is so high that with an exponent of
+/// 1, even a million miners still have different shares after rounding.
 const ZIPF_FIRST: f64 = 1e12;

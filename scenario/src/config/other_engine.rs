@@ -6,7 +6,8 @@ use synod_ledger::{Engine, EngineFields, FieldValue, VALIDATORS_MAX};
 
 use super::EngineConfig;
 
-/// An engine that the program has added. In a file, `kind` is its name, and its parameters stand beside it.
+/// An engine that the program has added. In a file, `kind` is its name, and its parameters stand
+/// beside it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OtherEngine {
     /// The engine.
@@ -24,25 +25,40 @@ impl OtherEngine {
     }
 }
 
-pub(super) fn serialize<S: Serializer>(config: &EngineConfig, serializer: S) -> Result<S::Ok, S::Error> {
+pub(super) fn serialize<S: Serializer>(
+    config: &EngineConfig,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     let EngineConfig::Other(OtherEngine { engine, validators, params }) = config else {
         return config.serialize(serializer);
     };
-    let own = [("kind", Some(engine.about().name.into())), ("validators", validators.map(FieldValue::from))];
+    let own = [
+        ("kind", Some(engine.about().name.into())),
+        ("validators", validators.map(FieldValue::from)),
+    ];
     let own = own.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
-    serializer.collect_map(own.chain(params.iter().map(|(name, value)| (name.replace('_', "-"), value.clone()))))
+    serializer.collect_map(
+        own.chain(params.iter().map(|(name, value)| (name.replace('_', "-"), value.clone()))),
+    )
 }
 
-pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<EngineConfig, D::Error> {
+pub(super) fn deserialize<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<EngineConfig, D::Error> {
     let mut fields = EngineFields::deserialize(deserializer)?;
-    let Some(kind) = fields.get("kind").and_then(FieldValue::as_str).filter(|kind| !Engine::BUILT_IN.contains(kind))
+    let Some(kind) = fields
+        .get("kind")
+        .and_then(FieldValue::as_str)
+        .filter(|kind| !Engine::BUILT_IN.contains(kind))
     else {
-        return EngineConfig::deserialize(FieldValue::Object(fields.into_iter().collect())).map_err(de::Error::custom);
+        return EngineConfig::deserialize(FieldValue::Object(fields.into_iter().collect()))
+            .map_err(de::Error::custom);
     };
     let engine = EngineType::named(kind).map_err(de::Error::custom)?;
     fields.remove("kind");
     let validators = fields.remove("validators").map(u32::deserialize).transpose();
-    let validators = validators.map_err(|error| de::Error::custom(format!("`validators`: {error}")))?;
+    let validators =
+        validators.map_err(|error| de::Error::custom(format!("`validators`: {error}")))?;
     let params = engine.complete(&fields).map_err(de::Error::custom)?;
     Ok(EngineConfig::Other(OtherEngine { engine, validators, params }))
 }

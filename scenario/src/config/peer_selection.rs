@@ -11,12 +11,13 @@ use synod_machine::{PeerId, Rng};
 
 use super::ScenarioError;
 
-/// A selection of peers: `"all"`; a list of peer numbers and ranges, as in `[3, "10-19"]`; or a random selection,
-/// as in `{ share = 0.3 }` or `{ count = 5 }`.
+/// A selection of peers: `"all"`; a list of peer numbers and ranges, as in `[3, "10-19"]`; or a
+/// random selection, as in `{ share = 0.3 }` or `{ count = 5 }`.
 ///
-/// A random selection takes the first peers of a random order that depends on the seed and a group name. Within a
-/// group, the same selection always means the same peers, and a larger share includes the peers of a smaller one.
-/// Another group, as in `{ share = 0.3, group = "b" }`, has its own order.
+/// A random selection takes the first peers of a random order that depends on the seed and a group
+/// name. Within a group, the same selection always means the same peers, and a larger share
+/// includes the peers of a smaller one. Another group, as in `{ share = 0.3, group = "b" }`, has
+/// its own order.
 #[derive(Clone, Debug, PartialEq)]
 pub enum PeerSelection {
     /// All peers.
@@ -73,12 +74,21 @@ impl PeerSelection {
     }
 
     /// The selected peers of a network with `peers` peers, in ascending order.
-    pub(super) fn draw(&self, peers: u32, seed: u64, field: &str) -> Result<Vec<PeerId>, ScenarioError> {
+    pub(super) fn draw(
+        &self,
+        peers: u32,
+        seed: u64,
+        field: &str,
+    ) -> Result<Vec<PeerId>, ScenarioError> {
         match self {
             Self::All => Ok((0..peers).map(PeerId).collect()),
             Self::Count { count, group } => {
                 if *count > peers {
-                    return Err(ScenarioError::field(field, format!("at most {peers}, the number of peers"), count));
+                    return Err(ScenarioError::field(
+                        field,
+                        format!("at most {peers}, the number of peers"),
+                        count,
+                    ));
                 }
                 Ok(first_of(peers, *count, seed, group))
             }
@@ -87,7 +97,8 @@ impl PeerSelection {
                     let expected = format!("peer numbers from 0 to {}", peers.saturating_sub(1));
                     return Err(ScenarioError::field(field, expected, wrong));
                 }
-                let all: BTreeSet<u32> = ranges.iter().flat_map(|range| range.first..=range.last).collect();
+                let all: BTreeSet<u32> =
+                    ranges.iter().flat_map(|range| range.first..=range.last).collect();
                 Ok(all.into_iter().map(PeerId).collect())
             }
             Self::Share { share, group } => {
@@ -111,7 +122,11 @@ fn first_of(peers: u32, count: u32, seed: u64, group: &str) -> Vec<PeerId> {
 
 impl fmt::Display for PeerRange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.first == self.last { write!(f, "{}", self.first) } else { write!(f, "{}-{}", self.first, self.last) }
+        if self.first == self.last {
+            write!(f, "{}", self.first)
+        } else {
+            write!(f, "{}-{}", self.first, self.last)
+        }
     }
 }
 
@@ -133,7 +148,8 @@ struct RandomSelection {
 
 struct SelectionVisitor;
 
-const SELECTION_FORMS: &str = "\"all\", a list such as [3, \"10-19\"], or a random selection such as { share = 0.3 }";
+const SELECTION_FORMS: &str =
+    "\"all\", a list such as [3, \"10-19\"], or a random selection such as { share = 0.3 }";
 
 impl<'de> de::Visitor<'de> for SelectionVisitor {
     type Value = PeerSelection;
@@ -143,7 +159,11 @@ impl<'de> de::Visitor<'de> for SelectionVisitor {
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<PeerSelection, E> {
-        if text == "all" { Ok(PeerSelection::All) } else { Err(E::invalid_value(de::Unexpected::Str(text), &self)) }
+        if text == "all" {
+            Ok(PeerSelection::All)
+        } else {
+            Err(E::invalid_value(de::Unexpected::Str(text), &self))
+        }
     }
 
     fn visit_seq<A: de::SeqAccess<'de>>(self, mut list: A) -> Result<PeerSelection, A::Error> {
@@ -155,11 +175,14 @@ impl<'de> de::Visitor<'de> for SelectionVisitor {
     }
 
     fn visit_map<A: de::MapAccess<'de>>(self, map: A) -> Result<PeerSelection, A::Error> {
-        let RandomSelection { count, share, group } = RandomSelection::deserialize(MapAccessDeserializer::new(map))?;
+        let RandomSelection { count, share, group } =
+            RandomSelection::deserialize(MapAccessDeserializer::new(map))?;
         match (count, share) {
             (Some(count), None) => Ok(PeerSelection::Count { count, group }),
             (None, Some(share)) => Ok(PeerSelection::Share { share, group }),
-            (None, None) | (Some(_), Some(_)) => Err(de::Error::custom("expected either `count` or `share`")),
+            (None, None) | (Some(_), Some(_)) => {
+                Err(de::Error::custom("expected either `count` or `share`"))
+            }
         }
     }
 }
@@ -175,11 +198,13 @@ impl Serialize for PeerSelection {
         match self {
             Self::All => serializer.serialize_str("all"),
             Self::Count { count, group } => {
-                RandomSelection { count: Some(*count), share: None, group: group.clone() }.serialize(serializer)
+                RandomSelection { count: Some(*count), share: None, group: group.clone() }
+                    .serialize(serializer)
             }
             Self::Listed(ranges) => ranges.serialize(serializer),
             Self::Share { share, group } => {
-                RandomSelection { count: None, share: Some(*share), group: group.clone() }.serialize(serializer)
+                RandomSelection { count: None, share: Some(*share), group: group.clone() }
+                    .serialize(serializer)
             }
         }
     }
@@ -223,7 +248,11 @@ impl<'de> Deserialize<'de> for PeerRange {
 
 impl Serialize for PeerRange {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        if self.first == self.last { serializer.serialize_u32(self.first) } else { serializer.collect_str(self) }
+        if self.first == self.last {
+            serializer.serialize_u32(self.first)
+        } else {
+            serializer.collect_str(self)
+        }
     }
 }
 

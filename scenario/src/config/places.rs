@@ -7,7 +7,8 @@ use synod_sim::model::{Graph, LinkModel, Place, Processor, Rate};
 
 use super::{PeerSelection, Scenario, ScenarioError};
 
-/// Peers that differ from the others. A peer can be in several places; where they set the same field, the last counts.
+/// Peers that differ from the others. A peer can be in several places; where they set the same
+/// field, the last counts.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct PlaceConfig {
@@ -15,7 +16,8 @@ pub struct PlaceConfig {
     pub name: String,
     /// The peers.
     pub peers: PeerSelection,
-    /// One of the regions of `links.regions`, such as `europe`. By default, each peer has a random one.
+    /// One of the regions of `links.regions`, such as `europe`. By default, each peer has a random
+    /// one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub region: Option<String>,
     /// The upload bandwidth of each of these peers. By default that of `links`.
@@ -24,7 +26,8 @@ pub struct PlaceConfig {
     /// The download bandwidth of each of these peers. By default that of `links`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub download: Option<Rate>,
-    /// The number of random peers to which each of these peers has a link, in addition to the topology.
+    /// The number of random peers to which each of these peers has a link, in addition to the
+    /// topology.
     #[serde(default)]
     pub links: u32,
     /// Whether these peers are all linked to each other, in addition to the topology.
@@ -39,11 +42,18 @@ impl Scenario {
     /// Checks what depends on no other file.
     pub(super) fn check_places(&self) -> Result<(), ScenarioError> {
         let check = |processor: Option<Processor>| {
-            processor.iter().try_for_each(Processor::check).map_err(|error| ScenarioError::model("processor", error))
+            processor
+                .iter()
+                .try_for_each(Processor::check)
+                .map_err(|error| ScenarioError::model("processor", error))
         };
         check(self.processor)?;
         if self.places.len() > PLACES_MAX {
-            return Err(ScenarioError::field("places", format!("at most {PLACES_MAX}"), self.places.len()));
+            return Err(ScenarioError::field(
+                "places",
+                format!("at most {PLACES_MAX}"),
+                self.places.len(),
+            ));
         }
         for (index, place) in self.places.iter().enumerate() {
             let within = |error: ScenarioError| error.within(&format!("places[{index}]"));
@@ -54,7 +64,11 @@ impl Scenario {
                 return Err(within(ScenarioError::field("links", expected, place.links)));
             }
             if let Some(region) = place.region.as_ref().filter(|_| self.links.regions.is_none()) {
-                return Err(within(ScenarioError::field("region", "none without `links.regions`", region)));
+                return Err(within(ScenarioError::field(
+                    "region",
+                    "none without `links.regions`",
+                    region,
+                )));
             }
         }
         Ok(())
@@ -67,16 +81,22 @@ impl Scenario {
         mut graph: Graph,
         links: LinkModel,
     ) -> Result<(Graph, LinkModel), ScenarioError> {
-        let all =
-            |processor| Place { peers: (0..self.peers).collect(), processor: Some(processor), ..Place::default() };
+        let all = |processor| Place {
+            peers: (0..self.peers).collect(),
+            processor: Some(processor),
+            ..Place::default()
+        };
         let mut places = Vec::from_iter(self.processor.map(all));
         for (index, config) in self.places.iter().enumerate() {
             let field = format!("places[{index}]");
-            let place = config.place(self.peers, seed, &links).map_err(|error| error.within(&field))?;
+            let place =
+                config.place(self.peers, seed, &links).map_err(|error| error.within(&field))?;
             if config.links > 0 || config.complete {
                 let rng = Rng::new(seed, index as u64, "links of a place");
                 let further = config.further_links(&place.peers, self.peers, rng);
-                graph = graph.with_links(further).map_err(|error| ScenarioError::model(&field, error))?;
+                graph = graph
+                    .with_links(further)
+                    .map_err(|error| ScenarioError::model(&field, error))?;
             }
             places.push(place);
         }
@@ -92,8 +112,13 @@ impl PlaceConfig {
         let regions = links.regions().into_iter().flat_map(|regions| &regions.regions);
         let names: Vec<&str> = regions.map(|region| region.name.as_str()).collect();
         let index_of = |name: &String| {
-            let index = names.iter().position(|known| known.eq_ignore_ascii_case(name)).map(|index| index as u8);
-            index.ok_or_else(|| ScenarioError::field("region", format!("one of {}", names.join(", ")), name))
+            let index = names
+                .iter()
+                .position(|known| known.eq_ignore_ascii_case(name))
+                .map(|index| index as u8);
+            index.ok_or_else(|| {
+                ScenarioError::field("region", format!("one of {}", names.join(", ")), name)
+            })
         };
         Ok(Place {
             peers: self.peers.draw(peers, seed, "peers")?.into_iter().map(|peer| peer.0).collect(),
@@ -104,19 +129,25 @@ impl PlaceConfig {
         })
     }
 
-    fn further_links<'a>(&self, own: &'a [u32], peers: u32, mut rng: Rng) -> impl Iterator<Item = (u32, u32)> + 'a {
+    fn further_links<'a>(
+        &self,
+        own: &'a [u32],
+        peers: u32,
+        mut rng: Rng,
+    ) -> impl Iterator<Item = (u32, u32)> + 'a {
         let (count, linked) = (self.links as usize, if self.complete { own } else { &[] });
         let mut others: Vec<u32> = (0..peers).collect();
         let random = own.iter().flat_map(move |&peer| {
-            // A partial shuffle (Fisher and Yates). It draws one more peer, in case that this peer is among them.
+            // A partial shuffle (Fisher and Yates). It draws one more peer, in case that this peer
+            // is among them.
             for index in 0..=count {
                 others.swap(index, index + rng.below(u64::from(peers) - index as u64) as usize);
             }
             let drawn = others[..=count].iter().filter(|other| **other != peer).take(count);
             drawn.map(|&other| (peer, other)).collect::<Vec<_>>()
         });
-        let mutual =
-            (0..linked.len()).flat_map(move |last| linked[..last].iter().map(move |&other| (linked[last], other)));
+        let mutual = (0..linked.len())
+            .flat_map(move |last| linked[..last].iter().map(move |&other| (linked[last], other)));
         random.chain(mutual)
     }
 }

@@ -1,4 +1,5 @@
-//! The reference of all scenario fields, generated from their doc comments: a JSON Schema, and an annotated TOML file.
+//! The reference of all scenario fields, generated from their doc comments: a JSON Schema, and an
+//! annotated TOML file.
 
 use serde_json::{Map, Value};
 
@@ -9,8 +10,8 @@ pub fn schema() -> Value {
     schemars::schema_for!(Scenario).to_value()
 }
 
-/// Every field with its type, default and description, in the form of a scenario. Values in angle brackets
-/// are required; all others are defaults.
+/// Every field with its type, default and description, in the form of a scenario. Values in angle
+/// brackets are required; all others are defaults.
 pub fn reference() -> String {
     let schema = schema();
     let mut writer = Writer { root: &schema, text: String::new(), referenced_types: Vec::new() };
@@ -31,7 +32,8 @@ pub fn reference() -> String {
 struct Writer<'a> {
     root: &'a Value,
     text: String,
-    /// The types with several variants, which are described at the end, in the order of their first use.
+    /// The types with several variants, which are described at the end, in the order of their first
+    /// use.
     referenced_types: Vec<&'a str>,
 }
 
@@ -74,7 +76,9 @@ impl<'a> Writer<'a> {
             kind = "one of these".to_owned();
         }
         self.line(&match field.get("default") {
-            Some(default) if !default.is_null() => format!("{indent}{name} = {}  # {kind}", toml_of(default)),
+            Some(default) if !default.is_null() => {
+                format!("{indent}{name} = {}  # {kind}", toml_of(default))
+            }
             Some(_) | None if required => format!("{indent}{name} = <{kind}>  # required"),
             Some(_) | None => format!("{indent}# {name} = <{kind}>"),
         });
@@ -85,7 +89,8 @@ impl<'a> Writer<'a> {
         self.doc(field, "");
         let item_type = self.items(field);
         let schema = self.resolve(item_type.unwrap_or(field));
-        let brackets = if item_type.is_some() { format!("[[{name}]]") } else { format!("[{name}]") };
+        let brackets =
+            if item_type.is_some() { format!("[[{name}]]") } else { format!("[{name}]") };
         let note = if required { "  # required" } else { "" };
         match schema.get("oneOf").and_then(Value::as_array) {
             None => {
@@ -113,7 +118,9 @@ impl<'a> Writer<'a> {
     fn variant(&mut self, variant: &'a Value, indent: &str) {
         self.text.push('\n');
         self.doc(variant, indent);
-        let tags = properties(variant).into_iter().filter_map(|(name, field)| Some((name, field.get("const")?)));
+        let tags = properties(variant)
+            .into_iter()
+            .filter_map(|(name, field)| Some((name, field.get("const")?)));
         for (name, tag) in tags {
             self.line(&format!("{indent}{name} = {}", toml_of(tag)));
         }
@@ -124,11 +131,14 @@ impl<'a> Writer<'a> {
         }
     }
 
-    /// The type of a field in a few words. Types with several variants are noted for the end of the reference.
+    /// The type of a field in a few words. Types with several variants are noted for the end of the
+    /// reference.
     fn kind(&mut self, field: &'a Value) -> String {
         if let Some(any) = field.get("anyOf").and_then(Value::as_array) {
             // An optional value of a named type.
-            let some = any.iter().find(|schema| schema.get("type").and_then(Value::as_str) != Some("null"));
+            let some = any
+                .iter()
+                .find(|schema| schema.get("type").and_then(Value::as_str) != Some("null"));
             return some.map_or_else(String::new, |some| self.kind(some));
         }
         let Some(name) = field.get("$ref").and_then(Value::as_str).map(type_name) else {
@@ -139,7 +149,9 @@ impl<'a> Writer<'a> {
             let kind = plain_kind(schema);
             return if kind == "text" { display_name(name) } else { kind };
         };
-        let words = variants.iter().map(|variant| variant.get("const").and_then(Value::as_str).filter(|_| name != WHO));
+        let words = variants
+            .iter()
+            .map(|variant| variant.get("const").and_then(Value::as_str).filter(|_| name != WHO));
         if let Some(words) = words.collect::<Option<Vec<&str>>>() {
             return words.iter().map(|word| format!("\"{word}\"")).collect::<Vec<_>>().join(" | ");
         }
@@ -149,7 +161,8 @@ impl<'a> Writer<'a> {
         format!("{}, see below", display_name(name))
     }
 
-    /// Writes the types with several variants that fields refer to. This can add further types to the list.
+    /// Writes the types with several variants that fields refer to. This can add further types to
+    /// the list.
     fn referenced_types(&mut self) {
         let mut written = 0;
         while written < self.referenced_types.len() {
@@ -159,7 +172,11 @@ impl<'a> Writer<'a> {
             self.text.push('\n');
             self.line(&format!("# --- {} ---", display_name(name)));
             self.doc(schema, "");
-            let examples = schema.get("examples").and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
+            let examples = schema
+                .get("examples")
+                .and_then(Value::as_array)
+                .map(Vec::as_slice)
+                .unwrap_or_default();
             for example in examples {
                 self.line(&format!("#     {}", toml_of(example)));
             }
@@ -177,7 +194,8 @@ impl<'a> Writer<'a> {
         self.resolve(field).get("items").filter(|items| items.get("$ref").is_some())
     }
 
-    /// Whether a field is written as a section: its value or elements are always tables with known fields.
+    /// Whether a field is written as a section: its value or elements are always tables with known
+    /// fields.
     fn is_section(&self, field: &'a Value) -> bool {
         let schema = self.resolve(self.items(field).unwrap_or(field));
         let has_no_fields = |value_schema: &Value| properties(value_schema).is_empty();
@@ -189,7 +207,10 @@ impl<'a> Writer<'a> {
 
     fn resolve(&self, schema: &'a Value) -> &'a Value {
         if let Some(any) = schema.get("anyOf").and_then(Value::as_array) {
-            return any.iter().find(|inner| inner.get("$ref").is_some()).map_or(schema, |inner| self.resolve(inner));
+            return any
+                .iter()
+                .find(|inner| inner.get("$ref").is_some())
+                .map_or(schema, |inner| self.resolve(inner));
         }
         schema.get("$ref").map_or(schema, |name| self.named(name))
     }
@@ -204,8 +225,8 @@ impl<'a> Writer<'a> {
 const COLUMNS: usize = 120;
 /// The maximum length of a type that is written on a field's line.
 const KIND_COLUMNS: usize = 60;
-/// The schema's name for `PeerSelection`. Its only variant that is a single word is `all`, so the type is described at
-/// the end instead of listing the words.
+/// The schema's name for `PeerSelection`. Its only variant that is a single word is `all`, so the
+/// type is described at the end instead of listing the words.
 const WHO: &str = "Who";
 
 /// The name of the type that a `$ref` refers to.
@@ -230,14 +251,17 @@ fn properties(schema: &Value) -> Vec<(&str, &Value)> {
 
 fn is_required(schema: &Value, name: &str) -> bool {
     let required = schema.get("required").and_then(Value::as_array);
-    required.is_some_and(|names| names.iter().any(|required_name| required_name.as_str() == Some(name)))
+    required
+        .is_some_and(|names| names.iter().any(|required_name| required_name.as_str() == Some(name)))
 }
 
 fn plain_kind(field: &Value) -> String {
     let kind = match field.get("type") {
         Some(Value::String(kind)) => kind.as_str(),
         // An optional value: a list of its type and null.
-        Some(Value::Array(kinds)) => kinds.iter().filter_map(Value::as_str).next().unwrap_or_default(),
+        Some(Value::Array(kinds)) => {
+            kinds.iter().filter_map(Value::as_str).next().unwrap_or_default()
+        }
         Some(Value::Bool(_) | Value::Null | Value::Number(_) | Value::Object(_)) | None => "",
     };
     match kind {
@@ -253,7 +277,9 @@ fn plain_kind(field: &Value) -> String {
 /// Formats a value as TOML on one line.
 fn toml_of(value: &Value) -> String {
     match value {
-        Value::Array(values) => format!("[{}]", values.iter().map(toml_of).collect::<Vec<_>>().join(", ")),
+        Value::Array(values) => {
+            format!("[{}]", values.iter().map(toml_of).collect::<Vec<_>>().join(", "))
+        }
         Value::Bool(_) | Value::Number(_) | Value::String(_) => value.to_string(),
         Value::Null => String::new(),
         Value::Object(fields) => {

@@ -1,4 +1,5 @@
-//! The smaller sections of a scenario: churn, limits, disks, load, stop conditions, checks and outputs.
+//! The smaller sections of a scenario: churn, limits, disks, load, stop conditions, checks and
+//! outputs.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -10,8 +11,9 @@ use synod_sim::model::{Churn, Distribution, Span};
 use super::{FOREVER, PeerSelection, ScenarioError};
 use crate::{ChurnSchedule, Clients, Load};
 
-/// Churn: each peer alternates between being online and being offline. Churn begins in its stationary state, so some
-/// peers are offline as soon as it begins. A peer that goes offline is killed and keeps its disk.
+/// Churn: each peer alternates between being online and being offline. Churn begins in its
+/// stationary state, so some peers are offline as soon as it begins. A peer that goes offline is
+/// killed and keeps its disk.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct ChurnConfig {
@@ -25,7 +27,8 @@ pub struct ChurnConfig {
     /// The time at which churn begins. Before that, all peers are online.
     #[serde(default)]
     pub from: Span,
-    /// The time at which churn ends and all peers are online again. By default, churn lasts until the run ends.
+    /// The time at which churn ends and all peers are online again. By default, churn lasts until
+    /// the run ends.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Span>,
 }
@@ -46,8 +49,9 @@ pub struct LimitsConfig {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct DiskConfig {
-    /// The duration of a sync. Messages that depend on a record wait until it is synced, and a crash can lose
-    /// records that are not synced. With 0, writes are durable at once. On SSDs, a sync takes milliseconds.
+    /// The duration of a sync. Messages that depend on a record wait until it is synced, and a
+    /// crash can lose records that are not synced. With 0, writes are durable at once. On SSDs, a
+    /// sync takes milliseconds.
     pub sync: Span,
 }
 
@@ -55,33 +59,34 @@ pub struct DiskConfig {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct LoadConfig {
-    /// Open loop: the mean number of payments per second of virtual time, above 0. Payments do not wait for
-    /// earlier ones.
+    /// Open loop: the mean number of payments per second of virtual time, above 0. Payments do not
+    /// wait for earlier ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rate: Option<f64>,
-    /// Closed loop, instead of `rate`: each client waits until its payment is confirmed before it makes the next.
+    /// Closed loop, instead of `rate`: each client waits until its payment is confirmed before it
+    /// makes the next.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clients: Option<ClientsConfig>,
     /// The distribution of the times between payments, or of clients' think times.
     #[serde(default)]
     pub arrivals: Arrivals,
-    /// The exponent, from 0 to 10, of the Zipf distribution from which the paying wallet is drawn. With 0, all
-    /// eight wallets pay equally often.
+    /// The exponent, from 0 to 10, of the Zipf distribution from which the paying wallet is drawn.
+    /// With 0, all eight wallets pay equally often.
     #[serde(default)]
     pub hot: f64,
-    /// The maximum number of inputs of a payment, from 1 to 512. Payments with many inputs fill blocks with few
-    /// messages.
+    /// The maximum number of inputs of a payment, from 1 to 512. Payments with many inputs fill
+    /// blocks with few messages.
     #[serde(default = "one_input")]
     pub inputs: u32,
     /// The number of outputs of a payment, including change, from 2 to 2048.
     #[serde(default = "two_outputs")]
     pub outputs: u32,
-    /// The share of double spends among the payments, from 0 to 1. A double spend pays the same coins to two
-    /// receivers, through two peers.
+    /// The share of double spends among the payments, from 0 to 1. A double spend pays the same
+    /// coins to two receivers, through two peers.
     #[serde(default)]
     pub conflicts: f64,
-    /// The earliest time of a payment. The default is late enough for all peers to have started, which takes one
-    /// second.
+    /// The earliest time of a payment. The default is late enough for all peers to have started,
+    /// which takes one second.
     #[serde(default = "after_start")]
     pub from: Span,
     /// The latest time of a payment. By default, payments continue until the run ends.
@@ -89,8 +94,9 @@ pub struct LoadConfig {
     pub until: Option<Span>,
 }
 
-/// Clients in a closed loop. Each client makes a payment, waits until it is confirmed, thinks, and makes the next. A
-/// payment is confirmed when half of the peers have the block that gives it the scenario's `confirmations`.
+/// Clients in a closed loop. Each client makes a payment, waits until it is confirmed, thinks, and
+/// makes the next. A payment is confirmed when half of the peers have the block that gives it the
+/// scenario's `confirmations`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct ClientsConfig {
@@ -99,8 +105,8 @@ pub struct ClientsConfig {
     /// The mean think time between payments.
     #[serde(default)]
     pub think: Span,
-    /// The time after which a client makes another payment if its last one was refused or not answered. Must be
-    /// longer than `disk.sync`. The default is TCP's initial timeout (RFC 6298).
+    /// The time after which a client makes another payment if its last one was refused or not
+    /// answered. Must be longer than `disk.sync`. The default is TCP's initial timeout (RFC 6298).
     #[serde(default = "a_second")]
     pub retry: Span,
 }
@@ -120,8 +126,8 @@ pub enum Arrivals {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct StopConfig {
-    /// Ends the run when the chain has reached this height and all online peers have the same tip. Mining and payments
-    /// stop at this height. By default, only the time ends the run.
+    /// Ends the run when the chain has reached this height and all online peers have the same tip.
+    /// Mining and payments stop at this height. By default, only the time ends the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub blocks: Option<u64>,
     /// Ends the run at this virtual time.
@@ -129,27 +135,30 @@ pub struct StopConfig {
 }
 
 /// A condition for the success of a run.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema,
+)]
 #[serde(rename_all = "kebab-case")]
 pub enum Check {
-    /// The chain reached the height `stop.blocks` in time, and all online peers have the same tip. Without
-    /// `stop.blocks`, this checks nothing.
+    /// The chain reached the height `stop.blocks` in time, and all online peers have the same tip.
+    /// Without `stop.blocks`, this checks nothing.
     Agreement,
-    /// No oracle finds a violation. The oracles check blocks, coins, fork choice, durability and limits with a ledger
-    /// of their own, which is only practical for small networks. If the last action is `heal`, the chain must then
-    /// grow and all peers must agree; this ends the run instead of `stop`.
+    /// No oracle finds a violation. The oracles check blocks, coins, fork choice, durability and
+    /// limits with a ledger of their own, which is only practical for small networks. If the last
+    /// action is `heal`, the chain must then grow and all peers must agree; this ends the run
+    /// instead of `stop`.
     Oracles,
 }
 
-/// The files that a run writes to the folder given on the command line. Their names begin with the scenario's
-/// name and the seed.
+/// The files that a run writes to the folder given on the command line. Their names begin with the
+/// scenario's name and the seed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct OutputsConfig {
     /// The outcome as JSON: `NAME-SEED.json`.
     pub outcome: bool,
-    /// The finder and time of each block, and the times at which 50, 90, 99 and 100 percent of the peers had received
-    /// it: `NAME-SEED.blocks.csv`.
+    /// The finder and time of each block, and the times at which 50, 90, 99 and 100 percent of the
+    /// peers had received it: `NAME-SEED.blocks.csv`.
     pub blocks: bool,
 }
 
@@ -172,7 +181,9 @@ impl Default for LimitsConfig {
 
 impl LimitsConfig {
     pub(super) fn limits(&self) -> Result<Limits, ScenarioError> {
-        for (field, got) in [("bodies", self.bodies), ("orphans", self.orphans), ("payments", self.payments)] {
+        for (field, got) in
+            [("bodies", self.bodies), ("orphans", self.orphans), ("payments", self.payments)]
+        {
             if got == 0 {
                 return Err(ScenarioError::field(field, "at least 1", got));
             }
@@ -186,7 +197,11 @@ impl LimitsConfig {
 
 impl ChurnConfig {
     /// The churn schedule of each peer.
-    pub(super) fn schedules(&self, peers: u32, seed: u64) -> Result<Vec<(PeerId, ChurnSchedule)>, ScenarioError> {
+    pub(super) fn schedules(
+        &self,
+        peers: u32,
+        seed: u64,
+    ) -> Result<Vec<(PeerId, ChurnSchedule)>, ScenarioError> {
         let churn = Churn { sessions: self.sessions.clone(), gaps: self.gaps.clone() };
         let model = churn.compile().map_err(|error| match ScenarioError::model("", error) {
             ScenarioError::Field { field, expected, got, .. } => {
@@ -194,7 +209,8 @@ impl ChurnConfig {
             }
             other => other,
         })?;
-        let (from, until) = (Time(self.from.nanos()), self.until.map_or(FOREVER, |until| Time(until.nanos())));
+        let (from, until) =
+            (Time(self.from.nanos()), self.until.map_or(FOREVER, |until| Time(until.nanos())));
         if until <= from {
             let expected = format!("a time after `from`, which is {}", self.from);
             return Err(ScenarioError::field("until", expected, self.until.unwrap_or_default()));
@@ -215,28 +231,44 @@ impl LoadConfig {
         let clients = clients.map_err(|error| error.within("clients"))?;
         match (self.rate, clients) {
             (Some(_), None) if !(rate > 0.0 && rate <= RATE_MAX) => {
-                let expected = format!("a number of payments per second above 0 and at most {RATE_MAX}");
+                let expected =
+                    format!("a number of payments per second above 0 and at most {RATE_MAX}");
                 return Err(ScenarioError::field("rate", expected, rate));
             }
-            (Some(_), Some(_)) => return Err(ScenarioError::field("rate", RATE_OR_CLIENTS, "both")),
+            (Some(_), Some(_)) => {
+                return Err(ScenarioError::field("rate", RATE_OR_CLIENTS, "both"));
+            }
             (None, None) => return Err(ScenarioError::field("rate", RATE_OR_CLIENTS, "neither")),
             (Some(_), None) | (None, Some(_)) => {}
         }
         if !(1..=INPUTS_MAX).contains(&(self.inputs as usize)) {
-            return Err(ScenarioError::field("inputs", format!("from 1 to {INPUTS_MAX}"), self.inputs));
+            return Err(ScenarioError::field(
+                "inputs",
+                format!("from 1 to {INPUTS_MAX}"),
+                self.inputs,
+            ));
         }
         if !(2..=OUTPUTS_MAX).contains(&(self.outputs as usize)) {
-            return Err(ScenarioError::field("outputs", format!("from 2 to {OUTPUTS_MAX}"), self.outputs));
+            return Err(ScenarioError::field(
+                "outputs",
+                format!("from 2 to {OUTPUTS_MAX}"),
+                self.outputs,
+            ));
         }
         if !(0.0..=1.0).contains(&self.conflicts) {
             return Err(ScenarioError::field("conflicts", "a share from 0 to 1", self.conflicts));
         }
         if clients.is_some() && self.conflicts > 0.0 {
-            let expected = "0 with `clients`, because a client would wait for a payment that is never confirmed";
+            let expected = "0 with `clients`, because a client would wait for a payment that is \
+                            never confirmed";
             return Err(ScenarioError::field("conflicts", expected, self.conflicts));
         }
         if !(0.0..=HOT_MAX).contains(&self.hot) {
-            return Err(ScenarioError::field("hot", format!("a number from 0 to {HOT_MAX}"), self.hot));
+            return Err(ScenarioError::field(
+                "hot",
+                format!("a number from 0 to {HOT_MAX}"),
+                self.hot,
+            ));
         }
         let until = self.until.unwrap_or(stop.time);
         if until < self.from {
@@ -260,12 +292,20 @@ impl LoadConfig {
 impl ClientsConfig {
     fn clients(&self) -> Result<Clients, ScenarioError> {
         if !(1..=CLIENTS_MAX).contains(&self.count) {
-            return Err(ScenarioError::field("count", format!("from 1 to {CLIENTS_MAX}"), self.count));
+            return Err(ScenarioError::field(
+                "count",
+                format!("from 1 to {CLIENTS_MAX}"),
+                self.count,
+            ));
         }
         if self.retry == Span::ZERO {
             return Err(ScenarioError::field("retry", "a time above 0", self.retry));
         }
-        Ok(Clients { count: self.count, think: self.think.duration(), retry: self.retry.duration() })
+        Ok(Clients {
+            count: self.count,
+            think: self.think.duration(),
+            retry: self.retry.duration(),
+        })
     }
 }
 
@@ -275,7 +315,11 @@ impl StopConfig {
             return Err(ScenarioError::field("time", "a duration above 0", self.time));
         }
         if self.blocks == Some(0) {
-            return Err(ScenarioError::field("blocks", "at least 1; omit the field for no limit", 0));
+            return Err(ScenarioError::field(
+                "blocks",
+                "at least 1; omit the field for no limit",
+                0,
+            ));
         }
         Ok(())
     }

@@ -1,4 +1,5 @@
-//! Scenarios are read strictly, the seed determines all random choices, and a written scenario can be read back.
+//! Scenarios are read strictly, the seed determines all random choices, and a written scenario can
+//! be read back.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -49,11 +50,18 @@ fn omitted_fields_have_their_defaults() {
     assert_eq!(scenario.gossip, GossipConfig::Mesh(MeshConfig::default()));
     assert_eq!(scenario.mining.power, Power::Equal {});
     assert_eq!(scenario.churn, None);
-    assert_eq!(format!("{:?}", scenario.limits.limits()), format!("{:?}", Ok::<_, ()>(Limits::default())));
+    assert_eq!(
+        format!("{:?}", scenario.limits.limits()),
+        format!("{:?}", Ok::<_, ()>(Limits::default()))
+    );
     assert_eq!(scenario.outputs, OutputsConfig { outcome: true, blocks: false });
     let plan = plan(&scenario, 1);
     assert_eq!(plan.power, [1; 12]);
-    assert_eq!(plan.load.rate.to_bits(), 0.0_f64.to_bits(), "without a load there must be no payments");
+    assert_eq!(
+        plan.load.rate.to_bits(),
+        0.0_f64.to_bits(),
+        "without a load there must be no payments"
+    );
     assert_eq!(plan.chain.block_time(), Duration::from_secs(600));
     assert_eq!(plan.stop, Stop { blocks: 5, time: Time::from_secs(3_600) });
     assert!(plan.absent.is_empty());
@@ -63,11 +71,14 @@ fn omitted_fields_have_their_defaults() {
 fn gossip_defaults_are_those_of_the_protocols() {
     let seed = 7;
     let rng = || Rng::new(seed, 0, "gossip");
-    let mesh = GossipConfig::Mesh(MeshConfig::default()).params(seed).expect("the defaults are valid");
+    let mesh =
+        GossipConfig::Mesh(MeshConfig::default()).params(seed).expect("the defaults are valid");
     let protocol = synod_peer::GossipParams::Mesh(synod_dht::mesh::Params::new(rng()));
     assert_eq!(format!("{mesh:?}"), format!("{protocol:?}"));
-    let rumour = GossipConfig::Rumour(RumourConfig::default()).params(seed).expect("the defaults are valid");
-    let protocol = synod_peer::GossipParams::Rumour(synod_dht::rumour::Params::new(PeerId(0), rng()));
+    let rumour =
+        GossipConfig::Rumour(RumourConfig::default()).params(seed).expect("the defaults are valid");
+    let protocol =
+        synod_peer::GossipParams::Rumour(synod_dht::rumour::Params::new(PeerId(0), rng()));
     assert_eq!(format!("{rumour:?}"), format!("{protocol:?}"));
 }
 
@@ -146,9 +157,15 @@ blocks = true
 
     let plan = plan(&scenario, 9);
     assert_eq!(plan.deeds.len(), 12);
-    let clock = FaultAction::Clock { peers: [0, 2, 3, 4].map(PeerId).into(), ahead_ns: 3_000_000_000, drift_ppm: -100 };
+    let clock = FaultAction::Clock {
+        peers: [0, 2, 3, 4].map(PeerId).into(),
+        ahead_ns: 3_000_000_000,
+        drift_ppm: -100,
+    };
     assert_eq!(plan.deeds[0], (Time::from_secs(1), clock));
-    let FaultAction::Crash { peers, tail: DiskTail::Kept } = &plan.deeds[1].1 else { panic!("{:?}", plan.deeds[1]) };
+    let FaultAction::Crash { peers, tail: DiskTail::Kept } = &plan.deeds[1].1 else {
+        panic!("{:?}", plan.deeds[1])
+    };
     assert_eq!(peers.len(), 3, "a quarter of the twelve peers must crash");
     assert_eq!(plan.power[..4], [5, 3, 2, 0]);
     assert_eq!(plan.churn.iter().map(|(peer, _)| peer.0).collect::<Vec<_>>(), [7, 8, 9, 10, 11]);
@@ -184,7 +201,9 @@ fn the_seed_determines_the_topology_and_the_groups() {
 fn listed_peers_are_written_as_ranges() {
     let listed = PeerSelection::of([7, 3, 4, 5, 7, 0].map(PeerId));
     let toml = |selection: &PeerSelection| {
-        toml::Value::try_from(selection).map(|value| value.to_string()).expect("a selection can be written as TOML")
+        toml::Value::try_from(selection)
+            .map(|value| value.to_string())
+            .expect("a selection can be written as TOML")
     };
     assert_eq!(toml(&listed), "[0, \"3-5\", 7]");
     assert_eq!(listed.draw(8, 1, "peers"), Ok([0, 3, 4, 5, 7].map(PeerId).into()));
@@ -209,47 +228,77 @@ fn hash_power_is_distributed_among_the_miners() {
 
 #[test]
 fn syntax_errors_name_the_line() {
-    assert!(error_message("peer = 3\n").starts_with("line 6, column 1: unknown field `peer`, expected one of"));
-    assert!(error_message("[gossip]\nkind = 'mesh'\ndegre = 3\n").contains("unknown field `degre`"));
-    assert!(error_message("[gossip]\nkind = 'pigeon'\n").contains("unknown variant `pigeon`, expected one of `flood`"));
+    assert!(
+        error_message("peer = 3\n")
+            .starts_with("line 6, column 1: unknown field `peer`, expected one of")
+    );
+    assert!(
+        error_message("[gossip]\nkind = 'mesh'\ndegre = 3\n").contains("unknown field `degre`")
+    );
+    assert!(
+        error_message("[gossip]\nkind = 'pigeon'\n")
+            .contains("unknown variant `pigeon`, expected one of `flood`")
+    );
     let duration = error_message("[[actions]]\nat = '5'\ndo = 'heal'\n");
-    assert!(duration.contains("expected a duration of at most 100 years with its unit"), "{duration}");
+    assert!(
+        duration.contains("expected a duration of at most 100 years with its unit"),
+        "{duration}"
+    );
     assert!(duration.starts_with("line 6"), "{duration}");
     let number = error_message("[load]\nrate = 'fast'\n");
     assert_eq!(number, "line 7, column 8: invalid type: string \"fast\", expected f64");
     let range = error_message("absent = ['5-2']\n");
     assert_eq!(
         range,
-        "line 6, column 11: invalid value: string \"5-2\", expected a peer number such as 3, or a range such as \"10-19\""
+        "line 6, column 11: invalid value: string \"5-2\", expected a peer number such as 3, or a \
+         range such as \"10-19\""
     );
     let coins = error_message("[chain]\nsubsidy = '1,5'\n");
     assert!(coins.starts_with("line 7, column 11: expected an amount in coins"), "{coins}");
-    assert!(parse("name = 'a'\npeers = 3\n").expect_err("fields are missing").contains("missing field `topology`"));
+    assert!(
+        parse("name = 'a'\npeers = 3\n")
+            .expect_err("fields are missing")
+            .contains("missing field `topology`")
+    );
 }
 
 #[test]
 fn invalid_values_name_the_field_and_the_line() {
-    let actions = "[[actions]]\nat = '1 s'\ndo = 'heal'\n[[actions]]\nat = '1 s'\ndo = 'pause'\npeers = [12]\n";
+    let actions = "[[actions]]\nat = '1 s'\ndo = 'heal'\n[[actions]]\nat = '1 s'\ndo = \
+                   'pause'\npeers = [12]\n";
     for (more, expected) in [
-        (actions, "line 12, column 9: actions[1].peers: expected peer numbers from 0 to 11, got 12"),
-        ("absent = { share = 1.5 }\n", "line 6, column 10: absent: expected a share from 0 to 1, got 1.5"),
-        ("absent = { count = 13 }\n", "line 6, column 10: absent: expected at most 12, the number of peers, got 13"),
+        (
+            actions,
+            "line 12, column 9: actions[1].peers: expected peer numbers from 0 to 11, got 12",
+        ),
+        (
+            "absent = { share = 1.5 }\n",
+            "line 6, column 10: absent: expected a share from 0 to 1, got 1.5",
+        ),
+        (
+            "absent = { count = 13 }\n",
+            "line 6, column 10: absent: expected at most 12, the number of peers, got 13",
+        ),
         (
             "[chain]\nblock-time = '1 us'\n",
-            "line 7, column 14: chain.block-time: expected whole milliseconds, at least one, got 1us",
+            "line 7, column 14: chain.block-time: expected whole milliseconds, at least one, got \
+             1us",
         ),
         (
             "[[adversaries]]\npeers = [3]\nbehaviour = 'silent'\n",
-            "line 8, column 13: adversaries[0].behaviour: expected a chain with validators, such as a PBFT chain, got silent",
+            "line 8, column 13: adversaries[0].behaviour: expected a chain with validators, such \
+             as a PBFT chain, got silent",
         ),
         (
-            "[chain]\nengine = { kind = 'pbft', validators = 4 }\n[[adversaries]]\npeers = [4]\nbehaviour = 'silent'\n",
+            "[chain]\nengine = { kind = 'pbft', validators = 4 }\n[[adversaries]]\npeers = \
+             [4]\nbehaviour = 'silent'\n",
             "line 9, column 9: adversaries[0].peers: expected validators, got peer 4",
         ),
         ("[chain]\ncoins = 0\n", "chain: the balance of \"person0\" cannot be split into 0 coins"),
         (
             "[mining]\npower = { kind = 'listed', shares = [1, 2] }\n",
-            "line 7, column 37: mining.power.shares: expected one share for each of the 12 miners, got 2",
+            "line 7, column 37: mining.power.shares: expected one share for each of the 12 \
+             miners, got 2",
         ),
         (
             "[gossip]\nkind = 'mesh'\ndegree = 3\n",
@@ -261,15 +310,18 @@ fn invalid_values_name_the_field_and_the_line() {
         ),
         (
             "[load]\nrate = 0.0\n",
-            "line 7, column 8: load.rate: expected a number of payments per second above 0 and at most 1000000, got 0",
+            "line 7, column 8: load.rate: expected a number of payments per second above 0 and at \
+             most 1000000, got 0",
         ),
         (
             "[load]\nhot = 1.0\n",
-            "line 6, column 1: load.rate: expected either `rate` (open loop) or `clients` (closed loop), got neither",
+            "line 6, column 1: load.rate: expected either `rate` (open loop) or `clients` (closed \
+             loop), got neither",
         ),
         (
             "[load]\nrate = 1.0\nclients = { count = 3 }\n",
-            "line 7, column 8: load.rate: expected either `rate` (open loop) or `clients` (closed loop), got both",
+            "line 7, column 8: load.rate: expected either `rate` (open loop) or `clients` (closed \
+             loop), got both",
         ),
         (
             "[load]\nclients = { count = 0 }\n",
@@ -281,18 +333,26 @@ fn invalid_values_name_the_field_and_the_line() {
         ),
         (
             "[load.clients]\ncount = 3\nretry = '5 ms'\n[disk]\nsync = '5 ms'\n",
-            "line 8, column 9: load.clients.retry: expected longer than disk.sync, because a client would otherwise pay again before it gets an answer, got 5ms",
+            "line 8, column 9: load.clients.retry: expected longer than disk.sync, because a \
+             client would otherwise pay again before it gets an answer, got 5ms",
         ),
         (
             "[load]\nconflicts = 0.5\nclients = { count = 3 }\n",
-            "line 7, column 13: load.conflicts: expected 0 with `clients`, because a client would wait for a payment that is never confirmed, got 0.5",
+            "line 7, column 13: load.conflicts: expected 0 with `clients`, because a client would \
+             wait for a payment that is never confirmed, got 0.5",
         ),
-        ("[load]\nrate = 1.0\noutputs = 1\n", "line 8, column 11: load.outputs: expected from 2 to 2048, got 1"),
-        ("[limits]\norphans = 0\n", "line 7, column 11: limits.orphans: expected at least 1, got 0"),
+        (
+            "[load]\nrate = 1.0\noutputs = 1\n",
+            "line 8, column 11: load.outputs: expected from 2 to 2048, got 1",
+        ),
+        (
+            "[limits]\norphans = 0\n",
+            "line 7, column 11: limits.orphans: expected at least 1, got 0",
+        ),
         (
             "[churn]\nsessions = '1 h'\ngaps = { kind = 'pareto', scale = '1 s', shape = 1.0 }\n",
-            "line 8, column 8: churn.gaps: expected a finite mean (a `shape` above 1, or a maximum in `most`), got an infinite \
-             one",
+            "line 8, column 8: churn.gaps: expected a finite mean (a `shape` above 1, or a \
+             maximum in `most`), got an infinite one",
         ),
         (
             "[churn]\nsessions = '1 h'\ngaps = '1 h'\nfrom = '2 h'\nuntil = '1 h'\n",
@@ -301,8 +361,12 @@ fn invalid_values_name_the_field_and_the_line() {
     ] {
         assert_eq!(error_message(more), expected);
     }
-    let error_after_replacing = |from: &str, to: &str| parse(&MINIMAL.replace(from, to)).expect_err(to);
-    assert_eq!(error_after_replacing("12", "0"), "line 2, column 9: peers: expected 1 to 1000000, got 0");
+    let error_after_replacing =
+        |from: &str, to: &str| parse(&MINIMAL.replace(from, to)).expect_err(to);
+    assert_eq!(
+        error_after_replacing("12", "0"),
+        "line 2, column 9: peers: expected 1 to 1000000, got 0"
+    );
     assert_eq!(
         error_after_replacing("'minimal'", "'a b'"),
         "line 1, column 8: name: expected 1 to 64 letters, digits, - and _, got `a b`"
@@ -333,8 +397,12 @@ fn errors_in_files_and_in_the_graph_are_reported_by_plan() {
 /// Adds the paths of a schema's fields without a description to `found`.
 fn undocumented(schema: &serde_json::Value, path: &str, found: &mut Vec<String>) {
     let children: Vec<(String, &serde_json::Value)> = match schema {
-        serde_json::Value::Array(all) => all.iter().enumerate().map(|(index, one)| (index.to_string(), one)).collect(),
-        serde_json::Value::Object(all) => all.iter().map(|(name, one)| (name.clone(), one)).collect(),
+        serde_json::Value::Array(all) => {
+            all.iter().enumerate().map(|(index, one)| (index.to_string(), one)).collect()
+        }
+        serde_json::Value::Object(all) => {
+            all.iter().map(|(name, one)| (name.clone(), one)).collect()
+        }
         _ => return,
     };
     for (name, child) in children {
@@ -375,11 +443,13 @@ fn the_reference_shows_types_defaults_and_forms() {
 
 #[test]
 fn an_absent_peer_starts_when_an_action_says_so() {
-    let text = "absent = [2]\n[chain]\nblock-time = '10 s'\n[[actions]]\nat = '30 s'\ndo = 'start'\npeers = [2]\n";
+    let text = "absent = [2]\n[chain]\nblock-time = '10 s'\n[[actions]]\nat = '30 s'\ndo = \
+                'start'\npeers = [2]\n";
     let scenario = parse(&format!("{MINIMAL}{text}")).expect("the scenario is valid");
     let mut world = crate::Trial::world(plan(&scenario, 1));
     world.run(Time::from_secs(29), u64::MAX);
-    let up: Vec<u32> = world.net().peers().filter(|peer| world.net().is_up(*peer)).map(|peer| peer.0).collect();
+    let up: Vec<u32> =
+        world.net().peers().filter(|peer| world.net().is_up(*peer)).map(|peer| peer.0).collect();
     assert_eq!(up, [0, 1, 3, 4, 5, 6, 7, 8, 9, 10, 11]);
     world.run(Time::from_secs(31), u64::MAX);
     assert!(world.net().is_up(PeerId(2)), "the action must start the peer");
@@ -397,9 +467,10 @@ gaps = { kind = 'exponential', mean = '20 s' }
 at = '50 s'
 do = 'heal'
 ";
-    let scenario =
-        parse(&format!("{MINIMAL}{text}").replace("blocks = 5", "blocks = 40")).expect("the scenario is valid");
-    let ended = crate::run(plan(&scenario, 3), None, |_| crate::Watch::GoOn).expect("no invariant breaks");
+    let scenario = parse(&format!("{MINIMAL}{text}").replace("blocks = 5", "blocks = 40"))
+        .expect("the scenario is valid");
+    let ended =
+        crate::run(plan(&scenario, 3), None, |_| crate::Watch::GoOn).expect("no invariant breaks");
     assert_eq!(ended.outcome.chain.height, 40);
     assert!(ended.outcome.chain.is_agreed, "{:#?}", ended.outcome);
     let up = ended.world.net().peers().filter(|peer| ended.world.net().is_up(*peer)).count();
@@ -409,12 +480,14 @@ do = 'heal'
 #[test]
 fn dishonest_validators_are_selected_like_other_groups() {
     let engine = "[chain]\nengine = { kind = 'pbft', validators = 7, view-timeout = '1 s' }\n";
-    let adversaries =
-        "[[adversaries]]\npeers = ['0-1']\nbehaviour = 'slow'\n[[adversaries]]\npeers = [5]\nbehaviour = 'colluder'\n";
-    let scenario = parse(&format!("{MINIMAL}{engine}{adversaries}")).expect("the scenario is valid");
+    let adversaries = "[[adversaries]]\npeers = ['0-1']\nbehaviour = \
+                       'slow'\n[[adversaries]]\npeers = [5]\nbehaviour = 'colluder'\n";
+    let scenario =
+        parse(&format!("{MINIMAL}{engine}{adversaries}")).expect("the scenario is valid");
     // Nine tenths of the view timeout.
     let slow = adversary::Behaviour::Slow(Duration::from_millis(900));
-    let expected = [(PeerId(0), slow), (PeerId(1), slow), (PeerId(5), adversary::Behaviour::Colluder)];
+    let expected =
+        [(PeerId(0), slow), (PeerId(1), slow), (PeerId(5), adversary::Behaviour::Colluder)];
     assert_eq!(plan(&scenario, 1).adversaries, BTreeMap::from(expected));
     assert_eq!(parse(&scenario.to_toml()), Ok(scenario));
 }

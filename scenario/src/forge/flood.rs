@@ -1,9 +1,12 @@
 //! Floods of blocks that cost their sender nothing, on chains whose seals are signatures.
 //!
-//! Peers must neither keep nor forward these blocks. The oracles therefore limit how many of them a peer may have.
+//! Peers must neither keep nor forward these blocks. The oracles therefore limit how many of them a
+//! peer may have.
 
 use synod_consensus::Replica;
-use synod_ledger::{Block, BlockNode, Certificate, Coinbase, Header, Seal, SecretKey, Signature, commit_digest};
+use synod_ledger::{
+    Block, BlockNode, Certificate, Coinbase, Header, Seal, SecretKey, Signature, commit_digest,
+};
 use synod_machine::{PeerId, Time};
 
 use super::Forgery;
@@ -21,9 +24,16 @@ pub(crate) struct Flood {
 
 /// Makes the blocks of a flood. `now` is the receiver's time, and `peers` the number of peers.
 ///
-/// With validators, the blocks have the vote of one validator. With stake, [`Forgery::Twice`] makes variants of the
-/// receiver's tip, signed by the peer that won it. All other forgeries make blocks without stake on random parents.
-pub(crate) fn flood(replica: &Replica, peers: u32, now: Time, forgery: Forgery, draw: u64) -> Flood {
+/// With validators, the blocks have the vote of one validator. With stake, [`Forgery::Twice`] makes
+/// variants of the receiver's tip, signed by the peer that won it. All other forgeries make blocks
+/// without stake on random parents.
+pub(crate) fn flood(
+    replica: &Replica,
+    peers: u32,
+    now: Time,
+    forgery: Forgery,
+    draw: u64,
+) -> Flood {
     let tip = replica.tree().get(&replica.tip()).expect("the tip is in the tree");
     if let Some(pos) = replica.chain().pos() {
         if forgery == Forgery::Twice {
@@ -34,8 +44,10 @@ pub(crate) fn flood(replica: &Replica, peers: u32, now: Time, forgery: Forgery, 
             let parent = parents[(draw.wrapping_add(number * 7) % parents.len() as u64) as usize];
             let stranger = stranger(draw.wrapping_add(number));
             let difficulty = pos.difficulty_after(replica.tree(), &parent.id());
-            let second = (parent.header().time.as_secs() + 1).max(now.as_secs().saturating_sub(number));
-            let seal = Seal::Stake { key: stranger.public(), difficulty, signature: Signature::NONE };
+            let second =
+                (parent.header().time.as_secs() + 1).max(now.as_secs().saturating_sub(number));
+            let seal =
+                Seal::Stake { key: stranger.public(), difficulty, signature: Signature::NONE };
             empty_block(parent.header(), Time::from_secs(second), seal, number, Some(&stranger))
         };
         return Flood { blocks: (0..BLOCKS).map(block).collect(), double_signer: None };
@@ -46,12 +58,19 @@ pub(crate) fn flood(replica: &Replica, peers: u32, now: Time, forgery: Forgery, 
                 Seal::Other { data, .. } => Seal::Other { data: data.clone(), certificate },
                 _ => Seal::Agreed { certificate },
             };
-            empty_block(tip.header(), now.max(tip.header().time), seal, draw.wrapping_add(number), None)
+            empty_block(
+                tip.header(),
+                now.max(tip.header().time),
+                seal,
+                draw.wrapping_add(number),
+                None,
+            )
         };
         let block = proposal(Certificate::none());
         let message = commit_digest(block.header().chain, 0, block.height(), block.id());
         // One validator's word may be enough for an added engine.
-        let key = if replica.chain().other().is_some() { stranger(draw) } else { signer(PeerId(0)) };
+        let key =
+            if replica.chain().other().is_some() { stranger(draw) } else { signer(PeerId(0)) };
         let vote = (0, key.sign(message.as_slice()));
         proposal(Certificate::new(0, vec![vote]))
     };
@@ -60,8 +79,10 @@ pub(crate) fn flood(replica: &Replica, peers: u32, now: Time, forgery: Forgery, 
 
 /// Blocks with the same parent, time and signer as `header`.
 fn variants(replica: &Replica, peers: u32, header: &Header, draw: u64) -> Flood {
-    let double_signer =
-        header.seal.staker().and_then(|key| (0..peers).map(PeerId).find(|peer| signer(*peer).public() == key));
+    let double_signer = header
+        .seal
+        .staker()
+        .and_then(|key| (0..peers).map(PeerId).find(|peer| signer(*peer).public() == key));
     let (Some(by), Some(parent)) = (double_signer, replica.tree().get(&header.parent)) else {
         return Flood { blocks: Vec::new(), double_signer: None };
     };
@@ -80,7 +101,13 @@ fn stranger(number: u64) -> SecretKey {
 }
 
 /// A block without payments and reward. `extra` makes it unique.
-fn empty_block(parent: &Header, time: Time, seal: Seal, extra: u64, secret: Option<&SecretKey>) -> Block {
+fn empty_block(
+    parent: &Header,
+    time: Time,
+    seal: Seal,
+    extra: u64,
+    secret: Option<&SecretKey>,
+) -> Block {
     let (chain, height) = (parent.chain, parent.height.next());
     let coinbase = Coinbase { chain, height, extra, outputs: Vec::new() };
     let root = Block::root_of(&coinbase, &[]);

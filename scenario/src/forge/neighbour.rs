@@ -7,8 +7,8 @@ use synod_machine::{Bytes, PeerId};
 
 use crate::payer::signer;
 
-/// A greeting of a validator other than `sender`. Validators of the first release signed greetings, which anybody can
-/// repeat. `None` if the chain has no validators.
+/// A greeting of a validator other than `sender`. Validators of the first release signed greetings,
+/// which anybody can repeat. `None` if the chain has no validators.
 pub(crate) fn repeated_greeting(replica: &Replica, sender: PeerId, draw: u64) -> Option<Message> {
     let rules = replica.agreement()?.rules();
     let validators = (0..rules.validators.count() as u8).map(ValidatorId);
@@ -19,10 +19,11 @@ pub(crate) fn repeated_greeting(replica: &Replica, sender: PeerId, draw: u64) ->
     Some(Message::Agreement(pbft::Message::Hello { hello, asks: false }))
 }
 
-/// A branch that is not worth its memory: copies of the first headers of a replica's chain, with other contents.
+/// A branch that is not worth its memory: copies of the first headers of a replica's chain, with
+/// other contents.
 ///
-/// A header's target follows from the times and targets of its ancestors, so the copies have valid targets. On a real
-/// chain, a branch from the time when blocks were easy costs just as little.
+/// A header's target follows from the times and targets of its ancestors, so the copies have valid
+/// targets. On a real chain, a branch from the time when blocks were easy costs just as little.
 #[derive(Clone, Debug)]
 pub struct CheapBranch {
     /// The peer that it was made for.
@@ -34,8 +35,8 @@ pub struct CheapBranch {
 }
 
 impl CheapBranch {
-    /// Returns `None` if the peer's chain is too short: a replica takes branches that are at most [`BLOCKS_BEHIND_MAX`]
-    /// blocks behind.
+    /// Returns `None` if the peer's chain is too short: a replica takes branches that are at most
+    /// [`BLOCKS_BEHIND_MAX`] blocks behind.
     pub(crate) fn new(peer: PeerId, replica: &Replica, draw: u64) -> Option<Self> {
         let (tree, rule) = (replica.tree(), replica.chain().rule());
         replica.chain().pow()?;
@@ -62,25 +63,33 @@ impl CheapBranch {
     /// The claim that makes the replica ask for the headers, and the answer.
     pub(crate) fn messages(&self) -> [Message; 2] {
         let (tip, work) = (BlockId(Bytes([1; 32])), Bytes([u8::MAX; 32]));
-        [Message::Tip(ChainTip { tip, height: Height(u64::MAX), work }), Message::Headers(self.headers.clone())]
+        [
+            Message::Tip(ChainTip { tip, height: Height(u64::MAX), work }),
+            Message::Headers(self.headers.clone()),
+        ]
     }
 
-    /// A header that the peer's replica has stored although the branch had too little work for it. That depends on the best
-    /// header at the time, which can be any with more work than the tip had when the branch was made.
+    /// A header that the peer's replica has stored although the branch had too little work for it.
+    /// That depends on the best header at the time, which can be any with more work than the tip
+    /// had when the branch was made.
     pub(crate) fn stored_header(&self, replica: &Replica) -> Option<BlockId> {
         let tree = replica.tree();
         let stored = self.headers.iter().map(|header| header.id()).find(|id| tree.contains(id))?;
         let best_headers = || tree.iter().filter(|node| node.weight() >= self.chain_weight);
         // Without any, the peer has lost its disk since.
-        let is_cheap =
-            best_headers().next().is_some() && best_headers().all(|best| self.weight < weight_min(replica, best));
+        let is_cheap = best_headers().next().is_some()
+            && best_headers().all(|best| self.weight < weight_min(replica, best));
         is_cheap.then_some(stored)
     }
 }
 
 /// The least work of a branch that a replica stores, if `best` is its best header.
 fn weight_min(replica: &Replica, best: &BlockNode) -> U256 {
-    let behind_max = replica.chain().rule().weight(best.shared_header()).saturating_mul(U256::from(BLOCKS_BEHIND_MAX));
+    let behind_max = replica
+        .chain()
+        .rule()
+        .weight(best.shared_header())
+        .saturating_mul(U256::from(BLOCKS_BEHIND_MAX));
     best.weight().saturating_sub(behind_max)
 }
 

@@ -1,6 +1,7 @@
 //! Latency as a client has it, and the phases that it consists of.
 //!
-//! A client submits its payment to one peer, and waits until that peer has the block that confirms it.
+//! A client submits its payment to one peer, and waits until that peer has the block that confirms
+//! it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -29,20 +30,38 @@ pub const CLIENT_METRICS: [MetricInfo; 7] = [
         "client_latency_p99",
         "s",
         Some(false),
-        "time from the submission within which 99 % of the payments are confirmed at their client's peer",
+        "time from the submission within which 99 % of the payments are confirmed at their \
+         client's peer",
     ),
-    ("accept_share", "", None, "the share of the client's mean latency until its peer has accepted the payment"),
-    ("wait_share", "", None, "the share of the client's mean latency from then until a block is mined or proposed"),
+    (
+        "accept_share",
+        "",
+        None,
+        "the share of the client's mean latency until its peer has accepted the payment",
+    ),
+    (
+        "wait_share",
+        "",
+        None,
+        "the share of the client's mean latency from then until a block is mined or proposed",
+    ),
     (
         "agree_share",
         "",
         None,
-        "the share of the client's mean latency from then until its peer has that block, by gossip or votes",
+        "the share of the client's mean latency from then until its peer has that block, by \
+         gossip or votes",
     ),
-    ("confirm_share", "", None, "the share of the client's mean latency from then until the last confirmation"),
+    (
+        "confirm_share",
+        "",
+        None,
+        "the share of the client's mean latency from then until the last confirmation",
+    ),
 ];
 
-/// Sets the figures of the confirmed payments among `payments`. `heights` has the height of each payment on `main`.
+/// Sets the figures of the confirmed payments among `payments`. `heights` has the height of each
+/// payment on `main`.
 pub(super) fn set_figures(
     figures: &mut Figures,
     trial: &Trial,
@@ -56,7 +75,8 @@ pub(super) fn set_figures(
         let (block, confirming) = (main.get(height)?, main.get(height + blocks_above)?);
         let made = if is_proposed { block.stamp.min(block.at) } else { block.at };
         let ends = [payment.at, made, block.arrival(payment.by)?, confirming.arrival(payment.by)?];
-        // Clocks, and the rounding of a header's time, can put the end of a phase before its beginning.
+        // Clocks, and the rounding of a header's time, can put the end of a phase before its
+        // beginning.
         let mut begin: Time = *trial.submitted_at.get(id)?;
         Some(ends.map(|end| {
             let end = end.max(begin);
@@ -64,12 +84,17 @@ pub(super) fn set_figures(
         }))
     };
     let phases: Vec<[Duration; 4]> = payments.iter().filter_map(phases_of).collect();
-    let Some(latencies) = histogram(phases.iter().map(|phases| phases.iter().sum())) else { return };
+    let Some(latencies) = histogram(phases.iter().map(|phases| phases.iter().sum())) else {
+        return;
+    };
     figures.set("client_latency_mean", Some(latencies.mean() / 1e6));
     figures.set("client_latency_p50", Some(latencies.value_at_quantile(0.5) as f64 / 1e6));
     figures.set("client_latency_p99", Some(latencies.value_at_quantile(0.99) as f64 / 1e6));
-    let sums = [0, 1, 2, 3].map(|phase| phases.iter().map(|phases| phases[phase].as_secs_f64()).sum::<f64>());
-    for (name, sum) in ["accept_share", "wait_share", "agree_share", "confirm_share"].into_iter().zip(sums) {
+    let sums = [0, 1, 2, 3]
+        .map(|phase| phases.iter().map(|phases| phases[phase].as_secs_f64()).sum::<f64>());
+    for (name, sum) in
+        ["accept_share", "wait_share", "agree_share", "confirm_share"].into_iter().zip(sums)
+    {
         figures.set(name, super::ratio(sum, sums.iter().sum()));
     }
 }

@@ -13,7 +13,8 @@ pub const THEORY_METRICS: [MetricInfo; 3] = [
         "messages_to_decide",
         "",
         Some(false),
-        "messages per block that decide on it: proposals and votes, and the block's gossip unless it is final",
+        "messages per block that decide on it: proposals and votes, and the block's gossip unless \
+         it is final",
     ),
     (
         "messages_to_decide_theory",
@@ -25,29 +26,45 @@ pub const THEORY_METRICS: [MetricInfo; 3] = [
         "latency_theory",
         "s",
         None,
-        "the client's latency by the engine's formula: mean link delays if blocks are final, otherwise block times",
+        "the client's latency by the engine's formula: mean link delays if blocks are final, \
+         otherwise block times",
     ),
 ];
 
 /// Sets the figures of a window with this many votes and blocks.
-pub(super) fn set_figures(figures: &mut Figures, plan: &Plan, sent: &SentByKind, (votes, blocks): (f64, f64)) {
+pub(super) fn set_figures(
+    figures: &mut Figures,
+    plan: &Plan,
+    sent: &SentByKind,
+    (votes, blocks): (f64, f64),
+) {
     let (about, votes_theory) = (plan.chain.about(), plan.chain.rule().votes_per_block());
     if about.is_final() {
         figures.set("messages_to_decide", ratio(votes, blocks));
         figures.set("messages_to_decide_theory", votes_theory);
-        figures.set("latency_theory", about.message_delays.map(|count| f64::from(count) * mean_delay(plan)));
+        figures.set(
+            "latency_theory",
+            about.message_delays.map(|count| f64::from(count) * mean_delay(plan)),
+        );
     } else {
         let pushes = sent.get(BLOCK_PUSH).map(|count| count.messages as f64);
         figures.set("messages_to_decide", pushes.and_then(|pushes| ratio(votes + pushes, blocks)));
-        figures.set("messages_to_decide_theory", gossip_messages(plan).map(|it| it + votes_theory.unwrap_or(0.0)));
-        figures.set("latency_theory", Some(plan.confirmations as f64 * plan.chain.block_time().as_secs_f64()));
+        figures.set(
+            "messages_to_decide_theory",
+            gossip_messages(plan).map(|it| it + votes_theory.unwrap_or(0.0)),
+        );
+        figures.set(
+            "latency_theory",
+            Some(plan.confirmations as f64 * plan.chain.block_time().as_secs_f64()),
+        );
     }
 }
 
 const BLOCK_PUSH: &str = "push_block";
 
-/// The number of messages that gossip needs for an item. Each peer sends the item to all its neighbours in the mesh
-/// except the one that it received the item from. With n peers and E edges, this makes 2E − (n − 1) messages.
+/// The number of messages that gossip needs for an item. Each peer sends the item to all its
+/// neighbours in the mesh except the one that it received the item from. With n peers and E edges,
+/// this makes 2E − (n − 1) messages.
 pub fn gossip_messages(plan: &Plan) -> Option<f64> {
     let degree_max = match &plan.gossip {
         GossipParams::Mesh(mesh) => mesh.degree_high,
@@ -63,10 +80,12 @@ pub fn gossip_messages(plan: &Plan) -> Option<f64> {
 /// The mean delay of the links between validators, in seconds.
 fn mean_delay(plan: &Plan) -> f64 {
     let validators = plan.chain.genesis().engine.validators().len() as u32;
-    let regions = plan.links.assign_regions(plan.graph.peer_count(), &mut Rng::new(plan.seed, 0, "regions"));
+    let regions =
+        plan.links.assign_regions(plan.graph.peer_count(), &mut Rng::new(plan.seed, 0, "regions"));
     let end = |peer: u32| LinkEnd { peer, region: regions[peer as usize] };
     let pairs = (0..validators).flat_map(|one| (0..one).map(move |other| (one, other)));
-    let delays: Vec<f64> =
-        pairs.map(|(one, other)| plan.links.base_latency(end(one), end(other)) as f64 / 1e9).collect();
+    let delays: Vec<f64> = pairs
+        .map(|(one, other)| plan.links.base_latency(end(one), end(other)) as f64 / 1e9)
+        .collect();
     ratio(delays.iter().sum(), delays.len() as f64).unwrap_or(0.0)
 }

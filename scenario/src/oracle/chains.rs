@@ -15,7 +15,12 @@ use crate::{FaultAction, Trial};
 
 impl Oracles {
     /// Checks the blocks that a peer has accepted or refused since the last check.
-    pub(super) fn check_blocks(&mut self, world: &World<Trial>, peer: PeerId, host: &Peer) -> CheckResult {
+    pub(super) fn check_blocks(
+        &mut self,
+        world: &World<Trial>,
+        peer: PeerId,
+        host: &Peer,
+    ) -> CheckResult {
         let describe = |id: BlockId| format!("block {:?} at peer {}", id.0, peer.0);
         for node in host.replica().tree().iter() {
             let (id, status) = (node.id(), node.status());
@@ -25,11 +30,13 @@ impl Oracles {
                 BlockStatus::Invalid => false,
                 BlockStatus::Body | BlockStatus::Header => continue,
             };
-            if self.peers[peer.0 as usize].checked_blocks.contains(&id) || id == self.plan.chain.id() {
+            if self.peers[peer.0 as usize].checked_blocks.contains(&id)
+                || id == self.plan.chain.id()
+            {
                 continue;
             }
-            // A block may have left the memory, but not be on the disk yet. It is checked later, and so are its
-            // descendants.
+            // A block may have left the memory, but not be on the disk yet. It is checked later,
+            // and so are its descendants.
             let Some(block) = body(world.net(), peer, id) else { continue };
             if is_valid && self.model.find(&block.header().parent).is_none() {
                 continue;
@@ -45,13 +52,15 @@ impl Oracles {
                         ));
                     }
                     let certificate = self.model.check_certificate(block.header());
-                    certificate
-                        .map_err(|(oracle, reason)| Verdict::Unsafe(oracle, format!("{}: {reason}", describe(id))))?;
+                    certificate.map_err(|(oracle, reason)| {
+                        Verdict::Unsafe(oracle, format!("{}: {reason}", describe(id)))
+                    })?;
                 }
                 (true, Err((oracle, reason))) => {
                     return Err(Verdict::Unsafe(oracle, format!("{}: {reason}", describe(id))));
                 }
-                // Another peer has accepted this block. If the peers do not agree in the end, `check_final` reports it.
+                // Another peer has accepted this block. If the peers do not agree in the end,
+                // `check_final` reports it.
                 (false, Ok(_)) if was_known => {}
                 (false, Ok(_)) => {
                     return Err(Verdict::Unsafe(
@@ -66,10 +75,13 @@ impl Oracles {
         Ok(())
     }
 
-    /// Checks the certificate of a header that a peer knows, whether or not the peer has the block's body.
+    /// Checks the certificate of a header that a peer knows, whether or not the peer has the
+    /// block's body.
     fn check_certificate(&mut self, peer: PeerId, node: &BlockNode) -> CheckResult {
         let id = node.id();
-        if id == self.plan.chain.id() || !self.peers[peer.0 as usize].checked_certificates.insert(id) {
+        if id == self.plan.chain.id()
+            || !self.peers[peer.0 as usize].checked_certificates.insert(id)
+        {
             return Ok(());
         }
         let certificate = self.model.check_certificate(node.header());
@@ -78,8 +90,9 @@ impl Oracles {
         })
     }
 
-    /// Checks that all blocks of a peer's chain have been checked. Call this when the network is idle: a block that has
-    /// not been checked by then is neither in the peer's memory nor on its disk.
+    /// Checks that all blocks of a peer's chain have been checked. Call this when the network is
+    /// idle: a block that has not been checked by then is neither in the peer's memory nor on its
+    /// disk.
     pub(super) fn check_bodies(&self, peer: PeerId, host: &Peer) -> CheckResult {
         let replica = host.replica();
         let checked = &self.peers[peer.0 as usize].checked_blocks;
@@ -94,16 +107,24 @@ impl Oracles {
     }
 
     /// Checks that no header's time is further ahead of the peer's own clock than the rule allows.
-    pub(super) fn check_clock(&self, world: &World<Trial>, peer: PeerId, host: &Peer) -> CheckResult {
-        let sets_own_clock =
-            |action: &FaultAction| matches!(action, FaultAction::Clock { peers, .. } if peers.contains(&peer));
+    pub(super) fn check_clock(
+        &self,
+        world: &World<Trial>,
+        peer: PeerId,
+        host: &Peer,
+    ) -> CheckResult {
+        let sets_own_clock = |action: &FaultAction| matches!(action, FaultAction::Clock { peers, .. } if peers.contains(&peer));
         if self.plan.deeds.iter().any(|(_, action)| sets_own_clock(action)) {
-            return Ok(()); // The clock may have been further ahead when the peer accepted the header.
+            // The clock may have been further ahead when the peer accepted the header.
+            return Ok(());
         }
         let sets_any_clock = |action: &FaultAction| matches!(action, FaultAction::Clock { .. });
         let chain = &self.plan.chain;
-        // A peer accepts the time on which a quorum agreed, and the clocks of that quorum may be wrong.
-        if chain.about().is_final() && self.plan.deeds.iter().any(|(_, action)| sets_any_clock(action)) {
+        // A peer accepts the time on which a quorum agreed, and the clocks of that quorum may be
+        // wrong.
+        if chain.about().is_final()
+            && self.plan.deeds.iter().any(|(_, action)| sets_any_clock(action))
+        {
             return Ok(());
         }
         let ahead_max = match &chain.genesis().engine {
@@ -126,9 +147,14 @@ impl Oracles {
         }
     }
 
-    /// Checks that a peer's tip is the end of the heaviest chain whose blocks it has, and that the peer did not replace
-    /// its previous tip by one with less or equal work.
-    pub(super) fn check_tip(&mut self, world: &World<Trial>, peer: PeerId, host: &Peer) -> CheckResult {
+    /// Checks that a peer's tip is the end of the heaviest chain whose blocks it has, and that the
+    /// peer did not replace its previous tip by one with less or equal work.
+    pub(super) fn check_tip(
+        &mut self,
+        world: &World<Trial>,
+        peer: PeerId,
+        host: &Peer,
+    ) -> CheckResult {
         let replica = host.replica();
         if !replica.is_settled() {
             return Ok(());
@@ -139,8 +165,11 @@ impl Oracles {
             let work = self.work_of(tree, node.id());
             if work > tip_work && is_complete(tree, node) {
                 let (id, peer) = (node.id().0, peer.0);
-                let reason =
-                    format!("peer {peer} stays on {:?} with work {tip_work}, but has {id:?} with work {work}", tip.0);
+                let reason = format!(
+                    "peer {peer} stays on {:?} with work {tip_work}, but has {id:?} with work \
+                     {work}",
+                    tip.0
+                );
                 return Err(Verdict::Unsafe(Oracle::ForkChoice, reason));
             }
         }
@@ -150,11 +179,17 @@ impl Oracles {
         let previous = self.peers[peer.0 as usize].tip.replace((tip, tip_work));
         let Some((previous_tip, previous_work)) = previous else { return Ok(()) };
         if tip_work < previous_work {
-            let reason = format!("peer {} went from {:?} to {:?}, which has less work", peer.0, previous_tip.0, tip.0);
+            let reason = format!(
+                "peer {} went from {:?} to {:?}, which has less work",
+                peer.0, previous_tip.0, tip.0
+            );
             return Err(Verdict::Unsafe(Oracle::Durability, reason));
         }
         if tip_work == previous_work && previous_tip != tip {
-            let reason = format!("peer {} went from {:?} to {:?}, which has equal work", peer.0, previous_tip.0, tip.0);
+            let reason = format!(
+                "peer {} went from {:?} to {:?}, which has equal work",
+                peer.0, previous_tip.0, tip.0
+            );
             return Err(Verdict::Unsafe(Oracle::ForkChoice, reason));
         }
         Ok(())
@@ -167,18 +202,29 @@ impl Oracles {
         let Some(index) = self.model.find(&state.tip()) else { return Ok(()) };
         self.record_confirmed(index);
         let model = self.model.at(index);
-        let wrong = |reason| Err(Verdict::Unsafe(Oracle::Coins, format!("peer {}: {reason}", peer.0)));
+        let wrong =
+            |reason| Err(Verdict::Unsafe(Oracle::Coins, format!("peer {}: {reason}", peer.0)));
         if state.supply().0 != model.supply || state.height().0 != model.height {
-            return wrong(format!("the supply is {} at height {}, which is wrong", state.supply(), state.height()));
+            return wrong(format!(
+                "the supply is {} at height {}, which is wrong",
+                state.supply(),
+                state.height()
+            ));
         }
         if state.coin_count() != model.coins.len() {
-            return wrong(format!("it has {} coins, expected {}", state.coin_count(), model.coins.len()));
+            return wrong(format!(
+                "it has {} coins, expected {}",
+                state.coin_count(),
+                model.coins.len()
+            ));
         }
         // Replicas that connected the same block share the result.
         if self.checked_states.get(&index).is_some_and(|checked| checked.shares_coins(state)) {
             return Ok(());
         }
-        for ((outpoint, coin), (expected_outpoint, expected)) in state.coins().iter().zip(&model.coins) {
+        for ((outpoint, coin), (expected_outpoint, expected)) in
+            state.coins().iter().zip(&model.coins)
+        {
             let got = ModelCoin {
                 amount: coin.output.amount.0,
                 owner: coin.output.to.0,
@@ -187,14 +233,17 @@ impl Oracles {
                 is_reward: coin.coinbase,
             };
             if outpoint != expected_outpoint || got != *expected {
-                return wrong(format!("it has {got:?} as {outpoint}, expected {expected:?} as {expected_outpoint}"));
+                return wrong(format!(
+                    "it has {got:?} as {outpoint}, expected {expected:?} as {expected_outpoint}"
+                ));
             }
         }
         self.checked_states.insert(index, state.clone());
         Ok(())
     }
 
-    /// Records the blocks that are deep enough below a tip for their payments to count as confirmed.
+    /// Records the blocks that are deep enough below a tip for their payments to count as
+    /// confirmed.
     fn record_confirmed(&mut self, tip: usize) {
         let blocks_above = self.plan.confirmations.saturating_sub(1) as usize;
         let confirmed: Vec<usize> = self.model.chain_of(tip).skip(blocks_above).collect();
@@ -213,7 +262,10 @@ impl Oracles {
             if let Some(work) = self.total_work.get(&current) {
                 break *work;
             }
-            let header = tree.get(&current).expect("the tree contains the ancestors of its blocks").shared_header();
+            let header = tree
+                .get(&current)
+                .expect("the tree contains the ancestors of its blocks")
+                .shared_header();
             missing.push((current, self.model.weight(header)));
             current = header.parent;
         };
@@ -225,7 +277,8 @@ impl Oracles {
     }
 }
 
-/// Whether two blocks with the same id have the same content. Their certificates may have different votes.
+/// Whether two blocks with the same id have the same content. Their certificates may have different
+/// votes.
 fn has_same_content(block: &Block, expected: &Block) -> bool {
     block.id() == expected.id()
         && block.coinbase() == expected.coinbase()
@@ -240,7 +293,8 @@ fn is_complete(tree: &BlockTree, end: &BlockNode) -> bool {
         if !has_body(node.status()) {
             return false;
         }
-        node = tree.get(&node.header().parent).expect("the tree contains the ancestors of its blocks");
+        node =
+            tree.get(&node.header().parent).expect("the tree contains the ancestors of its blocks");
     }
     true
 }
@@ -248,12 +302,14 @@ fn is_complete(tree: &BlockTree, end: &BlockNode) -> bool {
 /// Whether a block's header is on a peer's disk and marked as valid.
 fn is_on_disk(world: &World<Trial>, peer: PeerId, id: BlockId) -> bool {
     match world.net().disk(peer).get(&synod_consensus::Record::header_key(id)) {
-        Some(Record::Replica(synod_consensus::Record::Header(stored))) => stored.status == BlockStatus::Valid,
+        Some(Record::Replica(synod_consensus::Record::Header(stored))) => {
+            stored.status == BlockStatus::Valid
+        }
         Some(Record::Discovery(_) | Record::Replica(_) | Record::Neighbours(_)) | None => false,
     }
 }
 
-/// A header's time may be ahead of the clock by this many block times, or by [`FUTURE_MIN`] if that is longer. See
-/// `PowRule::future_max`.
+/// A header's time may be ahead of the clock by this many block times, or by [`FUTURE_MIN`] if that
+/// is longer. See `PowRule::future_max`.
 const FUTURE_BLOCKS: u32 = 10;
 const FUTURE_MIN: Duration = Duration::from_secs(10);

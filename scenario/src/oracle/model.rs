@@ -1,8 +1,8 @@
-//! The reference ledger: a plain map of coins for each block. It is slow, and shares only hashing and encoding with the
-//! code under test.
+//! The reference ledger: a plain map of coins for each block. It is slow, and shares only hashing
+//! and encoding with the code under test.
 //!
-//! Whether a block is valid depends only on its content and its ancestors. Each signature is verified separately, and
-//! only once.
+//! Whether a block is valid depends only on its content and its ancestors. Each signature is
+//! verified separately, and only once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,8 +10,8 @@ use ed25519_zebra::VerificationKey;
 use sha2::{Digest, Sha256};
 use synod_consensus::Chain;
 use synod_ledger::{
-    Block, BlockId, Engine, Header, LedgerParams, Lottery, OutPoint, OutputKind, Payment, PosParams, PowParams,
-    RulesVersion, Seal, SharedHeader, Tx, TxId,
+    Block, BlockId, Engine, Header, LedgerParams, Lottery, OutPoint, OutputKind, Payment,
+    PosParams, PowParams, RulesVersion, Seal, SharedHeader, Tx, TxId,
 };
 use synod_machine::{Bytes, wire};
 
@@ -49,7 +49,8 @@ pub(super) struct ModelBlock {
 
 /// The rule by which headers are checked.
 pub(super) enum Rule {
-    /// An added engine, of which there is no second implementation. If blocks are final, the first of each height.
+    /// An added engine, of which there is no second implementation. If blocks are final, the first
+    /// of each height.
     Added(Box<synod_consensus::Rule>, BTreeMap<u64, BlockId>),
     /// pBFT: votes of a quorum.
     Agreed(CertificateChecker),
@@ -80,8 +81,12 @@ impl Model {
         let genesis = chain.genesis();
         let rule = match &genesis.engine {
             Engine::Other(_) => Rule::Added(Box::new(chain.rule().clone()), BTreeMap::new()),
-            Engine::Pbft(params) => Rule::Agreed(CertificateChecker::new(params, genesis.chain_id())),
-            Engine::Pos(params) => Rule::Stake((params.clone(), genesis.version(), genesis.lottery())),
+            Engine::Pbft(params) => {
+                Rule::Agreed(CertificateChecker::new(params, genesis.chain_id()))
+            }
+            Engine::Pos(params) => {
+                Rule::Stake((params.clone(), genesis.version(), genesis.lottery()))
+            }
             Engine::Pow(params) => Rule::Work(params.clone(), genesis.version()),
         };
         let block = chain.block().clone();
@@ -91,8 +96,16 @@ impl Model {
         let summary = HeaderSummary::of(block.header());
         let index = BTreeMap::from([(block.id(), 0)]);
         let slashed_owners = Vec::new();
-        let genesis_block =
-            ModelBlock { block, parent: 0, height: 0, summary, work: Wide::ZERO, coins, supply, slashed_owners };
+        let genesis_block = ModelBlock {
+            block,
+            parent: 0,
+            height: 0,
+            summary,
+            work: Wide::ZERO,
+            coins,
+            supply,
+            slashed_owners,
+        };
         Self {
             ledger: genesis.ledger,
             rule,
@@ -133,7 +146,9 @@ impl Model {
 
     /// The owners of slashed stakes, and the heights at which they were slashed.
     pub(super) fn slashings(&self) -> impl Iterator<Item = (Bytes<20>, u64)> + '_ {
-        self.blocks.iter().flat_map(|block| block.slashed_owners.iter().map(|owner| (*owner, block.height)))
+        self.blocks
+            .iter()
+            .flat_map(|block| block.slashed_owners.iter().map(|owner| (*owner, block.height)))
     }
 
     /// The number of different payments in all blocks.
@@ -141,8 +156,8 @@ impl Model {
         self.blocks_with.len()
     }
 
-    /// Validates a block and adds it. Returns its index, or an error if the block or its parent is not valid. A known
-    /// block is not validated again.
+    /// Validates a block and adds it. Returns its index, or an error if the block or its parent is
+    /// not valid. A known block is not validated again.
     pub(super) fn add_block(&mut self, block: &Block) -> Result<usize, Violation> {
         let id = block.id();
         if let Some(index) = self.find(&id) {
@@ -150,8 +165,10 @@ impl Model {
         }
         let header = block.header();
         let parent = self.find(&header.parent);
-        let parent = parent.ok_or_else(|| (Oracle::Header, "its parent is not valid".to_string()))?;
-        let summaries: Vec<HeaderSummary> = self.chain_of(parent).map(|at| self.blocks[at].summary).collect();
+        let parent =
+            parent.ok_or_else(|| (Oracle::Header, "its parent is not valid".to_string()))?;
+        let summaries: Vec<HeaderSummary> =
+            self.chain_of(parent).map(|at| self.blocks[at].summary).collect();
         let wrong = |reason: String| (Oracle::Header, reason);
         if header.chain.0 != self.chain {
             return Err(wrong("it belongs to another chain".to_string()));
@@ -162,29 +179,39 @@ impl Model {
         }
         match &mut self.rule {
             Rule::Added(..) => check_time(header, &summaries),
-            Rule::Agreed(checker) => checker.check(header).and_then(|()| check_time(header, &summaries)),
+            Rule::Agreed(checker) => {
+                checker.check(header).and_then(|()| check_time(header, &summaries))
+            }
             Rule::Stake(rule) => {
                 let depth = rule.0.stake_depth as usize;
                 let stake = eligible_stake(&self.blocks, parent, depth, header);
                 headers::check_stake(rule, header, &summaries, stake)
             }
-            Rule::Work(params, version) => headers::check_work(params, *version, header, &summaries),
+            Rule::Work(params, version) => {
+                headers::check_work(params, *version, header, &summaries)
+            }
         }
         .map_err(wrong)?;
         if header.root != root_of(block) {
             return Err((Oracle::Block, "the Merkle root does not match the content".to_string()));
         }
-        // Votes are added after the block has been proposed, so they do not count towards the maximum size.
+        // Votes are added after the block has been proposed, so they do not count towards the
+        // maximum size.
         let bytes = wire::encode(block).len() - votes_len(header);
         if bytes > self.ledger.block_bytes_max as usize {
             return Err((
                 Oracle::Block,
-                format!("it has {bytes} bytes, at most {} are allowed", self.ledger.block_bytes_max),
+                format!(
+                    "it has {bytes} bytes, at most {} are allowed",
+                    self.ledger.block_bytes_max
+                ),
             ));
         }
         let (coins, supply, slashed_owners) = self.apply(parent, block, height)?;
-        let (work, summary) =
-            (self.blocks[parent].work + self.weight(block.shared_header()), HeaderSummary::of(header));
+        let (work, summary) = (
+            self.blocks[parent].work + self.weight(block.shared_header()),
+            HeaderSummary::of(header),
+        );
         self.blocks.push(ModelBlock {
             block: block.clone(),
             parent,
@@ -203,8 +230,9 @@ impl Model {
         Ok(index)
     }
 
-    /// With pBFT, checks the certificate of a header, and that no other block at the same height has a certificate. The
-    /// peers may have different certificates for the same block, so each peer's certificate is checked.
+    /// With pBFT, checks the certificate of a header, and that no other block at the same height
+    /// has a certificate. The peers may have different certificates for the same block, so each
+    /// peer's certificate is checked.
     pub(super) fn check_certificate(&mut self, header: &Header) -> Result<(), Violation> {
         match &mut self.rule {
             Rule::Agreed(checker) => {
@@ -212,17 +240,24 @@ impl Model {
                 checker.check_no_conflict(header).map_err(|reason| (Oracle::Agreement, reason))
             }
             Rule::Added(rule, decided) if rule.about().is_final() => {
-                let is_first = *decided.entry(header.height.0).or_insert(header.id()) == header.id();
-                is_first
-                    .then_some(())
-                    .ok_or((Oracle::Agreement, format!("two blocks are final at height {}", header.height)))
+                let is_first =
+                    *decided.entry(header.height.0).or_insert(header.id()) == header.id();
+                is_first.then_some(()).ok_or((
+                    Oracle::Agreement,
+                    format!("two blocks are final at height {}", header.height),
+                ))
             }
             Rule::Added(..) | Rule::Stake(..) | Rule::Work(..) => Ok(()),
         }
     }
 
     /// Validates the content of a block, and computes the state after it.
-    fn apply(&mut self, parent: usize, block: &Block, height: u64) -> Result<AppliedBlock, Violation> {
+    fn apply(
+        &mut self,
+        parent: usize,
+        block: &Block,
+        height: u64,
+    ) -> Result<AppliedBlock, Violation> {
         let mut coins = self.blocks[parent].coins.clone();
         let mut fees = 0;
         for (index, tx) in block.payments().iter().enumerate() {
@@ -241,26 +276,32 @@ impl Model {
         if coinbase.outputs.iter().any(|output| output.amount.0 == 0) {
             return Err((Oracle::Block, "the coinbase has an output of 0".to_string()));
         }
-        let claimed = coinbase.outputs.iter().map(|output| u128::from(output.amount.0)).sum::<u128>();
+        let claimed =
+            coinbase.outputs.iter().map(|output| u128::from(output.amount.0)).sum::<u128>();
         let subsidy = subsidy(&self.ledger, height);
         coins.extend(created_coins(coinbase_id(block), &coinbase.outputs, height, true));
         let (slashed_owners, lost, reward) = self.slash(parent, block, height, &mut coins)?;
         // Simulated producers always claim the full reward, so a smaller claim is wrong as well.
         if claimed != u128::from(subsidy) + u128::from(fees) + u128::from(reward) {
-            let reason =
-                format!("it claims {claimed}; the subsidy is {subsidy}, the fees {fees}, the finder's share {reward}");
+            let reason = format!(
+                "it claims {claimed}; the subsidy is {subsidy}, the fees {fees}, the finder's \
+                 share {reward}"
+            );
             return Err((Oracle::Emission, reason));
         }
         let supply = self.blocks[parent].supply + subsidy + reward - lost;
         let sum: u128 = coins.values().map(|coin| u128::from(coin.amount)).sum();
         if sum != u128::from(supply) {
-            return Err((Oracle::Emission, format!("the sum of all coins is {sum}, expected {supply}")));
+            return Err((
+                Oracle::Emission,
+                format!("the sum of all coins is {sum}, expected {supply}"),
+            ));
         }
         Ok((coins, supply, slashed_owners))
     }
 
-    /// Slashes the stakes of the owners against whom a block has evidence. Returns the owners, the sum of the slashed
-    /// stakes, and the part of this sum that the block's producer may claim.
+    /// Slashes the stakes of the owners against whom a block has evidence. Returns the owners, the
+    /// sum of the slashed stakes, and the part of this sum that the block's producer may claim.
     fn slash(
         &self,
         parent: usize,
@@ -274,9 +315,12 @@ impl Model {
             let Rule::Stake((params, ..)) = &self.rule else {
                 return Err(wrong("this chain has no proof of stake".to_string()));
             };
-            let (owner, offence_height) = stakes::offender(params, self.chain, evidence, height).map_err(wrong)?;
-            let last_slashing = self.chain_of(parent).find(|at| self.blocks[*at].slashed_owners.contains(&owner));
-            let is_punished = last_slashing.is_some_and(|at| self.blocks[at].height >= offence_height);
+            let (owner, offence_height) =
+                stakes::offender(params, self.chain, evidence, height).map_err(wrong)?;
+            let last_slashing =
+                self.chain_of(parent).find(|at| self.blocks[*at].slashed_owners.contains(&owner));
+            let is_punished =
+                last_slashing.is_some_and(|at| self.blocks[at].height >= offence_height);
             if slashed_owners.contains(&owner) || is_punished {
                 return Err(wrong("the owner has already been slashed for this".to_string()));
             }
@@ -286,7 +330,8 @@ impl Model {
             }
             slashed_owners.push(owner);
             lost_sum += lost;
-            reward += (u128::from(lost) * u128::from(params.finder_share) / 256) as u64; // The share is in 256ths.
+            // The share is in 256ths.
+            reward += (u128::from(lost) * u128::from(params.finder_share) / 256) as u64;
         }
         Ok((slashed_owners, lost_sum, reward))
     }
@@ -300,7 +345,8 @@ impl Model {
         let id = tx.digest();
         let is_valid = |input: &synod_ledger::TxInput| {
             let signature = ed25519_zebra::Signature::from_bytes(&input.signature.0.0);
-            VerificationKey::try_from(input.key.0.0).is_ok_and(|key| key.verify(&signature, id.0.as_slice()).is_ok())
+            VerificationKey::try_from(input.key.0.0)
+                .is_ok_and(|key| key.verify(&signature, id.0.as_slice()).is_ok())
         };
         let is_signed = tx.inputs.iter().all(is_valid);
         if is_signed {
@@ -319,7 +365,9 @@ impl Model {
         match (&header.seal, &self.rule) {
             (Seal::Other { .. }, Rule::Added(rule, _)) => Wide::from(rule.weight(header)),
             (Seal::Agreed { .. }, _) => Wide::from(1),
-            (Seal::Declared { target, .. } | Seal::Work { target, .. }, _) => headers::work(target.0),
+            (Seal::Declared { target, .. } | Seal::Work { target, .. }, _) => {
+                headers::work(target.0)
+            }
             (Seal::Genesis | Seal::Other { .. }, _) => Wide::ZERO,
             (Seal::Stake { difficulty, .. }, _) => Wide::from(*difficulty),
         }
@@ -344,8 +392,8 @@ fn votes_len(header: &Header) -> usize {
     }
 }
 
-/// The eligible stake of a header's producer: the smallest of its stakes after the parent and after each of the `depth`
-/// blocks before the parent.
+/// The eligible stake of a header's producer: the smallest of its stakes after the parent and after
+/// each of the `depth` blocks before the parent.
 fn eligible_stake(blocks: &[ModelBlock], parent: usize, depth: usize, header: &Header) -> u64 {
     let Seal::Stake { key, .. } = &header.seal else { return 0 };
     let owner = key.address().0;
@@ -373,7 +421,10 @@ fn spend(
             .remove(&input.coin)
             .ok_or_else(|| format!("the coin {} does not exist or has been spent", input.coin))?;
         if coin.is_reward && height < coin.height + ledger.maturity {
-            return Err(format!("the coin {} of height {} is not mature at {height}", input.coin, coin.height));
+            return Err(format!(
+                "the coin {} of height {} is not mature at {height}",
+                input.coin, coin.height
+            ));
         }
         if input.key.address().0 != coin.owner {
             return Err(format!("the coin {} has another owner", input.coin));
@@ -400,7 +451,13 @@ fn created_coins(
     is_reward: bool,
 ) -> impl Iterator<Item = (OutPoint, ModelCoin)> + '_ {
     (0..).zip(outputs).map(move |(index, output)| {
-        let coin = ModelCoin { amount: output.amount.0, owner: output.to.0, kind: output.kind, height, is_reward };
+        let coin = ModelCoin {
+            amount: output.amount.0,
+            owner: output.to.0,
+            kind: output.kind,
+            height,
+            is_reward,
+        };
         (OutPoint { tx, index }, coin)
     })
 }
@@ -409,7 +466,8 @@ fn coinbase_id(block: &Block) -> TxId {
     TxId(synod_ledger::digest("coinbase", block.coinbase()))
 }
 
-/// The subsidy of the block at a height. It is halved every [`LedgerParams::halving_interval`] blocks.
+/// The subsidy of the block at a height. It is halved every [`LedgerParams::halving_interval`]
+/// blocks.
 fn subsidy(ledger: &LedgerParams, height: u64) -> u64 {
     let mut subsidy = ledger.subsidy.0;
     let mut earlier_blocks = height - 1;
@@ -420,22 +478,26 @@ fn subsidy(ledger: &LedgerParams, height: u64) -> u64 {
     subsidy
 }
 
-/// The Merkle root: pairs are hashed from the leaves up, an odd node moves up unchanged, and the root includes the
-/// number of leaves.
+/// The Merkle root: pairs are hashed from the leaves up, an odd node moves up unchanged, and the
+/// root includes the number of leaves.
 fn root_of(block: &Block) -> Bytes<32> {
     let hash = |parts: &[&[u8]]| -> Bytes<32> { Bytes(Sha256::digest(parts.concat()).into()) };
     let payment = |tx: &Tx| synod_ledger::digest("payment leaf", &**tx);
     let coinbase = synod_ledger::digest("coinbase leaf", block.coinbase());
-    let evidence = block.evidence().iter().map(|evidence| synod_ledger::digest("evidence leaf", evidence));
+    let evidence =
+        block.evidence().iter().map(|evidence| synod_ledger::digest("evidence leaf", evidence));
     let payments = block.payments().iter().map(payment);
-    let mut row: Vec<Bytes<32>> = std::iter::once(coinbase).chain(payments).chain(evidence).collect();
+    let mut row: Vec<Bytes<32>> =
+        std::iter::once(coinbase).chain(payments).chain(evidence).collect();
     let leaf_count = (row.len() as u64).to_le_bytes();
     while row.len() > 1 {
         let mut above = Vec::new();
         for pair in row.chunks(2) {
             match pair {
                 // The domain tag is encoded as a string, which begins with its length.
-                [left, right] => above.push(hash(&[b"\x0bmerkle node", left.as_slice(), right.as_slice()])),
+                [left, right] => {
+                    above.push(hash(&[b"\x0bmerkle node", left.as_slice(), right.as_slice()]))
+                }
                 _ => above.extend_from_slice(pair),
             }
         }

@@ -10,19 +10,29 @@ use synod_sim::World;
 use super::{CheckResult, Oracle, Oracles, Verdict};
 use crate::{FaultAction, Trial};
 
-/// A peer forgets an accepted payment when the block that confirms it, or conflicts with it, lies this deep below the tip.
+/// A peer forgets an accepted payment when the block that confirms it, or conflicts with it, lies
+/// this deep below the tip.
 const FINAL_DEPTH: u64 = 100;
 
 impl Oracles {
-    /// Checks that each payment that a peer acknowledged is in its mempool or in its chain, or can no longer be
-    /// confirmed.
-    pub(super) fn check_acknowledged(&self, world: &World<Trial>, peer: PeerId, host: &Peer) -> CheckResult {
+    /// Checks that each payment that a peer acknowledged is in its mempool or in its chain, or can
+    /// no longer be confirmed.
+    pub(super) fn check_acknowledged(
+        &self,
+        world: &World<Trial>,
+        peer: PeerId,
+        host: &Peer,
+    ) -> CheckResult {
         let (pool, tip) = (host.replica().mempool(), host.replica().tip());
         let Some(tip) = self.model.find(&tip) else { return Ok(()) };
         let path = self.model.path(tip);
-        let may_be_forgotten = |id| has_left_final_blocks(world) && host.replica().tx_status(id).is_none();
+        let may_be_forgotten =
+            |id| has_left_final_blocks(world) && host.replica().tx_status(id).is_none();
         for (id, acknowledged) in world.experiment().acknowledged() {
-            if acknowledged.by != peer || self.was_wiped_since(peer, acknowledged.at) || pool.contains(id) {
+            if acknowledged.by != peer
+                || self.was_wiped_since(peer, acknowledged.at)
+                || pool.contains(id)
+            {
                 continue;
             }
             if !self.model.has(&path, id)
@@ -30,7 +40,8 @@ impl Oracles {
                 && self.is_acceptable(world, pool, &path, &acknowledged.tx)
             {
                 let reason = format!(
-                    "peer {} acknowledged payment {:?} at {}, but has it neither in its chain nor in its mempool",
+                    "peer {} acknowledged payment {:?} at {}, but has it neither in its chain nor \
+                     in its mempool",
                     peer.0, id.0, acknowledged.at
                 );
                 return Err(Verdict::Unsafe(Oracle::Promise, reason));
@@ -49,32 +60,40 @@ impl Oracles {
         })
     }
 
-    /// Whether no peer acknowledged a payment, or the peer that did can no longer confirm it: the payment is not in the
-    /// peer's chain, and one of its coins does not exist there.
+    /// Whether no peer acknowledged a payment, or the peer that did can no longer confirm it: the
+    /// payment is not in the peer's chain, and one of its coins does not exist there.
     pub(super) fn cannot_be_confirmed(&self, world: &World<Trial>, tx: &Tx) -> bool {
         let id = tx.id();
         let Some(acknowledged) = world.experiment().acknowledged().get(&id) else { return true };
-        let Some(replica) = world.net().protocol(acknowledged.by).map(Peer::replica) else { return false };
+        let Some(replica) = world.net().protocol(acknowledged.by).map(Peer::replica) else {
+            return false;
+        };
         let Some(tip) = self.model.find(&replica.tip()) else { return false };
-        let exists = |input: &synod_ledger::TxInput| self.model.at(tip).coins.contains_key(&input.coin);
+        let exists =
+            |input: &synod_ledger::TxInput| self.model.at(tip).coins.contains_key(&input.coin);
         !self.model.has(&self.model.path(tip), &id) && !tx.inputs.iter().all(exists)
     }
 
-    /// Checks that payments that were confirmed at any peer are confirmed or pending at the end. A conflicting payment
-    /// may have replaced a confirmed one, but only in a reorganisation that was at least as deep as the number of
-    /// confirmations. [`Oracle::ForkChoice`] checks that the peers were right to reorganise.
+    /// Checks that payments that were confirmed at any peer are confirmed or pending at the end. A
+    /// conflicting payment may have replaced a confirmed one, but only in a reorganisation that was
+    /// at least as deep as the number of confirmations. [`Oracle::ForkChoice`] checks that the
+    /// peers were right to reorganise.
     pub(super) fn check_finality(&self, world: &World<Trial>) -> CheckResult {
         let net = world.net();
         let peers = net.peers().filter(|peer| !self.is_faulty(*peer));
         let hosts: Vec<&Peer> = peers.filter_map(|peer| net.protocol(peer)).collect();
-        let Some(tip) = hosts.first().and_then(|host| self.model.find(&host.replica().tip())) else { return Ok(()) };
+        let Some(tip) = hosts.first().and_then(|host| self.model.find(&host.replica().tip()))
+        else {
+            return Ok(());
+        };
         let path = self.model.path(tip);
         let main_chain: BTreeSet<usize> = path.iter().copied().collect();
         if self.plan.chain.about().is_final() {
             return match self.confirmed.difference(&main_chain).next() {
                 Some(index) => {
                     let id = self.model.at(*index).block.id().0;
-                    let reason = format!("block {id:?} was decided, but is not in the chain at the end");
+                    let reason =
+                        format!("block {id:?} was decided, but is not in the chain at the end");
                     Err(Verdict::Unsafe(Oracle::Finality, reason))
                 }
                 None => Ok(()),
@@ -83,23 +102,31 @@ impl Oracles {
         if self.plan.deeds.iter().any(|(_, action)| matches!(action, FaultAction::Wipe { .. })) {
             return Ok(()); // The peers that had the payment may have lost their disks.
         }
-        let abandoned = self.confirmed.difference(&main_chain).flat_map(|index| self.model.at(*index).block.payments());
+        let abandoned = self
+            .confirmed
+            .difference(&main_chain)
+            .flat_map(|index| self.model.at(*index).block.payments());
         let abandoned: BTreeMap<TxId, &Tx> = abandoned.map(|tx| (tx.id(), tx)).collect();
-        // After a deep reorganisation, a mempool may have no room for all payments that return. Their peers have forgotten
-        // them by then.
+        // After a deep reorganisation, a mempool may have no room for all payments that return.
+        // Their peers have forgotten them by then.
         let room = self.plan.limits.mempool.payments_max;
-        let lost_max = if has_left_final_blocks(world) { abandoned.len().saturating_sub(room) } else { 0 };
+        let lost_max =
+            if has_left_final_blocks(world) { abandoned.len().saturating_sub(room) } else { 0 };
         let is_lost = |(id, tx): &(&TxId, &&Tx)| {
             let is_pending = || hosts.iter().any(|host| host.replica().mempool().contains(id));
             // A mempool that contains a conflicting payment cannot accept this one.
-            let all_can_accept =
-                || hosts.iter().all(|host| self.is_acceptable(world, host.replica().mempool(), &path, tx));
+            let all_can_accept = || {
+                hosts
+                    .iter()
+                    .all(|host| self.is_acceptable(world, host.replica().mempool(), &path, tx))
+            };
             !self.model.has(&path, id) && !is_pending() && all_can_accept()
         };
         match abandoned.iter().filter(is_lost).nth(lost_max) {
             Some((id, _)) => {
                 let depth = self.plan.confirmations;
-                let reason = format!("payment {:?} had {depth} confirmations, but is lost at the end", id.0);
+                let reason =
+                    format!("payment {:?} had {depth} confirmations, but is lost at the end", id.0);
                 Err(Verdict::Unsafe(Oracle::Finality, reason))
             }
             None => Ok(()),
@@ -110,12 +137,15 @@ impl Oracles {
     fn is_acceptable(&self, world: &World<Trial>, pool: &Mempool, path: &[usize], tx: &Tx) -> bool {
         let mut ancestors = BTreeSet::new();
         let limits = &self.plan.limits.mempool;
-        let has_room = pool.len() < limits.payments_max && pool.bytes() + tx.len() <= limits.bytes_max;
-        has_room && self.has_coins(world, pool, path, tx, &mut ancestors) && ancestors.len() <= limits.ancestors_max
+        let has_room =
+            pool.len() < limits.payments_max && pool.bytes() + tx.len() <= limits.bytes_max;
+        has_room
+            && self.has_coins(world, pool, path, tx, &mut ancestors)
+            && ancestors.len() <= limits.ancestors_max
     }
 
-    /// Whether all coins that a payment spends are available. Adds the unconfirmed payments on which it depends to
-    /// `ancestors`.
+    /// Whether all coins that a payment spends are available. Adds the unconfirmed payments on
+    /// which it depends to `ancestors`.
     fn has_coins(
         &self,
         world: &World<Trial>,
@@ -140,7 +170,8 @@ impl Oracles {
                 return false; // The coin existed and has been spent.
             }
             ancestors.insert(parent_id);
-            let acknowledged = world.experiment().acknowledged().get(&parent_id).map(|payment| &payment.tx);
+            let acknowledged =
+                world.experiment().acknowledged().get(&parent_id).map(|payment| &payment.tx);
             match pool.get(&parent_id).or(acknowledged) {
                 Some(parent) => self.has_coins(world, pool, path, parent, ancestors),
                 None => false,

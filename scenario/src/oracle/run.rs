@@ -1,11 +1,14 @@
-//! Runs a plan under the oracles: first with faults, then in a healed network that must make progress and agree.
+//! Runs a plan under the oracles: first with faults, then in a healed network that must make
+//! progress and agree.
 //!
-//! If the last action of a plan heals the network, its run has two phases, as in TigerBeetle's simulator. In the first,
-//! only safety is checked. In the second, the chain must grow within a bounded time, and all peers must reach one tip
-//! when mining ends. Any other plan has only the first phase.
+//! If the last action of a plan heals the network, its run has two phases, as in TigerBeetle's
+//! simulator. In the first, only safety is checked. In the second, the chain must grow within a
+//! bounded time, and all peers must reach one tip when mining ends. Any other plan has only the
+//! first phase.
 //!
-//! Validators produce blocks only when there are payments. On their chains, the second phase therefore requires that a
-//! new payment is confirmed at all peers, within a bounded time and number of views.
+//! Validators produce blocks only when there are payments. On their chains, the second phase
+//! therefore requires that a new payment is confirmed at all peers, within a bounded time and
+//! number of views.
 
 mod network;
 
@@ -21,8 +24,8 @@ use synod_peer::Peer;
 use synod_sim::{RunStatus, World};
 
 use self::network::{
-    clocks_agree_at, has_no_minter, highest_view, honest, is_agreed, is_tied, last_common_block, pending_payments,
-    validators,
+    clocks_agree_at, has_no_minter, highest_view, honest, is_agreed, is_tied, last_common_block,
+    pending_payments, validators,
 };
 use super::votes::faulty_max;
 use super::{CheckResult, Oracle, Oracles, Verdict, is_idle, never_rests};
@@ -52,7 +55,8 @@ pub struct RunReport {
     pub deepest: u64,
     /// The number of forged items that peers rejected.
     pub refused: u64,
-    /// The counts of other notable events, such as crashes, by name. Swarm runs without such events test little.
+    /// The counts of other notable events, such as crashes, by name. Swarm runs without such events
+    /// test little.
     pub met: BTreeMap<&'static str, u64>,
 }
 
@@ -75,56 +79,63 @@ impl RunReport {
     }
 }
 
-/// The maximum number of events of a run under the oracles. The longest runs of the swarm have a few million.
+/// The maximum number of events of a run under the oracles. The longest runs of the swarm have a
+/// few million.
 const EVENTS_MAX: u64 = 1 << 30;
-/// How often in a row an oracle may run a simulation without an event. One that waits longer waits for ever, because the
-/// simulation's time stands still.
+/// How often in a row an oracle may run a simulation without an event. One that waits longer waits
+/// for ever, because the simulation's time stands still.
 const IDLE_RUNS_MAX: u32 = 1 << 14;
 /// The number of checks during the faults.
 const CHECKS: u64 = 24;
 /// The number of blocks by which the chain must grow after the faults.
 const GROWTH: u64 = 5;
-/// The time limit for this growth, in block times. After a fault of the clocks, blocks can be ten times too difficult,
-/// and the difficulty recovers only after some of these slow blocks.
+/// The time limit for this growth, in block times. After a fault of the clocks, blocks can be ten
+/// times too difficult, and the difficulty recovers only after some of these slow blocks.
 const GROWTH_BLOCK_TIMES: u32 = 400;
-/// After the growth, all peers must agree within this time plus [`AGREEMENT_BLOCK_TIMES`]. A peer announces its tip
-/// every half minute, and announcements can be lost.
+/// After the growth, all peers must agree within this time plus [`AGREEMENT_BLOCK_TIMES`]. A peer
+/// announces its tip every half minute, and announcements can be lost.
 const AGREEMENT: Duration = Duration::from_secs(900);
 const AGREEMENT_BLOCK_TIMES: u32 = 30;
-/// The maximum number of times that mining resumes for a block that decides between branches of equal work.
+/// The maximum number of times that mining resumes for a block that decides between branches of
+/// equal work.
 const TIES_MAX: u32 = 10;
-/// After this many checks in a row that find branches of equal work, only another block can decide between them.
+/// After this many checks in a row that find branches of equal work, only another block can decide
+/// between them.
 const TIED_CHECKS_MAX: u32 = 10;
 /// The time in which peers that agree finish their exchanges, such as offers of payments.
 const SETTLE_TIME: Duration = Duration::from_secs(60);
-/// The interval between checks for a common tip. It is shorter than a second because stakes win blocks at full seconds.
-/// A tip that lasts this long has reached all disks.
+/// The interval between checks for a common tip. It is shorter than a second because stakes win
+/// blocks at full seconds. A tip that lasts this long has reached all disks.
 const TIP_CHECK_INTERVAL: Duration = Duration::from_millis(700);
-/// The mean block interval is checked only for at least this many blocks. The mean of this many exponential times is
-/// outside of [`PACE`] in one of a hundred thousand runs (the tails of the Erlang distribution at 0.3 and 3).
+/// The mean block interval is checked only for at least this many blocks. The mean of this many
+/// exponential times is outside of [`PACE`] in one of a hundred thousand runs (the tails of the
+/// Erlang distribution at 0.3 and 3).
 const PACE_BLOCKS: usize = 20;
 /// The allowed mean block intervals, in block times.
 const PACE: std::ops::RangeInclusive<f64> = 0.3..=3.0;
-/// The minimum retarget window for which the mean block interval is checked. With a shorter window, targets fluctuate
-/// as much as intervals do.
+/// The minimum retarget window for which the mean block interval is checked. With a shorter window,
+/// targets fluctuate as much as intervals do.
 const PACE_WINDOW_MIN: u32 = 10;
 
-/// A payment must be confirmed within this many times the duration of the faults plus [`PAYMENT_TIMEOUTS`]. The
-/// timeouts of views double, and may have become as long as the faults.
+/// A payment must be confirmed within this many times the duration of the faults plus
+/// [`PAYMENT_TIMEOUTS`]. The timeouts of views double, and may have become as long as the faults.
 const PAYMENT_HEALING_TIMES: u32 = 8;
 /// See [`PAYMENT_HEALING_TIMES`]; in initial view timeouts.
 const PAYMENT_TIMEOUTS: u32 = 60;
-/// The additional time for payments that are pending when the plan's time is over, per block that they need, in initial
-/// view timeouts.
+/// The additional time for payments that are pending when the plan's time is over, per block that
+/// they need, in initial view timeouts.
 const PAYMENT_TIMEOUTS_PER_BLOCK: u32 = 8;
-/// The number of views that may pass until the pending payments are confirmed, in addition to twice the number of
-/// faulty validators. Timeouts may be too short at first.
+/// The number of views that may pass until the pending payments are confirmed, in addition to twice
+/// the number of faulty validators. Timeouts may be too short at first.
 const BACKLOG_VIEWS: u64 = 12;
-/// One more view may pass for each group of this many blocks, because an undisturbed view shortens the timeout again.
+/// One more view may pass for each group of this many blocks, because an undisturbed view shortens
+/// the timeout again.
 const BACKLOG_BLOCKS_PER_VIEW: u64 = 4;
-/// The maximum number of attempts to have a payment confirmed. Its coin may have been spent by another payment.
+/// The maximum number of attempts to have a payment confirmed. Its coin may have been spent by
+/// another payment.
 const PAYMENT_ATTEMPTS: u32 = 20;
-/// The number of views that a new payment may take, in addition to twice the number of faulty validators.
+/// The number of views that a new payment may take, in addition to twice the number of faulty
+/// validators.
 const PAYMENT_VIEWS: u64 = 4;
 
 /// Runs a plan until it ends or an oracle finds a violation.
@@ -145,16 +156,17 @@ pub(super) fn run_with_limit(plan: Plan, events_max: u64) -> RunReport {
     report(&world, verdict)
 }
 
-/// Creates the simulation of a plan for [`run_world_with_oracles`]. It ignores the plan's [`Stop::blocks`], because the
-/// oracles decide when the run ends.
+/// Creates the simulation of a plan for [`run_world_with_oracles`]. It ignores the plan's
+/// [`Stop::blocks`], because the oracles decide when the run ends.
 pub fn world(plan: Plan) -> World<Trial> {
     synod_ledger::remember_valid_signatures();
     let stop = Stop { blocks: u64::MAX, ..plan.stop };
     Trial::world(Plan { stop, ..plan })
 }
 
-/// Runs a simulation made by [`world`] until its plan ends or an oracle finds a violation. `go` must run the simulation
-/// up to the given time. If `go` returns `Ok(None)`, the run is interrupted, and its verdict is [`Verdict::Pass`].
+/// Runs a simulation made by [`world`] until its plan ends or an oracle finds a violation. `go`
+/// must run the simulation up to the given time. If `go` returns `Ok(None)`, the run is
+/// interrupted, and its verdict is [`Verdict::Pass`].
 pub fn run_world_with_oracles(
     world: &mut World<Trial>,
     go: impl FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>,
@@ -180,7 +192,11 @@ fn report(world: &World<Trial>, verdict: Verdict) -> RunReport {
     let observed = trial.observed();
     let peer_count = net.len() as u32;
     // The sender of forged items is none of the peers.
-    let refused = trial.rejects().iter().filter(|((sender, _), _)| sender.0 >= peer_count).map(|(_, count)| count);
+    let refused = trial
+        .rejects()
+        .iter()
+        .filter(|((sender, _), _)| sender.0 >= peer_count)
+        .map(|(_, count)| count);
     RunReport {
         verdict,
         step: net.stats().steps,
@@ -208,7 +224,8 @@ fn notable_events(world: &World<Trial>) -> BTreeMap<&'static str, u64> {
     for behaviour in trial.plan().adversaries.values() {
         *met.entry(behaviour.name()).or_default() += 1;
     }
-    // State transfers: blocks that peers requested, and certified decisions that validators had missed.
+    // State transfers: blocks that peers requested, and certified decisions that validators had
+    // missed.
     let received = |kind| net.counters().traffic.of(kind).received.messages;
     let (starts, peer_count) = (net.stats().starts, net.len() as u64);
     met.extend([
@@ -229,20 +246,31 @@ fn slashed_stakes(world: &World<Trial>) -> u64 {
     let (net, tip) = (world.net(), world.experiment().observed().common_tip().id);
     let mut replicas = net.peers().filter_map(|peer| net.protocol(peer)).map(Peer::replica);
     let Some(replica) = replicas.find(|replica| replica.tip() == tip) else { return 0 };
-    net.peers().filter(|peer| replica.state().last_slashed_at(&signer(*peer).address()).is_some()).count() as u64
+    net.peers()
+        .filter(|peer| replica.state().last_slashed_at(&signer(*peer).address()).is_some())
+        .count() as u64
 }
 
 /// The unit of time limits: the block time or, with validators, the initial timeout of a view.
 fn time_unit(chain: &Chain) -> Duration {
-    chain.pbft().map_or(chain.block_time(), |rule| Duration::from_millis(rule.params().view_timeout_ms))
+    chain
+        .pbft()
+        .map_or(chain.block_time(), |rule| Duration::from_millis(rule.params().view_timeout_ms))
 }
 
 impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> OracleRun<'_, G> {
     fn run(&mut self) -> CheckResult {
-        let healed_at = self.plan.deeds.last().filter(|(_, action)| *action == FaultAction::Heal).map(|(at, _)| *at);
+        let healed_at = self
+            .plan
+            .deeds
+            .last()
+            .filter(|(_, action)| *action == FaultAction::Heal)
+            .map(|(at, _)| *at);
         let first_phase_end = healed_at.unwrap_or(self.plan.stop.time);
         for number in 1..=CHECKS {
-            self.run_to(Time((u128::from(first_phase_end.0) * u128::from(number) / u128::from(CHECKS)) as u64))?;
+            self.run_to(Time(
+                (u128::from(first_phase_end.0) * u128::from(number) / u128::from(CHECKS)) as u64,
+            ))?;
             self.check()?;
         }
         let Some(healed_at) = healed_at else { return Ok(()) };
@@ -253,40 +281,52 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
         }
         match self.grow(healed_at, GROWTH) {
             // Without stake there are no more blocks, so a tie between two tips is never broken.
-            Err(Verdict::NoProgress(_)) if chain.pos().is_some() && has_no_minter(self.world) => return Ok(()),
+            Err(Verdict::NoProgress(_)) if chain.pos().is_some() && has_no_minter(self.world) => {
+                return Ok(());
+            }
             grown => grown?,
         }
-        let retarget =
-            chain.pos().map(|rule| rule.params().retarget).or(chain.pow().map(|rule| rule.params().retarget));
+        let retarget = chain
+            .pos()
+            .map(|rule| rule.params().retarget)
+            .or(chain.pow().map(|rule| rule.params().retarget));
         check_pace(self.world, &self.plan, retarget.unwrap_or(Retarget::Off), healed_at)?;
         if never_rests(&chain) { self.agree_between_blocks() } else { self.agree() }
     }
 
-    /// Checks that validators make progress. Payments are made until the plan's time is over. The payments that are
-    /// pending at that time must be confirmed. Then a new payment must be confirmed at all peers within a few views.
+    /// Checks that validators make progress. Payments are made until the plan's time is over. The
+    /// payments that are pending at that time must be confirmed. Then a new payment must be
+    /// confirmed at all peers within a few views.
     fn check_payments_progress(&mut self, healed_at: Time) -> CheckResult {
         self.run_until(self.plan.stop.time, |_, _| false)?;
         self.set_mining(false);
         let faults_end = healed_at.max(clocks_agree_at(self.world));
-        let time_limit =
-            faults_end.since(Time::ZERO) * PAYMENT_HEALING_TIMES + time_unit(&self.plan.chain) * PAYMENT_TIMEOUTS;
+        let time_limit = faults_end.since(Time::ZERO) * PAYMENT_HEALING_TIMES
+            + time_unit(&self.plan.chain) * PAYMENT_TIMEOUTS;
         let payments_end = self.now().max(self.plan.stop.time).max(faults_end);
         self.run_to(payments_end)?;
         self.check()?;
         let blocks = self.backlog_blocks();
         let backlog_time = time_unit(&self.plan.chain) * (PAYMENT_TIMEOUTS_PER_BLOCK * blocks);
         let first_view = highest_view(self.world);
-        if !self.run_until(payments_end + time_limit + backlog_time, |_, world| pending_payments(world) == 0)? {
+        if !self.run_until(payments_end + time_limit + backlog_time, |_, world| {
+            pending_payments(world) == 0
+        })? {
             let pending = pending_payments(self.world);
-            let reason = format!("{pending} payments from before {payments_end} are still pending at validators");
+            let reason = format!(
+                "{pending} payments from before {payments_end} are still pending at validators"
+            );
             return Err(Verdict::NoProgress(reason));
         }
         let views = highest_view(self.world) - first_view;
-        let views_max =
-            BACKLOG_VIEWS + 2 * faulty_max(self.validator_count()) as u64 + u64::from(blocks) / BACKLOG_BLOCKS_PER_VIEW;
+        let views_max = BACKLOG_VIEWS
+            + 2 * faulty_max(self.validator_count()) as u64
+            + u64::from(blocks) / BACKLOG_BLOCKS_PER_VIEW;
         if views > views_max {
-            let reason =
-                format!("{blocks} blocks of pending payments took {views} views, at most {views_max} are allowed");
+            let reason = format!(
+                "{blocks} blocks of pending payments took {views} views, at most {views_max} are \
+                 allowed"
+            );
             return Err(Verdict::NoProgress(reason));
         }
         let mut peers = honest(self.world).collect::<Vec<_>>().into_iter().cycle();
@@ -297,14 +337,18 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
             has_paid = true;
             let (until, payment) = (self.now() + time_limit, tx.clone());
             let is_done = move |oracles: &Oracles, world: &World<Trial>| {
-                oracles.is_everywhere(world, &payment) || oracles.cannot_be_confirmed(world, &payment)
+                oracles.is_everywhere(world, &payment)
+                    || oracles.cannot_be_confirmed(world, &payment)
             };
             self.run_until(until, is_done)?;
             if self.oracles.is_everywhere(self.world, &tx) {
                 let views = highest_view(self.world) - first_view;
                 let views_max = 2 * faulty_max(self.validator_count()) as u64 + PAYMENT_VIEWS;
-                let late =
-                    || Verdict::NoProgress(format!("a payment took {views} views, at most {views_max} are allowed"));
+                let late = || {
+                    Verdict::NoProgress(format!(
+                        "a payment took {views} views, at most {views_max} are allowed"
+                    ))
+                };
                 return if views > views_max { Err(late()) } else { Ok(()) };
             }
         }
@@ -314,9 +358,13 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
         Err(Verdict::NoProgress("no new payment was confirmed at all peers".to_string()))
     }
 
-    /// Runs the simulation and checks it after each time unit, until `is_done` returns true or the time `until` is
-    /// reached. Returns whether `is_done` returned true.
-    fn run_until(&mut self, until: Time, is_done: impl Fn(&Oracles, &World<Trial>) -> bool) -> Result<bool, Verdict> {
+    /// Runs the simulation and checks it after each time unit, until `is_done` returns true or the
+    /// time `until` is reached. Returns whether `is_done` returned true.
+    fn run_until(
+        &mut self,
+        until: Time,
+        is_done: impl Fn(&Oracles, &World<Trial>) -> bool,
+    ) -> Result<bool, Verdict> {
         let step = time_unit(&self.plan.chain);
         let mut at = self.now();
         while at < until {
@@ -332,7 +380,8 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
 
     /// The minimum number of blocks for the payments that are pending at validators.
     fn backlog_blocks(&self) -> u32 {
-        let batch_max = self.plan.chain.pbft().map_or(u32::MAX, |rule| rule.params().batch_max.max(1));
+        let batch_max =
+            self.plan.chain.pbft().map_or(u32::MAX, |rule| rule.params().batch_max.max(1));
         let pools = || validators(self.world).map(Replica::mempool);
         let pending_max = pools().map(Mempool::len).max().unwrap_or_default();
         let by_count = u32::try_from(pending_max).unwrap_or(u32::MAX).div_ceil(batch_max);
@@ -349,8 +398,8 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
         self.world.net().now()
     }
 
-    /// Runs the simulation until the chain has grown by `growth` blocks, but at least until the plan's time is over.
-    /// The time limit starts at `start`.
+    /// Runs the simulation until the chain has grown by `growth` blocks, but at least until the
+    /// plan's time is over. The time limit starts at `start`.
     fn grow(&mut self, start: Time, growth: u64) -> CheckResult {
         let block_time = self.plan.chain.block_time();
         let height_min = self.height() + growth;
@@ -359,7 +408,10 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
         let mut now = self.now();
         while now < self.plan.stop.time || self.height() < height_min {
             if now >= deadline {
-                let reason = format!("the chain has height {} at {now}, expected {height_min}", self.height());
+                let reason = format!(
+                    "the chain has height {} at {now}, expected {height_min}",
+                    self.height()
+                );
                 return Err(Verdict::NoProgress(reason));
             }
             now = now + block_time;
@@ -374,9 +426,13 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
         for _ in 0..TIES_MAX {
             self.set_mining(false);
             let block_time = self.plan.chain.block_time();
-            let deadline = clocks_agree_at(self.world) + AGREEMENT + block_time * AGREEMENT_BLOCK_TIMES;
+            let deadline =
+                clocks_agree_at(self.world) + AGREEMENT + block_time * AGREEMENT_BLOCK_TIMES;
             let mut tied_checks = 0;
-            while !is_agreed(self.world) && tied_checks < TIED_CHECKS_MAX && self.world.net().now() < deadline {
+            while !is_agreed(self.world)
+                && tied_checks < TIED_CHECKS_MAX
+                && self.world.net().now() < deadline
+            {
                 let now = self.world.net().now();
                 if self.run_to(now + Duration::from_secs(10))? == RunStatus::Idle {
                     break; // No further event will ever occur.
@@ -392,7 +448,8 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
         }
         let deadline = self.now() + AGREEMENT;
         self.run_to(self.now() + SETTLE_TIME)?;
-        // Slow uplinks may still be sending the blocks and payments that peers forwarded before they agreed.
+        // Slow uplinks may still be sending the blocks and payments that peers forwarded before
+        // they agreed.
         while !is_idle(self.world) && self.now() < deadline {
             self.run_to(self.now() + SETTLE_TIME)?;
         }
@@ -401,17 +458,20 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
     }
 
     /// The same check where the peers never stop producing blocks. All peers must have the same tip
-    /// for a while between two blocks. On a slow network that may never happen. Then their chains must share a block
-    /// that is younger than the beginning of this check (the common prefix property of Garay, Kiayias and Leonardos
-    /// 2015, section 3.2).
+    /// for a while between two blocks. On a slow network that may never happen. Then their chains
+    /// must share a block that is younger than the beginning of this check (the common prefix
+    /// property of Garay, Kiayias and Leonardos 2015, section 3.2).
     fn agree_between_blocks(&mut self) -> CheckResult {
         self.set_mining(false);
         let start = self.now();
         let mut now = start;
-        let deadline = clocks_agree_at(self.world) + AGREEMENT + time_unit(&self.plan.chain) * AGREEMENT_BLOCK_TIMES;
+        let deadline = clocks_agree_at(self.world)
+            + AGREEMENT
+            + time_unit(&self.plan.chain) * AGREEMENT_BLOCK_TIMES;
         let mut previous_tip = None;
         while now < deadline {
-            let tip = is_agreed(self.world).then(|| self.world.experiment().observed().common_tip().id);
+            let tip =
+                is_agreed(self.world).then(|| self.world.experiment().observed().common_tip().id);
             if tip.is_some() && tip == previous_tip {
                 break;
             }
@@ -419,7 +479,8 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
             now = now + TIP_CHECK_INTERVAL;
             self.run_to(now)?;
         }
-        if !is_agreed(self.world) && last_common_block(self.world).is_some_and(|time| time > start) {
+        if !is_agreed(self.world) && last_common_block(self.world).is_some_and(|time| time > start)
+        {
             return self.check();
         }
         let (oracles, world) = (&mut self.oracles, &*self.world);
@@ -432,8 +493,8 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
         trial.set_mining(net, is_on);
     }
 
-    /// The height of the highest tip, also while a peer that has just started connects its stored blocks again. It starts
-    /// again at 0 if all disks are lost.
+    /// The height of the highest tip, also while a peer that has just started connects its stored
+    /// blocks again. It starts again at 0 if all disks are lost.
     fn height(&self) -> u64 {
         let net = self.world.net();
         let replicas = net.peers().filter_map(|peer| net.protocol(peer)).map(Peer::replica);
@@ -444,9 +505,13 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
     fn run_to(&mut self, until: Time) -> Result<RunStatus, Verdict> {
         let events = self.world.net().stats().events;
         let result = (self.advance)(self.world, until);
-        self.idle_runs = if self.world.net().stats().events == events { self.idle_runs + 1 } else { 0 };
+        self.idle_runs =
+            if self.world.net().stats().events == events { self.idle_runs + 1 } else { 0 };
         if self.idle_runs > IDLE_RUNS_MAX {
-            return Err(Verdict::OverBounds(format!("the run has not ended, but no event follows {}", self.now())));
+            return Err(Verdict::OverBounds(format!(
+                "the run has not ended, but no event follows {}",
+                self.now()
+            )));
         }
         match result {
             Ok(Some(status)) => Ok(status),
@@ -464,12 +529,19 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
 /// Runs a check. If it panics, a peer is in a state that should be impossible.
 fn catch_panic(check: impl FnOnce() -> CheckResult) -> CheckResult {
     let result = catch_unwind(AssertUnwindSafe(check));
-    result.unwrap_or_else(|panic| Err(Verdict::Broken(format!("during a check: {}", crate::run::reason_of(&*panic)))))
+    result.unwrap_or_else(|panic| {
+        Err(Verdict::Broken(format!("during a check: {}", crate::run::reason_of(&*panic))))
+    })
 }
 
-/// Checks the mean interval of the blocks after the faults. The first retarget window is left out, because the targets
-/// of its blocks still depend on earlier blocks.
-fn check_pace(world: &World<Trial>, plan: &Plan, retarget: Retarget, healed_at: Time) -> CheckResult {
+/// Checks the mean interval of the blocks after the faults. The first retarget window is left out,
+/// because the targets of its blocks still depend on earlier blocks.
+fn check_pace(
+    world: &World<Trial>,
+    plan: &Plan,
+    retarget: Retarget,
+    healed_at: Time,
+) -> CheckResult {
     let window = match retarget {
         Retarget::Lwma { window } if window >= PACE_WINDOW_MIN => window as usize,
         Retarget::Lwma { .. } | Retarget::Off => return Ok(()),
@@ -478,12 +550,15 @@ fn check_pace(world: &World<Trial>, plan: &Plan, retarget: Retarget, healed_at: 
         return Ok(()); // The targets depend on block times that are wrong.
     }
     let main = world.experiment().observed().main_chain();
-    let times: Vec<Time> = main.iter().map(|block| block.at).filter(|at| *at >= healed_at).skip(window).collect();
+    let times: Vec<Time> =
+        main.iter().map(|block| block.at).filter(|at| *at >= healed_at).skip(window).collect();
     let (Some(first), Some(last)) = (times.first(), times.last()) else { return Ok(()) };
     let count = times.len() - 1;
-    let mean = last.since(*first).as_secs_f64() / count as f64 / plan.chain.block_time().as_secs_f64();
+    let mean =
+        last.since(*first).as_secs_f64() / count as f64 / plan.chain.block_time().as_secs_f64();
     if count >= PACE_BLOCKS && !PACE.contains(&mean) {
-        let reason = format!("the mean interval of {count} blocks without faults is {mean:.2} block times");
+        let reason =
+            format!("the mean interval of {count} blocks without faults is {mean:.2} block times");
         return Err(Verdict::Unsafe(Oracle::Pace, reason));
     }
     Ok(())

@@ -15,13 +15,26 @@ use crate::Trial;
 impl Oracles {
     /// Checks that a peer stores no blocks that cost nothing.
     ///
-    /// With proof of work, these are headers of branches with much less work than the chain. With proof of stake, they
-    /// are blocks by a signer without stake, and further blocks for a second that a stake has won. Each neighbour may have
-    /// another one of the latter.
-    pub(super) fn check_free_blocks(&self, world: &World<Trial>, peer: PeerId, host: &Peer) -> CheckResult {
-        let mut cheap = world.experiment().observed().cheap_branches.iter().filter(|branch| branch.peer == peer);
+    /// With proof of work, these are headers of branches with much less work than the chain. With
+    /// proof of stake, they are blocks by a signer without stake, and further blocks for a second
+    /// that a stake has won. Each neighbour may have another one of the latter.
+    pub(super) fn check_free_blocks(
+        &self,
+        world: &World<Trial>,
+        peer: PeerId,
+        host: &Peer,
+    ) -> CheckResult {
+        let mut cheap = world
+            .experiment()
+            .observed()
+            .cheap_branches
+            .iter()
+            .filter(|branch| branch.peer == peer);
         if let Some(id) = cheap.find_map(|branch| branch.stored_header(host.replica())) {
-            let reason = format!("peer {} stores the header {:?}, whose branch has too little work", peer.0, id.0);
+            let reason = format!(
+                "peer {} stores the header {:?}, whose branch has too little work",
+                peer.0, id.0
+            );
             return Err(Verdict::OverBounds(reason));
         }
         if self.plan.chain.pos().is_none() {
@@ -32,13 +45,17 @@ impl Oracles {
             let Seal::Stake { key, .. } = header.seal else { continue };
             let id = header.id().0;
             if !self.signers.contains(&key) {
-                let reason = format!("peer {} stores block {id:?}, whose signer has no stake", peer.0);
+                let reason =
+                    format!("peer {} stores block {id:?}, whose signer has no stake", peer.0);
                 return Err(Verdict::OverBounds(reason));
             }
             let blocks = wins.entry((header.parent, header.time, key)).or_default();
             *blocks += 1;
             if *blocks > self.peers.len() {
-                let reason = format!("peer {} stores {blocks} blocks for one win, among them {id:?}", peer.0);
+                let reason = format!(
+                    "peer {} stores {blocks} blocks for one win, among them {id:?}",
+                    peer.0
+                );
                 return Err(Verdict::OverBounds(reason));
             }
         }
@@ -48,12 +65,13 @@ impl Oracles {
 
 /// The stake of an owner.
 pub(super) fn staked(coins: &BTreeMap<OutPoint, ModelCoin>, owner: Bytes<20>) -> u64 {
-    let locked = coins.values().filter(|coin| coin.owner == owner && coin.kind == OutputKind::Stake);
+    let locked =
+        coins.values().filter(|coin| coin.owner == owner && coin.kind == OutputKind::Stake);
     locked.map(|coin| coin.amount).sum()
 }
 
-/// Checks evidence of double signing in a block at `height`. Returns the owner that signed twice, and the height of the
-/// offence.
+/// Checks evidence of double signing in a block at `height`. Returns the owner that signed twice,
+/// and the height of the offence.
 pub(super) fn offender(
     params: &PosParams,
     chain: Bytes<8>,
@@ -66,16 +84,23 @@ pub(super) fn offender(
         return Err("this chain has no slashing".to_string());
     }
     if offence_height > height || height > offence_height + params.unbonding {
-        return Err(format!("the offence at height {offence_height} cannot be punished at {height}"));
+        return Err(format!(
+            "the offence at height {offence_height} cannot be punished at {height}"
+        ));
     }
     if first.chain.0 != chain || second.chain.0 != chain {
         return Err("a header belongs to another chain".to_string());
     }
-    let (Seal::Stake { key, .. }, Seal::Stake { key: second_key, .. }) = (&first.seal, &second.seal) else {
+    let (Seal::Stake { key, .. }, Seal::Stake { key: second_key, .. }) =
+        (&first.seal, &second.seal)
+    else {
         return Err("a header has no proof of stake".to_string());
     };
     let have_same_height_or_time = first.height == second.height || first.time == second.time;
-    if key != second_key || !have_same_height_or_time || first.stake_digest() >= second.stake_digest() {
+    if key != second_key
+        || !have_same_height_or_time
+        || first.stake_digest() >= second.stake_digest()
+    {
         return Err("the headers do not conflict, or are in the wrong order".to_string());
     }
     if !is_signed(first) || !is_signed(second) {
@@ -84,7 +109,8 @@ pub(super) fn offender(
     Ok((key.address().0, offence_height))
 }
 
-/// Removes the coins that `owner` loses if it is slashed in a block at `height`, and returns their sum.
+/// Removes the coins that `owner` loses if it is slashed in a block at `height`, and returns their
+/// sum.
 pub(super) fn slash(
     coins: &mut BTreeMap<OutPoint, ModelCoin>,
     params: &PosParams,
@@ -103,9 +129,11 @@ pub(super) fn slash(
 
 /// Whether a proof-of-stake header has a valid signature of its producer.
 pub(super) fn is_signed(header: &Header) -> bool {
-    let (Seal::Stake { key, signature, .. }, Some(digest)) = (&header.seal, header.stake_digest()) else {
+    let (Seal::Stake { key, signature, .. }, Some(digest)) = (&header.seal, header.stake_digest())
+    else {
         return false;
     };
     let signature = ed25519_zebra::Signature::from_bytes(&signature.0.0);
-    VerificationKey::try_from(key.0.0).is_ok_and(|key| key.verify(&signature, digest.as_slice()).is_ok())
+    VerificationKey::try_from(key.0.0)
+        .is_ok_and(|key| key.verify(&signature, digest.as_slice()).is_ok())
 }

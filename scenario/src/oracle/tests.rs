@@ -12,7 +12,8 @@ fn healthy_world() -> (World<Trial>, Oracles) {
     let mut world = world(plan(1, 6, 1_000));
     let mut oracles = Oracles::new(&Arc::new(world.experiment().plan().clone()));
     for minute in 1..=10 {
-        crate::advance(&mut world, Time::from_secs(60 * minute), u64::MAX).expect("no invariant is violated");
+        crate::advance(&mut world, Time::from_secs(60 * minute), u64::MAX)
+            .expect("no invariant is violated");
         oracles.check(&world).expect("there is no violation");
     }
     (world, oracles)
@@ -20,10 +21,15 @@ fn healthy_world() -> (World<Trial>, Oracles) {
 
 #[test]
 fn a_run_without_faults_passes() {
-    let report =
-        run_with_oracles(Plan { stop: crate::Stop { blocks: 5, time: Time::from_secs(600) }, ..plan(1, 6, 5) });
+    let report = run_with_oracles(Plan {
+        stop: crate::Stop { blocks: 5, time: Time::from_secs(600) },
+        ..plan(1, 6, 5)
+    });
     assert_eq!(report.verdict, Verdict::Pass);
-    assert!(report.height > 20, "the run must continue after the plan's number of blocks: {report:?}");
+    assert!(
+        report.height > 20,
+        "the run must continue after the plan's number of blocks: {report:?}"
+    );
 }
 
 #[test]
@@ -33,7 +39,11 @@ fn each_forgery_is_found_by_the_oracle_of_the_violated_rule() {
     let keys: Vec<synod_ledger::SecretKey> = (0..PEOPLE).map(key).collect();
     for forgery in FORGERIES {
         let Some(forged) = forge(replica, &keys, world.net().now(), forgery, 7) else {
-            assert_eq!(forgery, Forgery::Oversize, "all other forgeries must be possible on this chain");
+            assert_eq!(
+                forgery,
+                Forgery::Oversize,
+                "all other forgeries must be possible on this chain"
+            );
             continue;
         };
         let result = oracles.model.add_block(&forged.block).map_err(|(oracle, _)| oracle);
@@ -76,14 +86,18 @@ fn peers_on_two_tips_at_the_end_have_diverged() {
 #[test]
 fn verdicts_are_displayed_with_their_oracle_and_reason() {
     assert_eq!(Verdict::Pass.to_string(), "pass");
-    assert_eq!(Verdict::Unsafe(Oracle::ForkChoice, "why".into()).to_string(), "unsafe (fork choice): why");
+    assert_eq!(
+        Verdict::Unsafe(Oracle::ForkChoice, "why".into()).to_string(),
+        "unsafe (fork choice): why"
+    );
     assert_eq!(Verdict::NoProgress("why".into()).to_string(), "no progress: why");
     assert_eq!(Verdict::OverBounds("why".into()).kind().to_string(), "over bounds");
 }
 
 #[test]
 fn a_run_that_has_too_many_events_fails() {
-    let plan = || Plan { stop: crate::Stop { blocks: 5, time: Time::from_secs(600) }, ..plan(1, 6, 5) };
+    let plan =
+        || Plan { stop: crate::Stop { blocks: 5, time: Time::from_secs(600) }, ..plan(1, 6, 5) };
     let events = run_with_oracles(plan()).events;
     assert_eq!(run::run_with_limit(plan(), events + 1).verdict, Verdict::Pass);
     assert_eq!(run::run_with_limit(plan(), events).verdict.kind(), VerdictKind::OverBounds);

@@ -13,14 +13,17 @@ use crate::Trial;
 
 type VoteRecord = pbft::Record<Block>;
 
-/// Checks that a validator recognises the other validators. A peer that passes for one of them gets votes, and is asked
-/// about lost ones.
+/// Checks that a validator recognises the other validators. A peer that passes for one of them gets
+/// votes, and is asked about lost ones.
 pub(super) fn check_identities(world: &World<Trial>, peer: PeerId, host: &Peer) -> CheckResult {
     let Some(agreement) = host.replica().agreement() else { return Ok(()) };
     for neighbour in world.net().neighbours(peer) {
         // A validator has the same number as its peer.
-        if let Some(validator) = agreement.validator_at(neighbour).filter(|id| u32::from(id.0) != neighbour.0) {
-            let reason = format!("peer {} takes peer {} for validator {}", peer.0, neighbour.0, validator.0);
+        if let Some(validator) =
+            agreement.validator_at(neighbour).filter(|id| u32::from(id.0) != neighbour.0)
+        {
+            let reason =
+                format!("peer {} takes peer {} for validator {}", peer.0, neighbour.0, validator.0);
             return Err(Verdict::Unsafe(Oracle::Agreement, reason));
         }
     }
@@ -29,24 +32,38 @@ pub(super) fn check_identities(world: &World<Trial>, peer: PeerId, host: &Peer) 
 
 /// Checks a validator that has just entered a view:
 ///
-/// 1. It keeps each proposal that it voted for until the height is decided, because it may be the only one that has it.
+/// 1. It keeps each proposal that it voted for until the height is decided, because it may be the
+///    only one that has it.
 /// 2. If it is the primary, the proposals that it orders are on its disk.
-/// 3. The view was not started by a view change from before its author lost its disk. An exception is a view in which a
-///    block is decided, because a quorum has entered that. This is checked only if the disk syncs at once: otherwise it
-///    may have records of later steps.
-pub(crate) fn check_view_start(net: &NetOf<Trial>, peer: PeerId, disk_sync: Duration) -> Result<(), String> {
-    let Some(agreement) = net.protocol(peer).and_then(|host| host.replica().agreement()) else { return Ok(()) };
+/// 3. The view was not started by a view change from before its author lost its disk. An exception
+///    is a view in which a block is decided, because a quorum has entered that. This is checked
+///    only if the disk syncs at once: otherwise it may have records of later steps.
+pub(crate) fn check_view_start(
+    net: &NetOf<Trial>,
+    peer: PeerId,
+    disk_sync: Duration,
+) -> Result<(), String> {
+    let Some(agreement) = net.protocol(peer).and_then(|host| host.replica().agreement()) else {
+        return Ok(());
+    };
     let decided = agreement.decided();
     for height in (decided.height.next().0..=agreement.high_watermark().0).map(Height) {
-        let Some(VoteRecord::Voted(vote)) = vote_record(net, peer, VoteRecord::voted_key(height)) else { continue };
+        let Some(VoteRecord::Voted(vote)) = vote_record(net, peer, VoteRecord::voted_key(height))
+        else {
+            continue;
+        };
         let id = vote.body().0.id;
         if agreement.proposal(height, &id).is_none() {
             return Err(describe_loss("voted for", height, id));
         }
     }
-    let Some(VoteRecord::Active(new_view)) = vote_record(net, peer, VoteRecord::VIEW) else { return Ok(()) };
+    let Some(VoteRecord::Active(new_view)) = vote_record(net, peer, VoteRecord::VIEW) else {
+        return Ok(());
+    };
     let orders = new_view.body().orders.iter().map(|order| order.body().0);
-    for order in orders.filter(|order| agreement.my_id() == Some(new_view.by()) && order.height > decided.height) {
+    for order in orders
+        .filter(|order| agreement.my_id() == Some(new_view.by()) && order.height > decided.height)
+    {
         if vote_record(net, peer, VoteRecord::proposal_key(order.id)).is_none() {
             return Err(describe_loss("ordered", order.height, order.id));
         }

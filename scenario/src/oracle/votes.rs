@@ -1,11 +1,14 @@
-//! A second implementation of the certificate check: each signature is verified separately, and the size of a quorum
-//! is computed from its definition. Only the digest that validators sign is shared with the code under test.
+//! A second implementation of the certificate check: each signature is verified separately, and the
+//! size of a quorum is computed from its definition. Only the digest that validators sign is shared
+//! with the code under test.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use ed25519_zebra::VerificationKey;
-use synod_ledger::{BlockId, Certificate, ChainId, Header, PbftParams, Seal, Signature, commit_digest};
+use synod_ledger::{
+    BlockId, Certificate, ChainId, Header, PbftParams, Seal, Signature, commit_digest,
+};
 use synod_machine::wire;
 
 /// Checks the certificates of one chain, and remembers valid votes.
@@ -21,7 +24,8 @@ pub(super) struct CertificateChecker {
 
 impl CertificateChecker {
     pub(super) fn new(params: &PbftParams, chain: ChainId) -> Self {
-        let key = |validator: &synod_ledger::Validator| VerificationKey::try_from(validator.key.0.0);
+        let key =
+            |validator: &synod_ledger::Validator| VerificationKey::try_from(validator.key.0.0);
         let keys: Result<Vec<VerificationKey>, _> = params.validators.iter().map(key).collect();
         let keys = keys.expect("simulated validators have valid keys");
         let quorum = quorum(keys.len());
@@ -52,22 +56,29 @@ impl CertificateChecker {
             voters.insert(*validator);
         }
         if voters.len() < self.quorum {
-            return Err(format!("{} validators voted, expected at least {}", voters.len(), self.quorum));
+            return Err(format!(
+                "{} validators voted, expected at least {}",
+                voters.len(),
+                self.quorum
+            ));
         }
         Ok(())
     }
 
-    /// Checks that no other block at the header's height has a certificate. The error contains both certificates.
-    /// Call [`Self::check`] first: this method trusts the header's certificate.
+    /// Checks that no other block at the header's height has a certificate. The error contains both
+    /// certificates. Call [`Self::check`] first: this method trusts the header's certificate.
     pub(super) fn check_no_conflict(&mut self, header: &Header) -> Result<(), String> {
         let Seal::Agreed { certificate } = &header.seal else { return Ok(()) };
         let id = header.id();
-        let (first_id, first_certificate) =
-            self.first_certified.entry(header.height.0).or_insert_with(|| (id, certificate.clone()));
+        let (first_id, first_certificate) = self
+            .first_certified
+            .entry(header.height.0)
+            .or_insert_with(|| (id, certificate.clone()));
         if *first_id == id {
             return Ok(());
         }
-        let (first, second) = (CertifiedBlock(*first_id, first_certificate), CertifiedBlock(id, certificate));
+        let (first, second) =
+            (CertifiedBlock(*first_id, first_certificate), CertifiedBlock(id, certificate));
         Err(format!("two blocks are agreed on at height {}: {first}; and {second}", header.height))
     }
 }
@@ -84,14 +95,15 @@ impl fmt::Display for CertifiedBlock<'_> {
     }
 }
 
-/// The size of a quorum: the smallest for which any two quorums share more validators than may be faulty (Castro and
-/// Liskov, OSDI '99, section 3).
+/// The size of a quorum: the smallest for which any two quorums share more validators than may be
+/// faulty (Castro and Liskov, OSDI '99, section 3).
 pub(crate) fn quorum(validators: usize) -> usize {
     let faulty_max = faulty_max(validators);
     (1..=validators).find(|quorum| 2 * quorum > validators + faulty_max).unwrap_or(validators)
 }
 
-/// The maximum number of validators that may be faulty: the largest f for which there are more than 3f validators.
+/// The maximum number of validators that may be faulty: the largest f for which there are more than
+/// 3f validators.
 pub(crate) fn faulty_max(validators: usize) -> usize {
     (0..validators).take_while(|faulty_max| 3 * faulty_max < validators).last().unwrap_or(0)
 }
@@ -107,9 +119,10 @@ mod tests {
     const CHAIN: ChainId = ChainId(Bytes([3; 8]));
 
     fn checker(validators: u32) -> CertificateChecker {
-        let validator = |peer| Validator { name: format!("peer{peer}"), key: signer(PeerId(peer)).public() };
-        let engine: Engine =
-            toml::from_str("name = 'pbft'\nvalidators = []").expect("the other parameters have defaults");
+        let validator =
+            |peer| Validator { name: format!("peer{peer}"), key: signer(PeerId(peer)).public() };
+        let engine: Engine = toml::from_str("name = 'pbft'\nvalidators = []")
+            .expect("the other parameters have defaults");
         let Engine::Pbft(params) = engine else { panic!("the configuration names pBFT") };
         let validators = (0..validators).map(validator).collect();
         CertificateChecker::new(&PbftParams { validators, ..params }, CHAIN)
@@ -121,7 +134,9 @@ mod tests {
         let (parent, root) = (BlockId(Bytes([1; 32])), Bytes([root; 32]));
         let header = Header { chain: CHAIN, parent, height: Height(5), time: Time(9), root, seal };
         let message = commit_digest(CHAIN, signed_view, header.height, header.id());
-        let vote = |validator: &u8| (*validator, signer(PeerId(u32::from(*validator))).sign(message.as_slice()));
+        let vote = |validator: &u8| {
+            (*validator, signer(PeerId(u32::from(*validator))).sign(message.as_slice()))
+        };
         let certificate = Certificate::new(view, voters.iter().map(vote).collect());
         Header { seal: Seal::Agreed { certificate }, ..header }
     }
@@ -135,7 +150,10 @@ mod tests {
         assert_eq!(checker.check(&header(1, &[0, 2, 2], 1, 1)), too_few);
         let other_view = checker.check(&header(1, &[0, 1, 2], 1, 2));
         assert_eq!(other_view, Err("the signature of validator 0 is invalid".to_string()));
-        assert_eq!(checker.check(&header(1, &[0, 1, 4], 1, 1)), Err("there is no validator 4".to_string()));
+        assert_eq!(
+            checker.check(&header(1, &[0, 1, 4], 1, 1)),
+            Err("there is no validator 4".to_string())
+        );
     }
 
     #[test]
@@ -144,7 +162,9 @@ mod tests {
         assert_eq!(checker.check_no_conflict(&header(1, &[0, 2, 3], 0, 0)), Ok(()));
         let same_block = checker.check_no_conflict(&header(1, &[0, 1, 2], 1, 1));
         assert_eq!(same_block, Ok(()), "a block may have two certificates");
-        let error = checker.check_no_conflict(&header(2, &[0, 1, 2], 0, 0)).expect_err("another block is certified");
+        let error = checker
+            .check_no_conflict(&header(2, &[0, 1, 2], 0, 0))
+            .expect_err("another block is certified");
         assert!(error.starts_with("two blocks are agreed on at height 5: "), "{error}");
         assert!(error.contains(" by [0, 2, 3] in view 0, certificate 0003"), "{error}");
         assert!(error.contains(" by [0, 1, 2] in view 0, certificate 0003"), "{error}");

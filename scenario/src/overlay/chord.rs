@@ -1,5 +1,5 @@
-//! Simulated Chord rings. Nodes join through the protocol, and the ring is compared with the sorted list of all online
-//! nodes.
+//! Simulated Chord rings. Nodes join through the protocol, and the ring is compared with the sorted
+//! list of all online nodes.
 
 mod swarm;
 
@@ -25,8 +25,9 @@ pub struct RingConfig {
     pub seed: u64,
     /// The number of peers.
     pub peers: u32,
-    /// The time in which the number of nodes doubles while the ring is being built. A node admits concurrent joiners
-    /// one after the other, so the number of nodes that can join at a time is limited by the size of the ring.
+    /// The time in which the number of nodes doubles while the ring is being built. A node admits
+    /// concurrent joiners one after the other, so the number of nodes that can join at a time is
+    /// limited by the size of the ring.
     pub doubling: Duration,
     /// The parameters of all nodes. The id and the random generator are replaced for each node.
     pub params: Params,
@@ -37,8 +38,8 @@ pub struct RingConfig {
 }
 
 impl RingConfig {
-    /// A ring with the papers' parameters and link delays of 50 ms (the mean of SIGCOMM 2001, section 6.5). Its size
-    /// doubles every ten seconds while it is being built.
+    /// A ring with the papers' parameters and link delays of 50 ms (the mean of SIGCOMM 2001,
+    /// section 6.5). Its size doubles every ten seconds while it is being built.
     pub fn new(seed: u64, peers: u32) -> Self {
         let own = Node { id: Id::ZERO, peer: PeerId(0) };
         let delay = Some(Distribution::constant(Span::from_millis(50)));
@@ -92,9 +93,15 @@ pub enum Alarm {
 }
 
 /// The protocol of a ring's nodes: Chord, or a wrapper around it with the same commands and events.
-pub trait ChordProtocol: Protocol<Params = Params, Command = Command, Event = Event> + Borrow<Chord> {}
+pub trait ChordProtocol:
+    Protocol<Params = Params, Command = Command, Event = Event> + Borrow<Chord>
+{
+}
 
-impl<P: Protocol<Params = Params, Command = Command, Event = Event> + Borrow<Chord>> ChordProtocol for P {}
+impl<P: Protocol<Params = Params, Command = Command, Event = Event> + Borrow<Chord>> ChordProtocol
+    for P
+{
+}
 
 /// The hosts of all peers: they tell the peers to join, and record the results of requests.
 #[derive(Debug)]
@@ -138,12 +145,16 @@ impl<P: ChordProtocol> ChordExperiment<P> {
         }
     }
 
-    /// Tells a peer to join through random members. If there are none, the online peer with the lowest number creates a
-    /// ring, and the others try again later.
+    /// Tells a peer to join through random members. If there are none, the online peer with the
+    /// lowest number creates a ring, and the others try again later.
     fn join(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
-        let contacts: Vec<PeerId> = (0..JOIN_CONTACTS).filter_map(|_| self.rng.pick(&self.members).copied()).collect();
-        let mut via: Vec<Node> =
-            contacts.into_iter().filter(|contact| *contact != peer).map(|contact| self.node(contact)).collect();
+        let contacts: Vec<PeerId> =
+            (0..JOIN_CONTACTS).filter_map(|_| self.rng.pick(&self.members).copied()).collect();
+        let mut via: Vec<Node> = contacts
+            .into_iter()
+            .filter(|contact| *contact != peer)
+            .map(|contact| self.node(contact))
+            .collect();
         via.dedup();
         let no_other_members = self.members.iter().all(|member| *member == peer);
         let creates_ring = no_other_members && (0..peer.0).all(|other| !net.is_up(PeerId(other)));
@@ -165,11 +176,19 @@ impl<P: ChordProtocol> ChordExperiment<P> {
         }
     }
 
-    fn complete_request(&mut self, net: &NetOf<Self>, peer: PeerId, query: QueryId, what: RequestResult, cost: Cost) {
+    fn complete_request(
+        &mut self,
+        net: &NetOf<Self>,
+        peer: PeerId,
+        query: QueryId,
+        what: RequestResult,
+        cost: Cost,
+    ) {
         let index = query.0 as usize;
         let (_, key, started_at) = self.requests[index];
         assert!(self.completed[index].is_none(), "a request must complete only once");
-        self.completed[index] = Some(CompletedRequest { peer, key, what, cost, took: net.now().since(started_at) });
+        self.completed[index] =
+            Some(CompletedRequest { peer, key, what, cost, took: net.now().since(started_at) });
     }
 }
 
@@ -201,7 +220,9 @@ impl<P: ChordProtocol> Experiment for ChordExperiment<P> {
                 self.members.push(peer);
                 self.is_member[peer.0 as usize] = true;
             }
-            Event::Joined { result: Err(_), .. } => net.alarm(net.now() + JOIN_RETRY_INTERVAL, Alarm::Join(peer)),
+            Event::Joined { result: Err(_), .. } => {
+                net.alarm(net.now() + JOIN_RETRY_INTERVAL, Alarm::Join(peer))
+            }
             Event::Left => self.remove_member(peer),
             Event::LookedUp { query, result, cost } => {
                 self.complete_request(net, peer, query, RequestResult::Owner(result), cost)
@@ -233,8 +254,8 @@ impl Ring {
         Self::with_protocol(config)
     }
 
-    /// A ring that all peers have joined through the protocol. It has then run for `settle_time`, so that fingers are
-    /// up to date.
+    /// A ring that all peers have joined through the protocol. It has then run for `settle_time`,
+    /// so that fingers are up to date.
     pub fn build(config: RingConfig, settle_time: Duration) -> Self {
         Self::build_with_protocol(config, settle_time)
     }
@@ -245,7 +266,8 @@ impl<P: ChordProtocol> Ring<P> {
     pub fn with_protocol(config: RingConfig) -> Self {
         let RingConfig { seed, peers, codec, .. } = config;
         let links = compile_links(&config.links, seed);
-        let setup = Setup { seed, graph: Graph::empty(peers), links, disk_sync: Duration::ZERO, codec };
+        let setup =
+            Setup { seed, graph: Graph::empty(peers), links, disk_sync: Duration::ZERO, codec };
         Self { world: World::new(setup, ChordExperiment::new(config)) }
     }
 
@@ -281,7 +303,8 @@ impl<P: ChordProtocol> Ring<P> {
         net.command(net.now(), peer, Command::Leave);
     }
 
-    /// Tells a peer to join again through random members, as a host does when it learns of other nodes.
+    /// Tells a peer to join again through random members, as a host does when it learns of other
+    /// nodes.
     pub fn introduce(&mut self, peer: PeerId) {
         let (experiment, net) = self.world.parts_mut();
         if net.is_up(peer) && !experiment.members.is_empty() {
@@ -310,7 +333,8 @@ impl<P: ChordProtocol> Ring<P> {
         self.world.experiment()
     }
 
-    /// All rejected messages. Each element is the peer that rejected the message, the sender and the reason.
+    /// All rejected messages. Each element is the peer that rejected the message, the sender and
+    /// the reason.
     pub fn rejects(&self) -> &[(PeerId, PeerId, Reject)] {
         &self.world.experiment().rejects
     }
@@ -318,8 +342,10 @@ impl<P: ChordProtocol> Ring<P> {
     /// All online nodes that are on a ring, ordered by id.
     pub fn live(&self) -> Vec<Node> {
         let net = self.world.net();
-        let is_member = |peer: &PeerId| net.protocol(*peer).is_some_and(|node| node.borrow().is_member());
-        let mut live: Vec<Node> = net.peers().filter(is_member).map(|peer| self.experiment().node(peer)).collect();
+        let is_member =
+            |peer: &PeerId| net.protocol(*peer).is_some_and(|node| node.borrow().is_member());
+        let mut live: Vec<Node> =
+            net.peers().filter(is_member).map(|peer| self.experiment().node(peer)).collect();
         live.sort();
         live
     }
@@ -327,13 +353,18 @@ impl<P: ChordProtocol> Ring<P> {
     /// The number of predecessors, successors and fingers in the tables of all nodes together.
     pub fn known_nodes(&self) -> usize {
         let net = self.world.net();
-        let machines = net.peers().filter_map(|peer| net.protocol(peer)).map(Borrow::<Chord>::borrow);
-        let known =
-            |node: &Chord| node.successors().len() + node.fingers().len() + usize::from(node.predecessor().is_some());
+        let machines =
+            net.peers().filter_map(|peer| net.protocol(peer)).map(Borrow::<Chord>::borrow);
+        let known = |node: &Chord| {
+            node.successors().len()
+                + node.fingers().len()
+                + usize::from(node.predecessor().is_some())
+        };
         machines.map(known).sum()
     }
 
-    /// Describes the first difference from a ring of all online peers, or returns `None` if there is none.
+    /// Describes the first difference from a ring of all online peers, or returns `None` if there
+    /// is none.
     pub fn inconsistency(&self) -> Option<String> {
         let net = self.world.net();
         let live = self.live();
@@ -346,28 +377,40 @@ impl<P: ChordProtocol> Ring<P> {
             let peer: &Chord = net.protocol(node.peer)?.borrow();
             let expected = (count > 1).then(|| live[(index + count - 1) % count]);
             if peer.predecessor() != expected {
-                return Some(format!("the predecessor of {node:?} is {:?}, expected {expected:?}", peer.predecessor()));
+                return Some(format!(
+                    "the predecessor of {node:?} is {:?}, expected {expected:?}",
+                    peer.predecessor()
+                ));
             }
             let length = self.experiment().config.params.successors.min(count - 1);
-            let expected: Vec<Node> = (1..=length).map(|distance| live[(index + distance) % count]).collect();
+            let expected: Vec<Node> =
+                (1..=length).map(|distance| live[(index + distance) % count]).collect();
             if peer.successors() != expected {
-                return Some(format!("the successors of {node:?} are {:?}, expected {expected:?}", peer.successors()));
+                return Some(format!(
+                    "the successors of {node:?} are {:?}, expected {expected:?}",
+                    peer.successors()
+                ));
             }
         }
         None
     }
 
-    /// Over all nodes, the number of missing fingers and the number of expected fingers. A finger is the first node at
-    /// or after the node's id plus a power of two.
+    /// Over all nodes, the number of missing fingers and the number of expected fingers. A finger
+    /// is the first node at or after the node's id plus a power of two.
     pub fn wrong_fingers(&self) -> (usize, usize) {
         let live = self.live();
         let (mut missing_count, mut expected_count) = (0, 0);
         for node in &live {
-            let Some(peer) = self.net().protocol(node.peer).map(Borrow::<Chord>::borrow) else { continue };
+            let Some(peer) = self.net().protocol(node.peer).map(Borrow::<Chord>::borrow) else {
+                continue;
+            };
             let mut expected: Vec<Node> = Vec::new();
             for power in 0..Id::BITS {
                 let finger = owner(&live, node.id.finger_start(power));
-                if finger != *node && expected.last() != Some(&finger) && Some(&finger) != peer.successors().first() {
+                if finger != *node
+                    && expected.last() != Some(&finger)
+                    && Some(&finger) != peer.successors().first()
+                {
                     expected.push(finger);
                 }
             }
@@ -378,7 +421,8 @@ impl<P: ChordProtocol> Ring<P> {
         (missing_count, expected_count)
     }
 
-    /// Tells a random member to look up a key. Returns the number of the request, or `None` if the ring has no members.
+    /// Tells a random member to look up a key. Returns the number of the request, or `None` if the
+    /// ring has no members.
     pub fn lookup(&mut self, key: Id, style: LookupStyle) -> Option<usize> {
         self.request_from_random(key, |query| Command::Lookup { query, key, style })
     }
@@ -403,13 +447,22 @@ impl<P: ChordProtocol> Ring<P> {
         self.request_from_random(key, |query| Command::Get { query, key, quorum })
     }
 
-    fn request_from_random(&mut self, key: Id, command: impl FnOnce(QueryId) -> Command) -> Option<usize> {
+    fn request_from_random(
+        &mut self,
+        key: Id,
+        command: impl FnOnce(QueryId) -> Command,
+    ) -> Option<usize> {
         let experiment = self.world.parts_mut().0;
         let peer = *experiment.rng.pick(&experiment.members)?;
         Some(self.request_from(peer, key, command))
     }
 
-    fn request_from(&mut self, peer: PeerId, key: Id, command: impl FnOnce(QueryId) -> Command) -> usize {
+    fn request_from(
+        &mut self,
+        peer: PeerId,
+        key: Id,
+        command: impl FnOnce(QueryId) -> Command,
+    ) -> usize {
         let (experiment, net) = self.world.parts_mut();
         let number = experiment.requests.len();
         experiment.requests.push((peer, key, net.now()));
@@ -428,9 +481,14 @@ impl<P: ChordProtocol> Ring<P> {
         self.experiment().completed.get(number)?.as_ref()
     }
 
-    /// Starts `count` lookups of random keys at intervals of `apart`, waits for another 30 s, and returns the lookups
-    /// that have completed.
-    pub fn run_lookups(&mut self, count: usize, apart: Duration, style: LookupStyle) -> Vec<CompletedRequest> {
+    /// Starts `count` lookups of random keys at intervals of `apart`, waits for another 30 s, and
+    /// returns the lookups that have completed.
+    pub fn run_lookups(
+        &mut self,
+        count: usize,
+        apart: Duration,
+        style: LookupStyle,
+    ) -> Vec<CompletedRequest> {
         let first = self.experiment().requests.len();
         for _ in 0..count {
             let key = Id::random(&mut self.world.parts_mut().0.rng);
@@ -442,7 +500,8 @@ impl<P: ChordProtocol> Ring<P> {
     }
 }
 
-/// The owner of a key: the first node at or after the key on the ring. `live` must be ordered by id and not be empty.
+/// The owner of a key: the first node at or after the key on the ring. `live` must be ordered by id
+/// and not be empty.
 pub fn owner(live: &[Node], key: Id) -> Node {
     let index = live.partition_point(|node| node.id < key);
     live[index % live.len()]

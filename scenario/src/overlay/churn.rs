@@ -1,6 +1,6 @@
-//! Churn in the networks of the overlay swarms. Sessions and the gaps between them have random lengths. Some of the
-//! distributions have heavy tails, like measured sessions: a few peers stay for long, while the others leave and return
-//! quickly.
+//! Churn in the networks of the overlay swarms. Sessions and the gaps between them have random
+//! lengths. Some of the distributions have heavy tails, like measured sessions: a few peers stay
+//! for long, while the others leave and return quickly.
 
 use std::time::Duration;
 
@@ -14,9 +14,13 @@ const SESSIONS_PER_SPAN_MAX: u64 = 8;
 /// The mean gap length is the mean session length divided by at most this.
 const GAP_DIVISOR_MAX: u64 = 4;
 
-/// The churn events of a seed's network within `span`, ordered by time; empty in most networks. A peer that begins
-/// offline has a [`ChurnEvent::Down`] at time zero.
-pub(super) fn churn_events(seed: u64, peers: u32, span: Duration) -> Vec<(Duration, PeerId, ChurnEvent)> {
+/// The churn events of a seed's network within `span`, ordered by time; empty in most networks. A
+/// peer that begins offline has a [`ChurnEvent::Down`] at time zero.
+pub(super) fn churn_events(
+    seed: u64,
+    peers: u32,
+    span: Duration,
+) -> Vec<(Duration, PeerId, ChurnEvent)> {
     let mut rng = Rng::new(seed, 0, "swarm sessions");
     if rng.below(CHURN_ONE_IN) > 0 {
         return Vec::new();
@@ -29,7 +33,10 @@ pub(super) fn churn_events(seed: u64, peers: u32, span: Duration) -> Vec<(Durati
     let events_of = |peer: u32| {
         let schedule = model.process(Time::ZERO, Rng::new(seed, u64::from(peer), "swarm session"));
         let first = (!schedule.starts_online()).then_some((Time::ZERO, ChurnEvent::Down));
-        let events = first.into_iter().chain(schedule).map(|(at, event)| (at.since(Time::ZERO), PeerId(peer), event));
+        let events = first
+            .into_iter()
+            .chain(schedule)
+            .map(|(at, event)| (at.since(Time::ZERO), PeerId(peer), event));
         events.take_while(|(at, ..)| *at < span).collect::<Vec<_>>()
     };
     let mut all: Vec<_> = (0..peers).flat_map(events_of).collect();
@@ -72,11 +79,20 @@ mod tests {
             assert!(events.is_sorted(), "events must be ordered by time");
             assert!(events.iter().all(|(at, ..)| *at < span), "events must lie within the span");
             for peer in (0..10).map(PeerId) {
-                let events_of_peer: Vec<ChurnEvent> =
-                    events.iter().filter(|(_, other, _)| *other == peer).map(|(.., event)| *event).collect();
+                let events_of_peer: Vec<ChurnEvent> = events
+                    .iter()
+                    .filter(|(_, other, _)| *other == peer)
+                    .map(|(.., event)| *event)
+                    .collect();
                 let first = events_of_peer.first();
-                assert!(first.is_none_or(|event| *event == ChurnEvent::Down), "a peer's first event must be `Down`");
-                assert!(events_of_peer.windows(2).all(|pair| pair[0] != pair[1]), "`Down` and `Up` must alternate");
+                assert!(
+                    first.is_none_or(|event| *event == ChurnEvent::Down),
+                    "a peer's first event must be `Down`"
+                );
+                assert!(
+                    events_of_peer.windows(2).all(|pair| pair[0] != pair[1]),
+                    "`Down` and `Up` must alternate"
+                );
             }
         }
     }

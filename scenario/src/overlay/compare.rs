@@ -1,11 +1,12 @@
-//! Compares all overlays and search protocols under the same workload: the same links, items, copies, queries and
-//! churn.
+//! Compares all overlays and search protocols under the same workload: the same links, items,
+//! copies, queries and churn.
 //!
-//! A query is for an item by its exact name, from an online peer that does not have the item. Which peers hold the
-//! items and which queries they send does not depend on the protocol (`script.rs`), nor do timeouts and the number of
-//! replicas (`settings.rs`). Peer 0 stays online, so that others can join through it, and the next peers are the servers
-//! of an index. In all runs, these send no queries. Each network is prepared before the queries begin
-//! (`networks.rs`): peers join, superpeers are elected, and holders store provider entries in hash tables.
+//! A query is for an item by its exact name, from an online peer that does not have the item. Which
+//! peers hold the items and which queries they send does not depend on the protocol (`script.rs`),
+//! nor do timeouts and the number of replicas (`settings.rs`). Peer 0 stays online, so that others
+//! can join through it, and the next peers are the servers of an index. In all runs, these send no
+//! queries. Each network is prepared before the queries begin (`networks.rs`): peers join,
+//! superpeers are elected, and holders store provider entries in hash tables.
 
 mod networks;
 mod rewiring;
@@ -41,7 +42,8 @@ pub struct ComparisonConfig {
     pub mode: Mode,
     /// The number of peers.
     pub peers: u32,
-    /// The exponent of Zipf's law for the popularity of items, for queries and for copies; 0 is uniform.
+    /// The exponent of Zipf's law for the popularity of items, for queries and for copies; 0 is
+    /// uniform.
     pub popularity: f64,
     /// The number of queries, spread evenly over [`SPAN`].
     pub queries: u32,
@@ -51,9 +53,10 @@ pub struct ComparisonConfig {
     pub things: usize,
 }
 
-/// The duration of the queries and of the measurement. It is an hour, because within that time a Kademlia node
-/// refreshes each bucket and republishes each entry (Maymounkov and Mazières 2002, sections 2.3 and 2.5). Only the
-/// interval at which a node publishes its own entries again is longer: 22 hours, where the paper has 24.
+/// The duration of the queries and of the measurement. It is an hour, because within that time a
+/// Kademlia node refreshes each bucket and republishes each entry (Maymounkov and Mazières 2002,
+/// sections 2.3 and 2.5). Only the interval at which a node publishes its own entries again is
+/// longer: 22 hours, where the paper has 24.
 pub const SPAN: Duration = Duration::from_secs(3_600);
 /// The minimum number of peers for a random graph of degree 4.
 pub const PEERS_MIN: u32 = 8;
@@ -63,33 +66,35 @@ pub const PEERS_MIN: u32 = 8;
 pub struct ComparisonFigures {
     /// The number of queries. None is sent for an item that no other online peer has.
     pub asked: u64,
-    /// The number of successful queries. A query is successful if the querying peer learns of a holder that is online
-    /// at that moment, from a hit of a search or from the holder's entry in a hash table, before [`SPAN`] ends.
+    /// The number of successful queries. A query is successful if the querying peer learns of a
+    /// holder that is online at that moment, from a hit of a search or from the holder's entry in a
+    /// hash table, before [`SPAN`] ends.
     pub found: u64,
     /// `found` divided by `asked`, from 0 to 1.
     pub success: f64,
-    /// The mean number of hops to the first valid result. For floods and superpeers, this counts the peers on the
-    /// result's path, including the one that answered; for an index, it is 1; for Chord, it counts the nodes up to the
-    /// key's predecessor; for Kademlia, the nodes contacted one after the other up to the one that had the entry.
+    /// The mean number of hops to the first valid result. For floods and superpeers, this counts
+    /// the peers on the result's path, including the one that answered; for an index, it is 1; for
+    /// Chord, it counts the nodes up to the key's predecessor; for Kademlia, the nodes contacted
+    /// one after the other up to the one that had the entry.
     pub hops: Option<f64>,
     /// The time from a query to its first valid result.
     pub latency: Option<Latency>,
-    /// The number of messages per query, including responses. In a hash table, these are the messages of lookups and
-    /// reads, and the copies that a reader stores on the path.
+    /// The number of messages per query, including responses. In a hash table, these are the
+    /// messages of lookups and reads, and the copies that a reader stores on the path.
     pub messages_per_question: f64,
     /// The encoded bytes of these messages per query, without framing.
     pub bytes_per_question: f64,
     /// The distribution of received messages over the peers.
     pub load: MessageLoad,
-    /// All other messages sent in [`SPAN`], per online peer and second: maintenance of tables, catalogues and
-    /// connections, including repairs and republication. Floods need none.
+    /// All other messages sent in [`SPAN`], per online peer and second: maintenance of tables,
+    /// catalogues and connections, including repairs and republication. Floods need none.
     pub upkeep_messages_per_peer_s: f64,
     /// The encoded bytes of this maintenance traffic, per online peer and second.
     pub upkeep_bytes_per_peer_s: f64,
-    /// The mean number of messages that it took to store a holder's entry in a hash table before the queries, with a
-    /// write quorum of a majority of the replicas. This includes attempts to store more than
-    /// [`ENTRIES_MAX`](synod_dht::overlay::ENTRIES_MAX) entries under a key. `None` for searches, which store no
-    /// entries.
+    /// The mean number of messages that it took to store a holder's entry in a hash table before
+    /// the queries, with a write quorum of a majority of the replicas. This includes attempts to
+    /// store more than [`ENTRIES_MAX`](synod_dht::overlay::ENTRIES_MAX) entries under a key. `None`
+    /// for searches, which store no entries.
     pub publish_messages_per_copy: Option<f64>,
     /// A hash of all events. Two runs with equal digests had the same events.
     pub digest: u64,
@@ -113,17 +118,28 @@ pub struct MessageLoad {
     pub mean: f64,
     /// The number of messages at the busiest peer, divided by the mean.
     pub max_over_mean: f64,
-    /// The fraction of all messages that the busiest 1 % of the peers received (at least one peer), from 0 to 1.
+    /// The fraction of all messages that the busiest 1 % of the peers received (at least one peer),
+    /// from 0 to 1.
     pub top_share: f64,
 }
 
 impl ComparisonConfig {
-    /// The content of [`search::SearchConfig::new`]: two copies per peer, one item per ten peers, two thirds free
-    /// riders, and Zipf's law with exponent 1. There is no churn.
+    /// The content of [`search::SearchConfig::new`]: two copies per peer, one item per ten peers,
+    /// two thirds free riders, and Zipf's law with exponent 1. There is no churn.
     pub fn new(mode: Mode, peers: u32, queries: u32, seed: u64) -> Self {
         let search::SearchConfig { copies, exponent, free_riders, things, .. } =
             search::SearchConfig::new(SearchKind::Flood, peers, queries, seed);
-        Self { churn: None, copies, free_riders, mode, peers, popularity: exponent, queries, seed, things }
+        Self {
+            churn: None,
+            copies,
+            free_riders,
+            mode,
+            peers,
+            popularity: exponent,
+            queries,
+            seed,
+            things,
+        }
     }
 
     /// Checks the parameters. The error names the first invalid one and the expected values.
@@ -144,7 +160,11 @@ impl ComparisonConfig {
             return invalid("copies", "at least as many as things", self.copies.to_string());
         }
         if !(0.0..1.0).contains(&self.free_riders) {
-            return invalid("free_riders", "a fraction from 0 to below 1", self.free_riders.to_string());
+            return invalid(
+                "free_riders",
+                "a fraction from 0 to below 1",
+                self.free_riders.to_string(),
+            );
         }
         if !(self.popularity.is_finite() && self.popularity >= 0.0) {
             return invalid("popularity", "an exponent of 0 or more", self.popularity.to_string());
@@ -169,35 +189,57 @@ pub fn measure(config: &ComparisonConfig) -> ComparisonFigures {
     measure_unless(config, || false).expect("nothing stops the comparison")
 }
 
-/// Runs a comparison as [`measure`] does. Returns `None` if `is_stopped` returned true before the end.
-pub fn measure_unless(config: &ComparisonConfig, is_stopped: impl Fn() -> bool) -> Option<ComparisonFigures> {
+/// Runs a comparison as [`measure`] does. Returns `None` if `is_stopped` returned true before the
+/// end.
+pub fn measure_unless(
+    config: &ComparisonConfig,
+    is_stopped: impl Fn() -> bool,
+) -> Option<ComparisonFigures> {
     measure_with(config, ComparisonSettings::default(), is_stopped)
 }
 
-/// Runs a comparison as [`measure_unless`] does, with these settings, which must pass [`ComparisonSettings::check`].
+/// Runs a comparison as [`measure_unless`] does, with these settings, which must pass
+/// [`ComparisonSettings::check`].
 pub fn measure_with(
     config: &ComparisonConfig,
     settings: ComparisonSettings,
     is_stopped: impl Fn() -> bool,
 ) -> Option<ComparisonFigures> {
-    assert_eq!(config.check().and(settings.check(config.peers)), Ok(()), "the parameters must be valid");
+    assert_eq!(
+        config.check().and(settings.check(config.peers)),
+        Ok(()),
+        "the parameters must be valid"
+    );
     let script = Script::draw(config, settings);
     let (hop_wait, ttl_max) = (settings.timeout / 2, settings.ttl);
     match config.mode {
         Mode::Chord => run_script(&script, ChordNetwork::build(config, settings), is_stopped),
         Mode::Flood => {
             let search = config.search_config(SearchKind::Flood);
-            let world =
-                search.flood_world(&script.content, move |params| flood::Params { hop_wait, ttl_max, ..params });
-            let network = SearchNetwork::build(world, &search, settings, flood::Strategy::flood(ttl_max));
+            let world = search.flood_world(&script.content, move |params| flood::Params {
+                hop_wait,
+                ttl_max,
+                ..params
+            });
+            let network =
+                SearchNetwork::build(world, &search, settings, flood::Strategy::flood(ttl_max));
             run_script(&script, network, is_stopped)
         }
         Mode::Index => {
             let search = config.search_config(SearchKind::Index);
-            let servers: Vec<_> = settings.servers().map(|peer| search::node(config.seed, peer)).collect();
-            let adjust =
-                move |params| index::Params { answer_wait: settings.timeout, servers: servers.clone(), ..params };
-            let network = SearchNetwork::build(search.index_world(&script.content, adjust), &search, settings, ());
+            let servers: Vec<_> =
+                settings.servers().map(|peer| search::node(config.seed, peer)).collect();
+            let adjust = move |params| index::Params {
+                answer_wait: settings.timeout,
+                servers: servers.clone(),
+                ..params
+            };
+            let network = SearchNetwork::build(
+                search.index_world(&script.content, adjust),
+                &search,
+                settings,
+                (),
+            );
             run_script(&script, network, is_stopped)
         }
         Mode::Kademlia => run_script(&script, KademliaNetwork::build(config, settings), is_stopped),
@@ -205,15 +247,19 @@ pub fn measure_with(
             // It gets as much time to settle as the slowest of the built-in searches.
             let search = config.search_config(SearchKind::Superpeer);
             let overlay = synod_dht::added::find(name).expect("the overlay has been added");
-            let world =
-                search.world::<SimulatedOverlay>(&script.content, SimulatedOverlay::params(overlay, config.seed));
+            let world = search.world::<SimulatedOverlay>(
+                &script.content,
+                SimulatedOverlay::params(overlay, config.seed),
+            );
             let mut network = SearchNetwork::build(world, &search, settings, ());
             network.query_kinds = overlay.about().search_messages;
             run_script(&script, network, is_stopped)
         }
         Mode::Superpeer => {
-            let (search, redundancy) = (config.search_config(SearchKind::Superpeer), settings.replicas.into());
-            let adjust = move |params| superpeer::Params { hop_wait, redundancy, ttl_max, ..params };
+            let (search, redundancy) =
+                (config.search_config(SearchKind::Superpeer), settings.replicas.into());
+            let adjust =
+                move |params| superpeer::Params { hop_wait, redundancy, ttl_max, ..params };
             let world = search.superpeer_world(&script.content, adjust);
             run_script(&script, SearchNetwork::build(world, &search, settings, ttl_max), is_stopped)
         }
@@ -225,8 +271,8 @@ pub fn measure_with(
 pub struct Workload {
     /// By peer: the ranks of its items.
     pub holdings: Vec<Vec<u32>>,
-    /// The queries in order: the querying peer and the rank of the item. The querying peer does not have the item, but
-    /// another peer has it.
+    /// The queries in order: the querying peer and the rank of the item. The querying peer does not
+    /// have the item, but another peer has it.
     pub asks: Vec<(PeerId, u32)>,
 }
 
@@ -242,8 +288,8 @@ const PUBLISHING_TIME: Duration = Duration::from_secs(120);
 /// … and the last entries have this long to arrive.
 const SETTLING_TIME: Duration = Duration::from_secs(60);
 
-/// Publishes entries, runs the script, and computes the results. Returns `None` if `is_stopped` returned true before the
-/// end.
+/// Publishes entries, runs the script, and computes the results. Returns `None` if `is_stopped`
+/// returned true before the end.
 fn run_script<N: ComparedNetwork>(
     script: &Script,
     mut network: N,
@@ -279,11 +325,13 @@ fn run_script<N: ComparedNetwork>(
 
     let first_hits = script.first_hits(script_start, &network.reported_holders());
     let hops: Vec<f64> = first_hits.iter().map(|hit| f64::from(hit.hops)).collect();
-    let mut millis: Vec<f64> = first_hits.iter().map(|hit| hit.took.as_secs_f64() * 1_000.0).collect();
+    let mut millis: Vec<f64> =
+        first_hits.iter().map(|hit| hit.took.as_secs_f64() * 1_000.0).collect();
     millis.sort_unstable_by(f64::total_cmp);
     let (asked, found) = (script.queries.len() as u64, first_hits.len() as u64);
     let per_query = |count: u64| count as f64 / (asked as f64).max(1.0);
-    let upkeep = difference(difference(after.all, before.all), difference(after.queries, before.queries));
+    let upkeep =
+        difference(difference(after.all, before.all), difference(after.queries, before.queries));
     let online_secs = script.online_time().as_secs_f64();
     Some(ComparisonFigures {
         asked,
@@ -294,11 +342,17 @@ fn run_script<N: ComparedNetwork>(
         messages_per_question: per_query(after.queries.messages - before.queries.messages),
         bytes_per_question: per_query(after.queries.bytes - before.queries.bytes),
         load: MessageLoad::of(
-            after.received.iter().zip(&before.received).map(|(after, before)| after - before).collect(),
+            after
+                .received
+                .iter()
+                .zip(&before.received)
+                .map(|(after, before)| after - before)
+                .collect(),
         ),
         upkeep_messages_per_peer_s: upkeep.messages as f64 / online_secs,
         upkeep_bytes_per_peer_s: upkeep.bytes as f64 / online_secs,
-        publish_messages_per_copy: N::STORES_ENTRIES.then(|| store_traffic.messages as f64 / copies.len() as f64),
+        publish_messages_per_copy: N::STORES_ENTRIES
+            .then(|| store_traffic.messages as f64 / copies.len() as f64),
         digest: network.net().digest(),
     })
 }
@@ -319,7 +373,11 @@ impl Totals {
         for traffic in network.net().counters().traffic.by_kind() {
             all.add(traffic.sent.messages, traffic.sent.bytes);
         }
-        let received = network.net().peers().map(|peer| network.net().traffic(peer).received.messages).collect();
+        let received = network
+            .net()
+            .peers()
+            .map(|peer| network.net().traffic(peer).received.messages)
+            .collect();
         Self { all, queries: network.sent(network.query_kinds()), received }
     }
 }
@@ -333,7 +391,11 @@ impl Latency {
     fn of(millis: &[f64]) -> Option<Self> {
         let rank = |fraction: f64| (fraction * millis.len() as f64).ceil() as usize;
         let percentile = |fraction| millis.get(rank(fraction).saturating_sub(1)).copied();
-        Some(Self { p50_ms: percentile(0.5)?, p95_ms: percentile(0.95)?, p99_ms: percentile(0.99)? })
+        Some(Self {
+            p50_ms: percentile(0.5)?,
+            p95_ms: percentile(0.95)?,
+            p99_ms: percentile(0.99)?,
+        })
     }
 }
 

@@ -1,7 +1,8 @@
 //! Simulated Kademlia networks, which are built through the protocol.
 //!
-//! Node ids are uniformly distributed, like hashes of keys. Peers join one after the other through peers that have
-//! already joined. While the network is being built, its size doubles at a fixed interval.
+//! Node ids are uniformly distributed, like hashes of keys. Peers join one after the other through
+//! peers that have already joined. While the network is being built, its size doubles at a fixed
+//! interval.
 
 mod swarm;
 
@@ -15,7 +16,9 @@ use synod_machine::{PeerId, Protocol, Rng, Time};
 use synod_sim::model::{Distribution, Graph, LinkModel, Links, Span};
 use synod_sim::{Experiment, NetOf, Setup, UnsyncedWrites, World};
 
-pub use self::swarm::{KademliaReport, NetworkAction, RandomNetwork, generate, run_checked, run_seed};
+pub use self::swarm::{
+    KademliaReport, NetworkAction, RandomNetwork, generate, run_checked, run_seed,
+};
 pub use crate::compat::overlay_kademlia::*;
 
 /// The parameters of a network.
@@ -38,15 +41,28 @@ pub struct NetworkConfig {
 impl NetworkConfig {
     /// A network with the paper's parameters and link delays of 50 ms.
     pub fn new(seed: u64, peers: u32) -> Self {
-        let links = Links { delay: Some(Distribution::constant(Span::from_millis(50))), ..Links::default() };
-        let params = Params::new(Node { id: Id::ZERO, peer: PeerId(0) }, Rng::new(seed, 0, "kademlia"));
-        Self { seed, peers, links: compile_links(&links, seed), codec: false, growth: Duration::from_secs(20), params }
+        let links = Links {
+            delay: Some(Distribution::constant(Span::from_millis(50))),
+            ..Links::default()
+        };
+        let params =
+            Params::new(Node { id: Id::ZERO, peer: PeerId(0) }, Rng::new(seed, 0, "kademlia"));
+        Self {
+            seed,
+            peers,
+            links: compile_links(&links, seed),
+            codec: false,
+            growth: Duration::from_secs(20),
+            params,
+        }
     }
 }
 
 /// Compiles a link model for the run of a seed. Panics if it is invalid or refers to a file.
 pub fn compile_links(links: &Links, seed: u64) -> LinkModel {
-    links.compile(seed, |_| unreachable!("no model refers to a file")).expect("the link model is valid")
+    links
+        .compile(seed, |_| unreachable!("no model refers to a file"))
+        .expect("the link model is valid")
 }
 
 /// The result of a request.
@@ -77,10 +93,17 @@ pub struct CompletedRequest {
     pub cost: Cost,
 }
 
-/// The protocol of a network's nodes: Kademlia, or a wrapper around it with the same commands and events.
-pub trait KademliaProtocol: Protocol<Params = Params, Command = Command, Event = Event> + Borrow<Kademlia> {}
+/// The protocol of a network's nodes: Kademlia, or a wrapper around it with the same commands and
+/// events.
+pub trait KademliaProtocol:
+    Protocol<Params = Params, Command = Command, Event = Event> + Borrow<Kademlia>
+{
+}
 
-impl<P: Protocol<Params = Params, Command = Command, Event = Event> + Borrow<Kademlia>> KademliaProtocol for P {}
+impl<P: Protocol<Params = Params, Command = Command, Event = Event> + Borrow<Kademlia>>
+    KademliaProtocol for P
+{
+}
 
 /// The hosts of all peers: they tell the peers to join, and record the results of requests.
 pub struct KademliaExperiment<P = Kademlia> {
@@ -105,8 +128,8 @@ impl<P: KademliaProtocol> KademliaExperiment<P> {
         Node { id: Id::random(&mut Rng::new(self.config.seed, u64::from(peer.0), "id")), peer }
     }
 
-    /// Tells a peer to join through random peers that have joined. If there are none, the peer starts a new network, or
-    /// tries again later if any peer has joined before.
+    /// Tells a peer to join through random peers that have joined. If there are none, the peer
+    /// starts a new network, or tries again later if any peer has joined before.
     fn join(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
         let mut via = Vec::new();
         // Usually most peers have joined. If only a few have joined, this may find fewer contacts.
@@ -134,7 +157,8 @@ impl<P: KademliaProtocol> Experiment for KademliaExperiment<P> {
 
     fn params(&mut self, net: &NetOf<Self>, peer: PeerId) -> Params {
         // A restarted node must not repeat its random numbers.
-        let rng = Rng::new(self.config.seed, u64::from(peer.0) | net.stats().crashes << 32, "kademlia");
+        let rng =
+            Rng::new(self.config.seed, u64::from(peer.0) | net.stats().crashes << 32, "kademlia");
         Params { node: self.node(peer), rng, ..self.config.params.clone() }
     }
 
@@ -152,7 +176,9 @@ impl<P: KademliaProtocol> Experiment for KademliaExperiment<P> {
                 self.joins += 1;
                 return;
             }
-            Event::Joined { result: Err(_), .. } => return net.alarm(net.now() + JOIN_RETRY_INTERVAL, peer),
+            Event::Joined { result: Err(_), .. } => {
+                return net.alarm(net.now() + JOIN_RETRY_INTERVAL, peer);
+            }
             Event::Stored { query, result, cost } => (query, RequestResult::Stored(result), cost),
         };
         let since = self.started[query.0 as usize - 1];
@@ -192,11 +218,22 @@ impl<P: KademliaProtocol> Network<P> {
     /// [`Network::new`] with any protocol.
     pub fn with_protocol(config: NetworkConfig) -> Self {
         let NetworkConfig { seed, peers, growth, codec, .. } = config;
-        let setup =
-            Setup { seed, graph: Graph::empty(peers), links: config.links.clone(), disk_sync: Duration::ZERO, codec };
+        let setup = Setup {
+            seed,
+            graph: Graph::empty(peers),
+            links: config.links.clone(),
+            disk_sync: Duration::ZERO,
+            codec,
+        };
         let rng = Rng::new(seed, 0, "joins");
-        let experiment =
-            KademliaExperiment { config, rng, completed: vec![], started: vec![], joins: 0, protocol: PhantomData };
+        let experiment = KademliaExperiment {
+            config,
+            rng,
+            completed: vec![],
+            started: vec![],
+            joins: 0,
+            protocol: PhantomData,
+        };
         let mut world = World::new(setup, experiment);
         let mut at = Time::ZERO;
         for peer in 0..peers {
@@ -232,13 +269,14 @@ impl<P: KademliaProtocol> Network<P> {
         self.world.run(until, u64::MAX);
     }
 
-    /// Runs until all peers have started, all online peers have joined, and no request is outstanding. Returns whether
-    /// that took at most an hour.
+    /// Runs until all peers have started, all online peers have joined, and no request is
+    /// outstanding. Returns whether that took at most an hour.
     pub fn run_until_idle(&mut self) -> bool {
         self.run_until(|network| network.is_joined() && network.protocols().all(Kademlia::is_idle))
     }
 
-    /// Runs until all peers have started and all online peers have joined. Returns whether that took at most an hour.
+    /// Runs until all peers have started and all online peers have joined. Returns whether that
+    /// took at most an hour.
     pub fn run_until_joined(&mut self) -> bool {
         self.run_until(Self::is_joined)
     }
@@ -311,8 +349,9 @@ impl<P: KademliaProtocol> Network<P> {
         std::mem::take(&mut self.world.parts_mut().0.completed)
     }
 
-    /// Runs `count` lookups of random keys by random peers, and starts one in each `interval`. Returns the keys and the
-    /// completed lookups, in order of completion. No other request may be outstanding.
+    /// Runs `count` lookups of random keys by random peers, and starts one in each `interval`.
+    /// Returns the keys and the completed lookups, in order of completion. No other request may be
+    /// outstanding.
     pub fn run_lookups(&mut self, count: u32, interval: Duration) -> Vec<(Id, CompletedRequest)> {
         self.take_completed();
         let mut keys = Vec::new();
@@ -331,10 +370,14 @@ impl<P: KademliaProtocol> Network<P> {
             self.run_for(Duration::from_secs(1));
             lookups.extend(self.take_completed());
         }
-        lookups.into_iter().map(|lookup| (keys[(lookup.query.0 - first_query) as usize], lookup)).collect()
+        lookups
+            .into_iter()
+            .map(|lookup| (keys[(lookup.query.0 - first_query) as usize], lookup))
+            .collect()
     }
 
-    /// The `count` online nodes that are closest to a key, computed from the ids of all online peers.
+    /// The `count` online nodes that are closest to a key, computed from the ids of all online
+    /// peers.
     pub fn closest_nodes(&self, key: Id, count: usize) -> Vec<Node> {
         let mut nodes: Vec<Node> = self.live().collect();
         let count = count.min(nodes.len());
@@ -346,11 +389,13 @@ impl<P: KademliaProtocol> Network<P> {
         nodes
     }
 
-    /// The number of contacts, including spares, in the routing tables of all online peers together, and the mean per
-    /// peer.
+    /// The number of contacts, including spares, in the routing tables of all online peers
+    /// together, and the mean per peer.
     pub fn known_nodes(&self) -> (u64, f64) {
         let contact_count = |peer: &Kademlia| {
-            peer.buckets().map(|bucket| bucket.contacts().len() + bucket.spares().len()).sum::<usize>()
+            peer.buckets()
+                .map(|bucket| bucket.contacts().len() + bucket.spares().len())
+                .sum::<usize>()
         };
         let sum: usize = self.protocols().map(contact_count).sum();
         (sum as u64, sum as f64 / self.protocols().count().max(1) as f64)

@@ -1,9 +1,10 @@
-//! Tags each message of a distributed hash table with the purpose for which it was sent. Queries and maintenance use
-//! the same kinds of messages, so their costs could not be told apart otherwise.
+//! Tags each message of a distributed hash table with the purpose for which it was sent. Queries
+//! and maintenance use the same kinds of messages, so their costs could not be told apart
+//! otherwise.
 //!
-//! [`Tagged`] wraps the protocol and adds the purpose to its messages. The purpose is not encoded and does not count in
-//! a message's length. A request gets the purpose of the host's latest outstanding command for the same key. A response
-//! gets the purpose of its request.
+//! [`Tagged`] wraps the protocol and adds the purpose to its messages. The purpose is not encoded
+//! and does not count in a message's length. A request gets the purpose of the host's latest
+//! outstanding command for the same key. A response gets the purpose of its request.
 
 use std::borrow::Borrow;
 
@@ -12,7 +13,8 @@ use synod_dht::overlay::QueryId;
 use synod_dht::{Chord, Id, Kademlia, chord, kademlia};
 use synod_machine::{Effect, Input, Key, Out, Protocol, Time, Wire};
 
-/// The purpose of a message: [`STORE_KIND`], [`QUERY_KIND`], or `None` for maintenance of tables and replicas.
+/// The purpose of a message: [`STORE_KIND`], [`QUERY_KIND`], or `None` for maintenance of tables
+/// and replicas.
 type Purpose = Option<&'static str>;
 
 /// How the purpose of a message is determined.
@@ -43,27 +45,39 @@ impl Classify for Chord {
         match command {
             chord::Command::Get { query, key, .. } => Some((*query, *key, Some(QUERY_KIND))),
             chord::Command::Put { query, key, .. } => Some((*query, *key, Some(STORE_KIND))),
-            chord::Command::Join { .. } | chord::Command::Leave | chord::Command::Lookup { .. } => None,
+            chord::Command::Join { .. } | chord::Command::Leave | chord::Command::Lookup { .. } => {
+                None
+            }
         }
     }
 
     fn finished_request(event: &chord::Event) -> Option<QueryId> {
         match event {
             chord::Event::Got { query, .. } | chord::Event::Put { query, .. } => Some(*query),
-            chord::Event::Joined { .. } | chord::Event::Left | chord::Event::LookedUp { .. } => None,
+            chord::Event::Joined { .. } | chord::Event::Left | chord::Event::LookedUp { .. } => {
+                None
+            }
         }
     }
 
     fn role(message: &chord::Message) -> MessageRole {
         use chord::Message as M;
         match message {
-            M::Fetch { key, .. } | M::FetchAfter { key, .. } | M::Store { key, .. } => MessageRole::Request(*key),
+            M::Fetch { key, .. } | M::FetchAfter { key, .. } | M::Store { key, .. } => {
+                MessageRole::Request(*key)
+            }
             M::Route { key, .. } | M::Step { key, .. } => MessageRole::Request(*key),
             M::Fetched { .. } | M::Stored { .. } => MessageRole::Response,
-            M::Helpless { .. } | M::Next { .. } | M::Owner { .. } | M::Routed { .. } => MessageRole::Response,
-            M::Between { .. } | M::Hello { .. } | M::Leave | M::Ping { .. } | M::Pong { .. } => MessageRole::Other,
+            M::Helpless { .. } | M::Next { .. } | M::Owner { .. } | M::Routed { .. } => {
+                MessageRole::Response
+            }
+            M::Between { .. } | M::Hello { .. } | M::Leave | M::Ping { .. } | M::Pong { .. } => {
+                MessageRole::Other
+            }
             M::Same { .. } | M::Stable { .. } | M::Stabilise { .. } => MessageRole::Other,
-            M::Offer { .. } | M::Table { .. } | M::Tabled { .. } | M::Wanted { .. } => MessageRole::Other,
+            M::Offer { .. } | M::Table { .. } | M::Tabled { .. } | M::Wanted { .. } => {
+                MessageRole::Other
+            }
         }
     }
 }
@@ -79,7 +93,9 @@ impl Classify for Kademlia {
 
     fn finished_request(event: &kademlia::Event) -> Option<QueryId> {
         match event {
-            kademlia::Event::Got { query, .. } | kademlia::Event::Stored { query, .. } => Some(*query),
+            kademlia::Event::Got { query, .. } | kademlia::Event::Stored { query, .. } => {
+                Some(*query)
+            }
             kademlia::Event::Found { .. } | kademlia::Event::Joined { .. } => None,
         }
     }
@@ -97,7 +113,8 @@ impl Classify for Kademlia {
     }
 }
 
-/// A message with its purpose. In the statistics, the purpose replaces the message's kind, except for maintenance.
+/// A message with its purpose. In the statistics, the purpose replaces the message's kind, except
+/// for maintenance.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(bound = "M: Wire")]
 pub(super) struct TaggedMessage<M> {
@@ -135,7 +152,8 @@ impl<P: Classify> Borrow<P> for Tagged<P> {
 }
 
 impl<P: Classify> Tagged<P> {
-    /// Tags a message that the inner protocol sends. `handled` is the purpose of the message that it is handling.
+    /// Tags a message that the inner protocol sends. `handled` is the purpose of the message that
+    /// it is handling.
     fn tag(&self, message: P::Message, handled: Purpose) -> TaggedMessage<P::Message> {
         let purpose = match P::role(&message) {
             MessageRole::Response => handled,
@@ -148,7 +166,8 @@ impl<P: Classify> Tagged<P> {
         TaggedMessage { message, purpose }
     }
 
-    /// Forwards the effects of the inner protocol. `handled` is the purpose of the message that caused them.
+    /// Forwards the effects of the inner protocol. `handled` is the purpose of the message that
+    /// caused them.
     fn forward_effects(&mut self, handled: Purpose, out: &mut Out<Self>) {
         let mut effects = std::mem::take(&mut self.effects);
         for effect in effects.drain() {
@@ -227,17 +246,25 @@ mod tests {
         use synod_machine::{PeerId, Rng};
         let own = Node { id: id(1), peer: PeerId(1) };
         let disk = std::iter::empty();
-        let mut node = Tagged::<Chord>::restore(chord::Params::new(own, Rng::new(1, 0, "test")), disk);
+        let mut node =
+            Tagged::<Chord>::restore(chord::Params::new(own, Rng::new(1, 0, "test")), disk);
         let quorum = Quorum::new(1, 3).expect("one of three is a quorum");
         let get = chord::Command::Get { query: QueryId(7), key: id(9), quorum };
         node.outstanding.extend(Chord::started_request(&get));
         let step = |key| chord::Message::Step { number: 1, key, count: 3, avoid: vec![] };
         assert_eq!(node.tag(step(id(9)), None).kind(), QUERY_KIND);
-        assert_eq!(node.tag(step(id(8)), Some(QUERY_KIND)).kind(), "chord_step", "no command has this key");
+        assert_eq!(
+            node.tag(step(id(8)), Some(QUERY_KIND)).kind(),
+            "chord_step",
+            "no command has this key"
+        );
         let next = chord::Message::Next { number: 1, node: own };
         assert_eq!(node.tag(next.clone(), Some(QUERY_KIND)).kind(), QUERY_KIND);
         assert_eq!(node.tag(next.clone(), None).kind(), "chord_next");
-        assert_eq!(node.tag(chord::Message::Ping { number: 1 }, Some(QUERY_KIND)).kind(), "chord_ping");
+        assert_eq!(
+            node.tag(chord::Message::Ping { number: 1 }, Some(QUERY_KIND)).kind(),
+            "chord_ping"
+        );
         assert_eq!(node.tag(next.clone(), Some(QUERY_KIND)).encoded_len(), next.encoded_len());
         // A node that has not joined a ring completes the request at once.
         let mut out = Out::new();

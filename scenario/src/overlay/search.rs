@@ -1,7 +1,9 @@
-//! Simulated searches: flooding, superpeers and an index server, with the same peers, content and queries.
+//! Simulated searches: flooding, superpeers and an index server, with the same peers, content and
+//! queries.
 //!
-//! [`SearchExperiment`] hosts the peers: it shares their items, sends queries, injects faults and records results.
-//! [`Content`] distributes items among peers. [`run()`] measures a network, and [`run_seed()`] tests a random one.
+//! [`SearchExperiment`] hosts the peers: it shares their items, sends queries, injects faults and
+//! records results. [`Content`] distributes items among peers. [`run()`] measures a network, and
+//! [`run_seed()`] tests a random one.
 
 mod added;
 mod content;
@@ -13,7 +15,9 @@ mod swarm;
 pub(super) use added::SimulatedOverlay;
 pub use content::{Content, Zipf};
 pub(super) use experiment::SearchWorld;
-pub use experiment::{ReceivedHit, SearchAction, SearchExperiment, SearchProtocol, SearchRecord, node, world};
+pub use experiment::{
+    ReceivedHit, SearchAction, SearchExperiment, SearchProtocol, SearchRecord, node, world,
+};
 pub(super) use measure::{SEARCH_MESSAGE_KINDS, default_links, settled_at};
 pub use measure::{SearchConfig, SearchFigures, run};
 pub(super) use swarm::run_added_seed;

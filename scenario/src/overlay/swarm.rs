@@ -1,5 +1,5 @@
-//! Swarm tests of all overlays and search protocols, which are selected by name. Each seed generates a small network
-//! with faults, which is run and checked.
+//! Swarm tests of all overlays and search protocols, which are selected by name. Each seed
+//! generates a small network with faults, which is run and checked.
 
 use std::fmt;
 use std::str::FromStr;
@@ -70,7 +70,8 @@ pub struct OverlayRun {
 
 impl Overlay {
     /// The built-in overlays and search protocols.
-    pub const ALL: [Self; 5] = [Self::Chord, Self::Flood, Self::Index, Self::Kademlia, Self::Superpeer];
+    pub const ALL: [Self; 5] =
+        [Self::Chord, Self::Flood, Self::Index, Self::Kademlia, Self::Superpeer];
 
     /// The overlays of this program: the built-in ones, and then the added ones.
     pub fn all() -> impl Iterator<Item = Self> {
@@ -92,15 +93,19 @@ impl Overlay {
     /// Runs the network of a seed and checks it. The verdict depends only on the seed.
     pub fn run_seed(self, seed: u64) -> OverlayRun {
         let started_at = Instant::now();
-        let reason = |verdict: OverlayVerdict| (verdict != OverlayVerdict::Pass).then(|| verdict.to_string());
+        let reason = |verdict: OverlayVerdict| {
+            (verdict != OverlayVerdict::Pass).then(|| verdict.to_string())
+        };
         let failed = match self {
             Self::Chord => reason(chord::run_seed(seed)),
             Self::Flood => reason(search::run_seed(SearchKind::Flood, seed).verdict),
             Self::Index => reason(search::run_seed(SearchKind::Index, seed).verdict),
-            Self::Kademlia => {
-                Some(kademlia::run_seed(seed).verdict).filter(|it| !it.is_pass()).map(|it| it.to_string())
+            Self::Kademlia => Some(kademlia::run_seed(seed).verdict)
+                .filter(|it| !it.is_pass())
+                .map(|it| it.to_string()),
+            Self::Other(name) => {
+                reason(search::run_added_seed(added::find(name).expect("it has been added"), seed))
             }
-            Self::Other(name) => reason(search::run_added_seed(added::find(name).expect("it has been added"), seed)),
             Self::Superpeer => reason(search::run_seed(SearchKind::Superpeer, seed).verdict),
         };
         OverlayRun { overlay: self, seed, failed, wall: started_at.elapsed() }
@@ -129,7 +134,9 @@ impl fmt::Display for Overlay {
 impl OverlayRun {
     /// The verdict without its reason.
     pub fn verdict(&self) -> &str {
-        self.failed.as_deref().map_or("pass", |reason| reason.split_once(": ").map_or(reason, |(kind, _)| kind))
+        self.failed
+            .as_deref()
+            .map_or("pass", |reason| reason.split_once(": ").map_or(reason, |(kind, _)| kind))
     }
 
     /// The command that repeats this run.
@@ -155,7 +162,10 @@ mod tests {
             assert_eq!(overlay.name().parse(), Ok(overlay));
         }
         let error = "gnutella".parse::<Overlay>().map_err(|error| error.to_string());
-        assert_eq!(error, Err("expected chord, flood, index, kademlia or superpeer, got `gnutella`".to_owned()));
+        assert_eq!(
+            error,
+            Err("expected chord, flood, index, kademlia or superpeer, got `gnutella`".to_owned())
+        );
         let failed = Some("no progress: a lookup did not complete: timeout".to_owned());
         let run = OverlayRun { overlay: Overlay::Chord, seed: 7, failed, wall: Duration::ZERO };
         assert_eq!(run.verdict(), "no progress");

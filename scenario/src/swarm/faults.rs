@@ -23,7 +23,8 @@ pub(super) struct FaultConfig {
     pub(super) behaviours: &'static [PeerBehaviour],
     /// The peers whose disks may be wiped, or `None` for all peers.
     pub(super) wipeable: Option<Vec<PeerId>>,
-    /// Whether peers are busy also without payments, so that a long wait for a clock would take long to simulate.
+    /// Whether peers are busy also without payments, so that a long wait for a clock would take
+    /// long to simulate.
     pub(super) is_paced: bool,
     /// What strangers send to peers.
     pub(super) forgeries: &'static [Forgery],
@@ -32,7 +33,8 @@ pub(super) struct FaultConfig {
 impl FaultConfig {
     /// The parameters for proof of work.
     pub(super) fn for_pow(peers: u32, time_unit: Span, heal_after: u64) -> Self {
-        let offsets = [0, 1, 5, 15, 40].map(|units| Span::from_nanos(time_unit.nanos() * units)).to_vec();
+        let offsets =
+            [0, 1, 5, 15, 40].map(|units| Span::from_nanos(time_unit.nanos() * units)).to_vec();
         let drifts = &[0, 0, 100, -100, 50_000, -50_000];
         Self {
             peers,
@@ -49,8 +51,9 @@ impl FaultConfig {
     }
 }
 
-/// Generates three things: the actions before the network heals (in no particular order), the churn, and the peers that
-/// start late. `byzantine_sampler` makes the choices about dishonest peers.
+/// Generates three things: the actions before the network heals (in no particular order), the
+/// churn, and the peers that start late. `byzantine_sampler` makes the choices about dishonest
+/// peers.
 pub(super) fn faults(
     sampler: &mut Sampler,
     byzantine_sampler: &mut Sampler,
@@ -75,15 +78,16 @@ pub(super) fn faults(
     (actions, churn, absent)
 }
 
-/// Generates actions that make peers dishonest for a while. `sampler` is used for nothing else, so that a change here
-/// does not change the rest of a seed's scenario.
+/// Generates actions that make peers dishonest for a while. `sampler` is used for nothing else, so
+/// that a change here does not change the rest of a seed's scenario.
 fn misbehaviour(sampler: &mut Sampler, config: &FaultConfig) -> Vec<Action> {
     if !sampler.one_in(3) {
         return Vec::new();
     }
     let mut generator = FaultGenerator { sampler, config, actions: Vec::new() };
     generator.repeat(3, |this| {
-        let ((at, end), peers, behaviour) = (this.times(), this.group(), this.sampler.one_of(this.config.behaviours));
+        let ((at, end), peers, behaviour) =
+            (this.times(), this.group(), this.sampler.one_of(this.config.behaviours));
         this.actions.push(Action::Turn { at, peers: peers.clone(), behaviour });
         if this.sampler.one_in(2) {
             this.actions.push(Action::Turn { at: end, peers, behaviour: PeerBehaviour::Honest });
@@ -92,12 +96,14 @@ fn misbehaviour(sampler: &mut Sampler, config: &FaultConfig) -> Vec<Action> {
     generator.actions
 }
 
-/// Generates faults that are rarer and worse than those of [`faults`]: clocks that are wrong by more than peers tolerate,
-/// peers that crash again and again, and floods of blocks from strangers. `sampler` is used for nothing else, so that a
-/// change here does not change the rest of a seed's scenario.
+/// Generates faults that are rarer and worse than those of [`faults`]: clocks that are wrong by
+/// more than peers tolerate, peers that crash again and again, and floods of blocks from strangers.
+/// `sampler` is used for nothing else, so that a change here does not change the rest of a seed's
+/// scenario.
 pub(super) fn severe_faults(sampler: &mut Sampler, config: &FaultConfig) -> Vec<Action> {
     let mut generator = FaultGenerator { sampler, config, actions: Vec::new() };
-    for add in [FaultGenerator::wrong_clocks, FaultGenerator::crash_loop, FaultGenerator::forgeries] {
+    for add in [FaultGenerator::wrong_clocks, FaultGenerator::crash_loop, FaultGenerator::forgeries]
+    {
         if generator.sampler.one_in(4) {
             add(&mut generator);
         }
@@ -105,10 +111,12 @@ pub(super) fn severe_faults(sampler: &mut Sampler, config: &FaultConfig) -> Vec<
     generator.actions
 }
 
-/// In some runs, makes payments about as long as a block can hold. Mempool, drafts and checks must agree on what fits.
+/// In some runs, makes payments about as long as a block can hold. Mempool, drafts and checks must
+/// agree on what fits.
 pub(super) fn lengthen_payments(sampler: &mut Sampler, scenario: &mut Scenario) {
     if let Some(load) = scenario.load.as_mut().filter(|_| sampler.one_in(8)) {
-        let outputs_max = u64::from(scenario.chain.block_bytes_max.min(LONG_PAYMENT_BYTES_MAX) / OUTPUT_BYTES);
+        let outputs_max =
+            u64::from(scenario.chain.block_bytes_max.min(LONG_PAYMENT_BYTES_MAX) / OUTPUT_BYTES);
         load.outputs = sampler.within(outputs_max * 3 / 4..=outputs_max) as u32;
         // As many bytes per second as before, so that links are not overloaded.
         load.rate = load.rate.map(|rate| rate / LONG_PAYMENT_FACTOR);
@@ -123,8 +131,10 @@ const LONG_PAYMENT_FACTOR: f64 = 20.0;
 const LONG_PAYMENT_BYTES_MAX: u32 = 10_000;
 
 /// Clock errors above the ten seconds by which a block may be ahead.
-const SEVERE_OFFSETS: [Span; 3] = [Span::from_millis(11_000), Span::from_millis(60_000), Span::from_millis(3_600_000)];
-/// The longest clock error where blocks are made all the time, in time units. A longer one would only cost time.
+const SEVERE_OFFSETS: [Span; 3] =
+    [Span::from_millis(11_000), Span::from_millis(60_000), Span::from_millis(3_600_000)];
+/// The longest clock error where blocks are made all the time, in time units. A longer one would
+/// only cost time.
 const OFFSET_UNITS_MAX: u64 = 200;
 
 /// The dishonest behaviours that all engines have in common.
@@ -176,8 +186,14 @@ const KINDS: [FaultKind; 8] = [
 ];
 
 /// The faults that all engines have in common.
-pub(super) const COMMON_FAULTS: [FaultKind; 6] =
-    [FaultKind::Clocks, FaultKind::Crashes, FaultKind::Cuts, FaultKind::Omissions, FaultKind::Pauses, FaultKind::Wipes];
+pub(super) const COMMON_FAULTS: [FaultKind; 6] = [
+    FaultKind::Clocks,
+    FaultKind::Crashes,
+    FaultKind::Cuts,
+    FaultKind::Omissions,
+    FaultKind::Pauses,
+    FaultKind::Wipes,
+];
 
 struct FaultGenerator<'a> {
     sampler: &'a mut Sampler,
@@ -199,7 +215,8 @@ impl FaultGenerator<'_> {
         }
     }
 
-    /// A random time, at least one time unit after the beginning and at least one before the network heals.
+    /// A random time, at least one time unit after the beginning and at least one before the
+    /// network heals.
     fn time(&mut self) -> Span {
         let time_unit = self.config.time_unit.nanos();
         let healed_at = time_unit * self.config.heal_after;
@@ -209,7 +226,8 @@ impl FaultGenerator<'_> {
     /// A random time and a later one, both before the network heals.
     fn times(&mut self) -> (Span, Span) {
         let first = self.time();
-        let (time_unit, units_max) = (self.config.time_unit.nanos(), self.sampler.one_of(&[1, 4, 12]));
+        let (time_unit, units_max) =
+            (self.config.time_unit.nanos(), self.sampler.one_of(&[1, 4, 12]));
         let length = self.sampler.within(1..=time_unit * units_max);
         let last = time_unit * self.config.heal_after - 1;
         (first, Span::from_nanos((first.nanos() + length).min(last)))
@@ -238,31 +256,50 @@ impl FaultGenerator<'_> {
         self.repeat(3, |this| {
             let offset = this.sampler.one_of(&this.config.offsets);
             let is_ahead = this.sampler.one_in(2);
-            let (ahead, behind) = if is_ahead { (offset, Span::ZERO) } else { (Span::ZERO, offset) };
+            let (ahead, behind) =
+                if is_ahead { (offset, Span::ZERO) } else { (Span::ZERO, offset) };
             let drift_ppm = this.sampler.one_of(this.config.drifts);
             let (at, peers) = (this.time(), this.group());
             this.actions.push(Action::Clock { at, peers, ahead, behind, drift_ppm });
         });
     }
 
-    /// Sets clocks forward or back, and most of them right again later. Payments arrive all the time, so many of these
-    /// jumps are close to a proposal.
+    /// Sets clocks forward or back, and most of them right again later. Payments arrive all the
+    /// time, so many of these jumps are close to a proposal.
     fn wrong_clocks(&mut self) {
         self.repeat(6, |this| {
-            let offset_max =
-                if this.config.is_paced { this.config.time_unit.nanos() * OFFSET_UNITS_MAX } else { u64::MAX };
-            let offset = Span::from_nanos(this.sampler.one_of(&SEVERE_OFFSETS).nanos().min(offset_max));
+            let offset_max = if this.config.is_paced {
+                this.config.time_unit.nanos() * OFFSET_UNITS_MAX
+            } else {
+                u64::MAX
+            };
+            let offset =
+                Span::from_nanos(this.sampler.one_of(&SEVERE_OFFSETS).nanos().min(offset_max));
             let is_ahead = this.sampler.one_in(2);
-            let (ahead, behind) = if is_ahead { (offset, Span::ZERO) } else { (Span::ZERO, offset) };
+            let (ahead, behind) =
+                if is_ahead { (offset, Span::ZERO) } else { (Span::ZERO, offset) };
             let ((at, end), peers) = (this.times(), this.group());
-            this.actions.push(Action::Clock { at, peers: peers.clone(), ahead, behind, drift_ppm: 0 });
+            this.actions.push(Action::Clock {
+                at,
+                peers: peers.clone(),
+                ahead,
+                behind,
+                drift_ppm: 0,
+            });
             if !this.sampler.one_in(4) {
-                this.actions.push(Action::Clock { at: end, peers, ahead: behind, behind: ahead, drift_ppm: 0 });
+                this.actions.push(Action::Clock {
+                    at: end,
+                    peers,
+                    ahead: behind,
+                    behind: ahead,
+                    drift_ppm: 0,
+                });
             }
         });
     }
 
-    /// Crashes the same peers many times in short intervals. Some crashes come between a vote and its effect.
+    /// Crashes the same peers many times in short intervals. Some crashes come between a vote and
+    /// its effect.
     fn crash_loop(&mut self) {
         let (start, peers) = (self.time(), self.group());
         let interval = self.config.time_unit.nanos() / self.sampler.one_of(&[1, 4, 16]);
@@ -270,7 +307,11 @@ impl FaultGenerator<'_> {
         for number in 0..self.sampler.within(4..=16) {
             let at = (start.nanos() + number * interval).min(last);
             let end = (at + self.sampler.within(1..=interval)).min(last);
-            self.actions.push(Action::Crash { at: Span::from_nanos(at), peers: peers.clone(), tail: Tail::Lost });
+            self.actions.push(Action::Crash {
+                at: Span::from_nanos(at),
+                peers: peers.clone(),
+                tail: Tail::Lost,
+            });
             self.actions.push(Action::Start { at: Span::from_nanos(end), peers: peers.clone() });
         }
     }
@@ -290,8 +331,16 @@ impl FaultGenerator<'_> {
     fn cuts(&mut self) {
         self.repeat(3, |this| {
             let ((at, end), peers) = (this.times(), this.group());
-            let direction = this.sampler.one_of(&[Direction::Both, Direction::Both, Direction::In, Direction::Out]);
-            let notice = this.sampler.one_in(2).then(|| Span::from_millis(this.sampler.one_of(&[0, 100, 5_000])));
+            let direction = this.sampler.one_of(&[
+                Direction::Both,
+                Direction::Both,
+                Direction::In,
+                Direction::Out,
+            ]);
+            let notice = this
+                .sampler
+                .one_in(2)
+                .then(|| Span::from_millis(this.sampler.one_of(&[0, 100, 5_000])));
             this.actions.push(Action::Cut { at, peers, direction, notice });
             if !this.sampler.one_in(3) {
                 this.actions.push(Action::Reconnect { at: end });
@@ -301,7 +350,8 @@ impl FaultGenerator<'_> {
 
     fn forgeries(&mut self) {
         self.repeat(12, |this| {
-            let (at, peers, what) = (this.time(), this.group(), this.sampler.one_of(this.config.forgeries));
+            let (at, peers, what) =
+                (this.time(), this.group(), this.sampler.one_of(this.config.forgeries));
             this.actions.push(Action::Forge { at, peers, what });
         });
     }

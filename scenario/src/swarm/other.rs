@@ -1,8 +1,9 @@
 //! Generates the scenario of a seed for an added engine, from what the engine says about itself.
 //!
-//! It has the network and the faults of the pBFT scenario if blocks are final, and otherwise those of the proof-of-stake
-//! scenario. As many validators are faulty as the engine tolerates: adversaries, and validators that lose their disks and
-//! so retire. All other faults may affect any number of peers.
+//! It has the network and the faults of the pBFT scenario if blocks are final, and otherwise those
+//! of the proof-of-stake scenario. As many validators are faulty as the engine tolerates:
+//! adversaries, and validators that lose their disks and so retire. All other faults may affect any
+//! number of peers.
 
 use synod_consensus::engine::{EngineType, SwarmSetting};
 use synod_machine::{PeerId, Rng};
@@ -12,7 +13,8 @@ use super::faults::{BEHAVIOURS, COMMON_FAULTS, FaultConfig, faults, severe_fault
 use super::pow::Sampler;
 use super::{pbft, pos};
 use crate::config::{
-    Action, AdversaryConfig, EngineConfig, OtherEngine, PeerSelection, Scenario, StopConfig, ValidatorBehaviour,
+    Action, AdversaryConfig, EngineConfig, OtherEngine, PeerSelection, Scenario, StopConfig,
+    ValidatorBehaviour,
 };
 use crate::forge::Forgery;
 
@@ -24,7 +26,11 @@ pub(super) fn draw(name: &str, seed: u64) -> Scenario {
     let (peers, time_unit) = (scenario.peers, scenario.chain.block_time);
     let validators = peers - sampler.within(0..=u64::from(peers / 4)) as u32;
     let mut faulty = sampler.random_peers(validators, validators);
-    faulty.truncate(if sampler.one_in(4) { 0 } else { engine.about().faults.faulty_max(validators as usize) });
+    faulty.truncate(if sampler.one_in(4) {
+        0
+    } else {
+        engine.about().faults.faulty_max(validators as usize)
+    });
     let setting = SwarmSetting::new(validators as usize, faulty.len(), time_unit.duration());
     let mut wipeable = faulty.split_off(sampler.within(0..=faulty.len() as u64) as usize);
     wipeable.extend((validators..peers).map(PeerId));
@@ -37,16 +43,21 @@ pub(super) fn draw(name: &str, seed: u64) -> Scenario {
         is_paced: true,
         ..pbft::fault_config(peers, time_unit, heal_after)
     };
-    let (mut actions, churn, absent) = faults(sampler, &mut Sampler::new(seed, "added, lies"), &config);
+    let (mut actions, churn, absent) =
+        faults(sampler, &mut Sampler::new(seed, "added, lies"), &config);
     actions.extend(severe_faults(&mut Sampler::new(seed, "added, severe"), &config));
     let units = |count: u64| Span::from_nanos(time_unit.nanos() * count);
     actions.push(Action::Heal { at: units(heal_after) });
     let adversary = |peer| {
         let behaviour = ValidatorBehaviour::named(sampler.one_of(&engine.tolerated_adversaries()));
-        AdversaryConfig { peers: PeerSelection::of([peer]), behaviour: behaviour.expect("the engine has it") }
+        AdversaryConfig {
+            peers: PeerSelection::of([peer]),
+            behaviour: behaviour.expect("the engine has it"),
+        }
     };
     let params = engine.params_for_swarm(&setting, &mut Rng::new(seed, 0, "parameters"));
-    scenario.chain.engine = EngineConfig::Other(OtherEngine { engine, validators: Some(validators), params });
+    scenario.chain.engine =
+        EngineConfig::Other(OtherEngine { engine, validators: Some(validators), params });
     Scenario {
         name: format!("swarm-{seed}"),
         // Validators send their messages directly.

@@ -1,15 +1,18 @@
-//! Generates the pBFT scenario of a seed. At most f validators are faulty: adversaries, and validators that lose their
-//! disks and with them the record of their votes. In some runs there is one adversary more. The validators may then stop
-//! for ever, but must not decide on two blocks of one height. All other faults may affect any number of peers.
+//! Generates the pBFT scenario of a seed. At most f validators are faulty: adversaries, and
+//! validators that lose their disks and with them the record of their votes. In some runs there is
+//! one adversary more. The validators may then stop for ever, but must not decide on two blocks of
+//! one height. All other faults may affect any number of peers.
 
 use synod_machine::PeerId;
 use synod_sim::model::{Links, Rate, Span, Topology};
 
-use super::faults::{BEHAVIOURS, COMMON_FAULTS, FaultConfig, faults, lengthen_payments, severe_faults};
+use super::faults::{
+    BEHAVIOURS, COMMON_FAULTS, FaultConfig, faults, lengthen_payments, severe_faults,
+};
 use super::pow::{Sampler, bare, chain, gossip, limits, links, load};
 use crate::config::{
-    Action, AdversaryConfig, ChainConfig, Check, DiskConfig, EngineConfig, LimitsConfig, PeerSelection, Retarget,
-    Scenario, StopConfig, ValidatorBehaviour,
+    Action, AdversaryConfig, ChainConfig, Check, DiskConfig, EngineConfig, LimitsConfig,
+    PeerSelection, Retarget, Scenario, StopConfig, ValidatorBehaviour,
 };
 use crate::forge::Forgery;
 use crate::oracle::faulty_max;
@@ -18,7 +21,8 @@ use crate::oracle::faulty_max;
 pub(super) fn draw(seed: u64) -> Scenario {
     let mut sampler = Sampler::new(seed, "swarm pbft");
     let sampler = &mut sampler;
-    let validators = (if sampler.one_in(4) { sampler.within(8..=13) } else { sampler.within(4..=7) }) as u32;
+    let validators =
+        (if sampler.one_in(4) { sampler.within(8..=13) } else { sampler.within(4..=7) }) as u32;
     let peers = validators + sampler.one_of(&[0, 0, 1, 2, 4]);
     let time_unit = Span::from_millis(sampler.one_of(&[500, 1_000, 2_000, 4_000]));
     let units = |count: u64| Span::from_nanos(time_unit.nanos() * count);
@@ -42,7 +46,8 @@ pub(super) fn draw(seed: u64) -> Scenario {
         about: "Generated from a seed of the swarm.".to_string(),
         seed,
         peers,
-        // If messages are encoded and decoded, each receiver must verify each signature itself, which is slow.
+        // If messages are encoded and decoded, each receiver must verify each signature itself,
+        // which is slow.
         codec: sampler.one_in(20),
         confirmations: 1,
         absent: PeerSelection::of(absent),
@@ -52,7 +57,11 @@ pub(super) fn draw(seed: u64) -> Scenario {
         gossip: gossip(sampler),
         limits: LimitsConfig { payments: sampler.one_of(&[60, 200, 50_000]), ..limits(sampler) },
         disk: DiskConfig {
-            sync: Span::from_millis(if sampler.one_in(2) { 0 } else { sampler.one_of(&[1, 5, 20, 100]) }),
+            sync: Span::from_millis(if sampler.one_in(2) {
+                0
+            } else {
+                sampler.one_of(&[1, 5, 20, 100])
+            }),
         },
         churn,
         adversaries,
@@ -73,8 +82,8 @@ pub(super) fn draw(seed: u64) -> Scenario {
 }
 
 pub(super) fn fault_config(peers: u32, time_unit: Span, heal_after: u64) -> FaultConfig {
-    // A validator votes for a proposal only when it is at most ten seconds ahead of its clock. These offsets and drifts
-    // together stay below that. Severe faults have larger ones.
+    // A validator votes for a proposal only when it is at most ten seconds ahead of its clock.
+    // These offsets and drifts together stay below that. Severe faults have larger ones.
     let offsets = [0, 200, 1_000].map(Span::from_millis).to_vec();
     let drifts = &[0, 0, 100, -100, 5_000, -5_000];
     FaultConfig {
@@ -91,8 +100,12 @@ pub(super) fn fault_config(peers: u32, time_unit: Span, heal_after: u64) -> Faul
     }
 }
 
-/// Chooses at most f faulty validators. Returns the adversaries, and the validators whose disks may be wiped.
-fn faulty_validators(sampler: &mut Sampler, validators: u32) -> (Vec<AdversaryConfig>, Vec<PeerId>) {
+/// Chooses at most f faulty validators. Returns the adversaries, and the validators whose disks may
+/// be wiped.
+fn faulty_validators(
+    sampler: &mut Sampler,
+    validators: u32,
+) -> (Vec<AdversaryConfig>, Vec<PeerId>) {
     let mut faulty_max = sampler.random_peers(validators, faulty_max(validators as usize) as u32);
     let adversary_count = sampler.within(0..=faulty_max.len() as u64) as usize;
     let wipeable = faulty_max.split_off(adversary_count);
@@ -108,8 +121,10 @@ fn faulty_validators(sampler: &mut Sampler, validators: u32) -> (Vec<AdversaryCo
 /// Chooses up to f validators whose disks may be wiped, and one adversary.
 fn beyond_f(sampler: &mut Sampler, validators: u32) -> (Vec<AdversaryConfig>, Vec<PeerId>) {
     let wipeable = sampler.random_peers(validators, faulty_max(validators as usize) as u32);
-    let others: Vec<PeerId> = (0..validators).map(PeerId).filter(|peer| !wipeable.contains(peer)).collect();
-    let (peers, behaviour) = (PeerSelection::of([sampler.one_of(&others)]), sampler.one_of(&ADVERSARIES));
+    let others: Vec<PeerId> =
+        (0..validators).map(PeerId).filter(|peer| !wipeable.contains(peer)).collect();
+    let (peers, behaviour) =
+        (PeerSelection::of([sampler.one_of(&others)]), sampler.one_of(&ADVERSARIES));
     (vec![AdversaryConfig { peers, behaviour }], wipeable)
 }
 

@@ -1,18 +1,21 @@
-//! Generates the proof-of-stake scenario of a seed, with most faults of the proof-of-work scenarios. Block times are
-//! whole seconds.
+//! Generates the proof-of-stake scenario of a seed, with most faults of the proof-of-work
+//! scenarios. Block times are whole seconds.
 //!
-//! Stakers produce blocks during the whole run, so all peers have the same tip only between two blocks. Scenarios are
-//! therefore chosen such that, without faults, a block reaches all peers well before the next one. This rules out rings
-//! of more than four peers: a block would pass through half of the peers one after another, two lost messages could cut
-//! a peer off, and branches would grow faster than the best branch spreads.
+//! Stakers produce blocks during the whole run, so all peers have the same tip only between two
+//! blocks. Scenarios are therefore chosen such that, without faults, a block reaches all peers well
+//! before the next one. This rules out rings of more than four peers: a block would pass through
+//! half of the peers one after another, two lost messages could cut a peer off, and branches would
+//! grow faster than the best branch spreads.
 
 use synod_sim::model::{Links, Span, Topology};
 
-use super::faults::{COMMON_FAULTS, FaultConfig, STAKE_BEHAVIOURS, faults, lengthen_payments, severe_faults};
+use super::faults::{
+    COMMON_FAULTS, FaultConfig, STAKE_BEHAVIOURS, faults, lengthen_payments, severe_faults,
+};
 use super::pow::{Sampler, bare, chain, gossip, limits, links, load, peers, topology, upload};
 use crate::config::{
-    Action, ChainConfig, Check, Coins, DiskConfig, EngineConfig, FloodConfig, GossipConfig, Lottery, PeerSelection,
-    Scenario, StopConfig,
+    Action, ChainConfig, Check, Coins, DiskConfig, EngineConfig, FloodConfig, GossipConfig,
+    Lottery, PeerSelection, Scenario, StopConfig,
 };
 use crate::forge::Forgery;
 
@@ -42,7 +45,9 @@ pub(super) fn draw(seed: u64) -> Scenario {
     let topology = match topology(sampler, peers) {
         Topology::Ring { .. } => Topology::Complete {},
         // A regular graph of degree 2 is a ring, too.
-        Topology::RandomRegular { degree: 2 } if peers > RING_MAX => Topology::RandomRegular { degree: 4 },
+        Topology::RandomRegular { degree: 2 } if peers > RING_MAX => {
+            Topology::RandomRegular { degree: 4 }
+        }
         other => other,
     };
     let mut scenario = Scenario {
@@ -54,11 +59,18 @@ pub(super) fn draw(seed: u64) -> Scenario {
         confirmations: sampler.within(2..=6),
         absent: PeerSelection::of(absent),
         topology,
-        links: Links { upload: upload(sampler, &gossip), ..links(sampler, Span::from_nanos(block_time.nanos() / 4)) },
+        links: Links {
+            upload: upload(sampler, &gossip),
+            ..links(sampler, Span::from_nanos(block_time.nanos() / 4))
+        },
         gossip,
         limits: limits(sampler),
         disk: DiskConfig {
-            sync: Span::from_millis(if sampler.one_in(2) { 0 } else { sampler.one_of(&[1, 5, 20, 200]) }),
+            sync: Span::from_millis(if sampler.one_in(2) {
+                0
+            } else {
+                sampler.one_of(&[1, 5, 20, 200])
+            }),
         },
         churn,
         load: load(sampler, block_time),
@@ -75,7 +87,8 @@ pub(super) fn draw(seed: u64) -> Scenario {
 /// In a ring of at most this size, any two peers are neighbours or have a neighbour in common.
 pub(super) const RING_MAX: u32 = 4;
 
-/// Replaces rumour gossip by flooding if there are fewer than [`ROUNDS_MIN`] gossip rounds per block time.
+/// Replaces rumour gossip by flooding if there are fewer than [`ROUNDS_MIN`] gossip rounds per
+/// block time.
 fn replace_slow_rumours(gossip: GossipConfig, block_time: Span) -> GossipConfig {
     match gossip {
         GossipConfig::Rumour(rumour) if rumour.period.nanos() * ROUNDS_MIN > block_time.nanos() => {

@@ -1,6 +1,6 @@
-//! Generates the proof-of-work scenario of a seed, and the sections that all engines share. Each kind of fault occurs
-//! in some runs and is missing in others (swarm testing: Groce, Zhang, Eide, Chen and Regehr 2012), because a fault
-//! that is always present can hide others.
+//! Generates the proof-of-work scenario of a seed, and the sections that all engines share. Each
+//! kind of fault occurs in some runs and is missing in others (swarm testing: Groce, Zhang, Eide,
+//! Chen and Regehr 2012), because a fault that is always present can hide others.
 
 use std::ops::RangeInclusive;
 
@@ -10,9 +10,9 @@ use synod_sim::model::{Distribution, Links, Rate, Span, Topology};
 
 use super::faults::{FaultConfig, faults, lengthen_payments, severe_faults};
 use crate::config::{
-    Action, Arrivals, ChainConfig, Check, ChurnConfig, Coins, DiskConfig, EngineConfig, FloodConfig, GossipConfig,
-    Interest, LimitsConfig, LoadConfig, MeshConfig, MiningConfig, Mode, PeerSelection, Phase, Power, Retarget,
-    RumourConfig, Scenario, StopConfig,
+    Action, Arrivals, ChainConfig, Check, ChurnConfig, Coins, DiskConfig, EngineConfig,
+    FloodConfig, GossipConfig, Interest, LimitsConfig, LoadConfig, MeshConfig, MiningConfig, Mode,
+    PeerSelection, Phase, Power, Retarget, RumourConfig, Scenario, StopConfig,
 };
 use crate::forge::Forgery;
 
@@ -92,7 +92,11 @@ pub(super) fn draw(seed: u64) -> Scenario {
         gossip,
         limits: limits(sampler),
         disk: DiskConfig {
-            sync: Span::from_millis(if sampler.one_in(2) { 0 } else { sampler.one_of(&[1, 5, 20, 200]) }),
+            sync: Span::from_millis(if sampler.one_in(2) {
+                0
+            } else {
+                sampler.one_of(&[1, 5, 20, 200])
+            }),
         },
         churn,
         load: load(sampler, block_time),
@@ -106,14 +110,15 @@ pub(super) fn draw(seed: u64) -> Scenario {
     scenario
 }
 
-/// In some runs, lets the chain grow after the other faults until it has branches that are not worth their memory, and
-/// sends peers such headers. Returns the number of additional block times.
+/// In some runs, lets the chain grow after the other faults until it has branches that are not
+/// worth their memory, and sends peers such headers. Returns the number of additional block times.
 fn long_chain(sampler: &mut Sampler, config: &FaultConfig, actions: &mut Vec<Action>) -> u64 {
     if !sampler.one_in(LONG_CHAIN_ONE_IN) {
         return 0;
     }
     for _ in 0..sampler.within(1..=4) {
-        let block_times = config.heal_after + sampler.within(LONG_CHAIN_BLOCKS - 15..=LONG_CHAIN_BLOCKS);
+        let block_times =
+            config.heal_after + sampler.within(LONG_CHAIN_BLOCKS - 15..=LONG_CHAIN_BLOCKS);
         let at = Span::from_nanos(config.time_unit.nanos() * block_times);
         let peers = PeerSelection::of(sampler.random_peers(config.peers, config.peers));
         actions.push(Action::Forge { at, peers, what: Forgery::Headers });
@@ -123,7 +128,8 @@ fn long_chain(sampler: &mut Sampler, config: &FaultConfig, actions: &mut Vec<Act
 
 /// How rare long chains are. A run with one takes several times as long as another.
 const LONG_CHAIN_ONE_IN: u64 = 32;
-/// The additional block times of a long chain. A replica takes branches that are up to 144 blocks behind.
+/// The additional block times of a long chain. A replica takes branches that are up to 144 blocks
+/// behind.
 const LONG_CHAIN_BLOCKS: u64 = 190;
 
 /// A scenario with default values.
@@ -146,8 +152,8 @@ const BARE: &str = "
 ";
 
 pub(super) fn chain(sampler: &mut Sampler, block_time: Span) -> ChainConfig {
-    // With a window of fewer than five blocks, the block interval oscillates: after wrong clocks, it takes thousands of
-    // block times to recover.
+    // With a window of fewer than five blocks, the block interval oscillates: after wrong clocks,
+    // it takes thousands of block times to recover.
     let window = sampler.one_of(&[5, 8, 10, 20]);
     ChainConfig {
         engine: EngineConfig::Pow,
@@ -165,10 +171,16 @@ pub(super) fn chain(sampler: &mut Sampler, block_time: Span) -> ChainConfig {
 }
 
 fn mining(sampler: &mut Sampler, peers: u32) -> MiningConfig {
-    let miners =
-        if sampler.one_in(2) { PeerSelection::All } else { PeerSelection::of(sampler.random_peers(peers, peers)) };
-    let power =
-        if sampler.one_in(2) { Power::Equal {} } else { Power::Zipf { exponent: sampler.one_of(&[0.5, 1.0, 2.0]) } };
+    let miners = if sampler.one_in(2) {
+        PeerSelection::All
+    } else {
+        PeerSelection::of(sampler.random_peers(peers, peers))
+    };
+    let power = if sampler.one_in(2) {
+        Power::Equal {}
+    } else {
+        Power::Zipf { exponent: sampler.one_of(&[0.5, 1.0, 2.0]) }
+    };
     MiningConfig { miners, power, hash_rate: sampler.one_of(&[0.3, 1.0, 1.0, 1.0, 3.0]) }
 }
 
@@ -184,7 +196,8 @@ pub(super) fn gossip(sampler: &mut Sampler) -> GossipConfig {
             ]),
             lazy: sampler.one_in(2),
             mode: sampler.one_of(&[Mode::Pull, Mode::Push, Mode::PushPull]),
-            // If rounds are shorter than the links' delays, messages that peers already know fill the links.
+            // If rounds are shorter than the links' delays, messages that peers already know fill
+            // the links.
             period: interval.max(Span::from_millis(500)),
             phase: sampler.one_of(&[Phase::Aligned, Phase::Random]),
             view_max: sampler.one_of(&[2, 5, 30]),
@@ -210,14 +223,17 @@ pub(super) fn topology(sampler: &mut Sampler, peers: u32) -> Topology {
         0 => Topology::Ring { neighbours: 1 },
         1 => Topology::ScaleFree { links: sampler.within(1..=u64::from(2.min(peers - 1))) as u32 },
         // A regular graph needs an even degree or an even number of peers.
-        2 => Topology::RandomRegular { degree: if peers > 4 { sampler.one_of(&[2, 4]) } else { 2 } },
+        2 => {
+            Topology::RandomRegular { degree: if peers > 4 { sampler.one_of(&[2, 4]) } else { 2 } }
+        }
         _ => Topology::Complete {},
     }
 }
 
 pub(super) fn links(sampler: &mut Sampler, block_time: Span) -> Links {
-    // Delays range from far below the block time to a tenth of it, where forks are common. A round trip must take less
-    // than ten seconds: a replica waits no longer for an answer before it asks another peer, and would never catch up.
+    // Delays range from far below the block time to a tenth of it, where forks are common. A round
+    // trip must take less than ten seconds: a replica waits no longer for an answer before it asks
+    // another peer, and would never catch up.
     let max = (block_time.nanos() / 10).min(DELAY_MAX.nanos() / 4);
     let typical = Span::from_nanos(max / sampler.one_of(&[1, 3, 10, 100]));
     let delay = match sampler.within(0..=4) {
@@ -227,14 +243,17 @@ pub(super) fn links(sampler: &mut Sampler, block_time: Span) -> Links {
         3 => Distribution::Pareto { scale: typical, shape: 1.5, most: Some(DELAY_MAX) },
         _ => Distribution::Uniform { least: Span::ZERO, most: typical },
     };
-    let mut rarely = |range: RangeInclusive<u64>| if sampler.one_in(3) { sampler.percent(range) } else { 0.0 };
+    let mut rarely =
+        |range: RangeInclusive<u64>| if sampler.one_in(3) { sampler.percent(range) } else { 0.0 };
     let (loss, duplicate, reorder) = (rarely(1..=8), rarely(1..=30), rarely(1..=50));
-    let jitter = sampler.one_in(2).then(|| Distribution::Exponential { mean: Span::from_nanos(typical.nanos() / 4) });
+    let jitter = sampler
+        .one_in(2)
+        .then(|| Distribution::Exponential { mean: Span::from_nanos(typical.nanos() / 4) });
     Links { delay: Some(delay), jitter, loss, duplicate, reorder, ..Links::default() }
 }
 
-/// A limited upload rate, or `None`. Rumour gossip that is not lazy sends the same messages in full again and again,
-/// which would fill any limited link, so it gets no limit.
+/// A limited upload rate, or `None`. Rumour gossip that is not lazy sends the same messages in full
+/// again and again, which would fill any limited link, so it gets no limit.
 pub(super) fn upload(sampler: &mut Sampler, gossip: &GossipConfig) -> Option<Rate> {
     let rate = sampler.one_of(&["256 kbit/s", "2 Mbit/s"]);
     let is_limited = sampler.one_in(4);
@@ -281,14 +300,23 @@ pub(super) fn load(sampler: &mut Sampler, block_time: Span) -> Option<LoadConfig
 }
 
 /// The section about churn, which ends when the network heals.
-pub(super) fn churn(sampler: &mut Sampler, peers: u32, block_time: Span, heal_after: u64) -> ChurnConfig {
+pub(super) fn churn(
+    sampler: &mut Sampler,
+    peers: u32,
+    block_time: Span,
+    heal_after: u64,
+) -> ChurnConfig {
     let blocks = |count: u64| Span::from_nanos(block_time.nanos() * count);
     let period = |sampler: &mut Sampler| {
         let typical = blocks(sampler.within(1..=6));
         match sampler.within(0..=2) {
             0 => Distribution::Exponential { mean: typical },
             1 => Distribution::Weibull { scale: typical, shape: 0.6 },
-            _ => Distribution::Pareto { scale: Span::from_nanos(typical.nanos() / 2), shape: 1.8, most: None },
+            _ => Distribution::Pareto {
+                scale: Span::from_nanos(typical.nanos() / 2),
+                shape: 1.8,
+                most: None,
+            },
         }
     };
     ChurnConfig {

@@ -6,29 +6,34 @@ use synod_sim::model::Topology;
 use super::*;
 use crate::config::Action;
 
-/// Regression seeds. In 4959, a block is checked while its parent is being written to disk. In 7397, a payment is
-/// missing from a mempool because a conflicting one is in another mempool. In 22315 and 27871, clocks that were 40 minutes
-/// ahead are corrected, and the peers' time stands still for that long. In 37200010316, a peer stores many payments and
-/// crashes before it acknowledges them.
+/// Regression seeds. In 4959, a block is checked while its parent is being written to disk. In
+/// 7397, a payment is missing from a mempool because a conflicting one is in another mempool. In
+/// 22315 and 27871, clocks that were 40 minutes ahead are corrected, and the peers' time stands
+/// still for that long. In 37200010316, a peer stores many payments and crashes before it
+/// acknowledges them.
 const POW_REGRESSIONS: [u64; 5] = [4_959, 7_397, 22_315, 27_871, 37_200_010_316];
 const SEEDS: Range<u64> = 0..40;
 /// pBFT gets more seeds, because adversaries, view changes and partitions have many combinations.
 const PBFT_SEEDS: Range<u64> = 0..200;
-/// Regression seeds. In 76, a wallet that mints on every branch claims a reward of 0. Seeds 75 and 248 used to generate
-/// large rings, which lost several messages at once, and a peer that had lost the blocks of a branch refused them from
-/// others. In 5027, all stakes are rightly slashed, and no event is scheduled any more. In 27392, blocks need longer
-/// than a block time to reach all peers. In 40002229, a better branch arrives while a peer reads its blocks after a
-/// restart. In 111983052645, all stakers lose their disks. In 37100014197, the only link between two halves of the network
-/// is so slow that every answer is late.
-const POS_REGRESSIONS: [u64; 8] = [75, 76, 248, 5_027, 27_392, 40_002_229, 37_100_014_197, 111_983_052_645];
-/// Regression seeds. In 12, a proposal also arrives from a peer other than its primary. In 235, only one replica knows
-/// a payment. In 415, a primary has proposed a block in a view that was then abandoned. In 456, clients resend payments
-/// until the links are full. In 2059, only an adversary has the certificates on which a new view is based. In 2074, the
-/// network is slightly slower than the initial timeout of a view. In 2938, the only replica that knows a payment
-/// forwards it once, and the message is lost.
+/// Regression seeds. In 76, a wallet that mints on every branch claims a reward of 0. Seeds 75 and
+/// 248 used to generate large rings, which lost several messages at once, and a peer that had lost
+/// the blocks of a branch refused them from others. In 5027, all stakes are rightly slashed, and no
+/// event is scheduled any more. In 27392, blocks need longer than a block time to reach all peers.
+/// In 40002229, a better branch arrives while a peer reads its blocks after a restart. In
+/// 111983052645, all stakers lose their disks. In 37100014197, the only link between two halves of
+/// the network is so slow that every answer is late.
+const POS_REGRESSIONS: [u64; 8] =
+    [75, 76, 248, 5_027, 27_392, 40_002_229, 37_100_014_197, 111_983_052_645];
+/// Regression seeds. In 12, a proposal also arrives from a peer other than its primary. In 235,
+/// only one replica knows a payment. In 415, a primary has proposed a block in a view that was then
+/// abandoned. In 456, clients resend payments until the links are full. In 2059, only an adversary
+/// has the certificates on which a new view is based. In 2074, the network is slightly slower than
+/// the initial timeout of a view. In 2938, the only replica that knows a payment forwards it once,
+/// and the message is lost.
 const PBFT_REGRESSIONS: [u64; 7] = [12, 235, 415, 456, 2_059, 2_074, 2_938];
 
-/// Runs seeds, none of which may fail. Returns the number of runs in which each notable event occurred.
+/// Runs seeds, none of which may fail. Returns the number of runs in which each notable event
+/// occurred.
 fn run_all(engine: Swarm, seeds: Range<u64>) -> BTreeMap<&'static str, u64> {
     let (mut failures, mut occurrences) = (Vec::new(), BTreeMap::new());
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
@@ -58,7 +63,9 @@ fn proof_of_work_passes_all_oracles_despite_random_faults() {
 #[test]
 fn proof_of_stake_passes_all_oracles_despite_random_faults() {
     let mut occurrences = run_all(Swarm::Pos, SEEDS);
-    for (name, count) in POS_REGRESSIONS.into_iter().flat_map(|seed| run_all(Swarm::Pos, seed..seed + 1)) {
+    for (name, count) in
+        POS_REGRESSIONS.into_iter().flat_map(|seed| run_all(Swarm::Pos, seed..seed + 1))
+    {
         *occurrences.entry(name).or_default() += count;
     }
     for name in ["crashes", "forks", "recoveries", "reorganisations", "stakes lost"] {
@@ -71,9 +78,16 @@ fn pbft_passes_all_oracles_despite_random_faults_and_adversaries() {
     let occurrences = run_all(Swarm::Pbft, PBFT_SEEDS);
     let adversaries = Behaviour::NAMES.into_iter().filter(|name| *name != "honest");
     for name in adversaries.chain(["crashes", "recoveries", "state transfers", "view changes"]) {
-        assert!(occurrences.get(name).is_some_and(|runs| *runs > 0), "{name} must occur in some runs: {occurrences:?}");
+        assert!(
+            occurrences.get(name).is_some_and(|runs| *runs > 0),
+            "{name} must occur in some runs: {occurrences:?}"
+        );
     }
-    assert_eq!((occurrences["forks"], occurrences["reorganisations"]), (0, 0), "decisions must be final");
+    assert_eq!(
+        (occurrences["forks"], occurrences["reorganisations"]),
+        (0, 0),
+        "decisions must be final"
+    );
     PBFT_REGRESSIONS
         .into_iter()
         .filter(|seed| !PBFT_SEEDS.contains(seed))
@@ -91,7 +105,10 @@ fn results_do_not_depend_on_the_number_of_threads() {
         digests
     };
     let with_one_thread = digests(1);
-    assert_eq!(with_one_thread.iter().map(|(seed, _)| *seed).collect::<Vec<_>>(), [0, 1, 2, 3, 4, 5]);
+    assert_eq!(
+        with_one_thread.iter().map(|(seed, _)| *seed).collect::<Vec<_>>(),
+        [0, 1, 2, 3, 4, 5]
+    );
     assert_eq!(with_one_thread, digests(3));
 }
 
@@ -107,7 +124,9 @@ fn a_swarm_that_is_stopped_reports_no_more_runs() {
 
 #[test]
 fn generated_scenarios_round_trip_through_toml_and_heal_last() {
-    for (swarm, seed) in Swarm::ALL.into_iter().flat_map(|swarm| (0..200).map(move |seed| (swarm, seed))) {
+    for (swarm, seed) in
+        Swarm::ALL.into_iter().flat_map(|swarm| (0..200).map(move |seed| (swarm, seed)))
+    {
         let scenario = swarm.scenario(seed);
         assert_eq!(Scenario::parse(&scenario.to_toml()), Ok(scenario.clone()), "{swarm} {seed}");
         let last = scenario.actions.iter().max_by_key(|action| action.at());
@@ -122,17 +141,28 @@ fn generated_scenarios_round_trip_through_toml_and_heal_last() {
 fn proof_of_stake_uses_only_small_rings() {
     for seed in 0..300 {
         let scenario = Swarm::Pos.scenario(seed);
-        let is_ring = matches!(scenario.topology, Topology::Ring { .. } | Topology::RandomRegular { degree: 2 });
-        assert!(!is_ring || scenario.peers <= pos::RING_MAX, "{seed}: {:?} of {}", scenario.topology, scenario.peers);
+        let is_ring = matches!(
+            scenario.topology,
+            Topology::Ring { .. } | Topology::RandomRegular { degree: 2 }
+        );
+        assert!(
+            !is_ring || scenario.peers <= pos::RING_MAX,
+            "{seed}: {:?} of {}",
+            scenario.topology,
+            scenario.peers
+        );
     }
 }
 
 #[test]
 fn each_kind_of_fault_occurs_in_some_runs_and_is_missing_in_others() {
     let scenarios: Vec<Scenario> = (0..300).map(|seed| Swarm::Pow.scenario(seed)).collect();
-    let count = |has_fault: fn(&Scenario) -> bool| scenarios.iter().filter(|scenario| has_fault(scenario)).count();
-    let count_with =
-        |is_kind: fn(&Action) -> bool| scenarios.iter().filter(|scenario| scenario.actions.iter().any(is_kind)).count();
+    let count = |has_fault: fn(&Scenario) -> bool| {
+        scenarios.iter().filter(|scenario| has_fault(scenario)).count()
+    };
+    let count_with = |is_kind: fn(&Action) -> bool| {
+        scenarios.iter().filter(|scenario| scenario.actions.iter().any(is_kind)).count()
+    };
     let counts = [
         count_with(|action| matches!(action, Action::Clock { .. })),
         count_with(|action| matches!(action, Action::Crash { .. })),
@@ -148,6 +178,9 @@ fn each_kind_of_fault_occurs_in_some_runs_and_is_missing_in_others() {
         count(|scenario| scenario.disk.sync > synod_sim::model::Span::ZERO),
     ];
     for count in counts {
-        assert!((40..260).contains(&count), "each fault must occur in 40 to 259 of 300 runs: {counts:?}");
+        assert!(
+            (40..260).contains(&count),
+            "each fault must occur in 40 to 259 of 300 runs: {counts:?}"
+        );
     }
 }

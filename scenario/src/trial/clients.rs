@@ -1,8 +1,10 @@
-//! A closed loop of clients: each submits a payment, waits until it is committed, thinks, and pays again.
+//! A closed loop of clients: each submits a payment, waits until it is committed, thinks, and pays
+//! again.
 //!
-//! A payment is committed when half of the peers have the block that gives it the plan's number of confirmations, as in
-//! [`measure`](crate::measure::measure). A later, deeper reorganisation does not change that for the client. A client
-//! whose payment every peer has lost waits until the end of the run.
+//! A payment is committed when half of the peers have the block that gives it the plan's number of
+//! confirmations, as in [`measure`](crate::measure::measure). A later, deeper reorganisation does
+//! not change that for the client. A client whose payment every peer has lost waits until the end
+//! of the run.
 
 use std::time::Duration;
 
@@ -34,7 +36,9 @@ impl Trial {
             return net.alarm(retry_at, Alarm::Client(client));
         };
         let id = tx.id();
-        let Some(ticket) = self.submit(net, tx) else { return net.alarm(retry_at, Alarm::Client(client)) };
+        let Some(ticket) = self.submit(net, tx) else {
+            return net.alarm(retry_at, Alarm::Client(client));
+        };
         self.waiting.insert(id, client);
         net.alarm(retry_at, Alarm::Unheard(ticket));
     }
@@ -47,8 +51,9 @@ impl Trial {
         }
     }
 
-    /// Called at the deadline for the answer to a submission. If there is no answer, the client makes another payment.
-    /// The coins of the unanswered payment stay reserved, because that payment may still be confirmed.
+    /// Called at the deadline for the answer to a submission. If there is no answer, the client
+    /// makes another payment. The coins of the unanswered payment stay reserved, because that
+    /// payment may still be confirmed.
     pub(super) fn on_client_timeout(&mut self, net: &mut NetOf<Self>, ticket: u64) {
         let client = self.submitted.get(&ticket).and_then(|(tx, _)| self.waiting.remove(&tx.id()));
         if let Some(client) = client {
@@ -56,7 +61,8 @@ impl Trial {
         }
     }
 
-    /// Schedules the next payments of the clients whose payments were committed when `peer` received a block.
+    /// Schedules the next payments of the clients whose payments were committed when `peer`
+    /// received a block.
     pub(super) fn on_committed_blocks(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
         let committed = self.observed.take_committed(self.plan.confirmations.max(1) - 1);
         let Some(clients) = self.plan.load.clients else { return };
@@ -85,7 +91,8 @@ mod tests {
     fn closed_loop(seed: u64, count: u32, think: Duration) -> Plan {
         let mut plan = plan(seed, 8, u64::MAX);
         let clients = Clients { count, think, retry: Duration::from_secs(1) };
-        plan.load = Load { rate: 0.0, clients: Some(clients), arrivals: Arrivals::Constant, ..plan.load };
+        plan.load =
+            Load { rate: 0.0, clients: Some(clients), arrivals: Arrivals::Constant, ..plan.load };
         plan.confirmations = 2;
         (plan.load.until, plan.stop.time) = (Time::from_secs(1_300), Time::from_secs(1_600));
         plan
@@ -93,16 +100,21 @@ mod tests {
 
     fn run(plan: Plan) -> (Measured, synod_sim::World<Trial>) {
         let (from, until) = (Time::from_secs(300), Time::from_secs(1_300));
-        let params = MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 };
-        measure(plan, &params, |_| Watch::GoOn).expect("no invariant is violated").expect("the run is not stopped")
+        let params =
+            MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 };
+        measure(plan, &params, |_| Watch::GoOn)
+            .expect("no invariant is violated")
+            .expect("the run is not stopped")
     }
 
-    /// The maximum number of payments that were acknowledged but not yet committed at the same time.
+    /// The maximum number of payments that were acknowledged but not yet committed at the same
+    /// time.
     fn in_flight_max(measured: &Measured) -> i32 {
-        // A client may pay at the instant at which its previous payment is committed, and sums of floats are inexact,
-        // so compare whole microseconds.
+        // A client may pay at the instant at which its previous payment is committed, and sums of
+        // floats are inexact, so compare whole microseconds.
         let micros = |secs: f64| (secs * 1e6).round() as u64;
-        let commits = measured.payments.iter().filter_map(|paid| Some((micros(paid.at + paid.took?), -1)));
+        let commits =
+            measured.payments.iter().filter_map(|paid| Some((micros(paid.at + paid.took?), -1)));
         let mut events: Vec<(u64, i32)> =
             measured.payments.iter().map(|paid| (micros(paid.at), 1)).chain(commits).collect();
         events.sort_unstable();
@@ -118,10 +130,14 @@ mod tests {
         for think in [0, 20] {
             let (measured, _) = run(closed_loop(1, 12, Duration::from_secs(think)));
             assert_eq!(in_flight_max(&measured), 12, "with a think time of {think} s");
-            // Little's law: the rate of payments times the duration of a client's loop is the number of clients.
+            // Little's law: the rate of payments times the duration of a client's loop is the
+            // number of clients.
             let figure = |name: &str| measured.figures[name];
             let clients = figure("offered_per_second") * (figure("latency_mean") + think as f64);
-            assert!((clients - 12.0).abs() < 0.6, "with a think time of {think} s, expected 12 clients, got {clients}");
+            assert!(
+                (clients - 12.0).abs() < 0.6,
+                "with a think time of {think} s, expected 12 clients, got {clients}"
+            );
             assert_eq!(figure("unconfirmed_share"), 0.0);
         }
     }
@@ -129,7 +145,10 @@ mod tests {
     #[test]
     fn payments_of_clients_are_reproducible_from_the_seed() {
         let plan = |seed| Plan {
-            load: Load { arrivals: Arrivals::Poisson, ..closed_loop(seed, 5, Duration::from_secs(3)).load },
+            load: Load {
+                arrivals: Arrivals::Poisson,
+                ..closed_loop(seed, 5, Duration::from_secs(3)).load
+            },
             ..closed_loop(seed, 5, Duration::ZERO)
         };
         assert_eq!(run(plan(1)).0, run(plan(1)).0);
@@ -143,7 +162,11 @@ mod tests {
         let (measured, world) = run(plan);
         assert!(measured.figures["refused_share"] > 0.1, "{:?}", measured.figures);
         // The mempool limits each block to three payments, every ten seconds.
-        assert!((measured.figures["payments_per_second"] - 0.3).abs() < 0.05, "{:?}", measured.figures);
+        assert!(
+            (measured.figures["payments_per_second"] - 0.3).abs() < 0.05,
+            "{:?}",
+            measured.figures
+        );
         assert!(in_flight_max(&measured) <= 12);
         assert!(world.experiment().waiting.is_empty(), "all payments must be committed");
     }
@@ -156,15 +179,20 @@ mod tests {
         for round in 0..100 {
             let peers = (0..4).map(|step| PeerId((round * 3 + step * 2) % 8)).collect::<Vec<_>>();
             let at = Time::from_secs(300 + 10 * u64::from(round));
-            plan.deeds.push((at, FaultAction::Crash { peers: peers.clone(), tail: UnsyncedWrites::Lost }));
+            plan.deeds.push((
+                at,
+                FaultAction::Crash { peers: peers.clone(), tail: UnsyncedWrites::Lost },
+            ));
             plan.deeds.push((at + Duration::from_secs(1), FaultAction::Start { peers }));
         }
         let (measured, world) = run(plan);
         assert!(!world.experiment().submitted.is_empty(), "some payments must remain unanswered");
-        let first_of_last_12 = measured.payments.iter().rev().take(12).map(|paid| paid.at).fold(f64::MAX, f64::min);
+        let first_of_last_12 =
+            measured.payments.iter().rev().take(12).map(|paid| paid.at).fold(f64::MAX, f64::min);
         assert!(
             first_of_last_12 > 1_150.0,
-            "all twelve clients must pay until the end, but the last twelve payments began at {first_of_last_12} s"
+            "all twelve clients must pay until the end, but the last twelve payments began at \
+             {first_of_last_12} s"
         );
     }
 }

@@ -15,13 +15,19 @@ pub(crate) struct EngineLog {
 
 impl EngineLog {
     pub(super) fn new(chain: &Chain) -> Self {
-        Self { counts: BTreeMap::new(), oracle: chain.other().and_then(|rule| rule.engine().oracle()), violation: None }
+        Self {
+            counts: BTreeMap::new(),
+            oracle: chain.other().and_then(|rule| rule.engine().oracle()),
+            violation: None,
+        }
     }
 
     pub(super) fn on_event(&mut self, event: EngineEvent, is_honest: bool) {
         match (event, &mut self.oracle) {
             (EngineEvent::Count(name), _) => *self.counts.entry(name).or_default() += 1,
-            (EngineEvent::Fact(by, fact), Some(oracle)) if is_honest && self.violation.is_none() => {
+            (EngineEvent::Fact(by, fact), Some(oracle))
+                if is_honest && self.violation.is_none() =>
+            {
                 self.violation = oracle.on_fact(by, &*fact).err();
             }
             _ => {}

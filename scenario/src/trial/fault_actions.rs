@@ -8,7 +8,9 @@ use synod_sim::{NetOf, UnsyncedWrites};
 
 use super::Trial;
 use crate::FaultAction;
-use crate::forge::{CheapBranch, Forgery, STRANGER, flood, forge, repeated_greeting, spend_rewards, spend_twice};
+use crate::forge::{
+    CheapBranch, Forgery, STRANGER, flood, forge, repeated_greeting, spend_rewards, spend_twice,
+};
 
 impl Trial {
     /// Executes a fault action now.
@@ -21,17 +23,23 @@ impl Trial {
             FaultAction::Cut { peers, direction, notice } => {
                 net.cut(peers, *direction, *notice);
             }
-            FaultAction::Forge { peers, what } => peers.iter().for_each(|peer| self.forge(net, *peer, *what)),
+            FaultAction::Forge { peers, what } => {
+                peers.iter().for_each(|peer| self.forge(net, *peer, *what))
+            }
             FaultAction::Heal => self.heal(net),
             FaultAction::Omit { peers, sent, received } => {
                 peers.iter().for_each(|peer| net.omit(*peer, *sent, *received))
             }
             FaultAction::Pause { peers } => peers.iter().for_each(|peer| net.pause(*peer)),
-            FaultAction::Reap { peers, most: max } => peers.iter().for_each(|peer| self.reap(net, *peer, *max)),
+            FaultAction::Reap { peers, most: max } => {
+                peers.iter().for_each(|peer| self.reap(net, *peer, *max))
+            }
             FaultAction::Reconnect => net.heal_all(),
             FaultAction::Resume { peers } => peers.iter().for_each(|peer| net.resume(*peer)),
             FaultAction::Start { peers } => self.start(net, peers),
-            FaultAction::Turn { peers, behaviour } => peers.iter().for_each(|peer| self.turn(net, *peer, *behaviour)),
+            FaultAction::Turn { peers, behaviour } => {
+                peers.iter().for_each(|peer| self.turn(net, *peer, *behaviour))
+            }
             FaultAction::Wipe { peers } => {
                 self.crash(net, peers, UnsyncedWrites::Lost);
                 peers.iter().for_each(|peer| self.wipe(net, *peer));
@@ -39,10 +47,11 @@ impl Trial {
         }
     }
 
-    /// Creates two payments of one coin that is confirmed on a peer's chain, and submits neither. Returns `None` if the
-    /// peer is offline or synchronising, or if there is no such coin.
+    /// Creates two payments of one coin that is confirmed on a peer's chain, and submits neither.
+    /// Returns `None` if the peer is offline or synchronising, or if there is no such coin.
     pub fn conflicting_payments(&mut self, net: &NetOf<Self>, peer: PeerId) -> Option<(Tx, Tx)> {
-        let replica = net.protocol(peer).map(Peer::replica).filter(|replica| replica.is_settled())?;
+        let replica =
+            net.protocol(peer).map(Peer::replica).filter(|replica| replica.is_settled())?;
         spend_twice(replica, self.payer.keys(), self.rng.next_u64())
     }
 
@@ -54,8 +63,8 @@ impl Trial {
         }
     }
 
-    /// Erases a peer's disk. The new disk of a validator or staker has a marker, so that the peer does not vote or make
-    /// blocks as if it had never done so.
+    /// Erases a peer's disk. The new disk of a validator or staker has a marker, so that the peer
+    /// does not vote or make blocks as if it had never done so.
     fn wipe(&self, net: &mut NetOf<Self>, peer: PeerId) {
         net.wipe(peer);
         if self.plan.chain.pow().is_none() {
@@ -77,10 +86,12 @@ impl Trial {
         net.command(net.now(), peer, Command::Behave(behaviour));
     }
 
-    /// Sends a peer an invalid block on its own tip or, if blocks are sealed with signatures, a flood of blocks. Some
-    /// forgeries come from a neighbour.
+    /// Sends a peer an invalid block on its own tip or, if blocks are sealed with signatures, a
+    /// flood of blocks. Some forgeries come from a neighbour.
     fn forge(&mut self, net: &mut NetOf<Self>, peer: PeerId, what: Forgery) {
-        let Some(replica) = net.protocol(peer).map(Peer::replica).filter(|replica| replica.is_settled()) else {
+        let Some(replica) =
+            net.protocol(peer).map(Peer::replica).filter(|replica| replica.is_settled())
+        else {
             return;
         };
         let draw = self.rng.next_u64();
@@ -97,27 +108,43 @@ impl Trial {
             }
             return;
         }
-        let Some(forged) = forge(replica, self.payer.keys(), net.clock(peer), what, draw) else { return };
+        let Some(forged) = forge(replica, self.payer.keys(), net.clock(peer), what, draw) else {
+            return;
+        };
         let payment = forged.payment.map(|tx| (tx.fingerprint(), GossipItem::Payment(tx)));
-        for (id, item) in payment.into_iter().chain([(forged.block.fingerprint(), GossipItem::Block(forged.block))]) {
+        for (id, item) in payment
+            .into_iter()
+            .chain([(forged.block.fingerprint(), GossipItem::Block(forged.block))])
+        {
             self.gossip_forged(net, peer, id, item);
         }
     }
 
     /// Lets a random neighbour of a peer send it forged messages.
-    fn forge_as_neighbour(&mut self, net: &mut NetOf<Self>, peer: PeerId, what: Forgery, draw: u64) {
-        let neighbours: Vec<PeerId> = net.neighbours(peer).filter(|neighbour| net.is_up(*neighbour)).collect();
+    fn forge_as_neighbour(
+        &mut self,
+        net: &mut NetOf<Self>,
+        peer: PeerId,
+        what: Forgery,
+        draw: u64,
+    ) {
+        let neighbours: Vec<PeerId> =
+            net.neighbours(peer).filter(|neighbour| net.is_up(*neighbour)).collect();
         let index = draw.checked_rem(neighbours.len() as u64).unwrap_or_default() as usize;
-        let (Some(replica), Some(&sender)) = (net.protocol(peer).map(Peer::replica), neighbours.get(index)) else {
+        let (Some(replica), Some(&sender)) =
+            (net.protocol(peer).map(Peer::replica), neighbours.get(index))
+        else {
             return;
         };
         let messages = match what {
-            Forgery::Headers => CheapBranch::new(peer, replica, draw).map_or(Vec::new(), |branch| {
-                self.dishonest.entry(sender).or_default();
-                let messages = branch.messages().into();
-                self.observed.cheap_branches.push(branch);
-                messages
-            }),
+            Forgery::Headers => {
+                CheapBranch::new(peer, replica, draw).map_or(Vec::new(), |branch| {
+                    self.dishonest.entry(sender).or_default();
+                    let messages = branch.messages().into();
+                    self.observed.cheap_branches.push(branch);
+                    messages
+                })
+            }
             _ => repeated_greeting(replica, sender, draw).into_iter().collect(),
         };
         messages.into_iter().for_each(|message| net.send(sender, peer, Message::Replica(message)));
@@ -130,7 +157,9 @@ impl Trial {
 
     /// Submits to a peer payments that spend the mature mining rewards on its chain.
     fn reap(&mut self, net: &mut NetOf<Self>, peer: PeerId, max: usize) {
-        let Some(replica) = net.protocol(peer).map(Peer::replica).filter(|replica| replica.is_settled()) else {
+        let Some(replica) =
+            net.protocol(peer).map(Peer::replica).filter(|replica| replica.is_settled())
+        else {
             return;
         };
         for tx in spend_rewards(replica, self.payer.keys(), max) {

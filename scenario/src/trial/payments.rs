@@ -23,7 +23,10 @@ impl Trial {
         }
         let wait = Duration::from_secs_f64(self.draw_interval() / self.plan.load.rate);
         net.alarm(net.now() + wait, Alarm::Pay);
-        let Some(PaymentOrder { tx, conflicting }) = self.payer.next_payment(&self.plan.chain) else { return };
+        let Some(PaymentOrder { tx, conflicting }) = self.payer.next_payment(&self.plan.chain)
+        else {
+            return;
+        };
         self.submit(net, tx);
         if let Some(conflicting) = conflicting {
             net.alarm(net.now() + CONFLICT_DELAY, Alarm::Rival(conflicting));
@@ -34,23 +37,27 @@ impl Trial {
     pub(super) fn draw_interval(&mut self) -> f64 {
         match self.plan.load.arrivals {
             Arrivals::Constant => 1.0,
-            Arrivals::Poisson => -(((self.rng.next_u64() >> 11) + 1) as f64 / (1_u64 << 53) as f64).ln(),
+            Arrivals::Poisson => {
+                -(((self.rng.next_u64() >> 11) + 1) as f64 / (1_u64 << 53) as f64).ln()
+            }
         }
     }
 
-    /// Creates a payment that spends a coin confirmed on a peer's chain, and submits it to that peer. Returns `None` if
-    /// the peer is offline or synchronising, or if there is no such coin.
+    /// Creates a payment that spends a coin confirmed on a peer's chain, and submits it to that
+    /// peer. Returns `None` if the peer is offline or synchronising, or if there is no such coin.
     pub fn pay_at(&mut self, net: &mut NetOf<Self>, peer: PeerId) -> Option<Tx> {
-        let replica = net.protocol(peer).map(Peer::replica).filter(|replica| replica.is_settled())?;
+        let replica =
+            net.protocol(peer).map(Peer::replica).filter(|replica| replica.is_settled())?;
         let tx = spend_confirmed(replica, self.payer.keys(), self.rng.next_u64())?;
         self.submit_at(net, peer, tx.clone());
         Some(tx)
     }
 
-    /// Submits a payment to a random online peer. Returns the payment's ticket, or `None` if eight random draws find no
-    /// online peer.
+    /// Submits a payment to a random online peer. Returns the payment's ticket, or `None` if eight
+    /// random draws find no online peer.
     pub(super) fn submit(&mut self, net: &mut NetOf<Self>, tx: Tx) -> Option<u64> {
-        let draws: Vec<PeerId> = (0..8).map(|_| PeerId(self.rng.below(net.len() as u64) as u32)).collect();
+        let draws: Vec<PeerId> =
+            (0..8).map(|_| PeerId(self.rng.below(net.len() as u64) as u32)).collect();
         let Some(peer) = draws.into_iter().find(|peer| net.is_up(*peer)) else {
             self.payer.on_refused(&tx.id());
             return None;

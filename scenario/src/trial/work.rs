@@ -1,11 +1,14 @@
-//! What a peer computes in a step: the signatures that it checks and makes, and the payments that it executes.
+//! What a peer computes in a step: the signatures that it checks and makes, and the payments that
+//! it executes.
 //!
-//! Simulated replicas share their verdicts, so their work cannot be counted where it is done. It follows from inputs and
-//! effects instead, by the rules of a real node: a payment's signatures are checked once, when it enters the mempool or
-//! else in its block.
+//! Simulated replicas share their verdicts, so their work cannot be counted where it is done. It
+//! follows from inputs and effects instead, by the rules of a real node: a payment's signatures are
+//! checked once, when it enters the mempool or else in its block.
 
 use synod_consensus::engine::EngineEvent;
-use synod_consensus::{Command as ReplicaCommand, Event as ReplicaEvent, Message as ReplicaMessage, Replica, pbft};
+use synod_consensus::{
+    Command as ReplicaCommand, Event as ReplicaEvent, Message as ReplicaMessage, Replica, pbft,
+};
 use synod_dht::gossip;
 use synod_ledger::{Block, Tx};
 use synod_machine::{Effect, Input};
@@ -19,7 +22,9 @@ pub(super) fn of_input(replica: &Replica, input: &Input<Peer>) -> Work {
         Input::Command(Command::Replica(ReplicaCommand::Submit { .. })) => work.requests = 1,
         Input::Message { message, .. } => {
             work.verified = SINGLE_SIGNATURE * u64::from(is_signed(message));
-            let is_new = |block: &&Block| !block.payments().is_empty() && replica.block(&block.id()).is_none();
+            let is_new = |block: &&Block| {
+                !block.payments().is_empty() && replica.block(&block.id()).is_none()
+            };
             let payments = match message {
                 Message::Relay(relay::Message::Payments(_, payments)) => payments,
                 _ => block_in(message).filter(is_new).map_or(&[][..], Block::payments),
@@ -40,13 +45,20 @@ pub(super) fn of_effect(replica: &Replica, effect: &Effect<Peer>) -> Work {
             work.verified = replica.mempool().get(id).map_or(1, signatures);
             work.executed = 1;
         }
-        Effect::Emit(Event::Replica(ReplicaEvent::Other(EngineEvent::Signatures { made, checked }))) => {
+        Effect::Emit(Event::Replica(ReplicaEvent::Other(EngineEvent::Signatures {
+            made,
+            checked,
+        }))) => {
             (work.signed, work.verified) = (u64::from(*made), u64::from(*checked));
         }
-        Effect::Persist { record: Record::Replica(synod_consensus::Record::Body(block)), .. } => {
+        Effect::Persist {
+            record: Record::Replica(synod_consensus::Record::Body(block)), ..
+        } => {
             work.executed = block.payments().len() as u64;
         }
-        Effect::Broadcast { message, .. } | Effect::Send { message, .. } => work.signed = is_signed(message).into(),
+        Effect::Broadcast { message, .. } | Effect::Send { message, .. } => {
+            work.signed = is_signed(message).into()
+        }
         Effect::Cancel(_)
         | Effect::Emit(_)
         | Effect::Forget(_)
@@ -69,7 +81,15 @@ const fn is_signed(message: &Message) -> bool {
     use pbft::Message::{Checkpoint, Commit, NewView, PrePrepare, Prepare, ViewChange};
     match message {
         Message::Replica(ReplicaMessage::Agreement(message)) => {
-            matches!(message, Checkpoint(_) | Commit(_) | NewView(_) | PrePrepare { .. } | Prepare(_) | ViewChange(_))
+            matches!(
+                message,
+                Checkpoint(_)
+                    | Commit(_)
+                    | NewView(_)
+                    | PrePrepare { .. }
+                    | Prepare(_)
+                    | ViewChange(_)
+            )
         }
         _ => matches!(message, Message::Replica(ReplicaMessage::Reply(_))),
     }
@@ -83,7 +103,9 @@ const fn block_in(message: &Message) -> Option<&Block> {
         | Message::Replica(
             ReplicaMessage::Block(block)
             | ReplicaMessage::Agreement(
-                Decided { proposal: Some(block), .. } | PrePrepare { proposal: block, .. } | Proposal(block),
+                Decided { proposal: Some(block), .. }
+                | PrePrepare { proposal: block, .. }
+                | Proposal(block),
             ),
         ) => Some(block),
         _ => None,

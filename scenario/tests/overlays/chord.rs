@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use synod_dht::chord::LookupStyle;
 use synod_machine::PeerId;
-use synod_scenario::overlay::chord::{OverlayVerdict, RequestResult, Ring, RingConfig, owner, run_seed};
+use synod_scenario::overlay::chord::{
+    OverlayVerdict, RequestResult, Ring, RingConfig, owner, run_seed,
+};
 use synod_scenario::overlay::{Overlay, replay_command};
 
 /// More seeds: `cargo run --release -p synod-scenario --example chord -- swarm 0 10000`.
@@ -12,7 +14,12 @@ use synod_scenario::overlay::{Overlay, replay_command};
 fn small_rings_recover_from_faults_and_lose_no_entries() {
     for seed in 0..60 {
         let verdict = run_seed(seed);
-        assert_eq!(verdict, OverlayVerdict::Pass, "replay: {}", replay_command(Overlay::Chord, seed));
+        assert_eq!(
+            verdict,
+            OverlayVerdict::Pass,
+            "replay: {}",
+            replay_command(Overlay::Chord, seed)
+        );
     }
 }
 
@@ -37,11 +44,18 @@ fn iterative_and_recursive_lookups_need_equally_many_hops() {
         let answers = ring.run_lookups(500, Duration::from_millis(10), style);
         assert_eq!(answers.len(), 500);
         for answer in &answers {
-            assert_eq!(answer.what, RequestResult::Owner(Ok(owner(&live, answer.key))), "{style:?}");
+            assert_eq!(
+                answer.what,
+                RequestResult::Owner(Ok(owner(&live, answer.key))),
+                "{style:?}"
+            );
         }
         hops.push(answers.iter().map(|answer| f64::from(answer.cost.hops)).sum::<f64>() / 500.0);
     }
-    assert!((hops[0] - hops[1]).abs() < 0.25, "the mean numbers of hops must be almost equal: {hops:?}");
+    assert!(
+        (hops[0] - hops[1]).abs() < 0.25,
+        "the mean numbers of hops must be almost equal: {hops:?}"
+    );
 }
 
 /// During repair, a lookup succeeds or fails with a reason, but always ends.

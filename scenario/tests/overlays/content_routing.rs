@@ -1,5 +1,5 @@
-//! Peers with all overlays, as nodes run them: they join, publish, search and fetch, also after hours of load, with a
-//! restarted or hostile replica, and after a partition.
+//! Peers with all overlays, as nodes run them: they join, publish, search and fetch, also after
+//! hours of load, with a restarted or hostile replica, and after a partition.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,9 +19,15 @@ use synod_sim::{Direction, Experiment, NetOf, Setup, UnsyncedWrites, World};
 
 const SECOND: Duration = Duration::from_secs(1);
 const ONE_OF_THREE: Quorum = quorum(1, 3);
-const TABLES: [SearchMode; 2] = [SearchMode::Table(Dht::Chord, QUORUM), SearchMode::Table(Dht::Kademlia, ONE_OF_THREE)];
-const MODES: [SearchMode; 5] =
-    [TABLES[0], TABLES[1], SearchMode::Flood { ttl: 0 }, SearchMode::Superpeer { ttl: 0 }, SearchMode::Index];
+const TABLES: [SearchMode; 2] =
+    [SearchMode::Table(Dht::Chord, QUORUM), SearchMode::Table(Dht::Kademlia, ONE_OF_THREE)];
+const MODES: [SearchMode; 5] = [
+    TABLES[0],
+    TABLES[1],
+    SearchMode::Flood { ttl: 0 },
+    SearchMode::Superpeer { ttl: 0 },
+    SearchMode::Index,
+];
 
 const fn quorum(needed: u8, replicas: u8) -> Quorum {
     match Quorum::new(needed, replicas) {
@@ -51,12 +57,23 @@ impl Experiment for Hosts {
         let own = self.nodes[peer.0 as usize];
         let rng = |purpose| Rng::new(net.stats().starts, u64::from(peer.0), purpose);
         let sampling = || Some(Sampling::new(Vec::new()));
-        let rule = ElectionRule { claim_wait: SECOND, uptime_min: Duration::ZERO, ..ElectionRule::DEFAULT };
+        let rule = ElectionRule {
+            claim_wait: SECOND,
+            uptime_min: Duration::ZERO,
+            ..ElectionRule::DEFAULT
+        };
         Params {
             begin_after: 5 * SECOND,
-            chord: Some(chord::Params { replicas: 5, round: SECOND, ..chord::Params::new(own, rng("chord")) }),
+            chord: Some(chord::Params {
+                replicas: 5,
+                round: SECOND,
+                ..chord::Params::new(own, rng("chord"))
+            }),
             contact: Contact { identity: key(peer.0).identity(), addresses: vec![] },
-            flood: Some(flood::Params { sampling: sampling(), ..flood::Params::new(own, rng("flood")) }),
+            flood: Some(flood::Params {
+                sampling: sampling(),
+                ..flood::Params::new(own, rng("flood"))
+            }),
             index: Some(index::Params::new(own, vec![self.nodes[0]], rng("index"))),
             kademlia: Some(kademlia::Params::new(own, rng("kademlia"))),
             own,
@@ -75,14 +92,19 @@ impl Experiment for Hosts {
     fn on_event(&mut self, net: &mut NetOf<Self>, peer: PeerId, event: Event) {
         let answer = match event {
             Event::Load { ticket, source: Source::Disk(key) } => {
-                let Some(Record::Content(content::Record::Piece(bytes))) = net.disk(peer).get(&key) else {
+                let Some(Record::Content(content::Record::Piece(bytes))) = net.disk(peer).get(&key)
+                else {
                     panic!("no piece")
                 };
                 Command::Loaded { ticket, bytes: Some(bytes.clone()) }
             }
             Event::Providers { query, contacts } => {
-                let is_named = |node: &&Node| contacts.iter().any(|contact| contact.identity.id() == node.id);
-                Command::Providers { query, nodes: self.nodes.iter().filter(is_named).copied().collect() }
+                let is_named =
+                    |node: &&Node| contacts.iter().any(|contact| contact.identity.id() == node.id);
+                Command::Providers {
+                    query,
+                    nodes: self.nodes.iter().filter(is_named).copied().collect(),
+                }
             }
             event => return self.events.push(event),
         };
@@ -93,7 +115,8 @@ impl Experiment for Hosts {
         self.blamed.extend(reason.is_fault().then_some((sender, reason)));
     }
 
-    /// Each peer is connected to the next two, and to those after a third and after half of all peers.
+    /// Each peer is connected to the next two, and to those after a third and after half of all
+    /// peers.
     fn on_start(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
         if self.is_signed {
             net.command(net.now(), peer, Command::SignWith(key(peer.0).into()));
@@ -102,7 +125,11 @@ impl Experiment for Hosts {
         for step in [1, 2, count / 3, count / 2] {
             let other = self.nodes[(peer.0 as usize + step) % count];
             net.command(net.now() + SECOND / 100, peer, Command::Met(other));
-            net.command(net.now() + SECOND / 100, other.peer, Command::Met(self.nodes[peer.0 as usize]));
+            net.command(
+                net.now() + SECOND / 100,
+                other.peer,
+                Command::Met(self.nodes[peer.0 as usize]),
+            );
         }
     }
 }
@@ -112,8 +139,13 @@ struct Network(World<Hosts>);
 impl Network {
     /// Peers that start now.
     fn starting(peers: u32, is_signed: bool) -> Self {
-        let nodes = (0..peers).map(|peer| Node { id: key(peer).identity().id(), peer: PeerId(peer) }).collect();
-        let links = Links { delay: Some(Distribution::constant(Span::from_millis(10))), ..Links::default() };
+        let nodes = (0..peers)
+            .map(|peer| Node { id: key(peer).identity().id(), peer: PeerId(peer) })
+            .collect();
+        let links = Links {
+            delay: Some(Distribution::constant(Span::from_millis(10))),
+            ..Links::default()
+        };
         let setup = Setup {
             seed: 1,
             graph: Graph::empty(peers),
@@ -121,7 +153,8 @@ impl Network {
             disk_sync: Duration::ZERO,
             codec: is_signed,
         };
-        let mut world = World::new(setup, Hosts { nodes, is_signed, events: vec![], blamed: vec![] });
+        let mut world =
+            World::new(setup, Hosts { nodes, is_signed, events: vec![], blamed: vec![] });
         (0..peers).for_each(|peer| world.net_mut().start(Time::ZERO, PeerId(peer)));
         Self(world)
     }
@@ -161,7 +194,10 @@ impl Network {
         wanted: u16,
     ) -> (Result<Vec<Hit>, Failure>, u32) {
         self.0.parts_mut().0.events.clear();
-        self.command(peer, Command::Find { query: QueryId(1), mode, question: question.clone(), wanted });
+        self.command(
+            peer,
+            Command::Find { query: QueryId(1), mode, question: question.clone(), wanted },
+        );
         for tenths in 1..300 {
             self.run(SECOND / 10);
             if let Some(Event::Found { result, .. }) = self.0.experiment().events.last() {
@@ -172,7 +208,13 @@ impl Network {
     }
 
     /// Returns the peers at which a search finds something.
-    fn holders(&mut self, peer: u32, mode: SearchMode, question: &Question, wanted: u16) -> Vec<u32> {
+    fn holders(
+        &mut self,
+        peer: u32,
+        mode: SearchMode,
+        question: &Question,
+        wanted: u16,
+    ) -> Vec<u32> {
         let hits = self.find_timed(peer, mode, question, wanted).0.unwrap_or_default();
         let mut holders: Vec<u32> = hits.iter().map(|hit| hit.holder.peer.0).collect();
         holders.sort_unstable();
@@ -182,7 +224,8 @@ impl Network {
     fn is_one_ring(&self) -> bool {
         let mut ring = self.0.experiment().nodes.clone();
         ring.sort();
-        let next: BTreeMap<Node, Node> = ring.iter().copied().zip(ring.iter().copied().cycle().skip(1)).collect();
+        let next: BTreeMap<Node, Node> =
+            ring.iter().copied().zip(ring.iter().copied().cycle().skip(1)).collect();
         self.peers()
             .filter_map(ContentRouting::chord)
             .all(|chord| chord.successors().first() == Some(&next[&chord.node()]))
@@ -190,7 +233,9 @@ impl Network {
 
     /// The most keys that any peer stores in one table.
     fn keys_max(&self) -> usize {
-        let keys = |peer: &ContentRouting| Some(peer.chord()?.keys().count().max(peer.kademlia()?.keys().count()));
+        let keys = |peer: &ContentRouting| {
+            Some(peer.chord()?.keys().count().max(peer.kademlia()?.keys().count()))
+        };
         self.peers().filter_map(keys).max().unwrap_or(0)
     }
 }
@@ -211,11 +256,21 @@ fn a_shared_item_is_found_by_every_search_mode_until_it_is_removed() {
     network.run(10 * SECOND);
     assert!(network.peers().all(|peer| peer.unpublished() == 0));
     for mode in MODES {
-        for question in [Question::Hash(grey.hash), Question::Name(grey.name.clone()), words("fox grey")] {
+        for question in
+            [Question::Hash(grey.hash), Question::Name(grey.name.clone()), words("fox grey")]
+        {
             assert_eq!(network.holders(5, mode, &question, 1), [3], "{mode:?} {question:?}");
         }
-        assert_eq!(network.find_timed(5, mode, &words("hen"), 1).0, Err(Failure::NotFound), "{mode:?}");
-        assert_eq!(network.holders(3, mode, &words("red"), 1), [3], "a peer must find its own items");
+        assert_eq!(
+            network.find_timed(5, mode, &words("hen"), 1).0,
+            Err(Failure::NotFound),
+            "{mode:?}"
+        );
+        assert_eq!(
+            network.holders(3, mode, &words("red"), 1),
+            [3],
+            "a peer must find its own items"
+        );
     }
     let holders = vec![network.0.experiment().nodes[3]];
     network.command(5, Command::Fetch { query: QueryId(2), item: grey.clone(), holders });
@@ -228,13 +283,18 @@ fn a_shared_item_is_found_by_every_search_mode_until_it_is_removed() {
     network.command(3, Command::Remove(grey.hash));
     for mode in MODES {
         assert_eq!(network.holders(5, mode, &Question::Hash(grey.hash), 1), [0; 0], "{mode:?}");
-        assert_eq!(network.holders(5, mode, &words("fox"), 1), [3], "the other item must still be shared: {mode:?}");
+        assert_eq!(
+            network.holders(5, mode, &words("fox"), 1),
+            [3],
+            "the other item must still be shared: {mode:?}"
+        );
     }
     assert_eq!(network.0.experiment().blamed, []);
 }
 
 #[test]
-fn a_hundred_peers_that_start_at_once_form_one_ring_and_each_sends_no_more_than_twice_as_much_as_one_of_ten() {
+fn a_hundred_peers_that_start_at_once_form_one_ring_and_each_sends_no_more_than_twice_as_much_as_one_of_ten()
+ {
     let messages_per_peer = |peers: u32| {
         let network = Network::new(peers);
         assert!(network.is_one_ring(), "{peers} peers");
@@ -276,7 +336,9 @@ fn items_are_published_again_after_a_restart_and_old_records_of_tables_leave_the
         network.0.net_mut().start(now, peer);
     }
     network.run(20 * SECOND);
-    TABLES.into_iter().for_each(|mode| assert_eq!(network.holders(1, mode, &words("fox"), 1), [0], "{mode:?}"));
+    TABLES
+        .into_iter()
+        .for_each(|mode| assert_eq!(network.holders(1, mode, &words("fox"), 1), [0], "{mode:?}"));
     assert!(network.0.net().disk(PeerId(0)).get(&old_key).is_none());
 }
 
@@ -301,7 +363,10 @@ fn a_search_with_enough_hits_does_not_wait_for_a_silent_holder() {
     network.run(20 * SECOND);
     for mode in TABLES {
         let (result, tenths) = network.find_timed(0, mode, &words("fox"), 1);
-        assert!(result.is_ok() && tenths < 10, "{mode:?}: {result:?} after {tenths} tenths of a second");
+        assert!(
+            result.is_ok() && tenths < 10,
+            "{mode:?}: {result:?} after {tenths} tenths of a second"
+        );
     }
 }
 
@@ -331,14 +396,21 @@ fn no_peer_can_replace_erase_or_move_the_record_of_another() {
     network.add(1, "fox");
     network.run(10 * SECOND);
     let key = search_key(&words("fox"));
-    let genuine = network.peers().find_map(|peer| peer.chord()?.entries(key).first().cloned()).expect("a replica");
+    let genuine = network
+        .peers()
+        .find_map(|peer| peer.chord()?.entries(key).first().cloned())
+        .expect("a replica");
     let later = Entry { version: genuine.version + 1, ..genuine.clone() };
-    let forgeries =
-        [(key, Entry { value: vec![], ..later.clone() }), (key, later), (search_key(&words("hen")), genuine)];
+    let forgeries = [
+        (key, Entry { value: vec![], ..later.clone() }),
+        (key, later),
+        (search_key(&words("hen")), genuine),
+    ];
     let forger = network.0.experiment().nodes[5];
     for (key, entry) in forgeries {
         for to in (0..5).map(PeerId) {
-            let held = kademlia::StoredEntry { entry: entry.clone(), replicas: 5, secs: 9_999 }.into();
+            let held =
+                kademlia::StoredEntry { entry: entry.clone(), replicas: 5, secs: 9_999 }.into();
             let to_chord = chord::Message::Store { number: 1, key, entries: vec![entry.clone()] };
             let to_kademlia = kademlia::Message::Store { request: 1, node: forger, key, held };
             network.0.net_mut().send(forger.peer, to, Message::Chord(to_chord));
@@ -347,7 +419,9 @@ fn no_peer_can_replace_erase_or_move_the_record_of_another() {
     }
     network.run(SECOND);
     assert_eq!(network.0.experiment().blamed, [(forger.peer, Reject::ValueForm); 3 * 5 * 2]);
-    TABLES.into_iter().for_each(|mode| assert_eq!(network.holders(0, mode, &words("fox"), 1), [1], "{mode:?}"));
+    TABLES
+        .into_iter()
+        .for_each(|mode| assert_eq!(network.holders(0, mode, &words("fox"), 1), [1], "{mode:?}"));
 }
 
 #[test]
@@ -368,13 +442,17 @@ fn a_record_that_another_peer_replays_expires_at_its_time() {
     network.add(1, "fox");
     network.run(SECOND);
     let key = search_key(&words("fox"));
-    let entry = network.peers().find_map(|peer| peer.chord()?.entries(key).first().cloned()).expect("a replica");
+    let entry = network
+        .peers()
+        .find_map(|peer| peer.chord()?.entries(key).first().cloned())
+        .expect("a replica");
     network.0.net_mut().crash(PeerId(1), UnsyncedWrites::Kept);
     let node = network.0.experiment().nodes[5];
     for _ in 0..2 {
         network.run(PROVIDER_LIFETIME * 2 / 3);
         for to in (0..5).map(PeerId) {
-            let held = kademlia::StoredEntry { entry: entry.clone(), replicas: 5, secs: 9_999 }.into();
+            let held =
+                kademlia::StoredEntry { entry: entry.clone(), replicas: 5, secs: 9_999 }.into();
             let to_chord = chord::Message::Store { number: 1, key, entries: vec![entry.clone()] };
             let to_kademlia = kademlia::Message::Store { request: 1, node, key, held };
             network.0.net_mut().send(node.peer, to, Message::Chord(to_chord));
@@ -385,9 +463,9 @@ fn a_record_that_another_peer_replays_expires_at_its_time() {
     assert_eq!(network.keys_max(), 0);
 }
 
-/// Twenty peers together share five items a second, each for a quarter of an hour. Without expiry, each peer would get
-/// 13,500 keys an hour. The records are not signed, because signatures would take most of the time.
-/// `SYNOD_OVERLAY_HOURS` sets the duration.
+/// Twenty peers together share five items a second, each for a quarter of an hour. Without expiry,
+/// each peer would get 13,500 keys an hour. The records are not signed, because signatures would
+/// take most of the time. `SYNOD_OVERLAY_HOURS` sets the duration.
 #[test]
 fn after_hours_of_load_searches_succeed_as_at_first_and_the_tables_have_stopped_growing() {
     const PEERS: u32 = 20;
@@ -395,18 +473,27 @@ fn after_hours_of_load_searches_succeed_as_at_first_and_the_tables_have_stopped_
     network.run(40 * SECOND);
     let old = network.add(7, "old file");
     let (mut number, mut keys_by_hour) = (0_u32, vec![]);
-    for hour in 1..=std::env::var("SYNOD_OVERLAY_HOURS").map_or(2, |hours| hours.parse().expect("a number")) {
+    for hour in
+        1..=std::env::var("SYNOD_OVERLAY_HOURS").map_or(2, |hours| hours.parse().expect("a number"))
+    {
         while network.0.net().now() < Time::from_secs(hour * 3_600) {
             network.command(number % PEERS, Command::Offer(item(&format!("payment {number}"))));
             if let Some(oldest) = number.checked_sub(5 * 900) {
-                network.command(oldest % PEERS, Command::Remove(item(&format!("payment {oldest}")).hash));
+                network.command(
+                    oldest % PEERS,
+                    Command::Remove(item(&format!("payment {oldest}")).hash),
+                );
             }
             number += 1;
             network.run(SECOND / 5);
         }
         network.run(5 * SECOND);
         for mode in MODES {
-            assert_eq!(network.holders(3, mode, &Question::Hash(old.hash), 1), [7], "hour {hour}: {mode:?}");
+            assert_eq!(
+                network.holders(3, mode, &Question::Hash(old.hash), 1),
+                [7],
+                "hour {hour}: {mode:?}"
+            );
             for recent in (number - 4_000..number).step_by(201) {
                 let question = Question::Name(item(&format!("payment {recent}")).name);
                 assert_eq!(

@@ -21,7 +21,8 @@ fn small_networks_recover_from_faults() {
         if !report.verdict.is_pass() {
             let at = report.at;
             failures.push(format!(
-                "seed {seed} at {at}: {}\nreplay: synod swarm --overlay kademlia --from {seed} --seeds 1",
+                "seed {seed} at {at}: {}\nreplay: synod swarm --overlay kademlia --from {seed} \
+                 --seeds 1",
                 report.verdict
             ));
         }
@@ -58,7 +59,8 @@ fn a_network_that_does_not_recover_fails() {
     generated.secs = 100;
     assert_eq!(run_checked(generated.clone()).verdict, Verdict::Pass);
     // A round trip takes longer than the timeout of a request.
-    generated.links.delay = Some(synod_sim::model::Distribution::constant(synod_sim::model::Span::from_millis(1_500)));
+    generated.links.delay =
+        Some(synod_sim::model::Distribution::constant(synod_sim::model::Span::from_millis(1_500)));
     let verdict = run_checked(generated).verdict;
     assert!(matches!(verdict, Verdict::NoProgress(_)), "{verdict:?}");
 }
@@ -67,7 +69,10 @@ fn a_network_that_does_not_recover_fails() {
 fn each_kind_of_fault_occurs_with_some_seeds_and_is_missing_with_others() {
     let generated: Vec<_> = (0..200).map(generate).collect();
     let count_with = |is_kind: fn(&NetworkAction) -> bool| {
-        generated.iter().filter(|generated| generated.deeds.iter().any(|(_, action)| is_kind(action))).count()
+        generated
+            .iter()
+            .filter(|generated| generated.deeds.iter().any(|(_, action)| is_kind(action)))
+            .count()
     };
     let counts = [
         count_with(|action| matches!(action, NetworkAction::Crash(_))),
@@ -93,7 +98,11 @@ fn lookups_are_exact_without_faults() {
         let mut network = Network::new(config);
         assert!(network.run_until_idle(), "all peers must join");
         for (key, completed) in network.run_lookups(50, Duration::from_millis(10)) {
-            assert_eq!(completed.answer, RequestResult::Found(Ok(network.closest_nodes(key, 20))), "seed {seed}");
+            assert_eq!(
+                completed.answer,
+                RequestResult::Found(Ok(network.closest_nodes(key, 20))),
+                "seed {seed}"
+            );
         }
     }
 }
@@ -115,25 +124,40 @@ fn an_entry_survives_until_its_last_replica_is_lost_and_returns_with_its_publish
         network.crash(holder.peer);
     }
     let read = |network: &mut Network| {
-        let reader = network.live().map(|node| node.peer).find(|peer| *peer != publisher && *peer != holders[0].peer);
+        let reader = network
+            .live()
+            .map(|node| node.peer)
+            .find(|peer| *peer != publisher && *peer != holders[0].peer);
         network.get(reader.expect("a peer is online"), key, of_three_replicas(1));
         network.run_for(Duration::from_secs(20));
         network.take_completed().pop().expect("the read completes").answer
     };
-    let RequestResult::Got(Ok(entries)) = read(&mut network) else { panic!("a read from one replica must succeed") };
+    let RequestResult::Got(Ok(entries)) = read(&mut network) else {
+        panic!("a read from one replica must succeed")
+    };
     assert_eq!(entries[0].value, b"value");
     // The reader has stored a copy at a node on the path, so not only the replicas have the entry.
     let now = network.net().now();
     let has_entries = |network: &Network, peer| {
-        network.net().protocol(peer).is_some_and(|protocol| protocol.entries(now, key).next().is_some())
+        network
+            .net()
+            .protocol(peer)
+            .is_some_and(|protocol| protocol.entries(now, key).next().is_some())
     };
-    let with_copy: Vec<_> = network.live().map(|node| node.peer).filter(|peer| has_entries(&network, *peer)).collect();
+    let with_copy: Vec<_> =
+        network.live().map(|node| node.peer).filter(|peer| has_entries(&network, *peer)).collect();
     with_copy.into_iter().chain([publisher]).for_each(|peer| network.crash(peer));
-    assert_eq!(read(&mut network), RequestResult::Got(Err(Failure::NotFound)), "no copy must be left");
+    assert_eq!(
+        read(&mut network),
+        RequestResult::Got(Err(Failure::NotFound)),
+        "no copy must be left"
+    );
     let now = network.net().now();
     network.net_mut().start(now, publisher);
     network.run_for(Duration::from_secs(30));
-    let RequestResult::Got(Ok(entries)) = read(&mut network) else { panic!("the publisher must republish its entry") };
+    let RequestResult::Got(Ok(entries)) = read(&mut network) else {
+        panic!("the publisher must republish its entry")
+    };
     assert_eq!((entries[0].version, &entries[0].value[..]), (1, &b"value"[..]));
     assert!(
         network.net().now() < Time::from_secs(3_600),

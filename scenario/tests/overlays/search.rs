@@ -1,7 +1,9 @@
 //! Swarm tests of searches, with up to a few hundred seeds each. More seeds:
 //! `cargo run --release -p synod-scenario --example search`.
 
-use synod_scenario::overlay::search::{OverlayVerdict, SearchConfig, SearchKind, SearchRun, failure, run, run_seed};
+use synod_scenario::overlay::search::{
+    OverlayVerdict, SearchConfig, SearchKind, SearchRun, failure, run, run_seed,
+};
 use synod_sim::model::{Churn, Distribution, Span};
 
 /// Runs seeds, all of which must pass, and returns their results.
@@ -50,13 +52,16 @@ fn equal_seeds_give_equal_runs_and_other_seeds_do_not() {
     }
 }
 
-/// The mean session is ten minutes, much shorter than Gnutella's median of an hour (Saroiu et al. 2002).
+/// The mean session is ten minutes, much shorter than Gnutella's median of an hour (Saroiu et al.
+/// 2002).
 #[test]
 fn under_churn_most_searches_succeed_and_almost_all_end() {
     for kind in SearchKind::ALL {
-        let distribution = |minutes: u64| Distribution::Exponential { mean: Span::from_millis(minutes * 60_000) };
+        let distribution =
+            |minutes: u64| Distribution::Exponential { mean: Span::from_millis(minutes * 60_000) };
         let churn = Some(Churn { sessions: distribution(10), gaps: distribution(2) });
-        let figures = run(&SearchConfig { churn, copies: 2_000, ..SearchConfig::new(kind, 300, 600, 1) });
+        let figures =
+            run(&SearchConfig { churn, copies: 2_000, ..SearchConfig::new(kind, 300, 600, 1) });
         println!("{kind}: {figures:?}");
         assert!(figures.asked > 400, "{kind}: most searching peers must be online: {figures:?}");
         assert!(figures.found as f64 > 0.85 * figures.asked as f64, "{kind}: {figures:?}");

@@ -1,9 +1,10 @@
 //! Double spends and selfish mining in `synod_scenario::attack`, compared with theory.
 //!
-//! Nakamoto's and Rosenfeld's tables are in `double_spend.rs`. This file covers attackers that give up early or have a
-//! majority, for which no paper prints probabilities; `scenario/src/attack/theory.rs` derives them. It also covers
-//! selfish mining (Eyal and Sirer 2014, "Majority is not enough: Bitcoin mining is vulnerable"): equation 8, and the
-//! threshold of observation 1.
+//! Nakamoto's and Rosenfeld's tables are in `double_spend.rs`. This file covers attackers that give
+//! up early or have a majority, for which no paper prints probabilities;
+//! `scenario/src/attack/theory.rs` derives them. It also covers selfish mining (Eyal and Sirer
+//! 2014, "Majority is not enough: Bitcoin mining is vulnerable"): equation 8, and the threshold of
+//! observation 1.
 
 use std::num::NonZero;
 use std::thread::available_parallelism;
@@ -20,8 +21,9 @@ fn threads() -> usize {
     available_parallelism().map_or(1, NonZero::get)
 }
 
-/// The papers' probabilities do not apply to attackers that give up early or have a majority. The expected values are
-/// therefore those of a random walk that also ends when the attacker is `behind_max` blocks behind.
+/// The papers' probabilities do not apply to attackers that give up early or have a majority. The
+/// expected values are therefore those of a random walk that also ends when the attacker is
+/// `behind_max` blocks behind.
 #[test]
 fn attackers_that_give_up_early_succeed_as_often_as_theory_predicts() {
     let grid = DoubleSpendGrid {
@@ -35,15 +37,28 @@ fn attackers_that_give_up_early_succeed_as_often_as_theory_predicts() {
     };
     let report = grid.run(threads(), |_| Watch::GoOn).expect("the grid is valid");
     println!("\nGiving up 3 blocks behind\n");
-    println!("| q | z | without end | expected | runs | successes | interval | depth | blocks spent | lost |");
+    println!(
+        "| q | z | without end | expected | runs | successes | interval | depth | blocks spent | \
+         lost |"
+    );
     println!("|---|---|---|---|---|---|---|---|---|---|");
     for cell in &report.cells {
-        let DoubleSpendCell { share, confirmations, runs, successes, expected, expected_without_end, .. } = cell;
-        let interval = if cell.is_untested { "untested".into() } else { show(cell.interval_together) };
+        let DoubleSpendCell {
+            share,
+            confirmations,
+            runs,
+            successes,
+            expected,
+            expected_without_end,
+            ..
+        } = cell;
+        let interval =
+            if cell.is_untested { "untested".into() } else { show(cell.interval_together) };
         let depth = cell.depth_mean.unwrap_or_default();
         let (spent, lost) = (cell.attacker_blocks_mean, cell.attacker_blocks_lost_mean);
         println!(
-            "| {share:.2} | {confirmations} | {expected_without_end:.4} | {expected:.4} | {runs} | {successes} | {interval} | {depth:.2} | {spent:.2} | {lost:.2} |"
+            "| {share:.2} | {confirmations} | {expected_without_end:.4} | {expected:.4} | {runs} \
+             | {successes} | {interval} | {depth:.2} | {spent:.2} | {lost:.2} |"
         );
     }
     assert!(report.is_complete);
@@ -60,14 +75,16 @@ fn attackers_that_give_up_early_succeed_as_often_as_theory_predicts() {
     if sample_multiplier() == 1 {
         assert_eq!(
             report.cells_tested, 14,
-            "all cells but one must be tested; a share of 0.1 reverses four confirmations too rarely"
+            "all cells but one must be tested; a share of 0.1 reverses four confirmations too \
+             rarely"
         );
     }
 }
 
-/// In the papers, miners receive each other's blocks at once. With longer delays, more honest blocks become stale,
-/// which helps the attacker; `scenario/src/attack/theory.rs` derives by how much. The delay of 0.021 block times is the
-/// mean of 12.6 s that Decker and Wattenhofer 2013 measured for Bitcoin.
+/// In the papers, miners receive each other's blocks at once. With longer delays, more honest
+/// blocks become stale, which helps the attacker; `scenario/src/attack/theory.rs` derives by how
+/// much. The delay of 0.021 block times is the mean of 12.6 s that Decker and Wattenhofer 2013
+/// measured for Bitcoin.
 #[test]
 fn delays_between_honest_miners_make_double_spends_more_likely() {
     let grid = DoubleSpendGrid {
@@ -88,7 +105,8 @@ fn delays_between_honest_miners_make_double_spends_more_likely() {
         let interval = show(cell.interval_together);
         let (found, stale) = (cell.honest_blocks_mean, cell.honest_blocks_stale_mean);
         println!(
-            "| {share:.2} | {confirmations} | {delay:.3} | {expected:.4} | {runs} | {successes} | {interval} | {found:.2} | {stale:.2} |"
+            "| {share:.2} | {confirmations} | {delay:.3} | {expected:.4} | {runs} | {successes} | \
+             {interval} | {found:.2} | {stale:.2} |"
         );
     }
     assert_eq!((report.is_complete, report.cells_tested), (true, 16));
@@ -101,8 +119,8 @@ fn delays_between_honest_miners_make_double_spends_more_likely() {
     }
 }
 
-/// Four values of α for each of the paper's three values of γ. As in equation 8, blocks are found one after the other.
-/// The only difference is that α is rounded to a millionth.
+/// Four values of α for each of the paper's three values of γ. As in equation 8, blocks are found
+/// one after the other. The only difference is that α is rounded to a millionth.
 #[test]
 fn selfish_pools_earn_the_revenue_of_eyal_and_sirers_equation_8() {
     let grid = selfish::SelfishMiningGrid {
@@ -115,26 +133,37 @@ fn selfish_pools_earn_the_revenue_of_eyal_and_sirers_equation_8() {
     let report = grid.run(threads(), |_| Watch::GoOn).expect("the grid is valid");
     println!("\nSelfish mining\n");
     println!(
-        "| γ | α | expected | revenue | interval | main chain | found | gain |\n|---|---|---|---|---|---|---|---|"
+        "| γ | α | expected | revenue | interval | main chain | found | gain \
+         |\n|---|---|---|---|---|---|---|---|"
     );
     for cell in &report.cells {
         let selfish::SelfishMiningCell { alpha, gamma, expected, revenue, gain, .. } = cell;
-        let (main, found) = (cell.pool_main + cell.others_main, cell.pool_found + cell.others_found);
+        let (main, found) =
+            (cell.pool_main + cell.others_main, cell.pool_found + cell.others_found);
         let interval = show(cell.interval_together);
         println!(
-            "| {gamma:.1} | {alpha:.3} | {expected:.4} | {revenue:.4} | {interval} | {main} | {found} | {gain:?} |"
+            "| {gamma:.1} | {alpha:.3} | {expected:.4} | {revenue:.4} | {interval} | {main} | \
+             {found} | {gain:?} |"
         );
     }
     assert!(report.is_complete);
     assert!(report.is_as_expected, "{report:#?}");
-    // A sample cannot decide at the threshold itself, which is 1/3 for γ = 0 and 1/4 for γ = 0.5. With γ = 1 there is
-    // no threshold.
+    // A sample cannot decide at the threshold itself, which is 1/3 for γ = 0 and 1/4 for γ = 0.5.
+    // With γ = 1 there is no threshold.
     let gains: Vec<Gain> = report.cells.iter().map(|cell| cell.gain).collect();
     let (less, undecided, more) = (Gain::Less, Gain::Undecided, Gain::More);
-    assert_eq!(gains, [less, less, undecided, more, undecided, more, more, more, more, more, more, more]);
-    for (cell, other) in report.cells.iter().flat_map(|cell| report.cells.iter().map(move |other| (cell, other))) {
+    assert_eq!(
+        gains,
+        [less, less, undecided, more, undecided, more, more, more, more, more, more, more]
+    );
+    for (cell, other) in
+        report.cells.iter().flat_map(|cell| report.cells.iter().map(move |other| (cell, other)))
+    {
         if cell.alpha == other.alpha && cell.gamma != other.gamma {
-            assert!(!cell.interval_together.contains(other.expected), "the sample must distinguish the values of γ");
+            assert!(
+                !cell.interval_together.contains(other.expected),
+                "the sample must distinguish the values of γ"
+            );
         }
     }
 }

@@ -1,17 +1,19 @@
-//! Reproduces Stoica et al. 2001 ("Chord: a scalable peer-to-peer lookup service for Internet applications", SIGCOMM),
-//! section 6.5: lookups under churn.
+//! Reproduces Stoica et al. 2001 ("Chord: a scalable peer-to-peer lookup service for Internet
+//! applications", SIGCOMM), section 6.5: lookups under churn.
 //!
-//! The setup follows the paper: 500 nodes at first, lookups as a Poisson process of one per second, joins and silent
-//! failures as Poisson processes of equal rate, two hours, a stabilisation round every 30 seconds on average that
-//! refreshes all fingers, and iterative lookups by fingers. The paper shows its results only as a plot, figure 12, but
-//! explains them: if k nodes fail within 30 seconds, a lookup meets one of them with a probability of about 5k/500, and
-//! the plot is "in this ball-park, but slightly worse".
+//! The setup follows the paper: 500 nodes at first, lookups as a Poisson process of one per second,
+//! joins and silent failures as Poisson processes of equal rate, two hours, a stabilisation round
+//! every 30 seconds on average that refreshes all fingers, and iterative lookups by fingers. The
+//! paper shows its results only as a plot, figure 12, but explains them: if k nodes fail within 30
+//! seconds, a lookup meets one of them with a probability of about 5k/500, and the plot is "in this
+//! ball-park, but slightly worse".
 //!
-//! In the paper's simulator, a lookup fails when it meets a failed node. This implementation routes around it. The test
-//! therefore counts both the lookups that met a failed node, which are the paper's failures, and those with a wrong
-//! result. The paper does not give the length of the successor lists (here 20), the message delay (50 ms) or the
-//! distribution of the stabilisation interval (uniform from 15 to 45 s). A lookup is correct if it returns the node
-//! that owned the key when the lookup started or when it completed, which is checked every tenth of a second.
+//! In the paper's simulator, a lookup fails when it meets a failed node. This implementation routes
+//! around it. The test therefore counts both the lookups that met a failed node, which are the
+//! paper's failures, and those with a wrong result. The paper does not give the length of the
+//! successor lists (here 20), the message delay (50 ms) or the distribution of the stabilisation
+//! interval (uniform from 15 to 45 s). A lookup is correct if it returns the node that owned the
+//! key when the lookup started or when it completed, which is checked every tenth of a second.
 
 use std::time::Duration;
 
@@ -97,7 +99,8 @@ impl Churn {
 
     fn run(mut self, rate: f64) -> LookupCounts {
         let (mut now, mut next_lookup) = (Duration::ZERO, Duration::ZERO);
-        let (mut next_join, mut next_failure) = (self.draw_interval(rate), self.draw_interval(rate));
+        let (mut next_join, mut next_failure) =
+            (self.draw_interval(rate), self.draw_interval(rate));
         while now < SPAN || !self.outstanding.is_empty() {
             let next = next_join.min(next_failure).min(next_lookup).min(now + STEP);
             self.ring.run_for(next - now);
@@ -114,7 +117,8 @@ impl Churn {
                 next_failure += self.draw_interval(rate);
             } else if now == next_lookup {
                 self.start_lookup(now);
-                next_lookup = if now < SPAN { now + self.draw_interval(1.0) } else { Duration::MAX };
+                next_lookup =
+                    if now < SPAN { now + self.draw_interval(1.0) } else { Duration::MAX };
             }
         }
         self.counts
@@ -123,7 +127,8 @@ impl Churn {
     fn start_lookup(&mut self, now: Duration) {
         let key = Id::random(&mut self.rng);
         let owner = owner(&self.ring.live(), key);
-        let number = self.ring.lookup(key, LookupStyle::Iterative).expect("at least one node is online");
+        let number =
+            self.ring.lookup(key, LookupStyle::Iterative).expect("at least one node is online");
         self.outstanding.push(OutstandingLookup { number, key, owner, started_at: now });
     }
 
@@ -135,11 +140,17 @@ impl Churn {
                 let is_in_time = now - lookup.started_at < LOOKUP_TIME_MAX;
                 let requester = ring.requester(lookup.number);
                 let has_failed = !ring.live().iter().any(|node| node.peer == requester);
-                assert!(is_in_time || has_failed, "a lookup by {requester:?} did not complete in {LOOKUP_TIME_MAX:?}");
+                assert!(
+                    is_in_time || has_failed,
+                    "a lookup by {requester:?} did not complete in {LOOKUP_TIME_MAX:?}"
+                );
                 return is_in_time && !has_failed;
             };
-            let RequestResult::Owner(result) = answer.what else { unreachable!("a lookup returns an owner") };
-            let is_right = result == Ok(lookup.owner) || result == Ok(owner(&ring.live(), lookup.key));
+            let RequestResult::Owner(result) = answer.what else {
+                unreachable!("a lookup returns an owner")
+            };
+            let is_right =
+                result == Ok(lookup.owner) || result == Ok(owner(&ring.live(), lookup.key));
             counts.answered += 1;
             counts.hops += u64::from(answer.cost.hops);
             counts.timeouts += u64::from(answer.cost.timeouts);
@@ -152,7 +163,10 @@ impl Churn {
 
 #[test]
 fn lookups_find_the_owner_and_meet_failed_nodes_about_as_often_as_published() {
-    println!("\n| rate | lookups | hops | published | paper's failures | interval | timeouts per lookup | wrong |");
+    println!(
+        "\n| rate | lookups | hops | published | paper's failures | interval | timeouts per \
+         lookup | wrong |"
+    );
     println!("|---|---|---|---|---|---|---|---|");
     let mut previous_high = 0.0;
     for rate in RATES {
@@ -167,7 +181,8 @@ fn lookups_find_the_owner_and_meet_failed_nodes_about_as_often_as_published() {
         }
         // 5k/500, where k is the number of nodes that fail within 30 seconds.
         let published = 5.0 * 30.0 * rate / f64::from(NODES);
-        let interval = probability(all.paper_failures, all.answered, SIGNIFICANCE / RATES.len() as f64);
+        let interval =
+            probability(all.paper_failures, all.answered, SIGNIFICANCE / RATES.len() as f64);
         let per_lookup = |sum: u64| sum as f64 / all.answered as f64;
         println!(
             "| {rate} | {} | {:.2} | {published:.4} | {:.4} | {} | {:.4} | {} |",
@@ -184,8 +199,9 @@ fn lookups_find_the_owner_and_meet_failed_nodes_about_as_often_as_published() {
         );
         let is_near_published = interval.high > published / 2.0 && interval.low < published * 1.5;
         assert!(is_near_published, "rate {rate}: expected about {published}, got {interval:?}");
-        // The paper assumes that a finger to a failed node is repaired after 30 seconds. Here, this takes 16.25 seconds
-        // on average, and a lookup visits 5.3 nodes, including the owner: 5.3 · 16.25 / 500 = 0.172.
+        // The paper assumes that a finger to a failed node is repaired after 30 seconds. Here, this
+        // takes 16.25 seconds on average, and a lookup visits 5.3 nodes, including the owner:
+        // 5.3 · 16.25 / 500 = 0.172.
         let derived = 0.172 * rate;
         let is_near_derived = interval.high > derived * 0.9 && interval.low < derived * 1.2;
         assert!(is_near_derived, "rate {rate}: expected about {derived}, got {interval:?}");

@@ -1,14 +1,15 @@
-//! Reproduces the fork rate of Decker and Wattenhofer 2013, "Information propagation in the Bitcoin network", section
-//! IV: a second block at the same height is found with the probability 1 − (1 − P_b)^∫(1 − f(t))dt, where P_b is the
-//! probability per second that any peer finds a block and f(t) is the share of peers that have received the block after
-//! t seconds.
+//! Reproduces the fork rate of Decker and Wattenhofer 2013, "Information propagation in the Bitcoin
+//! network", section IV: a second block at the same height is found with the probability
+//! 1 − (1 − P_b)^∫(1 − f(t))dt, where P_b is the probability per second that any peer finds a block
+//! and f(t) is the share of peers that have received the block after t seconds.
 //!
-//! Full peers with equal hash power mine and flood blocks over a random regular graph. The integral is measured in the
-//! same run: for each block, it is the mean delay until a peer has the block, with a delay of zero for the finder. Only
-//! heights with a single block are measured, because competing blocks delay each other. The model assumes that all
-//! peers mine at the same height when a block is found. With a large ratio of delay to block interval, some peers are
-//! two blocks behind, and there are fewer forks than the model predicts. The ratios here are at most 0.1; Bitcoin's is
-//! 0.02. Confidence intervals are Clopper and Pearson's.
+//! Full peers with equal hash power mine and flood blocks over a random regular graph. The integral
+//! is measured in the same run: for each block, it is the mean delay until a peer has the block,
+//! with a delay of zero for the finder. Only heights with a single block are measured, because
+//! competing blocks delay each other. The model assumes that all peers mine at the same height when
+//! a block is found. With a large ratio of delay to block interval, some peers are two blocks
+//! behind, and there are fewer forks than the model predicts. The ratios here are at most 0.1;
+//! Bitcoin's is 0.02. Confidence intervals are Clopper and Pearson's.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -29,9 +30,16 @@ const PEERS: u32 = 50;
 const DEGREE: u32 = 8;
 const SEED: u64 = 1;
 
-/// A plan with proof of work and no retarget: peers of equal hash power flood blocks over a random regular graph. There
-/// are no payments.
-pub(crate) fn plan(seed: u64, peers: u32, degree: u32, blocks: u64, interval: Duration, delay: Distribution) -> Plan {
+/// A plan with proof of work and no retarget: peers of equal hash power flood blocks over a random
+/// regular graph. There are no payments.
+pub(crate) fn plan(
+    seed: u64,
+    peers: u32,
+    degree: u32,
+    blocks: u64,
+    interval: Duration,
+    delay: Distribution,
+) -> Plan {
     let block_time_ms = interval.as_millis() as u64;
     let target = pow::target_for(1_000, interval);
     let pow = PowParams { target, block_time_ms, retarget: Retarget::Off, declared: true };
@@ -43,10 +51,17 @@ pub(crate) fn plan(seed: u64, peers: u32, degree: u32, blocks: u64, interval: Du
         fee_min: Amount(1),
     };
     let balances = balances(1, Amount(Amount::COIN));
-    let genesis = Genesis { name: "published".into(), time_unix_ms: 0, engine: Engine::Pow(pow), ledger, balances };
+    let genesis = Genesis {
+        name: "published".into(),
+        time_unix_ms: 0,
+        engine: Engine::Pow(pow),
+        ledger,
+        balances,
+    };
     let topology = Topology::RandomRegular { degree };
-    let graph =
-        topology.build(peers, &mut Rng::new(seed, 0, "topology"), |_| unreachable!("no model refers to a file"));
+    let graph = topology.build(peers, &mut Rng::new(seed, 0, "topology"), |_| {
+        unreachable!("no model refers to a file")
+    });
     let links = Links { delay: Some(delay), ..Links::default() };
     Plan {
         name: "published".into(),
@@ -57,7 +72,9 @@ pub(crate) fn plan(seed: u64, peers: u32, degree: u32, blocks: u64, interval: Du
         power: vec![1; peers as usize],
         hash_rate: 1.0,
         graph: graph.expect("the topology is valid"),
-        links: links.compile(seed, |_| unreachable!("no model refers to a file")).expect("the link model is valid"),
+        links: links
+            .compile(seed, |_| unreachable!("no model refers to a file"))
+            .expect("the link model is valid"),
         disk_sync: Duration::ZERO,
         codec: false,
         load: Load::NONE,
@@ -91,8 +108,10 @@ impl Forks {
         for block in &ended.world.experiment().observed().found()[1..] {
             heights.entry(block.height.0).or_default().push(block);
         }
-        let single = heights.values().filter(|blocks| blocks.len() == 1 && blocks[0].reached == PEERS);
-        let integrals: Vec<f64> = single.map(|blocks| blocks[0].waited.as_secs_f64() / f64::from(PEERS)).collect();
+        let single =
+            heights.values().filter(|blocks| blocks.len() == 1 && blocks[0].reached == PEERS);
+        let integrals: Vec<f64> =
+            single.map(|blocks| blocks[0].waited.as_secs_f64() / f64::from(PEERS)).collect();
         Self {
             heights: heights.len() as u64,
             forked: heights.values().filter(|blocks| blocks.len() > 1).count() as u64,
@@ -114,13 +133,14 @@ impl Forks {
         let Self { heights, forked, integral } = self;
         let (expected, measured) = (self.expected(interval), show(self.measured(significance)));
         println!(
-            "| {interval} s | {median:.3} s | {integral:.3} s | {expected:.4} | {forked} of {heights} | {measured} |"
+            "| {interval} s | {median:.3} s | {integral:.3} s | {expected:.4} | {forked} of \
+             {heights} | {measured} |"
         );
     }
 }
 
-const HEAD: &str =
-    "| block interval | median link delay | ∫(1 − f)dt | model | forks | fork rate |\n|---|---|---|---|---|---|";
+const HEAD: &str = "| block interval | median link delay | ∫(1 − f)dt | model | forks | fork rate \
+                    |\n|---|---|---|---|---|---|";
 
 /// The block interval and the median link delay of each network, in seconds.
 const NETWORKS: [(u64, f64); 4] = [(10, 0.1), (10, 0.25), (40, 0.4), (40, 2.0)];
@@ -130,18 +150,26 @@ fn the_fork_rate_matches_the_model_of_decker_and_wattenhofer() {
     let significance = SIGNIFICANCE / NETWORKS.len() as f64;
     println!("\n{HEAD}");
     for (seed, (interval, median)) in (SEED..).zip(NETWORKS) {
-        let forks = Forks::of(seed, 2_000 * sample_multiplier(), Duration::from_secs(interval), median);
+        let forks =
+            Forks::of(seed, 2_000 * sample_multiplier(), Duration::from_secs(interval), median);
         forks.print(interval as f64, median, significance);
         let (expected, measured) = (forks.expected(interval as f64), forks.measured(significance));
-        assert!(measured.contains(expected), "{interval} s, links of {median} s: {expected} is not in {measured:?}");
-        assert!(!measured.contains(expected * 2.0), "the sample must be large enough to exclude twice the rate");
+        assert!(
+            measured.contains(expected),
+            "{interval} s, links of {median} s: {expected} is not in {measured:?}"
+        );
+        assert!(
+            !measured.contains(expected * 2.0),
+            "the sample must be large enough to exclude twice the rate"
+        );
     }
 }
 
-/// Bitcoin as the paper measured it: P_b is 1/633.68 per second, and of 10,000 heights 1.69 % are forked, or 1.78 % by
-/// the model. This value of the model needs an integral of ln(1 − 0.0178)/ln(1 − 1/633.68) = 11.37 s. The mean delay
-/// that the paper prints, 12.6 s, would give 1.97 %. The test runs a network for each of these two integrals. It scales
-/// the link delays to reach the integral, based on a short run with a median link delay of one second.
+/// Bitcoin as the paper measured it: P_b is 1/633.68 per second, and of 10,000 heights 1.69 % are
+/// forked, or 1.78 % by the model. This value of the model needs an integral of
+/// ln(1 − 0.0178)/ln(1 − 1/633.68) = 11.37 s. The mean delay that the paper prints, 12.6 s, would
+/// give 1.97 %. The test runs a network for each of these two integrals. It scales the link delays
+/// to reach the integral, based on a short run with a median link delay of one second.
 #[test]
 fn bitcoins_delays_and_block_interval_reproduce_its_fork_rate() {
     const INTERVAL: f64 = 633.68;
@@ -153,7 +181,11 @@ fn bitcoins_delays_and_block_interval_reproduce_its_fork_rate() {
         let median = integral / integral_per_median;
         let forks = Forks::of(SEED, blocks * sample_multiplier(), interval, median);
         forks.print(INTERVAL, median, significance);
-        assert!((forks.integral / integral - 1.0).abs() < 0.03, "{} s is not close to {integral} s", forks.integral);
+        assert!(
+            (forks.integral / integral - 1.0).abs() < 0.03,
+            "{} s is not close to {integral} s",
+            forks.integral
+        );
         let measured = forks.measured(significance);
         assert!(measured.contains(published), "{published} is not in {measured:?}");
         if integral < 12.0 {

@@ -1,11 +1,12 @@
-//! Tests that proof of work is a Poisson process, as Nakamoto 2008, section 11, assumes: times between blocks have an
-//! exponential distribution with the chain's block time as mean, and each peer finds blocks in proportion to its hash
-//! power.
+//! Tests that proof of work is a Poisson process, as Nakamoto 2008, section 11, assumes: times
+//! between blocks have an exponential distribution with the chain's block time as mean, and each
+//! peer finds blocks in proportion to its hash power.
 //!
-//! Twelve full peers mine on a chain without difficulty adjustment, over links with a delay of a millisecond, so that
-//! almost no block is stale. All blocks are counted. The simulator draws the block times of all peers from one Poisson
-//! process and assigns each block to a peer (`scenario/src/race.rs`). The test covers that process and the replicas'
-//! handling of mining work.
+//! Twelve full peers mine on a chain without difficulty adjustment, over links with a delay of a
+//! millisecond, so that almost no block is stale. All blocks are counted. The simulator draws the
+//! block times of all peers from one Poisson process and assigns each block to a peer
+//! (`scenario/src/race.rs`). The test covers that process and the replicas' handling of mining
+//! work.
 
 use std::time::Duration;
 
@@ -37,11 +38,18 @@ fn block_intervals_are_exponential_and_peers_find_blocks_in_proportion_to_their_
         spans.push(block.at.since(previous).as_secs_f64());
         previous = block.at;
     }
-    let (distance, p_value) = kolmogorov(&spans, |span| 1.0 - (-span / BLOCK_TIME.as_secs_f64()).exp());
+    let (distance, p_value) =
+        kolmogorov(&spans, |span| 1.0 - (-span / BLOCK_TIME.as_secs_f64()).exp());
     let mean = exponential_mean(&spans, SIGNIFICANCE);
-    println!("\nTimes between {} blocks: Kolmogorov-Smirnov distance {distance:.4}, p {p_value:.3}", spans.len());
+    println!(
+        "\nTimes between {} blocks: Kolmogorov-Smirnov distance {distance:.4}, p {p_value:.3}",
+        spans.len()
+    );
     println!("mean {} s, expected 10 s", show(mean));
-    assert!(p_value > SIGNIFICANCE, "exponential times differ this much with a probability of only {p_value}");
+    assert!(
+        p_value > SIGNIFICANCE,
+        "exponential times differ this much with a probability of only {p_value}"
+    );
     assert!(mean.contains(10.0), "the mean time between blocks must be 10 s: {mean:?}");
 
     println!("\n| share of the hash power | blocks | share of the blocks |\n|---|---|---|");
@@ -49,6 +57,9 @@ fn block_intervals_are_exponential_and_peers_find_blocks_in_proportion_to_their_
         let own = found.iter().filter(|block| block.by.0 == peer).count() as u64;
         let share = probability(own, found.len() as u64, SIGNIFICANCE / POWER.len() as f64);
         println!("| {:.2} | {own} | {} |", power as f64 / 100.0, show(share));
-        assert!(share.contains(power as f64 / 100.0), "{power} % of the hash power finds {share:?} of the blocks");
+        assert!(
+            share.contains(power as f64 / 100.0),
+            "{power} % of the hash power finds {share:?} of the blocks"
+        );
     }
 }

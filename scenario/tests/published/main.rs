@@ -1,9 +1,9 @@
 //! Tests that compare the simulator with published results.
 //!
-//! Each file states its source and the differences between the paper's model and ours. Seeds are fixed and were not
-//! selected by result. A run is deterministic, so a test always passes or always fails. For a correct simulator, the
-//! probability that any cell of a table fails is at most 1 per cent: the error probability of each cell is 0.01 divided
-//! by the number of cells (Bonferroni).
+//! Each file states its source and the differences between the paper's model and ours. Seeds are
+//! fixed and were not selected by result. A run is deterministic, so a test always passes or always
+//! fails. For a correct simulator, the probability that any cell of a table fails is at most 1 per
+//! cent: the error probability of each cell is 0.01 divided by the number of cells (Bonferroni).
 //!
 //! `SYNOD_RUNS=10` makes every sample ten times as large.
 //! The tables are printed with `-- --nocapture --test-threads 1`.

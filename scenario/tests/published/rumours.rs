@@ -1,10 +1,12 @@
-//! Rumour spreading in synchronous rounds: in each round, every peer that knows a rumour sends it to a random peer.
+//! Rumour spreading in synchronous rounds: in each round, every peer that knows a rumour sends it
+//! to a random peer.
 //!
-//! The simulated peers run our gossip protocol in push mode. Rounds begin at the same time for all peers, and a message
-//! takes a hundredth of a round. All rumours of a test spread on the same network. Each has ended before the next
-//! begins, so they are independent. Up to 1,000 peers are connected to all others and choose among them; in the papers,
-//! a peer may also choose itself. 10,000 peers choose among 100 neighbours each, because our protocol allows at most
-//! 4,096 neighbours (`NEIGHBOURS_MAX`). Confidence intervals are Student's.
+//! The simulated peers run our gossip protocol in push mode. Rounds begin at the same time for all
+//! peers, and a message takes a hundredth of a round. All rumours of a test spread on the same
+//! network. Each has ended before the next begins, so they are independent. Up to 1,000 peers are
+//! connected to all others and choose among them; in the papers, a peer may also choose itself.
+//! 10,000 peers choose among 100 neighbours each, because our protocol allows at most 4,096
+//! neighbours (`NEIGHBOURS_MAX`). Confidence intervals are Student's.
 
 use std::time::Duration;
 
@@ -19,7 +21,8 @@ use synod_sim::{Experiment, NetOf, Setup, World};
 use crate::{SIGNIFICANCE, sample_multiplier, show};
 
 const ROUND: Duration = Duration::from_secs(1);
-/// The time from one rumour to the next: enough to reach all peers, and for the last ones to lose interest.
+/// The time from one rumour to the next: enough to reach all peers, and for the last ones to lose
+/// interest.
 const RUMOUR_INTERVAL: Duration = Duration::from_secs(100);
 const SEED: u64 = 1;
 
@@ -79,7 +82,16 @@ impl Experiment for RumourExperiment {
         let (interest, mode) = (self.interest, Mode::Push);
         let view_max = synod_dht::gossip::NEIGHBOURS_MAX;
         let base = Params::new(peer, rng);
-        Params { interest, lazy: false, mode, period: ROUND, phase: Phase::Aligned, shuffle: None, view_max, ..base }
+        Params {
+            interest,
+            lazy: false,
+            mode,
+            period: ROUND,
+            phase: Phase::Aligned,
+            shuffle: None,
+            view_max,
+            ..base
+        }
     }
 
     /// Publishes the next rumour in the middle of a round.
@@ -96,7 +108,8 @@ impl Experiment for RumourExperiment {
         let Event::Arrived { id, .. } = event;
         let spread = self.spreads.last_mut().expect("a rumour is spreading");
         spread.reached += 1;
-        spread.rounds = (net.now().since(self.started_at) + ROUND / 2).as_nanos() as u64 / ROUND.as_nanos() as u64;
+        spread.rounds = (net.now().since(self.started_at) + ROUND / 2).as_nanos() as u64
+            / ROUND.as_nanos() as u64;
         net.command(net.now(), peer, Command::Verdict { id, verdict: GossipVerdict::Accept });
     }
 }
@@ -114,10 +127,12 @@ impl RumourExperiment {
 
 /// Spreads `rumours` rumours among `peers` peers.
 fn gossip(peers: u32, topology: &Topology, interest: Interest, rumours: u64) -> Vec<RumourSpread> {
-    let graph =
-        topology.build(peers, &mut Rng::new(SEED, 0, "topology"), |_| unreachable!("no model refers to a file"));
+    let graph = topology.build(peers, &mut Rng::new(SEED, 0, "topology"), |_| {
+        unreachable!("no model refers to a file")
+    });
     let delay = Some(Distribution::constant(Span::from_millis(10)));
-    let links = Links { delay, ..Links::default() }.compile(SEED, |_| unreachable!("no model refers to a file"));
+    let links = Links { delay, ..Links::default() }
+        .compile(SEED, |_| unreachable!("no model refers to a file"));
     let setup = Setup {
         seed: SEED,
         graph: graph.expect("the topology is valid"),
@@ -126,8 +141,14 @@ fn gossip(peers: u32, topology: &Topology, interest: Interest, rumours: u64) -> 
         codec: false,
     };
     let rng = Rng::new(SEED, 0, "rumours");
-    let experiment =
-        RumourExperiment { peers, interest, started_at: Time::ZERO, earlier_messages: 0, spreads: Vec::new(), rng };
+    let experiment = RumourExperiment {
+        peers,
+        interest,
+        started_at: Time::ZERO,
+        earlier_messages: 0,
+        spreads: Vec::new(),
+        rng,
+    };
     let mut world = World::new(setup, experiment);
     for peer in world.net().peers() {
         world.net_mut().start(Time::ZERO, peer);
@@ -140,15 +161,17 @@ fn gossip(peers: u32, topology: &Topology, interest: Interest, rumours: u64) -> 
     spreads
 }
 
-/// The number of peers, the number of rumours, the number of rounds for which each peer forwards a rumour, and the
-/// bounds of the expected number of rounds until all peers know it.
+/// The number of peers, the number of rumours, the number of rounds for which each peer forwards a
+/// rumour, and the bounds of the expected number of rounds until all peers know it.
 ///
-/// Frieze and Grimmett 1985 and Pittel 1987 derive log2 n + ln n rounds plus a bounded term. Doerr and Künnemann 2014
-/// ("Tight analysis of randomized rumor spreading in complete graphs") give bounds, up to o(1): from ⌊log2 n⌋ + ln n −
-/// 1.116 to ⌈log2 n⌉ + ln n + 2.765. Without rounding, log2 n + ln n is 11.25, 16.87 and 22.50.
+/// Frieze and Grimmett 1985 and Pittel 1987 derive log2 n + ln n rounds plus a bounded term. Doerr
+/// and Künnemann 2014 ("Tight analysis of randomized rumor spreading in complete graphs") give
+/// bounds, up to o(1): from ⌊log2 n⌋ + ln n − 1.116 to ⌈log2 n⌉ + ln n + 2.765. Without rounding,
+/// log2 n + ln n is 11.25, 16.87 and 22.50.
 ///
-/// In the papers, peers forward a rumour for ever. Ours stop, but only after more rounds than a rumour needs to reach
-/// all peers. This gives the same result, and no rumour is still spreading when the next begins.
+/// In the papers, peers forward a rumour for ever. Ours stop, but only after more rounds than a
+/// rumour needs to reach all peers. This gives the same result, and no rumour is still spreading
+/// when the next begins.
 const SIZES: [(u32, u64, u32, Interval); 3] = [
     (100, 200, 22, Interval { low: 9.49, high: 14.37 }),
     (1_000, 40, 27, Interval { low: 14.79, high: 19.67 }),
@@ -159,8 +182,13 @@ const SIZES: [(u32, u64, u32, Interval); 3] = [
 fn push_gossip_reaches_all_peers_in_about_log2_n_plus_ln_n_rounds() {
     println!("\n| peers | rumours | log2 n + ln n | bounds | mean rounds |\n|---|---|---|---|---|");
     for (peers, rumours, interest, bounds) in SIZES {
-        let topology = if peers > 1_000 { Topology::RandomRegular { degree: 100 } } else { Topology::Complete {} };
-        let spreads = gossip(peers, &topology, Interest::Rounds(interest), rumours * sample_multiplier());
+        let topology = if peers > 1_000 {
+            Topology::RandomRegular { degree: 100 }
+        } else {
+            Topology::Complete {}
+        };
+        let spreads =
+            gossip(peers, &topology, Interest::Rounds(interest), rumours * sample_multiplier());
         assert!(
             spreads.iter().all(|spread| spread.reached == peers),
             "all peers must receive every rumour: {spreads:?}"
@@ -175,7 +203,10 @@ fn push_gossip_reaches_all_peers_in_about_log2_n_plus_ln_n_rounds() {
         let sum = f64::from(peers).log2() + f64::from(peers).ln();
         let count = spreads.len();
         println!("| {peers} | {count} | {sum:.2} | {} | {} |", show(bounds), show(interval));
-        assert!(interval.meets(&bounds), "{peers} peers: the mean rounds {interval:?} are outside {bounds:?}");
+        assert!(
+            interval.meets(&bounds),
+            "{peers} peers: the mean rounds {interval:?} are outside {bounds:?}"
+        );
         let (width, width_max) = (interval.high - interval.low, bounds.high - bounds.low);
         assert!(
             width < width_max,
@@ -184,28 +215,43 @@ fn push_gossip_reaches_all_peers_in_about_log2_n_plus_ln_n_rounds() {
     }
 }
 
-/// Demers et al. 1987, "Epidemic algorithms for replicated database maintenance", section 1.4. The residue s is the
-/// share of peers that never receive a rumour. If peers lose interest after k contacts that already knew the rumour,
-/// s = e^(−(k + 1)(1 − s)): 20 per cent for k = 1, and 6 per cent for k = 2. However peers lose interest, the number of
-/// messages per site is m = −ln s.
+/// Demers et al. 1987, "Epidemic algorithms for replicated database maintenance", section 1.4. The
+/// residue s is the share of peers that never receive a rumour. If peers lose interest after k
+/// contacts that already knew the rumour, s = e^(−(k + 1)(1 − s)): 20 per cent for k = 1, and 6 per
+/// cent for k = 2. However peers lose interest, the number of messages per site is m = −ln s.
 ///
-/// The entries are k, the residue and the messages per site. The paper's Table 1 (0.18, 0.037, 0.011) counts contacts
-/// differently from the equation and this implementation; see `docs/accuracy.md`.
+/// The entries are k, the residue and the messages per site. The paper's Table 1 (0.18, 0.037,
+/// 0.011) counts contacts differently from the equation and this implementation; see
+/// `docs/accuracy.md`.
 const RESIDUES: [(u32, f64, f64); 3] = [(1, 0.2032, 1.594), (2, 0.0595, 2.821), (3, 0.0198, 3.921)];
 
 #[test]
 fn residue_and_traffic_match_the_equation_of_demers_et_al() {
     const SITES: u32 = 1_000;
     let significance = SIGNIFICANCE / (2 * RESIDUES.len()) as f64;
-    println!("\n| k | published residue | measured | published messages per site | measured |\n|---|---|---|---|---|");
+    println!(
+        "\n| k | published residue | measured | published messages per site | measured \
+         |\n|---|---|---|---|---|"
+    );
     for (k, residue, traffic) in RESIDUES {
-        let spreads = gossip(SITES, &Topology::Complete {}, Interest::Counter(k), 100 * sample_multiplier());
-        let residue_of = |spread: &RumourSpread| f64::from(SITES - spread.reached) / f64::from(SITES);
+        let spreads =
+            gossip(SITES, &Topology::Complete {}, Interest::Counter(k), 100 * sample_multiplier());
+        let residue_of =
+            |spread: &RumourSpread| f64::from(SITES - spread.reached) / f64::from(SITES);
         let residues: Vec<f64> = spreads.iter().map(residue_of).collect();
-        let traffics: Vec<f64> = spreads.iter().map(|spread| spread.messages as f64 / f64::from(SITES)).collect();
-        let (measured_residue, measured_traffic) = (mean(&residues, significance), mean(&traffics, significance));
-        println!("| {k} | {residue} | {} | {traffic} | {} |", show(measured_residue), show(measured_traffic));
-        assert!(measured_residue.contains(residue), "k = {k}: the residue {residue} is not in {measured_residue:?}");
+        let traffics: Vec<f64> =
+            spreads.iter().map(|spread| spread.messages as f64 / f64::from(SITES)).collect();
+        let (measured_residue, measured_traffic) =
+            (mean(&residues, significance), mean(&traffics, significance));
+        println!(
+            "| {k} | {residue} | {} | {traffic} | {} |",
+            show(measured_residue),
+            show(measured_traffic)
+        );
+        assert!(
+            measured_residue.contains(residue),
+            "k = {k}: the residue {residue} is not in {measured_residue:?}"
+        );
         assert!(
             measured_traffic.contains(traffic),
             "k = {k}: {traffic} messages per site are not in {measured_traffic:?}"

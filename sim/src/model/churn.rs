@@ -1,11 +1,12 @@
-//! Churn: peers that leave and return. Each peer alternates between sessions, in which it is online, and gaps, in which
-//! it is offline. This is an alternating renewal process (Leonard, Rai and Loguinov 2005, "On lifetime-based node
-//! failure and stochastic resilience of decentralized peer-to-peer networks").
+//! Churn: peers that leave and return. Each peer alternates between sessions, in which it is
+//! online, and gaps, in which it is offline. This is an alternating renewal process (Leonard, Rai
+//! and Loguinov 2005, "On lifetime-based node failure and stochastic resilience of decentralized
+//! peer-to-peer networks").
 //!
-//! The process begins in its stationary state, as if it had been running for ever, so that runs need no time to warm
-//! up. A peer is online at the start with the probability mean session / (mean session + mean gap). Its first period
-//! has a length-biased distribution, and a uniformly distributed part of it is already over (Cox 1962, "Renewal
-//! theory", chapter 5).
+//! The process begins in its stationary state, as if it had been running for ever, so that runs
+//! need no time to warm up. A peer is online at the start with the probability mean session / (mean
+//! session + mean gap). Its first period has a length-biased distribution, and a uniformly
+//! distributed part of it is already over (Cox 1962, "Renewal theory", chapter 5).
 
 use std::sync::Arc;
 
@@ -20,15 +21,17 @@ use super::{Chance, Distribution, ModelError, QuantileTable};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Churn {
-    /// How long a peer stays online. Measured sessions have heavy tails: at any time most online peers are long-lived,
-    /// while the others change quickly (Stutzbach and Rejaie 2005, "Characterizing churn in peer-to-peer networks").
+    /// How long a peer stays online. Measured sessions have heavy tails: at any time most online
+    /// peers are long-lived, while the others change quickly (Stutzbach and Rejaie 2005,
+    /// "Characterizing churn in peer-to-peer networks").
     pub sessions: Distribution,
     /// How long a peer stays offline.
     pub gaps: Distribution,
 }
 
 impl Churn {
-    /// Checks that both distributions are valid and have a finite mean above 0. Otherwise there is no stationary state.
+    /// Checks that both distributions are valid and have a finite mean above 0. Otherwise there is
+    /// no stationary state.
     pub fn check(&self) -> Result<(), ModelError> {
         for (part, distribution) in [("sessions", &self.sessions), ("gaps", &self.gaps)] {
             distribution.check().map_err(|error| error.within(part))?;
@@ -37,7 +40,11 @@ impl Churn {
                 return Err(ModelError::infinite_mean(part));
             }
             if to_nanos(mean) == 0 {
-                return Err(ModelError::value(part, "a mean of at least a nanosecond", "a shorter one"));
+                return Err(ModelError::value(
+                    part,
+                    "a mean of at least a nanosecond",
+                    "a shorter one",
+                ));
             }
         }
         Ok(())
@@ -73,7 +80,8 @@ impl ChurnModel {
         let periods = &self.0;
         let starts_online = periods.online_chance.hits(rng.next_u64());
         let period = if starts_online { &periods.sessions } else { &periods.gaps };
-        let length = period.distribution().length_biased_quantile_secs(to_probability(rng.next_u64()));
+        let length =
+            period.distribution().length_biased_quantile_secs(to_probability(rng.next_u64()));
         let remaining = to_nanos(length * to_probability(rng.next_u64()));
         ChurnProcess {
             periods: Arc::clone(periods),
@@ -146,7 +154,10 @@ mod tests {
         let span = Span::from_millis;
         vec![
             Churn { sessions: exponential(3 * HOUR), gaps: exponential(HOUR) },
-            Churn { sessions: Distribution::constant(span(3 * HOUR)), gaps: Distribution::constant(span(HOUR)) },
+            Churn {
+                sessions: Distribution::constant(span(3 * HOUR)),
+                gaps: Distribution::constant(span(HOUR)),
+            },
             Churn {
                 sessions: Distribution::Weibull { scale: span(HOUR), shape: 0.5 },
                 gaps: Distribution::LogNormal { median: span(HOUR / 2), sigma: 0.5 },
@@ -156,7 +167,11 @@ mod tests {
                 gaps: Distribution::Uniform { least: span(0), most: span(HOUR) },
             },
             Churn {
-                sessions: Distribution::Pareto { scale: span(HOUR / 60), shape: 1.0, most: Some(span(9 * HOUR)) },
+                sessions: Distribution::Pareto {
+                    scale: span(HOUR / 60),
+                    shape: 1.0,
+                    most: Some(span(9 * HOUR)),
+                },
                 gaps: exponential(HOUR),
             },
         ]
@@ -165,7 +180,12 @@ mod tests {
     #[test]
     fn a_peer_alternates_between_online_and_offline_as_its_seed_determines() {
         let model = churns()[0].compile().expect("the churn is valid");
-        let events = |peer| model.process(Time::from_secs(5), Rng::new(1, peer, "churn")).take(50).collect::<Vec<_>>();
+        let events = |peer| {
+            model
+                .process(Time::from_secs(5), Rng::new(1, peer, "churn"))
+                .take(50)
+                .collect::<Vec<_>>()
+        };
         let first = events(1);
         assert_eq!(first, events(1));
         assert_ne!(first, events(2));
@@ -185,7 +205,8 @@ mod tests {
             let model = churn.compile().expect("the churn is valid");
             let (session, gap) = (churn.sessions.mean_secs(), churn.gaps.mean_secs());
             let expected = session / (session + gap) * f64::from(peers);
-            let instants = [Time::ZERO, Time::from_secs(600), Time::from_secs(5_000), Time::from_secs(40_000)];
+            let instants =
+                [Time::ZERO, Time::from_secs(600), Time::from_secs(5_000), Time::from_secs(40_000)];
             let mut online = [0_u32; 4];
             for peer in 0..peers {
                 let process = model.process(Time::ZERO, Rng::new(7, peer.into(), "churn"));
@@ -198,10 +219,14 @@ mod tests {
                     *count += u32::from(is_online);
                 }
             }
-            // The tolerance is five standard deviations of a binomial distribution, at most 354 for 20,000 peers.
+            // The tolerance is five standard deviations of a binomial distribution, at most 354 for
+            // 20,000 peers.
             for (instant, count) in instants.iter().zip(online) {
                 let error = f64::from(count) - expected;
-                assert!(error.abs() < 354.0, "{churn:?}: {count} peers online instead of {expected} at {instant}");
+                assert!(
+                    error.abs() < 354.0,
+                    "{churn:?}: {count} peers online instead of {expected} at {instant}"
+                );
             }
         }
     }
@@ -209,13 +234,21 @@ mod tests {
     #[test]
     fn periods_need_a_finite_mean_above_zero() {
         let infinite = Distribution::Pareto { scale: Span::from_millis(1), shape: 1.0, most: None };
-        let error = Churn { sessions: exponential(1), gaps: infinite }.check().map_err(|error| error.to_string());
-        let expected = "gaps: expected a finite mean (a `shape` above 1, or a maximum in `most`), got an infinite one";
+        let error = Churn { sessions: exponential(1), gaps: infinite }
+            .check()
+            .map_err(|error| error.to_string());
+        let expected = "gaps: expected a finite mean (a `shape` above 1, or a maximum in `most`), \
+                        got an infinite one";
         assert_eq!(error, Err(expected.to_owned()));
         let zero = Churn { sessions: Distribution::constant(Span::ZERO), gaps: exponential(1) };
         let error = zero.check().map_err(|error| error.to_string());
-        assert_eq!(error, Err("sessions: expected a mean of at least a nanosecond, got a shorter one".to_owned()));
-        let error = Churn { sessions: exponential(0), gaps: exponential(1) }.check().map_err(|error| error.to_string());
+        assert_eq!(
+            error,
+            Err("sessions: expected a mean of at least a nanosecond, got a shorter one".to_owned())
+        );
+        let error = Churn { sessions: exponential(0), gaps: exponential(1) }
+            .check()
+            .map_err(|error| error.to_string());
         assert_eq!(error, Err("sessions.mean: expected a duration above 0, got 0s".to_owned()));
     }
 

@@ -1,7 +1,8 @@
-//! [`Distribution`]: distributions of durations, as a scenario describes them, with their means and quantiles.
+//! [`Distribution`]: distributions of durations, as a scenario describes them, with their means and
+//! quantiles.
 //!
-//! The mathematics is mostly that of the crate statrs. This module adds units and bounds, and the length-biased
-//! distributions that renewal theory needs (Cox 1962, "Renewal theory", chapter 5).
+//! The mathematics is mostly that of the crate statrs. This module adds units and bounds, and the
+//! length-biased distributions that renewal theory needs (Cox 1962, "Renewal theory", chapter 5).
 
 use std::fmt;
 
@@ -37,23 +38,24 @@ pub enum Distribution {
         /// The mean, which is also the standard deviation. Above 0.
         mean: Span,
     },
-    /// Log-normal: the product of many small factors. Most durations are near the median, and a few are several times
-    /// as long.
+    /// Log-normal: the product of many small factors. Most durations are near the median, and a few
+    /// are several times as long.
     LogNormal {
         /// Half of all durations are shorter. Above 0.
         median: Span,
-        /// The standard deviation of the logarithm, above 0 and at most 10. One duration in six is longer than e^sigma
-        /// times the median.
+        /// The standard deviation of the logarithm, above 0 and at most 10. One duration in six is
+        /// longer than e^sigma times the median.
         sigma: f64,
     },
     /// Pareto: a heavy tail. A duration exceeds k times the scale with probability k^-shape.
     Pareto {
         /// The minimum. Above 0.
         scale: Span,
-        /// How fast the tail falls, above 0 and at most 100. Without a maximum, the mean is infinite for a shape of at
-        /// most 1, and the variance for a shape of at most 2.
+        /// How fast the tail falls, above 0 and at most 100. Without a maximum, the mean is
+        /// infinite for a shape of at most 1, and the variance for a shape of at most 2.
         shape: f64,
-        /// The maximum. The distribution is truncated there. If left out, durations are not limited.
+        /// The maximum. The distribution is truncated there. If left out, durations are not
+        /// limited.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         most: Option<Span>,
     },
@@ -64,8 +66,9 @@ pub enum Distribution {
         /// The maximum. Above the minimum.
         most: Span,
     },
-    /// Weibull: with a shape below 1, the longer a period has lasted, the longer it is likely to continue, as sessions
-    /// of peers do. With a shape above 1, the sooner it is likely to end. With shape 1 the distribution is exponential.
+    /// Weibull: with a shape below 1, the longer a period has lasted, the longer it is likely to
+    /// continue, as sessions of peers do. With a shape above 1, the sooner it is likely to end.
+    /// With shape 1 the distribution is exponential.
     Weibull {
         /// 63 % of all durations are shorter. Above 0.
         scale: Span,
@@ -87,22 +90,38 @@ impl Distribution {
             Self::Exponential { mean } => check_positive("mean", mean),
             Self::LogNormal { median, sigma } => {
                 check_positive("median", median)?;
-                check_number("sigma", sigma, sigma > 0.0 && sigma <= 10.0, "a number above 0 and at most 10")
+                check_number(
+                    "sigma",
+                    sigma,
+                    sigma > 0.0 && sigma <= 10.0,
+                    "a number above 0 and at most 10",
+                )
             }
             Self::Pareto { scale, shape, most: max } => {
                 check_positive("scale", scale)?;
-                check_number("shape", shape, shape > 0.0 && shape <= 100.0, "a number above 0 and at most 100")?;
+                check_number(
+                    "shape",
+                    shape,
+                    shape > 0.0 && shape <= 100.0,
+                    "a number above 0 and at most 100",
+                )?;
                 max.map_or(Ok(()), |max| check_above("most", max, "scale", scale))
             }
             Self::Uniform { least: min, most: max } => check_above("most", max, "least", min),
             Self::Weibull { scale, shape } => {
                 check_positive("scale", scale)?;
-                check_number("shape", shape, (0.1..=20.0).contains(&shape), "a number from 0.1 to 20")
+                check_number(
+                    "shape",
+                    shape,
+                    (0.1..=20.0).contains(&shape),
+                    "a number from 0.1 to 20",
+                )
             }
         }
     }
 
-    /// The mean in seconds. It is infinite for a Pareto distribution without a maximum whose shape is at most 1.
+    /// The mean in seconds. It is infinite for a Pareto distribution without a maximum whose shape
+    /// is at most 1.
     pub fn mean_secs(&self) -> f64 {
         match *self {
             Self::Constant { value } => value.secs(),
@@ -111,8 +130,8 @@ impl Distribution {
             Self::Pareto { shape, most: None, .. } if shape <= 1.0 => f64::INFINITY,
             Self::Pareto { scale, shape, most: None } => scale.secs() * shape / (shape - 1.0),
             Self::Pareto { scale, shape, most: Some(max) } => {
-                // The integral of x f(x) up to the maximum, divided by the probability of a duration up to the maximum.
-                // f is the density without truncation.
+                // The integral of x f(x) up to the maximum, divided by the probability of a
+                // duration up to the maximum. f is the density without truncation.
                 let ratio = max.secs() / scale.secs();
                 let probability = 1.0 - ratio.powf(-shape);
                 scale.secs() * shape * power_integral(ratio, -shape) / probability
@@ -131,7 +150,9 @@ impl Distribution {
         assert!((0.0..1.0).contains(&p), "a quantile must be at least 0 and below 1, not {p}");
         match *self {
             Self::Constant { value } => value.secs(),
-            Self::Exponential { mean } => Exp::new(1.0 / mean.secs()).expect(CHECKED).inverse_cdf(p),
+            Self::Exponential { mean } => {
+                Exp::new(1.0 / mean.secs()).expect(CHECKED).inverse_cdf(p)
+            }
             Self::LogNormal { median, sigma } => log_normal(median, sigma).inverse_cdf(p),
             Self::Pareto { scale, shape, most: max } => {
                 let pareto = Pareto::new(scale.secs(), shape).expect(CHECKED);
@@ -140,25 +161,35 @@ impl Distribution {
             Self::Uniform { least: min, most: max } => {
                 Uniform::new(min.secs(), max.secs()).expect(CHECKED).inverse_cdf(p)
             }
-            Self::Weibull { scale, shape } => Weibull::new(shape, scale.secs()).expect(CHECKED).inverse_cdf(p),
+            Self::Weibull { scale, shape } => {
+                Weibull::new(shape, scale.secs()).expect(CHECKED).inverse_cdf(p)
+            }
         }
     }
 
     /// The quantile `p` in seconds of the length-biased distribution.
     ///
-    /// If periods with the original distribution follow one another, the period that contains a given instant has the
-    /// length-biased distribution, because a long period is more likely to contain the instant than a short one.
+    /// If periods with the original distribution follow one another, the period that contains a
+    /// given instant has the length-biased distribution, because a long period is more likely to
+    /// contain the instant than a short one.
     ///
     /// # Panics
     ///
     /// If the mean is infinite, or unless `p` is at least 0 and below 1.
     pub fn length_biased_quantile_secs(&self, p: f64) -> f64 {
         assert!((0.0..1.0).contains(&p), "a quantile must be at least 0 and below 1, not {p}");
-        assert!(self.mean_secs().is_finite(), "the mean must be finite for a length-biased distribution");
+        assert!(
+            self.mean_secs().is_finite(),
+            "the mean must be finite for a length-biased distribution"
+        );
         match *self {
             Self::Constant { value } => value.secs(),
-            Self::Exponential { mean } => Gamma::new(2.0, 1.0 / mean.secs()).expect(CHECKED).inverse_cdf(p),
-            Self::LogNormal { median, sigma } => log_normal(median, sigma).inverse_cdf(p) * (sigma * sigma).exp(),
+            Self::Exponential { mean } => {
+                Gamma::new(2.0, 1.0 / mean.secs()).expect(CHECKED).inverse_cdf(p)
+            }
+            Self::LogNormal { median, sigma } => {
+                log_normal(median, sigma).inverse_cdf(p) * (sigma * sigma).exp()
+            }
             Self::Pareto { scale, shape, most: max } => {
                 let ratio = max.map_or(f64::INFINITY, |max| max.secs() / scale.secs());
                 scale.secs() * power_quantile(ratio, shape - 1.0, p)
@@ -187,16 +218,26 @@ fn power_integral(max: f64, power: f64) -> f64 {
     if exponent.abs() < NEARLY_ZERO { max.ln() } else { (max.powf(exponent) - 1.0) / exponent }
 }
 
-/// The quantile `p` of a distribution on 1 to `max` whose density is proportional to x^(-shape - 1).
+/// The quantile `p` of a distribution on 1 to `max` whose density is proportional to x^(-shape -
+/// 1).
 fn power_quantile(max: f64, shape: f64, p: f64) -> f64 {
-    if shape.abs() < NEARLY_ZERO { max.powf(p) } else { (1.0 - p * (1.0 - max.powf(-shape))).powf(-1.0 / shape) }
+    if shape.abs() < NEARLY_ZERO {
+        max.powf(p)
+    } else {
+        (1.0 - p * (1.0 - max.powf(-shape))).powf(-1.0 / shape)
+    }
 }
 
-/// An exponent closer to 0 than this counts as 0, which needs its own formula. The error is negligible.
+/// An exponent closer to 0 than this counts as 0, which needs its own formula. The error is
+/// negligible.
 const NEARLY_ZERO: f64 = 1e-9;
 
 fn check_positive(field: &str, span: Span) -> Result<(), ModelError> {
-    if span > Span::ZERO { Ok(()) } else { Err(ModelError::value(field, "a duration above 0", span)) }
+    if span > Span::ZERO {
+        Ok(())
+    } else {
+        Err(ModelError::value(field, "a duration above 0", span))
+    }
 }
 
 fn check_above(field: &str, span: Span, min_field: &str, min: Span) -> Result<(), ModelError> {
@@ -210,15 +251,18 @@ fn check_number(field: &str, got: f64, is_valid: bool, expected: &str) -> Result
     if is_valid { Ok(()) } else { Err(ModelError::value(field, expected, got)) }
 }
 
-/// Reads the short form, a duration, or the long form, a table. A derived `Deserialize` with `untagged` would not
-/// report what is wrong inside the table.
+/// Reads the short form, a duration, or the long form, a table. A derived `Deserialize` with
+/// `untagged` would not report what is wrong inside the table.
 struct DistributionVisitor;
 
 impl<'de> de::Visitor<'de> for DistributionVisitor {
     type Value = Distribution;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a duration such as \"50 ms\", or a table such as { kind = \"exponential\", mean = \"50 ms\" }")
+        f.write_str(
+            "a duration such as \"50 ms\", or a table such as { kind = \"exponential\", mean = \
+             \"50 ms\" }",
+        )
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<Distribution, E> {
@@ -226,8 +270,8 @@ impl<'de> de::Visitor<'de> for DistributionVisitor {
     }
 
     fn visit_map<A: de::MapAccess<'de>>(self, map: A) -> Result<Distribution, A::Error> {
-        // Because of `remote = "Self"`, this calls the derived function that reads the table, not the trait's method
-        // below.
+        // Because of `remote = "Self"`, this calls the derived function that reads the table, not
+        // the trait's method below.
         Distribution::deserialize(MapAccessDeserializer::new(map))
     }
 }
@@ -242,7 +286,8 @@ impl Serialize for Distribution {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         match self {
             Self::Constant { value } => serializer.collect_str(value),
-            // Because of `remote = "Self"`, this calls the derived function that writes the table, not this method.
+            // Because of `remote = "Self"`, this calls the derived function that writes the table,
+            // not this method.
             Self::Exponential { .. }
             | Self::LogNormal { .. }
             | Self::Pareto { .. }

@@ -48,13 +48,19 @@ impl ModelError {
 
     /// The error for a distribution whose mean must be finite and is not.
     pub(super) fn infinite_mean(field: &str) -> Self {
-        Self::value(field, "a finite mean (a `shape` above 1, or a maximum in `most`)", "an infinite one")
+        Self::value(
+            field,
+            "a finite mean (a `shape` above 1, or a maximum in `most`)",
+            "an infinite one",
+        )
     }
 
     /// This error with `part`, the name of the enclosing field, put before the name of the field.
     pub(super) fn within(self, part: &str) -> Self {
         match self {
-            Self::Value { field, expected, got } => Self::Value { field: format!("{part}.{field}"), expected, got },
+            Self::Value { field, expected, got } => {
+                Self::Value { field: format!("{part}.{field}"), expected, got }
+            }
             Self::Edge { .. } | Self::File { .. } | Self::Form { .. } => self,
         }
     }

@@ -5,8 +5,8 @@ use super::ModelError;
 /// An undirected graph without loops or duplicate links. Peers are numbered from 0.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Graph {
-    /// For each peer, the index in `neighbours` at which its neighbours begin. The last element is the length of
-    /// `neighbours`.
+    /// For each peer, the index in `neighbours` at which its neighbours begin. The last element is
+    /// the length of `neighbours`.
     offsets: Box<[u32]>,
     /// The neighbours of all peers. Those of one peer are in ascending order.
     neighbours: Box<[u32]>,
@@ -15,7 +15,10 @@ pub struct Graph {
 impl Graph {
     /// Creates a graph from its links. Each link must be given once, in either direction.
     pub(super) fn new(peers: u32, links: &[(u32, u32)]) -> Self {
-        assert!(links.len() as u64 <= LINKS_MAX, "the number of links must have been checked with `check_links`");
+        assert!(
+            links.len() as u64 <= LINKS_MAX,
+            "the number of links must have been checked with `check_links`"
+        );
         let mut offsets = vec![0; peers as usize + 1];
         for &(a, b) in links {
             assert_ne!(a, b, "a link must join two different peers");
@@ -47,9 +50,14 @@ impl Graph {
     }
 
     /// The graph with further links. Loops and links that exist are left out.
-    pub fn with_links(&self, further: impl Iterator<Item = (u32, u32)>) -> Result<Self, ModelError> {
+    pub fn with_links(
+        &self,
+        further: impl Iterator<Item = (u32, u32)>,
+    ) -> Result<Self, ModelError> {
         let peers = self.peer_count();
-        let existing = (0..peers).flat_map(|a| self.neighbours(a).iter().map(move |&b| (a, b))).filter(|(a, b)| a < b);
+        let existing = (0..peers)
+            .flat_map(|a| self.neighbours(a).iter().map(move |&b| (a, b)))
+            .filter(|(a, b)| a < b);
         let further = further.filter(|(a, b)| a != b).map(|(a, b)| (a.min(b), a.max(b)));
         let mut links: Vec<_> = existing.chain(further).take(LINKS_MAX as usize + 1).collect();
         check_links(links.len() as u64, "links")?;
@@ -112,15 +120,18 @@ impl Graph {
     }
 }
 
-/// The maximum number of links. They take half a gigabyte, and are enough for a complete graph of 11,585 peers.
+/// The maximum number of links. They take half a gigabyte, and are enough for a complete graph of
+/// 11,585 peers.
 pub(super) const LINKS_MAX: u64 = 1 << 26;
 
-/// Checks the number of links before they are created. The error names `field`, the field that determines the number.
+/// Checks the number of links before they are created. The error names `field`, the field that
+/// determines the number.
 pub(super) fn check_links(links: u64, field: &str) -> Result<(), ModelError> {
     if links <= LINKS_MAX {
         return Ok(());
     }
-    let expected = format!("at most {LINKS_MAX} links in total (use fewer peers or a sparser topology)");
+    let expected =
+        format!("at most {LINKS_MAX} links in total (use fewer peers or a sparser topology)");
     Err(ModelError::value(field, expected, links))
 }
 

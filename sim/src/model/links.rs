@@ -1,10 +1,10 @@
 //! The properties of links: latency, bandwidth, and lost, duplicated and reordered messages.
 //!
-//! The delay of a message has two parts. The *latency* belongs to the link, that is to the route between two peers. It
-//! is a hash of the seed and the two peers, so it never changes and is the same in both directions. The *jitter*
-//! belongs to the message: it is the time spent in queues along the route. If each message drew its whole delay from a
-//! heavy tail, the fastest of many copies would arrive unrealistically early, and almost all messages would be
-//! reordered.
+//! The delay of a message has two parts. The *latency* belongs to the link, that is to the route
+//! between two peers. It is a hash of the seed and the two peers, so it never changes and is the
+//! same in both directions. The *jitter* belongs to the message: it is the time spent in queues
+//! along the route. If each message drew its whole delay from a heavy tail, the fastest of many
+//! copies would arrive unrealistically early, and almost all messages would be reordered.
 
 use std::io;
 
@@ -14,45 +14,51 @@ use synod_machine::Rng;
 
 use super::quantiles::{NANOS_MAX, to_nanos};
 use super::topology::file_error;
-use super::{Chance, CounterRng, Distribution, ModelError, Place, QuantileTable, Rate, Region, Regions, Span};
+use super::{
+    Chance, CounterRng, Distribution, ModelError, Place, QuantileTable, Rate, Region, Regions, Span,
+};
 
-/// The properties of all links. One of `delay` and `regions` is required, and all other fields are optional.
+/// The properties of all links. One of `delay` and `regions` is required, and all other fields are
+/// optional.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Links {
-    /// The one-way latency. If it is a distribution, the latency of each link is drawn from it once.
+    /// The one-way latency. If it is a distribution, the latency of each link is drawn from it
+    /// once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delay: Option<Distribution>,
-    /// Latencies and bandwidths by region, instead of `delay`. Either `bitcoin` (built-in data from published
-    /// measurements of Bitcoin's peers), `bitcoin-2015` (the data of Gervais et al. 2016), or the path of a data file,
-    /// relative to the scenario's folder.
+    /// Latencies and bandwidths by region, instead of `delay`. Either `bitcoin` (built-in data from
+    /// published measurements of Bitcoin's peers), `bitcoin-2015` (the data of Gervais et al.
+    /// 2016), or the path of a data file, relative to the scenario's folder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub regions: Option<String>,
-    /// Only with `regions`: how much the latencies of links between the same two regions differ. Each link's latency is
-    /// multiplied by a log-normal factor with mean 1; this is the standard deviation of its logarithm, from 0 to 2.
-    /// Default: 0, because measurements are published as one mean for each pair of regions.
+    /// Only with `regions`: how much the latencies of links between the same two regions differ.
+    /// Each link's latency is multiplied by a log-normal factor with mean 1; this is the standard
+    /// deviation of its logarithm, from 0 to 2. Default: 0, because measurements are published as
+    /// one mean for each pair of regions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub spread: Option<f64>,
-    /// An additional delay, drawn for each message. Default: none with `delay`, and the jitter in the data file with
-    /// `regions`.
+    /// An additional delay, drawn for each message. Default: none with `delay`, and the jitter in
+    /// the data file with `regions`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub jitter: Option<Distribution>,
-    /// The upload bandwidth of each peer. Messages wait until earlier ones are sent. Default: unlimited with `delay`,
-    /// and the bandwidth of the peer's region with `regions`.
+    /// The upload bandwidth of each peer. Messages wait until earlier ones are sent. Default:
+    /// unlimited with `delay`, and the bandwidth of the peer's region with `regions`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upload: Option<Rate>,
     /// The download bandwidth of each peer. Default: as for `upload`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub download: Option<Rate>,
-    /// The probability that a message is lost, from 0 to 1. Real peers use TCP or QUIC, which send lost data again, so
-    /// this is for protocols that must tolerate losses.
+    /// The probability that a message is lost, from 0 to 1. Real peers use TCP or QUIC, which send
+    /// lost data again, so this is for protocols that must tolerate losses.
     #[serde(default)]
     pub loss: f64,
     /// The probability that a message arrives twice.
     #[serde(default)]
     pub duplicate: f64,
-    /// The probability that a message may overtake earlier ones on the same link. All other messages arrive in the
-    /// order in which they were sent. Has an effect only if messages have jitter.
+    /// The probability that a message may overtake earlier ones on the same link. All other
+    /// messages arrive in the order in which they were sent. Has an effect only if messages have
+    /// jitter.
     #[serde(default)]
     pub reorder: f64,
 }
@@ -72,13 +78,19 @@ impl Links {
                 return Err(ModelError::value("spread", expected, spread));
             }
             if !(0.0..=SPREAD_MAX).contains(&spread) {
-                return Err(ModelError::value("spread", format!("a number from 0 to {SPREAD_MAX}"), spread));
+                return Err(ModelError::value(
+                    "spread",
+                    format!("a number from 0 to {SPREAD_MAX}"),
+                    spread,
+                ));
             }
         }
         if let Some(jitter) = &self.jitter {
             jitter.check().map_err(|error| error.within("jitter"))?;
         }
-        for (field, probability) in [("loss", self.loss), ("duplicate", self.duplicate), ("reorder", self.reorder)] {
+        for (field, probability) in
+            [("loss", self.loss), ("duplicate", self.duplicate), ("reorder", self.reorder)]
+        {
             if !(0.0..=1.0).contains(&probability) {
                 return Err(ModelError::value(field, "a probability from 0 to 1", probability));
             }
@@ -88,8 +100,13 @@ impl Links {
 
     /// Checks the links and compiles them for a run with this seed.
     ///
-    /// `read` returns the text of the data file that `regions` names. It is not called for built-in regions.
-    pub fn compile(&self, seed: u64, read: impl FnOnce(&str) -> io::Result<String>) -> Result<LinkModel, ModelError> {
+    /// `read` returns the text of the data file that `regions` names. It is not called for built-in
+    /// regions.
+    pub fn compile(
+        &self,
+        seed: u64,
+        read: impl FnOnce(&str) -> io::Result<String>,
+    ) -> Result<LinkModel, ModelError> {
         self.check()?;
         let regions = self.regions.as_deref().map(|path| read_regions(path, read)).transpose()?;
         let jitter = self.jitter.as_ref().or(regions.as_ref().map(|regions| &regions.jitter));
@@ -99,11 +116,16 @@ impl Links {
             (None, None) => unreachable!("`check` requires one of them"),
         };
         let region_count = regions.as_ref().map_or(1, |regions| regions.regions.len());
-        let bandwidths = |for_all: Option<Rate>, of_region: fn(&Region) -> Rate| match (for_all, &regions) {
-            (Some(rate), _) => vec![Some(rate.bytes_per_sec()); region_count],
-            (None, Some(data)) => data.regions.iter().map(|region| Some(of_region(region).bytes_per_sec())).collect(),
-            (None, None) => vec![None],
-        };
+        let bandwidths =
+            |for_all: Option<Rate>, of_region: fn(&Region) -> Rate| match (for_all, &regions) {
+                (Some(rate), _) => vec![Some(rate.bytes_per_sec()); region_count],
+                (None, Some(data)) => data
+                    .regions
+                    .iter()
+                    .map(|region| Some(of_region(region).bytes_per_sec()))
+                    .collect(),
+                (None, None) => vec![None],
+            };
         Ok(LinkModel {
             rng: CounterRng::new(seed, STREAM),
             latency,
@@ -118,9 +140,13 @@ impl Links {
         })
     }
 
-    /// The latencies between regions. The mean delays in the data file include the jitter, which is added for each
-    /// message. The mean jitter is therefore subtracted here.
-    fn regional_latency(&self, regions: &Regions, jitter: Option<&Distribution>) -> Result<Latency, ModelError> {
+    /// The latencies between regions. The mean delays in the data file include the jitter, which is
+    /// added for each message. The mean jitter is therefore subtracted here.
+    fn regional_latency(
+        &self,
+        regions: &Regions,
+        jitter: Option<&Distribution>,
+    ) -> Result<Latency, ModelError> {
         let mean_jitter = jitter.map_or(0.0, Distribution::mean_secs);
         if !mean_jitter.is_finite() {
             return Err(ModelError::infinite_mean("jitter"));
@@ -128,11 +154,14 @@ impl Links {
         let count = regions.regions.len() as u8;
         let nanos = (0..count)
             .flat_map(|from| (0..count).map(move |to| (from, to)))
-            .map(|(from, to)| regions.mean_latency(from, to).nanos().saturating_sub(to_nanos(mean_jitter)))
+            .map(|(from, to)| {
+                regions.mean_latency(from, to).nanos().saturating_sub(to_nanos(mean_jitter))
+            })
             .collect();
         let spread = self.spread.filter(|&spread| spread > 0.0).map(|sigma| {
             // With this median, the mean of the factor is 1.
-            let median = Span::from_nanos((UNIT as f64 * (-sigma * sigma / 2.0).exp()).round() as u64);
+            let median =
+                Span::from_nanos((UNIT as f64 * (-sigma * sigma / 2.0).exp()).round() as u64);
             QuantileTable::new(&Distribution::LogNormal { median, sigma })
         });
         Ok(Latency::Regional { count, nanos, spread: spread.transpose()? })
@@ -141,7 +170,10 @@ impl Links {
 
 const ONE_OF: &str = "exactly one of `delay` and `regions`";
 
-fn read_regions(path: &str, read: impl FnOnce(&str) -> io::Result<String>) -> Result<Regions, ModelError> {
+fn read_regions(
+    path: &str,
+    read: impl FnOnce(&str) -> io::Result<String>,
+) -> Result<Regions, ModelError> {
     if let Some(regions) = Regions::builtin(path) {
         return Ok(regions);
     }
@@ -168,7 +200,8 @@ pub(crate) struct Line {
     pub(crate) download: Option<u64>,
 }
 
-/// Compiled [`Links`], and the places of the peers. Its answers depend only on the seed and the arguments.
+/// Compiled [`Links`], and the places of the peers. Its answers depend only on the seed and the
+/// arguments.
 #[derive(Clone, Debug)]
 pub struct LinkModel {
     rng: CounterRng,
@@ -189,13 +222,15 @@ pub struct LinkModel {
 enum Latency {
     /// One distribution for all links.
     Global(QuantileTable),
-    /// `nanos` is a matrix of the latencies between `count` regions, row by row. The latency of each link is multiplied
-    /// by a factor with the distribution `spread`, in which [`UNIT`] stands for the factor 1.
+    /// `nanos` is a matrix of the latencies between `count` regions, row by row. The latency of
+    /// each link is multiplied by a factor with the distribution `spread`, in which [`UNIT`] stands
+    /// for the factor 1.
     Regional { count: u8, nanos: Vec<u64>, spread: Option<QuantileTable> },
 }
 
 impl LinkModel {
-    /// Puts peers into places. Where several places set something for the same peer, the last one counts.
+    /// Puts peers into places. Where several places set something for the same peer, the last one
+    /// counts.
     #[must_use]
     pub fn with_places(self, places: Vec<Place>) -> Self {
         Self { places, ..self }
@@ -206,7 +241,8 @@ impl LinkModel {
         &self.places
     }
 
-    /// Assigns a region to each peer: that of its place, or else a random one. Without regions, all are in region 0.
+    /// Assigns a region to each peer: that of its place, or else a random one. Without regions, all
+    /// are in region 0.
     pub fn assign_regions(&self, peers: u32, rng: &mut Rng) -> Vec<u8> {
         let Some(regions) = &self.regions else { return vec![0; peers as usize] };
         let mut assigned = regions.assign(peers, rng);
@@ -219,7 +255,8 @@ impl LinkModel {
 
     /// The line of each peer, given its region. Empty if no line has a limit.
     pub(crate) fn lines(&self, regions: &[u8]) -> Vec<Line> {
-        let line = |&region: &u8| Line { upload: self.upload(region), download: self.download(region) };
+        let line =
+            |&region: &u8| Line { upload: self.upload(region), download: self.download(region) };
         let mut lines: Vec<Line> = regions.iter().map(line).collect();
         for place in &self.places {
             for &peer in &place.peers {
@@ -228,7 +265,11 @@ impl LinkModel {
                 line.download = place.download.map(Rate::bytes_per_sec).or(line.download);
             }
         }
-        if lines.iter().any(|line| line.upload.or(line.download).is_some()) { lines } else { Vec::new() }
+        if lines.iter().any(|line| line.upload.or(line.download).is_some()) {
+            lines
+        } else {
+            Vec::new()
+        }
     }
 
     /// The regions, if `regions` was given.
@@ -236,8 +277,8 @@ impl LinkModel {
         self.regions.as_ref()
     }
 
-    /// The one-way latency of a link in nanoseconds, without jitter. It never changes and is the same in both
-    /// directions.
+    /// The one-way latency of a link in nanoseconds, without jitter. It never changes and is the
+    /// same in both directions.
     #[inline]
     pub fn base_latency(&self, one: LinkEnd, other: LinkEnd) -> u64 {
         let sample = |quantiles: &QuantileTable| {
@@ -247,7 +288,8 @@ impl LinkModel {
         match &self.latency {
             Latency::Global(quantiles) => sample(quantiles),
             Latency::Regional { count, nanos, spread } => {
-                let mean = nanos[usize::from(one.region) * usize::from(*count) + usize::from(other.region)];
+                let mean = nanos
+                    [usize::from(one.region) * usize::from(*count) + usize::from(other.region)];
                 spread.as_ref().map_or(mean, |spread| {
                     let scaled = u128::from(mean) * u128::from(sample(spread)) / u128::from(UNIT);
                     u64::try_from(scaled).unwrap_or(NANOS_MAX).min(NANOS_MAX)
@@ -262,8 +304,8 @@ impl LinkModel {
         self.jitter.as_ref().map_or(0, |jitter| jitter.sample(random))
     }
 
-    /// The delay of a message in nanoseconds: the latency of its link plus the jitter, given a random number for this
-    /// message.
+    /// The delay of a message in nanoseconds: the latency of its link plus the jitter, given a
+    /// random number for this message.
     pub fn latency(&self, from: LinkEnd, to: LinkEnd, random: u64) -> u64 {
         self.base_latency(from, to) + self.jitter(random)
     }

@@ -20,23 +20,27 @@ pub struct Place {
     pub processor: Option<Processor>,
 }
 
-/// The processor of a peer, and the time that it needs for each kind of work. A peer handles one input at a time, and
-/// later inputs wait. The default times are for a core of an AMD EPYC; those without a source are estimates (docs/accuracy.md).
+/// The processor of a peer, and the time that it needs for each kind of work. A peer handles one
+/// input at a time, and later inputs wait. The default times are for a core of an AMD EPYC; those
+/// without a source are estimates (docs/accuracy.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct Processor {
-    /// The number of cores, from 1 to 4,096. As in a node, one core checks and executes, and the others help with
-    /// messages and records.
+    /// The number of cores, from 1 to 4,096. As in a node, one core checks and executes, and the
+    /// others help with messages and records.
     pub cores: u32,
-    /// Whether the peers share one processor, as the nodes of a local network do. Otherwise each has its own.
+    /// Whether the peers share one processor, as the nodes of a local network do. Otherwise each
+    /// has its own.
     pub shared: bool,
     /// To check a signature. The default is for large batches, from `synod bench connect`.
     pub verify: Span,
     /// To make a signature.
     pub sign: Span,
-    /// To execute a payment, once for the mempool and once in its block. The default is from `synod bench connect`.
+    /// To execute a payment, once for the mempool and once in its block. The default is from
+    /// `synod bench connect`.
     pub execute: Span,
-    /// To decode and hash a thousand bytes that have arrived. The default is from `synod bench decode` and `grind`.
+    /// To decode and hash a thousand bytes that have arrived. The default is from
+    /// `synod bench decode` and `grind`.
     pub kilobyte: Span,
     /// To send or receive a message: framing, encryption and system calls.
     pub message: Span,
@@ -44,7 +48,8 @@ pub struct Processor {
     pub record: Span,
     /// To answer a client that submits a payment.
     pub request: Span,
-    /// To commit the records that wait for a disk sync, however many they are. Without effect unless `disk.sync` is set.
+    /// To commit the records that wait for a disk sync, however many they are. Without effect
+    /// unless `disk.sync` is set.
     pub commit: Span,
     /// To begin a step after the peer had nothing to do: a change of thread, and cold caches.
     pub wake: Span,
@@ -75,12 +80,20 @@ impl Processor {
         if !(1..=CORES_MAX).contains(&self.cores) {
             return Err(ModelError::value("cores", format!("from 1 to {CORES_MAX}"), self.cores));
         }
-        let Self { verify, sign, execute, kilobyte, message, record, request, commit, wake, .. } = *self;
-        let names = ["verify", "sign", "execute", "kilobyte", "message", "record", "request", "commit", "wake"];
-        let mut times =
-            names.into_iter().zip([verify, sign, execute, kilobyte, message, record, request, commit, wake]);
+        let Self {
+            verify, sign, execute, kilobyte, message, record, request, commit, wake, ..
+        } = *self;
+        let names = [
+            "verify", "sign", "execute", "kilobyte", "message", "record", "request", "commit",
+            "wake",
+        ];
+        let mut times = names
+            .into_iter()
+            .zip([verify, sign, execute, kilobyte, message, record, request, commit, wake]);
         match times.find(|(_, time)| *time > TIME_MAX) {
-            Some((field, time)) => Err(ModelError::value(field, format!("at most {TIME_MAX}"), time)),
+            Some((field, time)) => {
+                Err(ModelError::value(field, format!("at most {TIME_MAX}"), time))
+            }
             None => Ok(()),
         }
     }

@@ -1,8 +1,9 @@
-//! [`QuantileTable`]: a distribution as a table, which turns a random number into a duration in a few nanoseconds.
+//! [`QuantileTable`]: a distribution as a table, which turns a random number into a duration in a
+//! few nanoseconds.
 //!
-//! It uses inversion (Devroye 1986, "Non-uniform random variate generation", chapter II.2). The quantile function is
-//! tabulated at equal steps of probability and interpolated linearly between them. In the outermost bins, where it is
-//! not close to linear, it is computed exactly.
+//! It uses inversion (Devroye 1986, "Non-uniform random variate generation", chapter II.2). The
+//! quantile function is tabulated at equal steps of probability and interpolated linearly between
+//! them. In the outermost bins, where it is not close to linear, it is computed exactly.
 
 use super::{Distribution, ModelError};
 
@@ -20,15 +21,19 @@ impl QuantileTable {
         distribution.check()?;
         let mut knots = Box::new([0; BINS + 1]);
         for (bin, knot) in knots.iter_mut().enumerate() {
-            *knot = to_nanos(distribution.quantile_secs((bin as f64 / BINS as f64).min(PROBABILITY_MAX)));
+            *knot = to_nanos(
+                distribution.quantile_secs((bin as f64 / BINS as f64).min(PROBABILITY_MAX)),
+            );
         }
         Ok(Self { distribution: distribution.clone(), knots })
     }
 
-    /// Converts a uniform random number to a duration in nanoseconds. Greater numbers never give shorter durations.
+    /// Converts a uniform random number to a duration in nanoseconds. Greater numbers never give
+    /// shorter durations.
     #[inline]
     pub fn sample(&self, random: u64) -> u64 {
-        // For a constant the first knot is enough, so that the rest of the table need not be in the cache.
+        // For a constant the first knot is enough, so that the rest of the table need not be in the
+        // cache.
         if let Distribution::Constant { .. } = self.distribution {
             return self.knots[0];
         }
@@ -53,8 +58,8 @@ impl QuantileTable {
     }
 }
 
-/// Converts a uniform random number to a probability, which is never exactly 0 or 1: the middle of one of 2^52 equal
-/// intervals.
+/// Converts a uniform random number to a probability, which is never exactly 0 or 1: the middle of
+/// one of 2^52 equal intervals.
 pub(super) fn to_probability(random: u64) -> f64 {
     ((random >> 12) as f64 + 0.5) / (1_u64 << 52) as f64
 }
@@ -69,8 +74,8 @@ const BITS: u32 = 11;
 const BINS: usize = 1 << BITS;
 /// The number of bins at either end that are computed exactly.
 ///
-/// In the k-th bin from the end, the interpolated quantile of an exponential distribution is off by 1/(8 k^2) of the
-/// mean, which is 0.05 % here. 1.6 % of all samples are computed exactly.
+/// In the k-th bin from the end, the interpolated quantile of an exponential distribution is off by
+/// 1/(8 k^2) of the mean, which is 0.05 % here. 1.6 % of all samples are computed exactly.
 const EXACT_BINS: usize = 16;
 /// The greatest `f64` below 1.
 const PROBABILITY_MAX: f64 = 1.0 - f64::EPSILON / 2.0;
@@ -87,7 +92,8 @@ mod tests {
     fn samples_are_within_half_a_percent_of_the_exact_quantiles() {
         for distribution in distributions() {
             let table = QuantileTable::new(&distribution).expect("the distribution is valid");
-            // The error of short durations is compared with the mean, or with the 90 % quantile if the mean is longer.
+            // The error of short durations is compared with the mean, or with the 90 % quantile if
+            // the mean is longer.
             let typical = distribution.mean_secs().min(distribution.quantile_secs(0.9)) * 1e9;
             for n in 0..20_000 {
                 let random = CounterRng::at(1, 2, n);
@@ -95,7 +101,8 @@ mod tests {
                 let error = (table.sample(random) as f64 - exact).abs();
                 assert!(
                     error <= 0.005 * exact.max(typical) + 1.0,
-                    "{distribution:?}: the sample for {random} differs by {error} ns from {exact} ns"
+                    "{distribution:?}: the sample for {random} differs by {error} ns from {exact} \
+                     ns"
                 );
             }
         }
@@ -110,7 +117,10 @@ mod tests {
                 for low_bits in [0, 1, u64::MAX >> 16] {
                     let random = high_bits << 48 | low_bits;
                     let sample = table.sample(random);
-                    assert!(previous <= sample, "{distribution:?}: {random} gives {sample} after {previous}");
+                    assert!(
+                        previous <= sample,
+                        "{distribution:?}: {random} gives {sample} after {previous}"
+                    );
                     previous = sample;
                 }
             }
@@ -128,8 +138,8 @@ mod tests {
 
     #[test]
     fn a_constant_does_not_depend_on_the_random_number() {
-        let table =
-            QuantileTable::new(&Distribution::constant(Span::from_millis(50))).expect("the distribution is valid");
+        let table = QuantileTable::new(&Distribution::constant(Span::from_millis(50)))
+            .expect("the distribution is valid");
         assert!((0..2_000).all(|n| table.sample(CounterRng::at(0, 0, n)) == 50_000_000));
     }
 
@@ -138,15 +148,21 @@ mod tests {
         for distribution in distributions() {
             let table = QuantileTable::new(&distribution).expect("the distribution is valid");
             // Without a finite variance the mean of the samples converges too slowly.
-            if !distribution.mean_secs().is_finite() || matches!(distribution, Distribution::Pareto { most: None, .. })
+            if !distribution.mean_secs().is_finite()
+                || matches!(distribution, Distribution::Pareto { most: None, .. })
             {
                 continue;
             }
             let count = 200_000;
-            let sum: u128 = (0..count).map(|n| u128::from(table.sample(CounterRng::at(3, 0, n)))).sum();
+            let sum: u128 =
+                (0..count).map(|n| u128::from(table.sample(CounterRng::at(3, 0, n)))).sum();
             let mean = sum as f64 / 1e9 / count as f64;
             let error = mean / distribution.mean_secs() - 1.0;
-            assert!(error.abs() < 0.03, "{distribution:?}: {mean} s instead of {} s", distribution.mean_secs());
+            assert!(
+                error.abs() < 0.03,
+                "{distribution:?}: {mean} s instead of {} s",
+                distribution.mean_secs()
+            );
         }
     }
 }

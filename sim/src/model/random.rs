@@ -1,11 +1,11 @@
-//! Random numbers without state: each is a hash of the seed, a stream and a counter. What happens to one message
-//! therefore does not depend on the order in which messages are processed.
+//! Random numbers without state: each is a hash of the seed, a stream and a counter. What happens
+//! to one message therefore does not depend on the order in which messages are processed.
 //!
-//! The hash is SplitMix64 (Steele, Lea and Flood 2014, "Fast splittable pseudorandom number generators"). Its n-th
-//! output depends only on its seed and n.
+//! The hash is SplitMix64 (Steele, Lea and Flood 2014, "Fast splittable pseudorandom number
+//! generators"). Its n-th output depends only on its seed and n.
 
-/// A counter-based random number generator: a stream of uniform 64-bit numbers, each of which is a function of its
-/// index.
+/// A counter-based random number generator: a stream of uniform 64-bit numbers, each of which is a
+/// function of its index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CounterRng(u64);
 
@@ -28,7 +28,8 @@ impl CounterRng {
         nth(self.0, counter)
     }
 
-    /// The random number at the index `counter` of a stream. Shorthand for `new(seed, stream).get(counter)`.
+    /// The random number at the index `counter` of a stream. Shorthand for
+    /// `new(seed, stream).get(counter)`.
     #[inline]
     pub const fn at(seed: u64, stream: u64, counter: u64) -> u64 {
         Self::new(seed, stream).get(counter)
@@ -66,7 +67,10 @@ impl Chance {
     ///
     /// If `probability` is outside this range.
     pub fn new(probability: f64) -> Self {
-        assert!((0.0..=1.0).contains(&probability), "a probability must be from 0 to 1, not {probability}");
+        assert!(
+            (0.0..=1.0).contains(&probability),
+            "a probability must be from 0 to 1, not {probability}"
+        );
         Self((probability * ONE as f64) as u64)
     }
 
@@ -95,7 +99,8 @@ mod tests {
     #[test]
     fn the_generator_matches_published_test_vectors_of_splitmix64() {
         // The first outputs for the seed 1234567.
-        let outputs = [6_457_827_717_110_365_317, 3_203_168_211_198_807_973, 9_817_491_932_198_370_423];
+        let outputs =
+            [6_457_827_717_110_365_317, 3_203_168_211_198_807_973, 9_817_491_932_198_370_423];
         for (n, output) in outputs.into_iter().enumerate() {
             assert_eq!(CounterRng(1_234_567).get(n as u64), output);
         }
@@ -129,8 +134,13 @@ mod tests {
                     counts[(function(n) >> shift) as usize & 255] += 1;
                 }
                 // Each of the 256 values is expected 1,000 times.
-                let chi_squared: f64 = counts.iter().map(|&count| (f64::from(count) - 1_000.0).powi(2) / 1_000.0).sum();
-                let p = ChiSquared::new(255.0).expect("255 degrees of freedom are valid").sf(chi_squared);
+                let chi_squared: f64 = counts
+                    .iter()
+                    .map(|&count| (f64::from(count) - 1_000.0).powi(2) / 1_000.0)
+                    .sum();
+                let p = ChiSquared::new(255.0)
+                    .expect("255 degrees of freedom are valid")
+                    .sf(chi_squared);
                 assert!((0.001..0.999).contains(&p), "function {index}, shift {shift}: {p}");
             }
         }
@@ -141,7 +151,8 @@ mod tests {
         assert!(!Chance::new(0.0).hits(0));
         assert!(Chance::new(0.0).is_never());
         assert!(Chance::new(1.0).hits(u64::MAX));
-        let count = (0..100_000).filter(|&n| Chance::new(0.05).hits(CounterRng::at(1, 2, n))).count();
+        let count =
+            (0..100_000).filter(|&n| Chance::new(0.05).hits(CounterRng::at(1, 2, n))).count();
         // 5 % of 100,000 are expected. The tolerance is five standard deviations of 69 each.
         assert!((4_655..5_345).contains(&count), "the event happened {count} times");
     }

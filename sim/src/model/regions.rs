@@ -1,4 +1,5 @@
-//! [`Regions`]: regions of the world with their shares of the peers, their bandwidths and the latencies between them.
+//! [`Regions`]: regions of the world with their shares of the peers, their bandwidths and the
+//! latencies between them.
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -16,10 +17,12 @@ pub struct Regions {
     pub source: String,
     /// Whether the values in `latency-ms` are one-way latencies or round trips, which are halved.
     pub latency_is: LatencyKind,
-    /// The mean latencies in milliseconds, as a matrix. Rows and columns are in the order of `regions`. The two directions
-    /// between regions may differ by 20 % or 1 ms, as measurements do; both get the mean.
+    /// The mean latencies in milliseconds, as a matrix. Rows and columns are in the order of
+    /// `regions`. The two directions between regions may differ by 20 % or 1 ms, as measurements
+    /// do; both get the mean.
     pub latency_ms: Vec<Vec<f64>>,
-    /// An additional delay, drawn for each message. Its mean is part of the latencies in the matrix, not added to them.
+    /// An additional delay, drawn for each message. Its mean is part of the latencies in the
+    /// matrix, not added to them.
     pub jitter: Distribution,
     /// The regions, at most 255.
     pub regions: Vec<Region>,
@@ -41,8 +44,8 @@ pub enum LatencyKind {
 pub struct Region {
     /// The name of the region.
     pub name: String,
-    /// The region's share of all peers, from 0 to 1. All shares must add up to 1, with a tolerance of 0.001 for rounded
-    /// values.
+    /// The region's share of all peers, from 0 to 1. All shares must add up to 1, with a tolerance
+    /// of 0.001 for rounded values.
     pub share: f64,
     /// The upload bandwidth of a peer.
     pub upload: Rate,
@@ -51,7 +54,8 @@ pub struct Region {
 }
 
 impl Regions {
-    /// The built-in regions called `name`, if they exist. The files in `sim/data` name the sources of their data.
+    /// The built-in regions called `name`, if they exist. The files in `sim/data` name the sources
+    /// of their data.
     pub fn builtin(name: &str) -> Option<Self> {
         let (_, text) = BUILTIN.iter().find(|(known, _)| *known == name)?;
         Some(Self::parse(text).expect("a test parses all built-in data files"))
@@ -64,26 +68,38 @@ impl Regions {
 
     /// Parses and checks a data file.
     pub fn parse(text: &str) -> Result<Self, ModelError> {
-        let regions: Self = toml::from_str(text)
-            .map_err(|error| ModelError::Form { expected: "a data file with regions", got: error.to_string() })?;
+        let regions: Self = toml::from_str(text).map_err(|error| ModelError::Form {
+            expected: "a data file with regions",
+            got: error.to_string(),
+        })?;
         regions.check()?;
         Ok(regions)
     }
 
-    /// Checks all fields. The shares must add up to 1, and the matrix must be square, nearly symmetric and in range.
+    /// Checks all fields. The shares must add up to 1, and the matrix must be square, nearly
+    /// symmetric and in range.
     pub fn check(&self) -> Result<(), ModelError> {
         let count = self.regions.len();
         if !(1..=REGIONS_MAX).contains(&count) {
-            return Err(ModelError::value("regions", format!("from 1 to {REGIONS_MAX} regions"), count));
+            return Err(ModelError::value(
+                "regions",
+                format!("from 1 to {REGIONS_MAX} regions"),
+                count,
+            ));
         }
         for region in &self.regions {
             if !(0.0..=1.0).contains(&region.share) {
-                return Err(ModelError::value("share", "a number from 0 to 1", region.share).within(&region.name));
+                return Err(ModelError::value("share", "a number from 0 to 1", region.share)
+                    .within(&region.name));
             }
         }
         let sum: f64 = self.regions.iter().map(|region| region.share).sum();
         if (sum - 1.0).abs() > SHARE_TOLERANCE {
-            return Err(ModelError::value("share", "shares that add up to 1 over all regions", format!("{sum:.4}")));
+            return Err(ModelError::value(
+                "share",
+                "shares that add up to 1 over all regions",
+                format!("{sum:.4}"),
+            ));
         }
         self.jitter.check().map_err(|error| error.within("jitter"))?;
         if self.latency_ms.len() != count || self.latency_ms.iter().any(|row| row.len() != count) {
@@ -95,11 +111,20 @@ impl Regions {
             for (to, &millis) in row.iter().enumerate() {
                 let field = format!("latency-ms[{from}][{to}]");
                 if !(0.0..=LATENCY_MS_MAX).contains(&millis) {
-                    return Err(ModelError::value(&field, format!("from 0 to {LATENCY_MS_MAX}"), millis));
+                    return Err(ModelError::value(
+                        &field,
+                        format!("from 0 to {LATENCY_MS_MAX}"),
+                        millis,
+                    ));
                 }
                 let back = self.latency_ms[to][from];
-                if (millis - back).abs() > (ASYMMETRY_MAX * millis.max(back)).max(ASYMMETRY_MS_MAX) {
-                    return Err(ModelError::value(&field, format!("about {back}, as in the other direction"), millis));
+                if (millis - back).abs() > (ASYMMETRY_MAX * millis.max(back)).max(ASYMMETRY_MS_MAX)
+                {
+                    return Err(ModelError::value(
+                        &field,
+                        format!("about {back}, as in the other direction"),
+                        millis,
+                    ));
                 }
             }
         }
@@ -119,17 +144,20 @@ impl Regions {
 
     /// Assigns a region to each peer, in random order. Returns indices in `regions`.
     ///
-    /// The number of peers in a region is its share of all peers. Fractions are rounded by the largest-remainder
-    /// method.
+    /// The number of peers in a region is its share of all peers. Fractions are rounded by the
+    /// largest-remainder method.
     pub fn assign(&self, peers: u32, rng: &mut Rng) -> Vec<u8> {
         let sum: f64 = self.regions.iter().map(|region| region.share).sum();
         let quotas = self.regions.iter().map(|region| region.share / sum * f64::from(peers));
-        let mut counts: Vec<_> =
-            quotas.enumerate().map(|(region, quota)| (quota.fract(), region, quota as u32)).collect();
+        let mut counts: Vec<_> = quotas
+            .enumerate()
+            .map(|(region, quota)| (quota.fract(), region, quota as u32))
+            .collect();
         let assigned: u32 = counts.iter().map(|&(_, _, count)| count).sum();
         // Of regions with equal remainders, the first one gets the additional peer.
         counts.sort_by(|one, other| other.0.total_cmp(&one.0).then(one.1.cmp(&other.1)));
-        // Rounding down leaves fewer peers unassigned than there are regions, so no region gets more than one of them.
+        // Rounding down leaves fewer peers unassigned than there are regions, so no region gets
+        // more than one of them.
         let unassigned = peers.saturating_sub(assigned) as usize;
         counts.iter_mut().take(unassigned).for_each(|(_, _, count)| *count += 1);
         counts.sort_by_key(|&(_, region, _)| region);
@@ -155,8 +183,8 @@ const BUILTIN: [(&str, &str); 2] = [
 const REGIONS_MAX: usize = 255;
 /// The tolerance for the sum of the shares, which are often published with four digits.
 const SHARE_TOLERANCE: f64 = 0.001;
-/// The maximum difference between the two directions, as a share of the larger latency. Pings of the same two cities
-/// usually differ by a few per cent, and a slip of a digit by more than this.
+/// The maximum difference between the two directions, as a share of the larger latency. Pings of
+/// the same two cities usually differ by a few per cent, and a slip of a digit by more than this.
 const ASYMMETRY_MAX: f64 = 0.2;
 /// A difference that is always accepted, because short latencies vary more.
 const ASYMMETRY_MS_MAX: f64 = 1.0;

@@ -14,24 +14,31 @@ use super::{Graph, ModelError};
 
 /// The links between peers at the start of a run.
 ///
-/// In every topology, there is a path between any two peers, and at most one link joins them directly.
+/// In every topology, there is a path between any two peers, and at most one link joins them
+/// directly.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(tag = "kind", rename_all = "kebab-case", rename_all_fields = "kebab-case", deny_unknown_fields)]
+#[serde(
+    tag = "kind",
+    rename_all = "kebab-case",
+    rename_all_fields = "kebab-case",
+    deny_unknown_fields
+)]
 pub enum Topology {
     /// Each peer is linked to all others. For committees, and for networks of up to 10,000 peers.
     Complete {},
-    /// The links are listed in a text file, such as an edge list of NetworkX, SNAP or Gephi. Each line has the numbers of
-    /// two peers, such as `0 17` or `0,17`; further columns are ignored. Peers are numbered from 0, and `#` begins a
-    /// comment. The first line may be a header, whose columns `source` and `target` have the peers.
+    /// The links are listed in a text file, such as an edge list of NetworkX, SNAP or Gephi. Each
+    /// line has the numbers of two peers, such as `0 17` or `0,17`; further columns are ignored.
+    /// Peers are numbered from 0, and `#` begins a comment. The first line may be a header, whose
+    /// columns `source` and `target` have the peers.
     File {
         /// The path of the file, relative to the scenario's folder.
         path: String,
     },
-    /// A random graph in which each peer has exactly `degree` links. It models peers that choose their neighbours
-    /// uniformly.
+    /// A random graph in which each peer has exactly `degree` links. It models peers that choose
+    /// their neighbours uniformly.
     RandomRegular {
-        /// The number of links of each peer: at least 2 (1 if there are two peers) and less than the number of peers.
-        /// The degree or the number of peers must be even.
+        /// The number of links of each peer: at least 2 (1 if there are two peers) and less than
+        /// the number of peers. The degree or the number of peers must be even.
         degree: u32,
     },
     /// The peers form a circle, and each is linked to the nearest ones on both sides.
@@ -39,19 +46,20 @@ pub enum Topology {
         /// The number of neighbours on each side, at least 1. A peer has twice as many links.
         neighbours: u32,
     },
-    /// A graph made by preferential attachment (Barabási and Albert 1999, "Emergence of scaling in random networks").
-    /// Peers are added in random order. Each new peer links to earlier peers at random, with probabilities proportional to
-    /// the number of links that they already have. A few peers therefore get very many links.
+    /// A graph made by preferential attachment (Barabási and Albert 1999, "Emergence of scaling in
+    /// random networks"). Peers are added in random order. Each new peer links to earlier peers at
+    /// random, with probabilities proportional to the number of links that they already have. A few
+    /// peers therefore get very many links.
     ScaleFree {
-        /// The number of links that each new peer creates, at least 1. The first `links + 1` peers are all linked to
-        /// each other.
+        /// The number of links that each new peer creates, at least 1. The first `links + 1` peers
+        /// are all linked to each other.
         links: u32,
     },
 }
 
 impl Topology {
-    /// Builds the graph for this number of peers. `read` returns the text of a file, and is called only for
-    /// [`Topology::File`].
+    /// Builds the graph for this number of peers. `read` returns the text of a file, and is called
+    /// only for [`Topology::File`].
     pub fn build(
         &self,
         peers: u32,
@@ -96,8 +104,10 @@ fn ring(peers: u32, neighbours: u32) -> Result<Graph, ModelError> {
         return Err(ModelError::value("neighbours", expected, neighbours));
     }
     check_links(u64::from(peers) * u64::from(neighbours), "neighbours")?;
-    let next = |peer: u32, step: u32| ((u64::from(peer) + u64::from(step)) % u64::from(peers)) as u32;
-    let links: Vec<_> = (0..peers).flat_map(|a| (1..=neighbours).map(move |step| (a, next(a, step)))).collect();
+    let next =
+        |peer: u32, step: u32| ((u64::from(peer) + u64::from(step)) % u64::from(peers)) as u32;
+    let links: Vec<_> =
+        (0..peers).flat_map(|a| (1..=neighbours).map(move |step| (a, next(a, step)))).collect();
     Ok(Graph::new(peers, &links))
 }
 
@@ -110,8 +120,10 @@ fn scale_free(peers: u32, links_per_peer: u32, rng: &mut Rng) -> Result<Graph, M
         return Err(ModelError::value("links", expected, links_per_peer));
     }
     check_links(u64::from(peers) * u64::from(links_per_peer), "links")?;
-    let mut links: Vec<_> = (0..=links_per_peer).flat_map(|a| (a + 1..=links_per_peer).map(move |b| (a, b))).collect();
-    // Each peer occurs here once for each of its links, so a uniform choice prefers peers with many links.
+    let mut links: Vec<_> =
+        (0..=links_per_peer).flat_map(|a| (a + 1..=links_per_peer).map(move |b| (a, b))).collect();
+    // Each peer occurs here once for each of its links, so a uniform choice prefers peers with many
+    // links.
     let mut ends: Vec<u32> = links.iter().flat_map(|&(a, b)| [a, b]).collect();
     let mut chosen = Vec::new();
     for peer in links_per_peer + 1..peers {
@@ -127,11 +139,12 @@ fn scale_free(peers: u32, links_per_peer: u32, rng: &mut Rng) -> Result<Graph, M
             ends.extend([peer, other]);
         }
     }
-    // The peers that were added first have the most links. They must not be those with the lowest numbers, which a
-    // scenario makes validators, or the strongest miners.
+    // The peers that were added first have the most links. They must not be those with the lowest
+    // numbers, which a scenario makes validators, or the strongest miners.
     let mut numbers: Vec<u32> = (0..peers).collect();
     rng.shuffle(&mut numbers);
-    let links: Vec<_> = links.into_iter().map(|(a, b)| (numbers[a as usize], numbers[b as usize])).collect();
+    let links: Vec<_> =
+        links.into_iter().map(|(a, b)| (numbers[a as usize], numbers[b as usize])).collect();
     Ok(Graph::new(peers, &links))
 }
 

@@ -1,4 +1,5 @@
-//! Durations and bandwidths with units, as people type them in files and options and as synod prints them.
+//! Durations and bandwidths with units, as people type them in files and options and as synod
+//! prints them.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -13,8 +14,8 @@ use super::ModelError;
 
 /// A duration, written as a number and a unit: `"50 ms"`, `"1.5 s"`, `"10 min"`, `"1h 30min"`.
 ///
-/// The units are ns, us, ms, s, min, h, days, weeks, months and years; zero needs none. The maximum is 100 years.
-/// Fractions of a nanosecond are rounded.
+/// The units are ns, us, ms, s, min, h, days, weeks, months and years; zero needs none. The maximum
+/// is 100 years. Fractions of a nanosecond are rounded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Span(u64);
 
@@ -78,8 +79,8 @@ fn parse_nanos(text: &str) -> Option<u64> {
     }
 }
 
-/// The names of the units, and their lengths in nanoseconds. A year has 365.25 days, and a month a twelfth of that,
-/// rounded to 0.01 days.
+/// The names of the units, and their lengths in nanoseconds. A year has 365.25 days, and a month a
+/// twelfth of that, rounded to 0.01 days.
 const SPAN_UNITS: [(&[&str], u64); 10] = [
     (&["ns", "nsec", "nanos", "nanosecond", "nanoseconds"], 1),
     (&["us", "µs", "μs", "usec", "micros", "microsecond", "microseconds"], 1_000),
@@ -99,14 +100,18 @@ impl fmt::Display for Span {
     }
 }
 
-const SPAN_FORM: &str = "a duration of at most 100 years with its unit, such as 50 ms, 1.5 s or 10 min";
-/// Far longer than any run, and short enough that the sum of two durations in nanoseconds fits into 64 bits.
+const SPAN_FORM: &str =
+    "a duration of at most 100 years with its unit, such as 50 ms, 1.5 s or 10 min";
+/// Far longer than any run, and short enough that the sum of two durations in nanoseconds fits into
+/// 64 bits.
 const NANOS_MAX: u64 = 100 * 365 * 86_400 * 1_000_000_000;
 
-/// A bandwidth, written as a number and a unit: `"20 Mbit/s"`, `"56 kbit/s"`, `"2.5 MB/s"`, `"500k"`.
+/// A bandwidth, written as a number and a unit: `"20 Mbit/s"`, `"56 kbit/s"`, `"2.5 MB/s"`,
+/// `"500k"`.
 ///
-/// The units are bit/s and B/s, with the prefixes k (10^3), M (10^6) and G (10^9). Without a unit it is in bytes per
-/// second. The range is from 1 B/s to 1,000 GB/s. Fractions of a byte per second are rounded.
+/// The units are bit/s and B/s, with the prefixes k (10^3), M (10^6) and G (10^9). Without a unit
+/// it is in bytes per second. The range is from 1 B/s to 1,000 GB/s. Fractions of a byte per second
+/// are rounded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Rate(u64);
 
@@ -158,7 +163,8 @@ impl fmt::Display for Rate {
     }
 }
 
-const RATE_FORM: &str = "a bandwidth from 1 B/s to 1000 GB/s, such as 20 Mbit/s, 2.5 MB/s or, in bytes, 500k";
+const RATE_FORM: &str =
+    "a bandwidth from 1 B/s to 1000 GB/s, such as 20 Mbit/s, 2.5 MB/s or, in bytes, 500k";
 /// The maximum bandwidth in bytes per second.
 const RATE_MAX: f64 = 1e12;
 
@@ -255,8 +261,22 @@ mod tests {
         assert_eq!(nanos("1e-05 s"), Ok(10_000));
         assert_eq!(nanos("10 000 ms"), Ok(10_000_000_000));
         assert_eq!(nanos("0"), Ok(0));
-        assert_eq!((nanos("2 Sec"), nanos("2 MIN"), nanos("1 M")), (nanos("2 s"), nanos("2 min"), nanos("1 month")));
-        for text in ["", "5", "s", "-5 s", "5 parsecs", "101 years", "nan s", "1 s 5", "0.1 ns", "99999999999 years"] {
+        assert_eq!(
+            (nanos("2 Sec"), nanos("2 MIN"), nanos("1 M")),
+            (nanos("2 s"), nanos("2 min"), nanos("1 month"))
+        );
+        for text in [
+            "",
+            "5",
+            "s",
+            "-5 s",
+            "5 parsecs",
+            "101 years",
+            "nan s",
+            "1 s 5",
+            "0.1 ns",
+            "99999999999 years",
+        ] {
             let error = nanos(text).expect_err(text).to_string();
             assert_eq!(error, format!("expected {SPAN_FORM}, got `{text}`"));
         }
@@ -277,9 +297,17 @@ mod tests {
         assert_eq!(bytes("2.5 MB/s"), Ok(2_500_000));
         assert_eq!(bytes("1 Gbit/s"), Ok(125_000_000));
         assert_eq!(bytes("800 bit/s"), Ok(100));
-        assert_eq!((bytes("8 Mbps"), bytes("8 Mbit"), bytes("8 KB/s")), (Ok(1_000_000), Ok(1_000_000), Ok(8_000)));
-        assert_eq!((bytes("1200"), bytes("1.5k"), bytes("2 M")), (Ok(1_200), Ok(1_500), Ok(2_000_000)));
-        for text in ["", "k", "20 Mb/s", "-1 B/s", "0 B/s", "1..5 MB/s", "9999 GB/s", "MB/s", "20 µB/s"] {
+        assert_eq!(
+            (bytes("8 Mbps"), bytes("8 Mbit"), bytes("8 KB/s")),
+            (Ok(1_000_000), Ok(1_000_000), Ok(8_000))
+        );
+        assert_eq!(
+            (bytes("1200"), bytes("1.5k"), bytes("2 M")),
+            (Ok(1_200), Ok(1_500), Ok(2_000_000))
+        );
+        for text in
+            ["", "k", "20 Mb/s", "-1 B/s", "0 B/s", "1..5 MB/s", "9999 GB/s", "MB/s", "20 µB/s"]
+        {
             let error = bytes(text).expect_err(text).to_string();
             assert_eq!(error, format!("expected {RATE_FORM}, got `{text}`"));
         }
@@ -290,7 +318,9 @@ mod tests {
         for text in ["50ms", "1s 500ms", "10m", "1h 30m", "3years 2months 1day"] {
             assert_eq!(text.parse::<Span>().map(|span| span.to_string()), Ok(text.to_owned()));
         }
-        for text in ["20 Mbit/s", "19.2 Mbit/s", "56 kbit/s", "1 Gbit/s", "0.8 kbit/s", "1234567 B/s"] {
+        for text in
+            ["20 Mbit/s", "19.2 Mbit/s", "56 kbit/s", "1 Gbit/s", "0.8 kbit/s", "1234567 B/s"]
+        {
             assert_eq!(text.parse::<Rate>().map(|rate| rate.to_string()), Ok(text.to_owned()));
         }
     }

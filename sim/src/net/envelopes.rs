@@ -16,8 +16,8 @@ struct Envelope<M> {
     header: Header,
 }
 
-/// An `Option` would store `None` as an unused value (a niche) of the message itself. The compiler would then copy the
-/// message's tag and the rest separately, which is slower than one copy.
+/// An `Option` would store `None` as an unused value (a niche) of the message itself. The compiler
+/// would then copy the message's tag and the rest separately, which is slower than one copy.
 #[repr(u8)]
 enum Slot<M> {
     Free,
@@ -38,18 +38,20 @@ impl<M> Envelopes<M> {
         Self { slots: Vec::new(), free: Vec::new() }
     }
 
-    /// Stores a message and returns its index. The caller must call [`Self::finish_delivery`] when the message has been
-    /// sent to all receivers.
+    /// Stores a message and returns its index. The caller must call [`Self::finish_delivery`] when
+    /// the message has been sent to all receivers.
     #[inline]
     pub(super) fn insert(&mut self, message: M, from: u32, len: u32) -> u32 {
         let header = Header { from, len, pending: 1 };
         let Some(index) = self.free.pop() else {
             self.slots.push(Envelope { slot: Slot::Full(message), header });
-            let index = u32::try_from(self.slots.len() - 1).ok().filter(|index| *index <= EntryKind::INDEX_MAX);
+            let index = u32::try_from(self.slots.len() - 1)
+                .ok()
+                .filter(|index| *index <= EntryKind::INDEX_MAX);
             return index.expect("at most 2^30 messages can be in transit");
         };
-        // Two assignments, because the processor would have to wait if the envelope were built first and then copied
-        // (see `World` in world.rs).
+        // Two assignments, because the processor would have to wait if the envelope were built
+        // first and then copied (see `World` in world.rs).
         let envelope = &mut self.slots[index as usize];
         envelope.header = header;
         envelope.slot = Slot::Full(message);
@@ -58,8 +60,8 @@ impl<M> Envelopes<M> {
 
     /// Prefetches an envelope that will be opened soon.
     pub(super) fn prefetch(&self, index: u32) {
-        // The cache lines in which this envelope and the next one begin. Most envelopes fit into two cache lines, and
-        // the rest of a longer one is rarely read.
+        // The cache lines in which this envelope and the next one begin. Most envelopes fit into
+        // two cache lines, and the rest of a longer one is rarely read.
         prefetch_index(&self.slots, index as usize);
         prefetch_index(&self.slots, index as usize + 1);
     }
@@ -86,7 +88,8 @@ impl<M> Envelopes<M> {
         self.slots[index as usize].header.pending += 1;
     }
 
-    /// Removes a pending delivery. Returns whether it was the last one, after which the caller must remove the message.
+    /// Removes a pending delivery. Returns whether it was the last one, after which the caller must
+    /// remove the message.
     pub(super) fn finish_delivery(&mut self, index: u32) -> bool {
         let pending = &mut self.slots[index as usize].header.pending;
         *pending -= 1;
@@ -123,7 +126,10 @@ mod tests {
         assert_eq!(envelopes.insert("second", 9, 70), first);
         assert_eq!((envelopes.header(first).from, envelopes.header(first).len), (9, 70));
         assert_eq!(envelopes.get(first), Some(&"second"));
-        assert!(envelopes.finish_delivery(first), "a new message must have exactly one pending delivery");
+        assert!(
+            envelopes.finish_delivery(first),
+            "a new message must have exactly one pending delivery"
+        );
         assert_eq!(envelopes.message(other), &"other");
         assert_eq!(envelopes.get(99), None);
     }

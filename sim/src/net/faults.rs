@@ -47,9 +47,15 @@ impl Cut {
 impl<P: Protocol, A> Net<P, A> {
     /// Cuts a group of peers off from all others.
     ///
-    /// If `notice` is given, the connections between the two sides close, and both ends of each connection learn of it
-    /// after that time. If it is `None`, the connections stay open and messages are lost silently.
-    pub fn cut(&mut self, group: &[PeerId], direction: Direction, notice: Option<Duration>) -> CutId {
+    /// If `notice` is given, the connections between the two sides close, and both ends of each
+    /// connection learn of it after that time. If it is `None`, the connections stay open and
+    /// messages are lost silently.
+    pub fn cut(
+        &mut self,
+        group: &[PeerId],
+        direction: Direction,
+        notice: Option<Duration>,
+    ) -> CutId {
         self.has_faults = true;
         let id = CutId(self.next_cut);
         self.next_cut += 1;
@@ -59,7 +65,12 @@ impl<P: Protocol, A> Net<P, A> {
         }
         self.notify(NetEvent::Cut(id, group));
         let across = self.links_across(&is_member);
-        self.cuts.push(Cut { id, group: is_member, direction, closes_connections: notice.is_some() });
+        self.cuts.push(Cut {
+            id,
+            group: is_member,
+            direction,
+            closes_connections: notice.is_some(),
+        });
         if notice.is_some() {
             for (one, other) in across {
                 self.close(one, other, notice);
@@ -68,7 +79,8 @@ impl<P: Protocol, A> Net<P, A> {
         id
     }
 
-    /// Ends a cut and reopens the connections that it closed. Has no effect if the cut was already healed.
+    /// Ends a cut and reopens the connections that it closed. Has no effect if the cut was already
+    /// healed.
     pub fn heal(&mut self, id: CutId) {
         let Some(index) = self.cuts.iter().position(|cut| cut.id == id) else { return };
         let cut = self.cuts.remove(index);
@@ -87,8 +99,8 @@ impl<P: Protocol, A> Net<P, A> {
         }
     }
 
-    /// Makes a peer omit messages. `sent` is the probability, from 0 to 1, that the peer fails to send a message, and
-    /// `received` that it fails to receive one.
+    /// Makes a peer omit messages. `sent` is the probability, from 0 to 1, that the peer fails to
+    /// send a message, and `received` that it fails to receive one.
     pub fn omit(&mut self, peer: PeerId, sent: f64, received: f64) {
         self.has_faults = true;
         let faults = self.peer_states[peer.0 as usize].faults_mut();
@@ -97,7 +109,8 @@ impl<P: Protocol, A> Net<P, A> {
         self.notify(NetEvent::Omitting(peer, sent, received));
     }
 
-    /// Pauses a peer: its inputs and timers wait until it resumes. Has no effect if the peer is down.
+    /// Pauses a peer: its inputs and timers wait until it resumes. Has no effect if the peer is
+    /// down.
     pub fn pause(&mut self, peer: PeerId) {
         self.has_faults = true;
         if self.is_up(peer) {
@@ -117,10 +130,12 @@ impl<P: Protocol, A> Net<P, A> {
         }
     }
 
-    /// Sets a peer's clock forward by `ahead_ns`, and makes it run fast by `drift_ppm` parts per million.
+    /// Sets a peer's clock forward by `ahead_ns`, and makes it run fast by `drift_ppm` parts per
+    /// million.
     ///
-    /// Negative values set the clock back or make it run slow. The protocol never sees time run backwards: after its
-    /// clock was set back, its time stands still until the clock has caught up.
+    /// Negative values set the clock back or make it run slow. The protocol never sees time run
+    /// backwards: after its clock was set back, its time stands still until the clock has caught
+    /// up.
     pub fn adjust_clock(&mut self, peer: PeerId, ahead_ns: i64, drift_ppm: i64) {
         self.has_faults = true;
         let now = self.now;
@@ -146,7 +161,9 @@ impl<P: Protocol, A> Net<P, A> {
 
     /// Whether a cut keeps the connection between two peers closed.
     pub(super) fn is_disconnected_by_cut(&self, one: u32, other: u32) -> bool {
-        self.cuts.iter().any(|cut| cut.closes_connections && (cut.blocks(one, other) || cut.blocks(other, one)))
+        self.cuts
+            .iter()
+            .any(|cut| cut.closes_connections && (cut.blocks(one, other) || cut.blocks(other, one)))
     }
 
     /// The links between a group and all other peers.
@@ -154,7 +171,8 @@ impl<P: Protocol, A> Net<P, A> {
         let mut across = Vec::new();
         for (one, state) in (0..).zip(&self.peer_states) {
             let others = state.links.iter().map(|link| link.to);
-            let others = others.filter(|&to| one < to && is_member[one as usize] != is_member[to as usize]);
+            let others =
+                others.filter(|&to| one < to && is_member[one as usize] != is_member[to as usize]);
             across.extend(others.map(|to| (one, to)));
         }
         across

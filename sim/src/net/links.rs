@@ -48,10 +48,11 @@ impl<P: Protocol, A> Net<P, A> {
         Link::new(to, self.link_model.base_latency(self.link_end(from), self.link_end(to)))
     }
 
-    /// Opens the connections of all links of a peer that has started. The order matters over links of equal latency,
-    /// because a mesh takes the first neighbours that it learns of.
+    /// Opens the connections of all links of a peer that has started. The order matters over links
+    /// of equal latency, because a mesh takes the first neighbours that it learns of.
     pub(crate) fn open_all(&mut self, peer: u32) {
-        let mut others: Vec<u32> = self.peer_states[peer as usize].links.iter().map(|link| link.to).collect();
+        let mut others: Vec<u32> =
+            self.peer_states[peer as usize].links.iter().map(|link| link.to).collect();
         self.shuffle(peer, !self.now.0, &mut others);
         for other in others {
             self.open(peer, other);
@@ -60,7 +61,8 @@ impl<P: Protocol, A> Net<P, A> {
 
     /// Closes all connections of a peer that has crashed.
     pub(super) fn close_all(&mut self, peer: u32) {
-        let others: Vec<u32> = self.peer_states[peer as usize].connected().map(|other| other.0).collect();
+        let others: Vec<u32> =
+            self.peer_states[peer as usize].connected().map(|other| other.0).collect();
         for other in others {
             self.close(peer, other, None);
         }
@@ -69,27 +71,32 @@ impl<P: Protocol, A> Net<P, A> {
         }
     }
 
-    /// Opens the connection of a link, unless one of its ends is down or a cut keeps the connection closed.
+    /// Opens the connection of a link, unless one of its ends is down or a cut keeps the connection
+    /// closed.
     pub(super) fn open(&mut self, one: u32, other: u32) {
-        let both_up = self.peer_states[one as usize].host.is_some() && self.peer_states[other as usize].host.is_some();
+        let both_up = self.peer_states[one as usize].host.is_some()
+            && self.peer_states[other as usize].host.is_some();
         if !both_up || self.is_disconnected_by_cut(one, other) {
             return;
         }
         let sequence = self.queue.next_sequence();
         for (from, to) in [(one, other), (other, one)] {
             let link = self.peer_states[from as usize].link_mut(to);
-            let Some(link) = link.filter(|link| !link.is_connected && !link.is_removed) else { return };
+            let Some(link) = link.filter(|link| !link.is_connected && !link.is_removed) else {
+                return;
+            };
             link.is_connected = true;
             link.first_sequence = sequence;
-            // Messages keep their order only within a connection, so they do not wait for those of earlier connections.
+            // Messages keep their order only within a connection, so they do not wait for those of
+            // earlier connections.
             link.last_arrival = Time::ZERO;
             let latency = Duration::from_nanos(link.latency);
             self.schedule(self.now + latency, from, Action::Connection { peer: from, other: to });
         }
     }
 
-    /// Closes the connection of a link. Both ends learn of it after `notice`, or after the link's latency if `notice`
-    /// is `None`.
+    /// Closes the connection of a link. Both ends learn of it after `notice`, or after the link's
+    /// latency if `notice` is `None`.
     pub(super) fn close(&mut self, one: u32, other: u32, notice: Option<Duration>) {
         for (from, to) in [(one, other), (other, one)] {
             let link = self.peer_states[from as usize].link_mut(to);

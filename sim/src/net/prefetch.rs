@@ -1,5 +1,6 @@
-//! Fetches the memory of upcoming steps into the cache, while the processor is busy with earlier ones. Without this, a
-//! large simulation waits for memory half of the time. Wrong guesses make a step slower, but never change its result.
+//! Fetches the memory of upcoming steps into the cache, while the processor is busy with earlier
+//! ones. Without this, a large simulation waits for memory half of the time. Wrong guesses make a
+//! step slower, but never change its result.
 
 use prefetch_index::prefetch_index;
 use synod_machine::{PrefetchHint, Protocol, Time};
@@ -8,26 +9,33 @@ use super::{EntryKind, Net};
 use crate::peer_state::PeerState;
 use crate::queue::{Entry, LOOKAHEAD_MAX};
 
-/// How many turns ahead memory is prefetched. A turn is the processing of one entry. It takes about 100 ns, so this
-/// leaves time for several dependent memory accesses, and the prefetched lines still fit into the first-level cache.
+/// How many turns ahead memory is prefetched. A turn is the processing of one entry. It takes about
+/// 100 ns, so this leaves time for several dependent memory accesses, and the prefetched lines
+/// still fit into the first-level cache.
 pub(super) const LOOKAHEAD: usize = 12;
-const _: () = assert!(LOOKAHEAD < LOOKAHEAD_MAX, "the queue must be able to look that many entries ahead");
-/// How many turns before a message is due its receiver is asked for addresses, and what is in the cache by then.
-const PROTOCOL_PREFETCHES: [(usize, PrefetchHint); 2] = [(8, PrefetchHint::First), (4, PrefetchHint::Second)];
-/// Cache lines of a peer's state that are prefetched for a message. Most messages are duplicates, which need only the
-/// fields of [`PeerState`], the host's timers, and the gossip router's most recent items.
+const _: () =
+    assert!(LOOKAHEAD < LOOKAHEAD_MAX, "the queue must be able to look that many entries ahead");
+/// How many turns before a message is due its receiver is asked for addresses, and what is in the
+/// cache by then.
+const PROTOCOL_PREFETCHES: [(usize, PrefetchHint); 2] =
+    [(8, PrefetchHint::First), (4, PrefetchHint::Second)];
+/// Cache lines of a peer's state that are prefetched for a message. Most messages are duplicates,
+/// which need only the fields of [`PeerState`], the host's timers, and the gossip router's most
+/// recent items.
 const MESSAGE_LINES: usize = 5;
-/// A state of at most this many cache lines is prefetched as a whole. The state of a single protocol is that small, the
-/// state of a whole blockchain peer is not.
+/// A state of at most this many cache lines is prefetched as a whole. The state of a single
+/// protocol is that small, the state of a whole blockchain peer is not.
 const SMALL_STATE_LINES: usize = 12;
-/// Cache lines of a peer's state that are prefetched for a timer or an action, which may need any part of it.
+/// Cache lines of a peer's state that are prefetched for a timer or an action, which may need any
+/// part of it.
 const TIMER_LINES: usize = 32;
 /// Fewer peers stay in the cache anyway.
 const PEERS_MIN: usize = 256;
 
 impl<P: Protocol, A> Net<P, A> {
-    /// Prefetches for the next entries of the queue. The ring that remembers them can be wrong: it lacks entries that
-    /// were scheduled at short notice, and the envelope of a lost message may have been reused.
+    /// Prefetches for the next entries of the queue. The ring that remembers them can be wrong: it
+    /// lacks entries that were scheduled at short notice, and the envelope of a lost message may
+    /// have been reused.
     #[inline]
     pub(crate) fn look_ahead(&mut self) {
         if self.len() < PEERS_MIN {
@@ -38,12 +46,16 @@ impl<P: Protocol, A> Net<P, A> {
         self.lookahead_last = (self.lookahead_last + 1) % LOOKAHEAD;
         self.lookahead[self.lookahead_last] = entry;
         for (turns, hint) in PROTOCOL_PREFETCHES {
-            self.prefetch_for_protocol(&self.lookahead[(self.lookahead_last + turns) % LOOKAHEAD], hint);
+            self.prefetch_for_protocol(
+                &self.lookahead[(self.lookahead_last + turns) % LOOKAHEAD],
+                hint,
+            );
         }
     }
 
-    /// Prefetches a peer whose new entry is due before the last one that [`look_ahead`](Self::look_ahead) has seen. Between
-    /// two blocks, when only timers are scheduled, that is nearly every message.
+    /// Prefetches a peer whose new entry is due before the last one that
+    /// [`look_ahead`](Self::look_ahead) has seen. Between two blocks, when only timers are
+    /// scheduled, that is nearly every message.
     #[inline]
     pub(super) fn prefetch_at_short_notice(&self, at: Time, peer: u32) {
         if at < self.lookahead[self.lookahead_last].at
@@ -57,7 +69,11 @@ impl<P: Protocol, A> Net<P, A> {
     fn prefetch_entry(&self, entry: &Entry) {
         let lines = envelope_of(entry).map_or(TIMER_LINES, |envelope| {
             self.envelopes.prefetch(envelope);
-            if PeerState::<P>::LINES <= SMALL_STATE_LINES { SMALL_STATE_LINES } else { MESSAGE_LINES }
+            if PeerState::<P>::LINES <= SMALL_STATE_LINES {
+                SMALL_STATE_LINES
+            } else {
+                MESSAGE_LINES
+            }
         });
         if let Some(state) = self.peer_states.get(entry.peer as usize) {
             state.prefetch(lines);
@@ -68,7 +84,8 @@ impl<P: Protocol, A> Net<P, A> {
     #[inline]
     fn prefetch_for_protocol(&self, entry: &Entry, hint: PrefetchHint) {
         if let Some(message) = envelope_of(entry).and_then(|envelope| self.envelopes.get(envelope))
-            && let Some(host) = self.peer_states.get(entry.peer as usize).and_then(|state| state.host.as_ref())
+            && let Some(host) =
+                self.peer_states.get(entry.peer as usize).and_then(|state| state.host.as_ref())
         {
             host.protocol().prefetch(message, hint, prefetch_address);
         }

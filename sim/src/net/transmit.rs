@@ -1,7 +1,8 @@
 //! The path of a message: the sender's uplink, the link, and the receiver's downlink.
 //!
-//! Each random number is a hash of the seed, its purpose, the message's sequence number and the receiver. The numbers
-//! for one message therefore do not depend on how many were needed for earlier messages.
+//! Each random number is a hash of the seed, its purpose, the message's sequence number and the
+//! receiver. The numbers for one message therefore do not depend on how many were needed for
+//! earlier messages.
 
 use synod_machine::{PeerId, Protocol, Time, Wire, wire};
 
@@ -24,8 +25,8 @@ enum Purpose {
 }
 
 impl<P: Protocol, A> Net<P, A> {
-    /// Sends one message to several peers, in random order. The order matters where they share the sender's line or a
-    /// processor, and where equal delays make messages arrive at the same time.
+    /// Sends one message to several peers, in random order. The order matters where they share the
+    /// sender's line or a processor, and where equal delays make messages arrive at the same time.
     #[inline]
     pub(crate) fn broadcast(&mut self, from: u32, mut to: Vec<PeerId>, message: P::Message) {
         self.shuffle(from, self.peer_states[from as usize].traffic.sent.messages, &mut to);
@@ -44,7 +45,10 @@ impl<P: Protocol, A> Net<P, A> {
             let message = self.envelopes.message(envelope);
             recorder.sent(self.now, from, envelope, message, len, to.len());
         }
-        self.peer_states[from as usize].traffic.sent.add(to.len() as u64, u64::from(len) * to.len() as u64);
+        self.peer_states[from as usize]
+            .traffic
+            .sent
+            .add(to.len() as u64, u64::from(len) * to.len() as u64);
         for to in to {
             self.transmit_one(from, to.0, envelope, len);
         }
@@ -55,13 +59,14 @@ impl<P: Protocol, A> Net<P, A> {
     fn transmit_one(&mut self, from: u32, to: u32, envelope: u32, len: u32) {
         let sequence = self.queue.next_sequence();
         if let Some(cause) = self.loss_at_sender(from, to, sequence) {
-            // A lost message uses up its sequence number. Otherwise the next message to this receiver would have the
-            // same random numbers and would be lost, too.
+            // A lost message uses up its sequence number. Otherwise the next message to this
+            // receiver would have the same random numbers and would be lost, too.
             self.queue.skip();
             return self.count_loss(from, to, envelope, cause);
         }
         let is_reordered = self.happens(self.link_model.reorder(), Purpose::Reorder, to, sequence);
-        let is_duplicated = self.happens(self.link_model.duplicate(), Purpose::Duplicate, to, sequence);
+        let is_duplicated =
+            self.happens(self.link_model.duplicate(), Purpose::Duplicate, to, sequence);
         let sent_at = if self.lines.is_empty() { self.now } else { self.pass_uplink(from, len) };
         let jitter = self.link_model.jitter(self.random(Purpose::Jitter, to, sequence));
         let mut at = match self.peer_states[from as usize].link_mut(to) {
@@ -70,35 +75,46 @@ impl<P: Protocol, A> Net<P, A> {
                 link.last_arrival = link.last_arrival.max(Time(sent_at.0 + link.latency + jitter));
                 link.last_arrival
             }
-            None => Time(sent_at.0 + self.link_model.base_latency(self.link_end(from), self.link_end(to)) + jitter),
+            None => Time(
+                sent_at.0
+                    + self.link_model.base_latency(self.link_end(from), self.link_end(to))
+                    + jitter,
+            ),
         };
         for _ in 0..=u32::from(is_duplicated) {
             self.envelopes.add_delivery(envelope);
-            let kind = if self.lines.is_empty() { EntryKind::Delivery(envelope) } else { EntryKind::Arrival(envelope) };
+            let kind = if self.lines.is_empty() {
+                EntryKind::Delivery(envelope)
+            } else {
+                EntryKind::Arrival(envelope)
+            };
             self.push(at, to, kind);
             // The duplicate arrives one nanosecond later.
             at = Time(at.0 + 1);
         }
     }
 
-    /// Schedules the delivery of a message whose last byte has reached the receiver's downlink. The downlink takes
-    /// bytes while the uplink still sends, so the slower of the two lines sets the time, and not their sum.
+    /// Schedules the delivery of a message whose last byte has reached the receiver's downlink. The
+    /// downlink takes bytes while the uplink still sends, so the slower of the two lines sets the
+    /// time, and not their sum.
     pub(crate) fn arrive(&mut self, entry: Entry, envelope: u32) {
         let state = &mut self.peer_states[entry.peer as usize];
         if state.host.is_none() || entry.sequence < state.first_sequence {
-            // The receiver is down, or has restarted: the message will be lost and takes no bandwidth.
+            // The receiver is down, or has restarted: the message will be lost and takes no
+            // bandwidth.
             return self.queue.push_again(entry.at, entry, EntryKind::Delivery(envelope).pack());
         }
         let Header { from, len, .. } = *self.envelopes.header(envelope);
-        let first_byte = entry.at.0.saturating_sub(transfer_nanos(len, self.lines[from as usize].upload));
+        let first_byte =
+            entry.at.0.saturating_sub(transfer_nanos(len, self.lines[from as usize].upload));
         let begin = state.download_free_at.0.max(first_byte);
         let end = begin + transfer_nanos(len, self.lines[entry.peer as usize].download);
         state.download_free_at = entry.at.max(Time(end));
         self.queue.push_again(state.download_free_at, entry, EntryKind::Delivery(envelope).pack());
     }
 
-    /// Decides whether a message that has passed the downlink is lost. If it is not, returns its sender and its length
-    /// in bytes, and the caller must [take](Self::take) the message.
+    /// Decides whether a message that has passed the downlink is lost. If it is not, returns its
+    /// sender and its length in bytes, and the caller must [take](Self::take) the message.
     #[inline]
     pub(crate) fn deliver(&mut self, entry: Entry, envelope: u32) -> Option<(PeerId, u32)> {
         let Header { from, len, .. } = *self.envelopes.header(envelope);
@@ -123,7 +139,8 @@ impl<P: Protocol, A> Net<P, A> {
         Some((PeerId(from), len))
     }
 
-    /// The message for one receiver: a clone if other deliveries are pending, and otherwise the message itself.
+    /// The message for one receiver: a clone if other deliveries are pending, and otherwise the
+    /// message itself.
     #[inline(always)]
     pub(crate) fn take(&mut self, envelope: u32) -> P::Message {
         if self.codec {
@@ -156,16 +173,23 @@ impl<P: Protocol, A> Net<P, A> {
         self.stats.lost += 1;
         if let Some(recorder) = &mut self.recorder {
             let Header { from, len, .. } = *self.envelopes.header(envelope);
-            let what = TraceEventKind::Lost { from: PeerId(from), to: PeerId(to), bytes: len, to_what: cause };
+            let what = TraceEventKind::Lost {
+                from: PeerId(from),
+                to: PeerId(to),
+                bytes: len,
+                to_what: cause,
+            };
             recorder.lost(self.now, peer, what, self.envelopes.message(envelope));
         }
     }
 
-    /// Passes a message through the sender's uplink, and returns the time at which its last byte leaves the uplink.
+    /// Passes a message through the sender's uplink, and returns the time at which its last byte
+    /// leaves the uplink.
     fn pass_uplink(&mut self, from: u32, len: u32) -> Time {
         let state = &mut self.peer_states[from as usize];
         let begin = state.upload_free_at.max(self.now);
-        state.upload_free_at = Time(begin.0 + transfer_nanos(len, self.lines[from as usize].upload));
+        state.upload_free_at =
+            Time(begin.0 + transfer_nanos(len, self.lines[from as usize].upload));
         state.upload_free_at
     }
 
@@ -174,8 +198,12 @@ impl<P: Protocol, A> Net<P, A> {
         if to as usize >= self.peer_states.len() {
             return Some(LossCause::Unknown);
         }
-        let cause = if self.has_faults { self.loss_by_sender_fault(from, to, sequence) } else { None };
-        cause.or_else(|| self.happens(self.link_model.loss(), Purpose::Loss, to, sequence).then_some(LossCause::Link))
+        let cause =
+            if self.has_faults { self.loss_by_sender_fault(from, to, sequence) } else { None };
+        cause.or_else(|| {
+            self.happens(self.link_model.loss(), Purpose::Loss, to, sequence)
+                .then_some(LossCause::Link)
+        })
     }
 
     fn loss_by_sender_fault(&mut self, from: u32, to: u32, sequence: u64) -> Option<LossCause> {
@@ -187,7 +215,8 @@ impl<P: Protocol, A> Net<P, A> {
             return Some(LossCause::Closed);
         }
         let omission = state.faults.as_ref().map(|faults| faults.send_omission);
-        let is_omitted = omission.is_some_and(|chance| self.happens(chance, Purpose::OmitSent, to, sequence));
+        let is_omitted =
+            omission.is_some_and(|chance| self.happens(chance, Purpose::OmitSent, to, sequence));
         is_omitted.then_some(LossCause::OmitSent)
     }
 
@@ -196,13 +225,15 @@ impl<P: Protocol, A> Net<P, A> {
             return Some(LossCause::Cut);
         }
         let state = &mut self.peer_states[entry.peer as usize];
-        let is_closed = |link: &mut Link| !link.is_connected || entry.sequence < link.first_sequence;
+        let is_closed =
+            |link: &mut Link| !link.is_connected || entry.sequence < link.first_sequence;
         if state.link_mut(from).is_some_and(is_closed) {
             return Some(LossCause::Closed);
         }
         let omission = state.faults.as_ref().map(|faults| faults.receive_omission);
-        let is_omitted =
-            omission.is_some_and(|chance| self.happens(chance, Purpose::OmitReceived, entry.peer, entry.sequence));
+        let is_omitted = omission.is_some_and(|chance| {
+            self.happens(chance, Purpose::OmitReceived, entry.peer, entry.sequence)
+        });
         is_omitted.then_some(LossCause::OmitReceived)
     }
 
@@ -216,7 +247,8 @@ impl<P: Protocol, A> Net<P, A> {
     }
 }
 
-/// How long a message takes to pass an uplink or downlink, in nanoseconds. Without a limit it takes no time.
+/// How long a message takes to pass an uplink or downlink, in nanoseconds. Without a limit it takes
+/// no time.
 fn transfer_nanos(len: u32, bytes_per_second: Option<u64>) -> u64 {
     bytes_per_second.map_or(0, |rate| u64::from(len) * 1_000_000_000 / rate.max(1))
 }
@@ -224,6 +256,10 @@ fn transfer_nanos(len: u32, bytes_per_second: Option<u64>) -> u64 {
 /// Encodes and decodes a message or record, as a real network or disk would require.
 pub(crate) fn encode_and_decode<T: Wire>(value: &T) -> T {
     let bytes = wire::encode(value);
-    assert!(bytes.len() == value.encoded_len(), "`encoded_len` of {} must match its encoding", value.kind());
+    assert!(
+        bytes.len() == value.encoded_len(),
+        "`encoded_len` of {} must match its encoding",
+        value.kind()
+    );
     wire::decode(&bytes).expect("an encoded value must be decodable")
 }

@@ -16,17 +16,17 @@ pub struct TraceEvent {
     pub peer: PeerId,
     /// The peer's Lamport clock after the event. It also counts events that were not recorded.
     pub lamport: u64,
-    /// The number of the event that caused this one: for a received message, the event of sending it, and for a sent
-    /// message, the step that sent it. The cause may not be recorded itself.
+    /// The number of the event that caused this one: for a received message, the event of sending
+    /// it, and for a sent message, the step that sent it. The cause may not be recorded itself.
     pub cause: Option<u64>,
-    /// The vector clock: for each traced peer, the number of its recorded events that happened before this one. The
-    /// component of the event's own peer also counts the event itself. The order is that of
-    /// [`TraceRecorder::traced`](super::TraceRecorder::traced).
+    /// The vector clock: for each traced peer, the number of its recorded events that happened
+    /// before this one. The component of the event's own peer also counts the event itself. The
+    /// order is that of [`TraceRecorder::traced`](super::TraceRecorder::traced).
     pub vector: Arc<[u32]>,
     /// The kind of event, with its details.
     pub what: TraceEventKind,
-    /// The kind of the message, or the name of the timer or command. `Part.Name` if the protocol is made of parts. All
-    /// other events are named `start`, `crash`, `up` or `down`.
+    /// The kind of the message, or the name of the timer or command. `Part.Name` if the protocol is
+    /// made of parts. All other events are named `start`, `crash`, `up` or `down`.
     pub name: String,
     /// The message, timer or command as text, cut to [`TEXT_MAX`] characters.
     pub text: String,
@@ -43,8 +43,8 @@ pub enum TraceEventKind {
     Down(PeerId),
     /// A message was lost.
     ///
-    /// The loss is recorded at the sender or at the receiver, depending on where it happened. It is never the cause of
-    /// another event, because neither of them learns of it.
+    /// The loss is recorded at the sender or at the receiver, depending on where it happened. It is
+    /// never the cause of another event, because neither of them learns of it.
     Lost {
         /// The sender.
         from: PeerId,
@@ -116,7 +116,8 @@ impl fmt::Display for LossCause {
 }
 
 impl TraceEvent {
-    /// A short description of the event, without its peer and time. `names` returns the name of a peer.
+    /// A short description of the event, without its peer and time. `names` returns the name of a
+    /// peer.
     pub fn title(&self, names: impl Fn(PeerId) -> String) -> String {
         let name = &self.name;
         match self.what {

@@ -7,22 +7,31 @@ use crate::model::ModelError;
 /// Selects the events that a trace records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TraceFilter {
-    /// The traced peers, or an empty list for all peers. Causes are followed through the other peers, too.
+    /// The traced peers, or an empty list for all peers. Causes are followed through the other
+    /// peers, too.
     pub peers: Vec<PeerId>,
-    /// The names ([`TraceEvent::name`](super::TraceEvent::name)) of the recorded events, or an empty list for all.
+    /// The names ([`TraceEvent::name`](super::TraceEvent::name)) of the recorded events, or an
+    /// empty list for all.
     pub kinds: Vec<String>,
     /// Earlier events are not recorded.
     pub from: Time,
     /// Later events are not recorded.
     pub until: Time,
-    /// The maximum number of recorded events ("happenings"). Further events are counted and dropped.
+    /// The maximum number of recorded events ("happenings"). Further events are counted and
+    /// dropped.
     pub happenings_max: usize,
 }
 
 impl Default for TraceFilter {
     /// Records all events, up to 250,000.
     fn default() -> Self {
-        Self { peers: Vec::new(), kinds: Vec::new(), from: Time::ZERO, until: Time::MAX, happenings_max: EVENTS_MAX }
+        Self {
+            peers: Vec::new(),
+            kinds: Vec::new(),
+            from: Time::ZERO,
+            until: Time::MAX,
+            happenings_max: EVENTS_MAX,
+        }
     }
 }
 
@@ -35,7 +44,9 @@ impl TraceFilter {
             return Err(invalid("peers", format!("numbers below {peers}"), unknown.0));
         }
         if self.peers.is_empty() && peers > TRACED_PEERS_MAX {
-            let expected = format!("a list of up to {TRACED_PEERS_MAX} peers, because the network has {peers}");
+            let expected = format!(
+                "a list of up to {TRACED_PEERS_MAX} peers, because the network has {peers}"
+            );
             return Err(invalid("peers", expected, "an empty list"));
         }
         let traced = self.traced(peers).len();
@@ -43,7 +54,11 @@ impl TraceFilter {
             return Err(invalid("peers", format!("up to {TRACED_PEERS_MAX} peers"), traced));
         }
         if self.from > self.until {
-            return Err(invalid("from", format!("a time up to {}, the end of the trace", self.until), self.from));
+            return Err(invalid(
+                "from",
+                format!("a time up to {}, the end of the trace", self.until),
+                self.from,
+            ));
         }
         if self.happenings_max == 0 {
             return Err(invalid("happenings-max", "at least 1", 0));
@@ -73,15 +88,19 @@ impl TraceFilter {
 
 /// The maximum number of traced peers.
 ///
-/// Each vector clock has a component for each traced peer, and each message in transit has a vector clock. Diagrams
-/// with more peers would not be readable.
+/// Each vector clock has a component for each traced peer, and each message in transit has a vector
+/// clock. Diagrams with more peers would not be readable.
 pub const TRACED_PEERS_MAX: usize = 64;
-/// The default limit of recorded events. An event takes at most about 750 bytes (a clock with 64 components and a text
-/// of 200 characters), so this is about 200 MB.
+/// The default limit of recorded events. An event takes at most about 750 bytes (a clock with 64
+/// components and a text of 200 characters), so this is about 200 MB.
 const EVENTS_MAX: usize = 250_000;
 
 fn invalid(field: &str, expected: impl Into<String>, got: impl ToString) -> ModelError {
-    ModelError::Value { field: format!("trace.{field}"), expected: expected.into(), got: got.to_string() }
+    ModelError::Value {
+        field: format!("trace.{field}"),
+        expected: expected.into(),
+        got: got.to_string(),
+    }
 }
 
 #[cfg(test)]
@@ -94,12 +113,18 @@ mod tests {
             peers: numbers.iter().copied().map(PeerId).collect(),
             ..TraceFilter::default()
         };
-        let error = |filter: TraceFilter, peers| filter.check(peers).expect_err("it must be invalid").to_string();
+        let error = |filter: TraceFilter, peers| {
+            filter.check(peers).expect_err("it must be invalid").to_string()
+        };
         assert_eq!(peers(&[]).check(64), Ok(()));
-        let expected = "trace.peers: expected a list of up to 64 peers, because the network has 65, got an empty list";
+        let expected = "trace.peers: expected a list of up to 64 peers, because the network has \
+                        65, got an empty list";
         assert_eq!(error(peers(&[]), 65), expected);
         assert_eq!(peers(&[9_999, 3, 3]).check(10_000), Ok(()));
-        assert_eq!(error(peers(&[10_000]), 10_000), "trace.peers: expected numbers below 10000, got 10000");
+        assert_eq!(
+            error(peers(&[10_000]), 10_000),
+            "trace.peers: expected numbers below 10000, got 10000"
+        );
         let many: Vec<u32> = (0..65).collect();
         assert_eq!(peers(&many[1..]).check(100), Ok(()));
         assert_eq!(error(peers(&many), 100), "trace.peers: expected up to 64 peers, got 65");
@@ -107,9 +132,15 @@ mod tests {
 
     #[test]
     fn a_filter_that_records_nothing_is_invalid() {
-        let error = |filter: TraceFilter| filter.check(3).expect_err("it must be invalid").to_string();
-        let backwards = TraceFilter { from: Time::from_secs(2), until: Time::from_secs(1), ..TraceFilter::default() };
-        let expected = "trace.from: expected a time up to 1.000000000s, the end of the trace, got 2.000000000s";
+        let error =
+            |filter: TraceFilter| filter.check(3).expect_err("it must be invalid").to_string();
+        let backwards = TraceFilter {
+            from: Time::from_secs(2),
+            until: Time::from_secs(1),
+            ..TraceFilter::default()
+        };
+        let expected = "trace.from: expected a time up to 1.000000000s, the end of the trace, got \
+                        2.000000000s";
         assert_eq!(error(backwards), expected);
         let nothing = TraceFilter { happenings_max: 0, ..TraceFilter::default() };
         assert_eq!(error(nothing), "trace.happenings-max: expected at least 1, got 0");

@@ -1,11 +1,12 @@
 //! [`TraceRecorder`]: records the events of a run and which event caused which.
 //!
-//! Events have Lamport clocks (Lamport 1978, section "Logical clocks") and vector clocks (Fidge 1988, "Timestamps in
-//! message-passing systems that preserve the partial ordering"; Mattern 1989, "Virtual time and global states of
-//! distributed systems").
+//! Events have Lamport clocks (Lamport 1978, section "Logical clocks") and vector clocks (Fidge
+//! 1988, "Timestamps in message-passing systems that preserve the partial ordering"; Mattern 1989,
+//! "Virtual time and global states of distributed systems").
 //!
-//! A vector clock has a component for each traced peer, which counts the recorded events of that peer. Every peer and
-//! every message has a vector clock, so that causes are also followed through peers that are not traced.
+//! A vector clock has a component for each traced peer, which counts the recorded events of that
+//! peer. Every peer and every message has a vector clock, so that causes are also followed through
+//! peers that are not traced.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -67,7 +68,8 @@ impl TraceRecorder {
     pub(crate) fn new(filter: TraceFilter, peers: usize) -> Self {
         let traced = filter.traced(peers);
         let vector: Arc<[u32]> = vec![0; traced.len()].into();
-        let mut clocks = vec![PeerClocks { lamport: 0, vector, component: None, last_step: 0 }; peers];
+        let mut clocks =
+            vec![PeerClocks { lamport: 0, vector, component: None, last_step: 0 }; peers];
         for (component, peer) in traced.iter().enumerate() {
             clocks[peer.0 as usize].component = Some(component);
         }
@@ -110,20 +112,44 @@ impl TraceRecorder {
     }
 
     pub(crate) fn crashed(&mut self, at: Time, peer: u32) {
-        self.record(at, peer, TraceEventKind::Crash, Cause::None, &|| "crash".to_owned(), &String::new);
+        self.record(
+            at,
+            peer,
+            TraceEventKind::Crash,
+            Cause::None,
+            &|| "crash".to_owned(),
+            &String::new,
+        );
     }
 
     pub(crate) fn started(&mut self, at: Time, peer: u32) {
-        self.record(at, peer, TraceEventKind::Start, Cause::None, &|| "start".to_owned(), &String::new);
+        self.record(
+            at,
+            peer,
+            TraceEventKind::Start,
+            Cause::None,
+            &|| "start".to_owned(),
+            &String::new,
+        );
         self.clocks[peer as usize].last_step = self.steps;
     }
 
     /// Records that a peer handles the message that was passed to [`Self::delivering`].
-    pub(crate) fn received<M: Wire>(&mut self, at: Time, peer: u32, from: PeerId, message: &M, bytes: u32) {
+    pub(crate) fn received<M: Wire>(
+        &mut self,
+        at: Time,
+        peer: u32,
+        from: PeerId,
+        message: &M,
+        bytes: u32,
+    ) {
         let origin = self.delivered.take();
-        let what = TraceEventKind::Message { from, bytes, sent: origin.as_ref().map(|origin| origin.at) };
+        let what =
+            TraceEventKind::Message { from, bytes, sent: origin.as_ref().map(|origin| origin.at) };
         let cause = origin.map_or(Cause::None, Cause::Message);
-        self.record(at, peer, what, cause, &|| message.kind().to_owned(), &|| truncated(message, TEXT_MAX));
+        self.record(at, peer, what, cause, &|| message.kind().to_owned(), &|| {
+            truncated(message, TEXT_MAX)
+        });
         self.clocks[peer as usize].last_step = self.steps;
     }
 
@@ -131,15 +157,32 @@ impl TraceRecorder {
     pub(crate) fn step<P: Protocol>(&mut self, at: Time, peer: u32, input: &Input<P>, bytes: u32) {
         match input {
             Input::Command(command) => {
-                let (name, text) = (|| variant_name(command, "command"), || truncated(command, TEXT_MAX));
+                let (name, text) =
+                    (|| variant_name(command, "command"), || truncated(command, TEXT_MAX));
                 self.record(at, peer, TraceEventKind::Command, Cause::None, &name, &text);
             }
-            Input::Message { from, message } => return self.received(at, peer, *from, message, bytes),
+            Input::Message { from, message } => {
+                return self.received(at, peer, *from, message, bytes);
+            }
             Input::PeerDown(other) => {
-                self.record(at, peer, TraceEventKind::Down(*other), Cause::None, &|| "down".to_owned(), &String::new);
+                self.record(
+                    at,
+                    peer,
+                    TraceEventKind::Down(*other),
+                    Cause::None,
+                    &|| "down".to_owned(),
+                    &String::new,
+                );
             }
             Input::PeerUp(other) => {
-                self.record(at, peer, TraceEventKind::Up(*other), Cause::None, &|| "up".to_owned(), &String::new);
+                self.record(
+                    at,
+                    peer,
+                    TraceEventKind::Up(*other),
+                    Cause::None,
+                    &|| "up".to_owned(),
+                    &String::new,
+                );
             }
             Input::Timer(timer) => {
                 let (name, text) = (|| variant_name(timer, "timer"), || truncated(timer, TEXT_MAX));
@@ -154,7 +197,8 @@ impl TraceRecorder {
         self.clocks[peer as usize].last_step
     }
 
-    /// Sets the step that causes the messages sent from now on. `None` stands for the sender's last step.
+    /// Sets the step that causes the messages sent from now on. `None` stands for the sender's last
+    /// step.
     pub(crate) const fn set_releasing_step(&mut self, step: Option<u64>) {
         self.releasing_step = step;
     }
@@ -172,18 +216,28 @@ impl TraceRecorder {
         let what = TraceEventKind::Sent { receivers: receivers as u32, bytes };
         let step = self.releasing_step.unwrap_or(self.clocks[from as usize].last_step);
         let cause = if step > 0 { Cause::Step(step) } else { Cause::None };
-        self.record(at, from, what, cause, &|| message.kind().to_owned(), &|| truncated(message, TEXT_MAX));
+        self.record(at, from, what, cause, &|| message.kind().to_owned(), &|| {
+            truncated(message, TEXT_MAX)
+        });
         let clocks = &self.clocks[from as usize];
-        let origin = Origin { step: self.steps, at, lamport: clocks.lamport, vector: Arc::clone(&clocks.vector) };
+        let origin = Origin {
+            step: self.steps,
+            at,
+            lamport: clocks.lamport,
+            vector: Arc::clone(&clocks.vector),
+        };
         self.in_transit.insert(envelope, origin);
     }
 
     /// Records that a message was lost at `peer`, which is its sender or its receiver.
     pub(crate) fn lost<M: Wire>(&mut self, at: Time, peer: u32, lost: TraceEventKind, message: &M) {
-        self.record(at, peer, lost, Cause::None, &|| message.kind().to_owned(), &|| truncated(message, TEXT_MAX));
+        self.record(at, peer, lost, Cause::None, &|| message.kind().to_owned(), &|| {
+            truncated(message, TEXT_MAX)
+        });
     }
 
-    /// Notes that a message is being delivered. [`Self::received`] or [`Self::take_delivered`] must follow.
+    /// Notes that a message is being delivered. [`Self::received`] or [`Self::take_delivered`] must
+    /// follow.
     pub(crate) fn delivering(&mut self, envelope: u32) {
         self.delivered = self.in_transit.get(&envelope).cloned();
     }
@@ -225,7 +279,9 @@ impl TraceRecorder {
             Cause::Step(step) => Some(step),
         };
         clocks.lamport += 1;
-        let Some(component) = clocks.component.filter(|_| self.filter.passes_time(at)) else { return };
+        let Some(component) = clocks.component.filter(|_| self.filter.passes_time(at)) else {
+            return;
+        };
         let name = name();
         if !self.filter.passes_kind(&name) {
             return;
@@ -255,8 +311,8 @@ impl TraceRecorder {
     }
 }
 
-/// Sets each component of `own` to the greater one of `own` and `other`. If no component of `other` is smaller, shares
-/// `other` and copies nothing.
+/// Sets each component of `own` to the greater one of `own` and `other`. If no component of `other`
+/// is smaller, shares `other` and copies nothing.
 fn merge(own: &mut Arc<[u32]>, other: &Arc<[u32]>) {
     if own.iter().zip(other.iter()).all(|(own, other)| own >= other) {
         return;

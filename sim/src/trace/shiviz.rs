@@ -1,5 +1,5 @@
-//! Export of a trace to ShiViz (<https://bestchai.bitbucket.io/shiviz/>), which draws space-time diagrams from vector
-//! clocks.
+//! Export of a trace to ShiViz (<https://bestchai.bitbucket.io/shiviz/>), which draws space-time
+//! diagrams from vector clocks.
 
 use std::fmt::Write as _;
 
@@ -10,16 +10,19 @@ use super::{TraceEvent, TraceRecorder};
 
 /// Returns the trace in ShiViz's log format.
 ///
-/// The first line is the regular expression by which ShiViz finds host, clock and event. The second line is for the
-/// separator of several runs. It is empty, because the log has only one run.
+/// The first line is the regular expression by which ShiViz finds host, clock and event. The second
+/// line is for the separator of several runs. It is empty, because the log has only one run.
 ///
-/// `names` gives each peer's name, and all names must differ. Spaces in them become underscores, because a space ends
-/// the host in the regular expression.
+/// `names` gives each peer's name, and all names must differ. Spaces in them become underscores,
+/// because a space ends the host in the regular expression.
 pub fn shiviz_log(recorder: &TraceRecorder, names: impl Fn(PeerId) -> String) -> String {
     let hosts: Vec<String> = recorder.traced().iter().map(|peer| host(&names(*peer))).collect();
     let mut log = format!("{EXPRESSION}\n\n");
     for event in recorder.events() {
-        let index = recorder.traced().binary_search(&event.peer).expect("recorded events are of traced peers");
+        let index = recorder
+            .traced()
+            .binary_search(&event.peer)
+            .expect("recorded events are of traced peers");
         log.push_str(&hosts[index]);
         log.push(' ');
         push_clock(event, &hosts, &mut log);

@@ -8,7 +8,9 @@ use std::time::Duration;
 use synod_machine::{PeerId, Time};
 
 use super::*;
-use crate::testing::{Message, Request, TestExperiment, advance, command, complete_graph, message, setup, start_all};
+use crate::testing::{
+    Message, Request, TestExperiment, advance, command, complete_graph, message, setup, start_all,
+};
 use crate::{Direction, Setup, UnsyncedWrites, World};
 
 const MILLI: Duration = Duration::from_millis(1);
@@ -31,15 +33,19 @@ fn trace(world: &World<TestExperiment>) -> &TraceRecorder {
     world.recorder().expect("the world is traced")
 }
 
-/// The events after the first second, as text: number, time, peer, title and cause. The numbers are relative to the
-/// first of these events, and `after 3` means that event 3 is the cause.
+/// The events after the first second, as text: number, time, peer, title and cause. The numbers are
+/// relative to the first of these events, and `after 3` means that event 3 is the cause.
 fn shown(world: &World<TestExperiment>) -> Vec<String> {
     let names = |peer: PeerId| format!("{peer:?}");
     let events = trace(world).events().iter().filter(|event| event.at >= Time::from_secs(1));
     let first = events.clone().next().map_or(0, |event| event.step);
     let show = |event: &TraceEvent| {
-        let cause = event.cause.map(|cause| format!(" after {}", cause as i64 - first as i64)).unwrap_or_default();
-        let (step, at, title) = (event.step - first, event.at.as_millis() - 1_000, event.title(names));
+        let cause = event
+            .cause
+            .map(|cause| format!(" after {}", cause as i64 - first as i64))
+            .unwrap_or_default();
+        let (step, at, title) =
+            (event.step - first, event.at.as_millis() - 1_000, event.title(names));
         format!("{step} {at} ms {:?} {title}{cause}", event.peer)
     };
     events.map(show).collect()
@@ -48,7 +54,11 @@ fn shown(world: &World<TestExperiment>) -> Vec<String> {
 #[test]
 fn a_trace_has_all_steps_and_sent_messages_with_their_causes() {
     let mut world = pair();
-    command(&mut world, 0, &[Request::Send(1, Message { number: 1, hops: 1, size: 10 }), Request::Set(7, 200 * MILLI)]);
+    command(
+        &mut world,
+        0,
+        &[Request::Send(1, Message { number: 1, hops: 1, size: 10 }), Request::Set(7, 200 * MILLI)],
+    );
     advance(&mut world, 300 * MILLI);
     world.net_mut().crash(PeerId(1), UnsyncedWrites::Kept);
     let now = world.net().now();
@@ -69,7 +79,10 @@ fn a_trace_has_all_steps_and_sent_messages_with_their_causes() {
     ];
     assert_eq!(shown(&world), expected);
     let ping = &trace(&world).events()[6];
-    assert_eq!(ping.what, TraceEventKind::Message { from: PeerId(0), bytes: 10, sent: Some(Time::from_secs(1)) });
+    assert_eq!(
+        ping.what,
+        TraceEventKind::Message { from: PeerId(0), bytes: 10, sent: Some(Time::from_secs(1)) }
+    );
     assert_eq!(ping.text, "Message { number: 1, hops: 1, size: 10 }");
     assert_eq!(trace(&world).event(ping.step), Some(ping));
 }
@@ -96,7 +109,8 @@ fn lost_messages_are_recorded_with_place_and_cause() {
     world.net_mut().crash(PeerId(0), UnsyncedWrites::Kept);
     command(&mut world, 1, &[Request::Send(0, message(1))]);
     advance(&mut world, SECOND);
-    let lost: Vec<String> = shown(&world).into_iter().filter(|line| line.contains("lost")).collect();
+    let lost: Vec<String> =
+        shown(&world).into_iter().filter(|line| line.contains("lost")).collect();
     let expected = [
         "2 0 ms p0 lost data from p0 to p9: no such peer",
         "5 10 ms p0 lost data from p0 to p1: omitted by sender",
@@ -115,7 +129,11 @@ fn a_filter_selects_events_by_peer_kind_and_time_and_limits_their_number() {
     let run = |filter: TraceFilter| {
         let mut world = traced_world(setup(1, complete_graph(3), "delay = '50 ms'"), filter);
         for peer in 0..3 {
-            command(&mut world, peer, &[Request::Send((peer + 1) % 3, Message { number: 1, hops: 3, size: 10 })]);
+            command(
+                &mut world,
+                peer,
+                &[Request::Send((peer + 1) % 3, Message { number: 1, hops: 3, size: 10 })],
+            );
         }
         advance(&mut world, SECOND);
         world
@@ -124,19 +142,23 @@ fn a_filter_selects_events_by_peer_kind_and_time_and_limits_their_number() {
     let all = trace(&all).events();
     let check = |filter: TraceFilter, passes: &dyn Fn(&TraceEvent) -> bool| {
         let world = run(filter);
-        let steps = |events: &mut dyn Iterator<Item = &TraceEvent>| -> Vec<(u64, u64, Option<u64>)> {
-            events.map(|event| (event.step, event.lamport, event.cause)).collect()
-        };
+        let steps =
+            |events: &mut dyn Iterator<Item = &TraceEvent>| -> Vec<(u64, u64, Option<u64>)> {
+                events.map(|event| (event.step, event.lamport, event.cause)).collect()
+            };
         let expected = steps(&mut all.iter().filter(|event| passes(event)));
         assert!(expected.len() > 3, "the filter must select more than 3 events");
         assert_eq!(steps(&mut trace(&world).events().iter()), expected);
     };
     let peers = TraceFilter { peers: vec![PeerId(2), PeerId(0)], ..TraceFilter::default() };
     check(peers, &|event| event.peer != PeerId(1));
-    let kinds = TraceFilter { kinds: vec!["ping".to_owned(), "up".to_owned()], ..TraceFilter::default() };
+    let kinds =
+        TraceFilter { kinds: vec!["ping".to_owned(), "up".to_owned()], ..TraceFilter::default() };
     check(kinds, &|event| ["ping", "up"].contains(&event.name.as_str()));
     let (from, until) = (Time::from_millis(1_050), Time::from_millis(1_100));
-    check(TraceFilter { from, until, ..TraceFilter::default() }, &|event| (from..=until).contains(&event.at));
+    check(TraceFilter { from, until, ..TraceFilter::default() }, &|event| {
+        (from..=until).contains(&event.at)
+    });
 
     let full = run(TraceFilter { happenings_max: 10, ..TraceFilter::default() });
     assert_eq!(trace(&full).events(), &all[..10]);
@@ -146,7 +168,8 @@ fn a_filter_selects_events_by_peer_kind_and_time_and_limits_their_number() {
 #[test]
 fn tracing_does_not_change_a_run_and_forgets_delivered_messages() {
     let run = |filter: Option<TraceFilter>| {
-        let links = "delay = '20 ms'\njitter = { kind = 'exponential', mean = '10 ms' }\nloss = 0.1\nduplicate = 0.1";
+        let links = "delay = '20 ms'\njitter = { kind = 'exponential', mean = '10 ms' }\nloss = \
+                     0.1\nduplicate = 0.1";
         let mut world = World::new(setup(3, complete_graph(6), links), TestExperiment::default());
         if let Some(filter) = filter {
             world.record(filter);
@@ -165,7 +188,11 @@ fn tracing_does_not_change_a_run_and_forgets_delivered_messages() {
     let world = run(Some(TraceFilter::default()));
     assert_eq!(world.net().digest(), run(None).net().digest());
     assert!(world.net().stats().lost > 10, "{:?}", world.net().stats());
-    assert_eq!(trace(&world).in_transit(), 0, "the origins of delivered and lost messages must be forgotten");
+    assert_eq!(
+        trace(&world).in_transit(),
+        0,
+        "the origins of delivered and lost messages must be forgotten"
+    );
 }
 
 #[test]
@@ -194,14 +221,18 @@ fn messages_delayed_by_a_pause_or_a_disk_sync_keep_their_causes() {
 
 #[test]
 fn messages_sent_before_the_trace_began_have_no_cause() {
-    let mut world = World::new(setup(1, complete_graph(2), "delay = '50 ms'"), TestExperiment::default());
+    let mut world =
+        World::new(setup(1, complete_graph(2), "delay = '50 ms'"), TestExperiment::default());
     start_all(&mut world);
     command(&mut world, 0, &[Request::Send(1, message(1))]);
     advance(&mut world, 10 * MILLI);
     world.record(TraceFilter::default());
     advance(&mut world, SECOND);
     assert_eq!(shown(&world), ["0 50 ms p1 receive data from p0"]);
-    assert_eq!(trace(&world).events()[0].what, TraceEventKind::Message { from: PeerId(0), bytes: 100, sent: None });
+    assert_eq!(
+        trace(&world).events()[0].what,
+        TraceEventKind::Message { from: PeerId(0), bytes: 100, sent: None }
+    );
 }
 
 #[test]

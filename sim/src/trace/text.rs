@@ -2,9 +2,11 @@
 
 use std::fmt::{self, Debug, Write as _};
 
-/// The `Debug` text of a value. A text longer than `chars_max` characters is cut to that length and gets an ellipsis.
+/// The `Debug` text of a value. A text longer than `chars_max` characters is cut to that length and
+/// gets an ellipsis.
 ///
-/// Formatting stops at the limit, because formatting a whole block would take longer than the step that handles it.
+/// Formatting stops at the limit, because formatting a whole block would take longer than the step
+/// that handles it.
 pub(super) fn truncated(value: &impl Debug, chars_max: usize) -> String {
     let mut writer = LimitedWriter { text: String::new(), remaining: chars_max };
     if write!(writer, "{value:?}").is_err() {
@@ -13,8 +15,8 @@ pub(super) fn truncated(value: &impl Debug, chars_max: usize) -> String {
     writer.text
 }
 
-/// The name of an enum value's variant. If the variant wraps another enum, the names of both variants, as in
-/// `Replica.Submit`.
+/// The name of an enum value's variant. If the variant wraps another enum, the names of both
+/// variants, as in `Replica.Submit`.
 ///
 /// Returns `default` if the `Debug` text of the value does not begin with a word.
 pub(super) fn variant_name(value: &impl Debug, default: &str) -> String {
@@ -37,7 +39,8 @@ pub(super) fn push_json_string(text: &str, json: &mut String) {
         match character {
             '"' | '\\' => json.extend(['\\', character]),
             control if control < ' ' => {
-                write!(json, "\\u{:04x}", u32::from(control)).expect("writing to a string succeeds");
+                write!(json, "\\u{:04x}", u32::from(control))
+                    .expect("writing to a string succeeds");
             }
             other => json.push(other),
         }
@@ -45,7 +48,8 @@ pub(super) fn push_json_string(text: &str, json: &mut String) {
     json.push('"');
 }
 
-/// How many characters of a `Debug` text [`variant_name`] searches for names. They are enough for two names.
+/// How many characters of a `Debug` text [`variant_name`] searches for names. They are enough for
+/// two names.
 const NAMES_CHARS_MAX: usize = 80;
 
 /// Splits a text after its first word.
@@ -53,7 +57,8 @@ fn first_word(text: &str) -> (&str, &str) {
     text.split_at(text.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(text.len()))
 }
 
-/// A string of limited length. Writing beyond the limit returns an error, which ends the formatting.
+/// A string of limited length. Writing beyond the limit returns an error, which ends the
+/// formatting.
 struct LimitedWriter {
     text: String,
     remaining: usize,

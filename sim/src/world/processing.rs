@@ -11,9 +11,15 @@ use crate::processors::{Job, Processors};
 use crate::{Experiment, Work};
 
 impl<E: Experiment> World<E> {
-    /// Queues an input for a peer's processor, or handles it at once if the peer's work is only counted.
+    /// Queues an input for a peer's processor, or handles it at once if the peer's work is only
+    /// counted.
     #[inline(never)]
-    pub(super) fn step_on_processor(&mut self, peer: u32, input: Input<E::Protocol>, bytes: Option<u32>) {
+    pub(super) fn step_on_processor(
+        &mut self,
+        peer: u32,
+        input: Input<E::Protocol>,
+        bytes: Option<u32>,
+    ) {
         if !self.processors().is_timed(peer) {
             if self.work_on(peer, input, bytes).is_some() {
                 self.process_effects(peer);
@@ -21,7 +27,11 @@ impl<E: Experiment> World<E> {
             }
         } else if self.net.is_up(PeerId(peer)) {
             let origin = self.net.recorder.as_mut().and_then(|recorder| recorder.take_delivered());
-            self.processors().workers[peer as usize].inbox.push_back(DelayedInput { input, bytes, origin });
+            self.processors().workers[peer as usize].inbox.push_back(DelayedInput {
+                input,
+                bytes,
+                origin,
+            });
             self.wake(peer);
         }
     }
@@ -59,7 +69,8 @@ impl<E: Experiment> World<E> {
     }
 
     fn commits_on_processor(&self, peer: u32) -> bool {
-        !self.net.disk_sync.is_zero() && self.net.processors.as_ref().is_some_and(|all| all.is_timed(peer))
+        !self.net.disk_sync.is_zero()
+            && self.net.processors.as_ref().is_some_and(|all| all.is_timed(peer))
     }
 
     fn begin_commit(&mut self, peer: u32) {
@@ -69,7 +80,8 @@ impl<E: Experiment> World<E> {
         self.net.schedule(end + self.net.disk_sync, peer, Action::SyncDone(peer));
     }
 
-    /// Adds the work for the effects in `self.out` to `work`, and counts it. Returns the time of the step.
+    /// Adds the work for the effects in `self.out` to `work`, and counts it. Returns the time of
+    /// the step.
     pub(super) fn count_work(&mut self, peer: u32, mut work: Work) -> Duration {
         let protocol = self.net.protocol(PeerId(peer)).expect("the peer has just made a step");
         for effect in self.out.iter() {
@@ -88,9 +100,11 @@ impl<E: Experiment> World<E> {
         }
     }
 
-    /// Makes the next step of a peer that has got a core: for a timer, or else for its oldest input.
+    /// Makes the next step of a peer that has got a core: for a timer, or else for its oldest
+    /// input.
     fn begin_work(&mut self, peer: u32) {
-        let is_timer_due = std::mem::take(&mut self.processors().workers[peer as usize].is_timer_due);
+        let is_timer_due =
+            std::mem::take(&mut self.processors().workers[peer as usize].is_timer_due);
         let time = if is_timer_due && self.handle_timer(peer) {
             Some(self.count_work(peer, Work::default()))
         } else {
@@ -108,8 +122,14 @@ impl<E: Experiment> World<E> {
         self.net.schedule(self.net.now + time.unwrap_or_default(), peer, Action::WorkDone(peer));
     }
 
-    /// Passes an input to a peer and counts the work. Returns its time, or `None` if the peer is down or paused.
-    fn work_on(&mut self, peer: u32, input: Input<E::Protocol>, bytes: Option<u32>) -> Option<Duration> {
+    /// Passes an input to a peer and counts the work. Returns its time, or `None` if the peer is
+    /// down or paused.
+    fn work_on(
+        &mut self,
+        peer: u32,
+        input: Input<E::Protocol>,
+        bytes: Option<u32>,
+    ) -> Option<Duration> {
         let mut work = E::input_work(self.net.protocol(PeerId(peer))?, &input);
         if let Some(bytes) = bytes {
             work.messages += 1;

@@ -11,8 +11,8 @@ use synod_machine::{PeerId, PrefetchHint, Time};
 
 use super::*;
 use crate::testing::{
-    Message, Report, Request, STARTED, TestExperiment, advance, command, complete_graph, message, received, reports,
-    setup, world,
+    Message, Report, Request, STARTED, TestExperiment, advance, command, complete_graph, message,
+    received, reports, setup, world,
 };
 use crate::{Direction, UnsyncedWrites};
 
@@ -59,7 +59,9 @@ fn timers_fire_in_the_order_of_their_deadlines() {
     ];
     command(&mut world, 0, &requests);
     advance(&mut world, SECOND);
-    let fired = |timer, millis| (millis, Report::TimerFired(timer, STARTED + Duration::from_millis(millis)));
+    let fired = |timer, millis| {
+        (millis, Report::TimerFired(timer, STARTED + Duration::from_millis(millis)))
+    };
     assert_eq!(reports(&world, 0), [fired(1, 5), fired(2, 10), fired(3, 20)]);
 }
 
@@ -75,17 +77,30 @@ fn the_receiver_gets_two_prefetch_hints_before_each_message() {
         assert_eq!(world.run(Time::MAX, 1), RunStatus::Paused);
         let all = world.net().protocol(PeerId(1)).expect("the peer is up").prefetches();
         let hints_for = |number| {
-            all.iter().filter(|(hinted, _)| *hinted == number).map(|(_, hint)| *hint).collect::<Vec<PrefetchHint>>()
+            all.iter()
+                .filter(|(hinted, _)| *hinted == number)
+                .map(|(_, hint)| *hint)
+                .collect::<Vec<PrefetchHint>>()
         };
-        // The lookahead sees a message when 12 others are still before it. It can miss the first 13 messages.
+        // The lookahead sees a message when 12 others are still before it. It can miss the first 13
+        // messages.
         if number >= 13 {
             let expected = [PrefetchHint::First, PrefetchHint::Second];
             assert_eq!(hints_for(number), expected, "wrong hints for message {number}: {all:?}");
         }
-        // The first hint for a message comes when 8 others are still before it, the second when 4 are.
+        // The first hint for a message comes when 8 others are still before it, the second when 4
+        // are.
         if (13..30).contains(&number) {
-            assert_eq!([5, 6].map(|ahead| hints_for(number + ahead).len()), [2, 1], "after message {number}: {all:?}");
-            assert_eq!([9, 10].map(|ahead| hints_for(number + ahead).len()), [1, 0], "after message {number}: {all:?}");
+            assert_eq!(
+                [5, 6].map(|ahead| hints_for(number + ahead).len()),
+                [2, 1],
+                "after message {number}: {all:?}"
+            );
+            assert_eq!(
+                [9, 10].map(|ahead| hints_for(number + ahead).len()),
+                [1, 0],
+                "after message {number}: {all:?}"
+            );
         }
     }
 }
@@ -93,11 +108,16 @@ fn the_receiver_gets_two_prefetch_hints_before_each_message() {
 #[test]
 fn equal_seeds_give_equal_runs_and_different_seeds_different_ones() {
     let run = |seed| {
-        let links = "delay = '20 ms'\njitter = { kind = 'exponential', mean = '10 ms' }\nloss = 0.1\nduplicate = 0.1";
+        let links = "delay = '20 ms'\njitter = { kind = 'exponential', mean = '10 ms' }\nloss = \
+                     0.1\nduplicate = 0.1";
         let mut world = world(setup(seed, complete_graph(5), links));
         for peer in 0..5 {
             let to = (0..5).filter(|other| *other != peer).collect();
-            command(&mut world, peer, &[Request::Broadcast(to, Message { number: peer, hops: 6, size: 40 })]);
+            command(
+                &mut world,
+                peer,
+                &[Request::Broadcast(to, Message { number: peer, hops: 6, size: 40 })],
+            );
         }
         advance(&mut world, SECOND);
         (world.net().digest(), world.net().stats().clone(), world.experiment().log.clone())
@@ -113,7 +133,11 @@ fn encoding_and_decoding_messages_and_records_changes_nothing() {
     let run = |codec| {
         let mut world = world(Setup { codec, ..setup(1, complete_graph(2), "delay = '50 ms'") });
         // The message is encoded as three small numbers, so its true size is 3 bytes.
-        command(&mut world, 0, &[Request::Persist(1, 8), Request::Send(1, Message { number: 7, hops: 1, size: 3 })]);
+        command(
+            &mut world,
+            0,
+            &[Request::Persist(1, 8), Request::Send(1, Message { number: 7, hops: 1, size: 3 })],
+        );
         advance(&mut world, SECOND);
         world.net_mut().crash(PeerId(0), UnsyncedWrites::Kept);
         let now = world.net().now();

@@ -26,9 +26,16 @@ impl Program {
     /// Returns the exit code of a command, and what it has printed.
     pub fn try_run(&self, line: &str) -> (Option<i32>, String) {
         let mut command = Command::new(self.file);
-        let output = command.args(line.split(' ')).current_dir(&self.folder).env_remove("SYNOD_DIR").output();
+        let output = command
+            .args(line.split(' '))
+            .current_dir(&self.folder)
+            .env_remove("SYNOD_DIR")
+            .output();
         let output = output.expect("the program runs");
-        (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+        (
+            output.status.code(),
+            String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(),
+        )
     }
 }
 

@@ -1,5 +1,5 @@
-//! Executes the page's commands on a real network by running the command line, so that the line that the page shows is the
-//! one that did it. No shell is involved.
+//! Executes the page's commands on a real network by running the command line, so that the line
+//! that the page shows is the one that did it. No shell is involved.
 
 use std::ffi::OsString;
 use std::process::Stdio;
@@ -19,7 +19,8 @@ use crate::command::Command;
 use crate::paths::Path;
 use crate::record::{Note, Search};
 
-/// How long the messages of a search are watched after its result. A flood goes on after the first hit.
+/// How long the messages of a search are watched after its result. A flood goes on after the first
+/// hit.
 const SEARCH_TAIL_MS: f64 = 150.0;
 /// The longest wait for those messages.
 const MERGE_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -38,15 +39,21 @@ impl Drop for StopCommands<'_> {
 
 impl RealNetwork {
     /// Executes a command to its end. Returns the id of the payment that it has made, if any.
-    pub(crate) async fn execute(self: Arc<Self>, command: Command) -> Result<Option<ShortId>, String> {
+    pub(crate) async fn execute(
+        self: Arc<Self>,
+        command: Command,
+    ) -> Result<Option<ShortId>, String> {
         command.check(self.network.peers().len())?;
         let name = |node: usize| self.network.peers()[node].name.clone();
-        let arguments =
-            arguments(&command, &command.nodes().iter().map(|node| name(*node)).collect::<Vec<_>>().join(","))?;
+        let arguments = arguments(
+            &command,
+            &command.nodes().iter().map(|node| name(*node)).collect::<Vec<_>>().join(","),
+        )?;
         let (text, line) = (command.text(name), Some((self.command_line)(&arguments)));
         let (time_ms, action) = (self.now_ms(), command.action(self.now_ms()));
         let note = Note::Command { text, line, action };
-        // These take a while, and the page shows them meanwhile. Others are shown if they have worked.
+        // These take a while, and the page shows them meanwhile. Others are shown if they have
+        // worked.
         let takes_long = matches!(command, Command::Attack { .. } | Command::Search { .. });
         if takes_long {
             self.note(&note);
@@ -64,9 +71,15 @@ impl RealNetwork {
     /// Runs the program, and returns its JSON.
     async fn run(&self, arguments: &[OsString]) -> Result<Value, String> {
         let mut process = tokio::process::Command::new(&self.program);
-        process.arg("--json").arg("--dir").arg(self.network.dir()).args(arguments).stdin(Stdio::null());
+        process
+            .arg("--json")
+            .arg("--dir")
+            .arg(self.network.dir())
+            .args(arguments)
+            .stdin(Stdio::null());
         let io_error = |error| format!("{}: {error}", self.program.display());
-        let child = process.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().map_err(io_error)?;
+        let child =
+            process.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().map_err(io_error)?;
         let id = child.id();
         lock(&self.running).extend(id);
         let output = child.wait_with_output().await;
@@ -74,13 +87,18 @@ impl RealNetwork {
         let output = output.map_err(io_error)?;
         // The result is the last value; those before it report progress.
         let last = |bytes: &[u8]| {
-            serde_json::Deserializer::from_slice(bytes).into_iter::<Value>().map_while(Result::ok).last()
+            serde_json::Deserializer::from_slice(bytes)
+                .into_iter::<Value>()
+                .map_while(Result::ok)
+                .last()
         };
         let answer = last(&output.stdout).or_else(|| last(&output.stderr)).unwrap_or_default();
         match (answer["error"]["message"].as_str(), answer["error"]["hint"].as_str()) {
             (Some(message), Some(hint)) => Err(format!("{message}; {hint}")),
             (Some(message), None) => Err(message.to_owned()),
-            (None, _) if answer.is_null() => Err(format!("the command has failed: {}", output.status)),
+            (None, _) if answer.is_null() => {
+                Err(format!("the command has failed: {}", output.status))
+            }
             (None, _) => Ok(answer),
         }
     }
@@ -90,7 +108,10 @@ impl RealNetwork {
         let question = Question::words(words).map_err(|error| error.to_string())?;
         let modes: Vec<FindMode> = modes(&self.network).collect();
         if modes.is_empty() {
-            return Err("this network has no overlays; start one with `synod up --dht all --search all`".to_owned());
+            return Err(
+                "this network has no overlays; start one with `synod up --dht all --search all`"
+                    .to_owned(),
+            );
         }
         let _searching = self.searching.lock().await;
         for mode in modes {
@@ -98,13 +119,21 @@ impl RealNetwork {
             let mut arguments = arguments.to_vec();
             arguments.insert(1, format!("--mode={}", mode.name()).into());
             let answer = self.run(&arguments).await;
-            let (ended_ms, mut merged) = (self.now_ms() + SEARCH_TAIL_MS, self.merged_ms.subscribe());
-            let sent = answer.as_ref().ok().and_then(|answer| answer["modes"][0]["messages"].as_u64()).unwrap_or(0);
-            let has_all = || lock(&self.path).as_ref().is_some_and(|(_, path)| path.messages >= sent);
+            let (ended_ms, mut merged) =
+                (self.now_ms() + SEARCH_TAIL_MS, self.merged_ms.subscribe());
+            let sent = answer
+                .as_ref()
+                .ok()
+                .and_then(|answer| answer["modes"][0]["messages"].as_u64())
+                .unwrap_or(0);
+            let has_all =
+                || lock(&self.path).as_ref().is_some_and(|(_, path)| path.messages >= sent);
             // Messages may be lost, and nothing is merged once the last page has closed.
-            let _ =
-                tokio::time::timeout(MERGE_WAIT_MAX, merged.wait_for(|merged_ms| *merged_ms > ended_ms && has_all()))
-                    .await;
+            let _ = tokio::time::timeout(
+                MERGE_WAIT_MAX,
+                merged.wait_for(|merged_ms| *merged_ms > ended_ms && has_all()),
+            )
+            .await;
             let path = lock(&self.path).take().map(|(_, path)| path.hops).unwrap_or_default();
             let result = &answer?["modes"][0];
             let hits = result["hits"].as_array().into_iter().flatten();
@@ -124,29 +153,37 @@ impl RealNetwork {
     }
 }
 
-/// The arguments of `synod` for a command on these peers. Text from the page is never an argument's beginning, where it
-/// could be taken for an option.
+/// The arguments of `synod` for a command on these peers. Text from the page is never an argument's
+/// beginning, where it could be taken for an option.
 fn arguments(command: &Command, peers: &str) -> Result<Vec<OsString>, String> {
-    let fault = |name: &str, rest: &[String]| [&["fault".to_owned(), name.to_owned(), peers.to_owned()], rest].concat();
+    let fault = |name: &str, rest: &[String]| {
+        [&["fault".to_owned(), name.to_owned(), peers.to_owned()], rest].concat()
+    };
     let words = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<_>>();
     let arguments = match command {
         Command::Attack { strategy, share, confirmations, tries } => {
             let options = format!("--share {share} --confirmations {confirmations} --runs {tries}");
-            [words("attack double-spend"), vec![format!("--strategy={strategy}")], words(&options)].concat()
+            [words("attack double-spend"), vec![format!("--strategy={strategy}")], words(&options)]
+                .concat()
         }
-        Command::Behave { .. } => return Err("real peers get their behaviour by `synod up --adversary`".to_owned()),
+        Command::Behave { .. } => {
+            return Err("real peers get their behaviour by `synod up --adversary`".to_owned());
+        }
         Command::Cut { .. } => fault("partition", &[]),
         Command::Delay { delay_ms, .. } => fault("delay", &[format!("{delay_ms}ms")]),
         Command::Heal => words("fault heal"),
         Command::Kill { .. } => fault("kill", &[]),
         Command::Link { cut: true, .. } => fault("link", &words("--cut")),
-        Command::Link { delay_ms, loss, .. } => fault("link", &words(&format!("--delay {delay_ms}ms --loss {loss}"))),
+        Command::Link { delay_ms, loss, .. } => {
+            fault("link", &words(&format!("--delay {delay_ms}ms --loss {loss}")))
+        }
         Command::Lose { loss, .. } => fault("loss", &[loss.to_string()]),
         Command::Pace { .. } => return Err("a real network runs in real time".to_owned()),
         Command::Pause { .. } => fault("pause", &[]),
         Command::Pay { from, to, amount, .. } => {
             let options = [("from", &**from), ("to", to), ("amount", amount), ("peer", peers)];
-            [words("tx send"), options.map(|(name, value)| format!("--{name}={value}")).into()].concat()
+            [words("tx send"), options.map(|(name, value)| format!("--{name}={value}")).into()]
+                .concat()
         }
         Command::Restart { .. } => fault("restart", &[]),
         Command::Resume { .. } => fault("resume", &[]),
@@ -163,8 +200,14 @@ mod tests {
 
     #[test]
     fn text_from_the_page_is_one_value_and_no_option() {
-        let pay = Command::Pay { node: 0, from: "a --dir /".into(), to: "--help".into(), amount: "1".into() };
-        let expected = ["tx", "send", "--from=a --dir /", "--to=--help", "--amount=1", "--peer=peer1"];
+        let pay = Command::Pay {
+            node: 0,
+            from: "a --dir /".into(),
+            to: "--help".into(),
+            amount: "1".into(),
+        };
+        let expected =
+            ["tx", "send", "--from=a --dir /", "--to=--help", "--amount=1", "--peer=peer1"];
         assert_eq!(arguments(&pay, "peer1"), Ok(expected.map(OsString::from).into()));
         let search = Command::Search { node: 0, words: "--out x".into() };
         let expected = ["find", "--peer", "peer1", "--no-fetch", "--", "--out x"];

@@ -17,7 +17,8 @@ use tokio::time::sleep;
 use super::{RealNetwork, lock, modes};
 use crate::record::Note;
 
-/// How long observations wait for earlier ones of other nodes, in milliseconds: longer while those come late.
+/// How long observations wait for earlier ones of other nodes, in milliseconds: longer while those
+/// come late.
 const MERGE_DELAY_MS: RangeInclusive<f64> = 200.0..=3_000.0;
 /// The interval at which waiting observations are written.
 const TICK: Duration = Duration::from_millis(100);
@@ -25,7 +26,8 @@ const TICK: Duration = Duration::from_millis(100);
 const STATE_INTERVAL: Duration = Duration::from_millis(400);
 /// The interval at which routing tables are read.
 const TABLES_INTERVAL: Duration = Duration::from_secs(2);
-/// The number of written blocks that are remembered. All nodes report each block, but the feed needs it once.
+/// The number of written blocks that are remembered. All nodes report each block, but the feed
+/// needs it once.
 const BLOCKS_MAX: usize = 100_000;
 /// In larger networks, the feed has no timers.
 const TIMED_NODES_MAX: usize = 30;
@@ -37,7 +39,8 @@ impl RealNetwork {
     /// Follows everything, until the future is dropped.
     pub(super) async fn follow_all(&self) {
         let inbox = Inbox::default();
-        let peers = join_all(self.network.indices().into_iter().map(|node| self.follow_peer(node, &inbox)));
+        let peers =
+            join_all(self.network.indices().into_iter().map(|node| self.follow_peer(node, &inbox)));
         tokio::join!(
             peers,
             self.follow_attacker(&inbox),
@@ -74,9 +77,14 @@ impl RealNetwork {
         // The node tells all its connections again.
         self.note(&Note::Watch { node });
         while let Ok(Some(Observed { time_ms, what, .. })) = observations.next().await {
-            let is_wanted = !matches!(what, Observation::Timer { .. }) || self.network.peers().len() <= TIMED_NODES_MAX;
+            let is_wanted = !matches!(what, Observation::Timer { .. })
+                || self.network.peers().len() <= TIMED_NODES_MAX;
             let what = what.rename(|peer_id| self.index_of(&peer_id)).filter(|_| is_wanted);
-            lock(inbox).extend(what.map(|what| Observed { time_ms: self.since_origin(time_ms), node, what }));
+            lock(inbox).extend(what.map(|what| Observed {
+                time_ms: self.since_origin(time_ms),
+                node,
+                what,
+            }));
         }
     }
 
@@ -89,11 +97,14 @@ impl RealNetwork {
         let (mut delay_ms, mut until_ms) = (*MERGE_DELAY_MS.start(), self.now_ms());
         loop {
             sleep(TICK).await;
-            let oldest = lock(inbox).iter().map(|observed| observed.time_ms).fold(f64::INFINITY, f64::min);
+            let oldest =
+                lock(inbox).iter().map(|observed| observed.time_ms).fold(f64::INFINITY, f64::min);
             let needed = if oldest < until_ms { 1.5 * (self.now_ms() - oldest) } else { 0.0 };
-            delay_ms = needed.max(0.99 * delay_ms).clamp(*MERGE_DELAY_MS.start(), *MERGE_DELAY_MS.end());
+            delay_ms =
+                needed.max(0.99 * delay_ms).clamp(*MERGE_DELAY_MS.start(), *MERGE_DELAY_MS.end());
             until_ms = until_ms.max(self.now_ms() - delay_ms);
-            let mut due: Vec<_> = lock(inbox).extract_if(.., |observed| observed.time_ms <= until_ms).collect();
+            let mut due: Vec<_> =
+                lock(inbox).extract_if(.., |observed| observed.time_ms <= until_ms).collect();
             due.sort_by(|one, other| one.time_ms.total_cmp(&other.time_ms));
             if blocks.len() > BLOCKS_MAX {
                 blocks.clear();
@@ -126,7 +137,8 @@ impl RealNetwork {
         let mut states = vec![""; self.network.peers().len()];
         for (name, behaviour) in &self.network.manifest().settings.adversaries {
             let node = self.network.find(name);
-            node.into_iter().for_each(|node| self.note(&Note::Behaviour { node, name: behaviour.clone() }));
+            node.into_iter()
+                .for_each(|node| self.note(&Note::Behaviour { node, name: behaviour.clone() }));
         }
         loop {
             for (node, known) in states.iter_mut().enumerate() {
@@ -168,8 +180,12 @@ impl RealNetwork {
         for (_, role, other) in table_entries(overlays) {
             roles.entry(role).or_default().extend(self.index_of(&other.peer_id));
         }
-        let keys =
-            overlays.chord.iter().map(|chord| chord.keys).chain(overlays.kademlia_lab.iter().map(|it| it.keys)).sum();
+        let keys = overlays
+            .chord
+            .iter()
+            .map(|chord| chord.keys)
+            .chain(overlays.kademlia_lab.iter().map(|it| it.keys))
+            .sum();
         let is_superpeer = overlays.superpeer.as_ref().is_some_and(|it| it.superpeer);
         Note::Tables { node, id: short_id(overlays.own.id), is_superpeer, keys, roles }
     }

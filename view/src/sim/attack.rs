@@ -1,5 +1,6 @@
-//! A double spend by a private branch (Nakamoto 2008, section 11) inside a run that a page shows. Some of the run's peers
-//! are the attacker: they cut themselves off, confirm a conflicting payment, and return when their branch is heavier.
+//! A double spend by a private branch (Nakamoto 2008, section 11) inside a run that a page shows.
+//! Some of the run's peers are the attacker: they cut themselves off, confirm a conflicting
+//! payment, and return when their branch is heavier.
 
 use std::time::Duration;
 
@@ -42,7 +43,13 @@ struct Try {
 
 impl Attack {
     /// Chooses the attacker's peers: the last ones, as many as come closest to `share`.
-    pub(super) fn new(plan: &Plan, strategy: &str, share: f64, confirmations: u64, tries: u64) -> Result<Self, String> {
+    pub(super) fn new(
+        plan: &Plan,
+        strategy: &str,
+        share: f64,
+        confirmations: u64,
+        tries: u64,
+    ) -> Result<Self, String> {
         if plan.chain.pbft().is_some() {
             return Err("blocks of pBFT are final, so no branch can take a payment back".to_owned());
         }
@@ -51,12 +58,15 @@ impl Attack {
         }
         if strategy != "majority" {
             return Err(format!(
-                "in a run, the strategy is majority; try `synod attack double-spend --sim --strategy {strategy}`"
+                "in a run, the strategy is majority; try `synod attack double-spend --sim \
+                 --strategy {strategy}`"
             ));
         }
         let total = plan.power.iter().sum::<u64>() as f64;
         let (mut attackers, mut reached) = (Vec::new(), 0.0);
-        for (peer, power) in (0..).map(PeerId).zip(&plan.power).skip(1).collect::<Vec<_>>().into_iter().rev() {
+        for (peer, power) in
+            (0..).map(PeerId).zip(&plan.power).skip(1).collect::<Vec<_>>().into_iter().rev()
+        {
             let more = reached + *power as f64 / total;
             if (more - share).abs() < (reached - share).abs() {
                 attackers.push(peer);
@@ -82,7 +92,8 @@ impl Attack {
 
     /// Looks at both chains and acts. Returns `None` after the last try.
     pub(super) fn go_on(mut self, world: &mut World<Trial>, recorder: &Recorder) -> Option<Self> {
-        let step = if self.current.is_some() { self.race(world.net_mut()) } else { self.begin(world) };
+        let step =
+            if self.current.is_some() { self.race(world.net_mut()) } else { self.begin(world) };
         if let Some((text, is_undone)) = step {
             (self.step.text, self.step.is_undone) = (text, is_undone);
             recorder.lock().traced.extend([self.step.payment, self.step.rival]);
@@ -91,7 +102,8 @@ impl Attack {
         (self.tries_left > 0).then_some(self)
     }
 
-    /// Makes this try the last, and lets it end with the branch as it is, because the attacker is no longer hidden.
+    /// Makes this try the last, and lets it end with the branch as it is, because the attacker is
+    /// no longer hidden.
     pub(super) fn end_early(&mut self) {
         self.tries_left = 1;
         self.current.iter_mut().for_each(|current| current.cut = None);
@@ -106,21 +118,33 @@ impl Attack {
         }
         let (payment, rival) = trial.conflicting_payments(net, MERCHANT)?;
         // The run's own payments may be spending the same coin.
-        if [MERCHANT, leader].into_iter().any(|peer| replica(net, peer).is_none_or(|it| is_contested(it, &payment))) {
+        if [MERCHANT, leader]
+            .into_iter()
+            .any(|peer| replica(net, peer).is_none_or(|it| is_contested(it, &payment)))
+        {
             return None;
         }
         let hub = |peer: &PeerId| if self.attackers.contains(peer) { leader } else { MERCHANT };
-        let is_new = |(peer, hub): &(PeerId, PeerId)| peer != hub && net.neighbours(*peer).all(|other| other != *hub);
+        let is_new = |(peer, hub): &(PeerId, PeerId)| {
+            peer != hub && net.neighbours(*peer).all(|other| other != *hub)
+        };
         let links: Vec<_> = net.peers().map(|peer| (peer, hub(&peer))).filter(is_new).collect();
         links.iter().for_each(|(peer, hub)| net.connect(*peer, *hub));
         let cut = Some(net.cut(&self.attackers, Direction::Both, Some(Duration::ZERO)));
         (self.step.payment, self.step.rival) = (short_id(payment.id().0), short_id(rival.id().0));
-        self.current = Some(Try { payment: payment.id(), rival: rival.id(), cut, links, is_delivered: false });
+        self.current =
+            Some(Try { payment: payment.id(), rival: rival.id(), cut, links, is_delivered: false });
         for (peer, tx) in [(MERCHANT, payment), (leader, rival)] {
-            net.command(net.now(), peer, Command::Replica(ReplicaCommand::Submit { ticket: TICKET, tx }));
+            net.command(
+                net.now(),
+                peer,
+                Command::Replica(ReplicaCommand::Submit { ticket: TICKET, tx }),
+            );
         }
         Some((
-            "the attacker pays the merchant, and begins a private branch with the same coin paid to itself".to_owned(),
+            "the attacker pays the merchant, and begins a private branch with the same coin paid \
+             to itself"
+                .to_owned(),
             None,
         ))
     }
@@ -128,7 +152,8 @@ impl Attack {
     fn race(&mut self, net: &mut NetOf<Trial>) -> Option<(String, Option<bool>)> {
         let current = self.current.as_mut()?;
         let (merchant, attacker) = (replica(net, MERCHANT)?, replica(net, self.attackers[0])?);
-        let [public, secret] = [merchant, attacker].map(|it| it.tree().get(&it.tip()).expect("the tip is in the tree"));
+        let [public, secret] = [merchant, attacker]
+            .map(|it| it.tree().get(&it.tip()).expect("the tip is in the tree"));
         let status = merchant.tx_status(&current.payment);
         let Some(cut) = current.cut else {
             if public.id() != secret.id() || status == Some(TxStatus::Open) {
@@ -138,12 +163,18 @@ impl Attack {
             current.links.iter().for_each(|(peer, hub)| net.disconnect(*peer, *hub));
             (self.current, self.tries_left) = (None, self.tries_left - 1);
             let text = match is_undone {
-                true => "the attack has succeeded: the merchant has neither the goods nor the payment",
+                true => {
+                    "the attack has succeeded: the merchant has neither the goods nor the payment"
+                }
                 false => "the attack has failed: the merchant has lost nothing",
             };
             return Some((text.to_owned(), Some(is_undone)));
         };
-        let confirmations = if let Some(TxStatus::Confirmed(at)) = status { public.height().0 + 1 - at.0 } else { 0 };
+        let confirmations = if let Some(TxStatus::Confirmed(at)) = status {
+            public.height().0 + 1 - at.0
+        } else {
+            0
+        };
         if !current.is_delivered && confirmations >= self.step.confirmations {
             current.is_delivered = true;
             return Some((format!("the merchant delivers at {confirmations} confirmations"), None));

@@ -52,10 +52,18 @@ impl LiveRun {
         std::thread::spawn(move || {
             let (speed, readers) = (speed(&plan), recorder.feed().readers());
             let mut world = if has_oracles { oracle::world(plan) } else { Trial::world(plan) };
-            let oracles = has_oracles.then(|| Oracles::new(&Arc::new(Plan::clone(world.experiment().plan()))));
+            let oracles = has_oracles
+                .then(|| Oracles::new(&Arc::new(Plan::clone(world.experiment().plan()))));
             recorder.attach(world.net_mut());
-            let mut simulation =
-                Simulation { world, recorder, speed, attack: None, oracles, cut_links: Vec::new(), has_ended: false };
+            let mut simulation = Simulation {
+                world,
+                recorder,
+                speed,
+                attack: None,
+                oracles,
+                cut_links: Vec::new(),
+                has_ended: false,
+            };
             let mut stepped_at = Instant::now();
             loop {
                 match received.recv_timeout(TICK.saturating_sub(stepped_at.elapsed())) {
@@ -104,12 +112,16 @@ impl Simulation {
                     (self.now() >= end).then(|| "The run's time is over".to_owned())
                 }
             };
-            let verdict = self.oracles.as_mut().and_then(|oracles| oracles.check(&self.world).err());
-            if let Some(text) = verdict.map(|verdict| format!("A check has failed: {verdict}")).or(ending) {
+            let verdict =
+                self.oracles.as_mut().and_then(|oracles| oracles.check(&self.world).err());
+            if let Some(text) =
+                verdict.map(|verdict| format!("A check has failed: {verdict}")).or(ending)
+            {
                 self.has_ended = true;
                 return self.recorder.finish(self.now(), &text);
             }
-            self.attack = self.attack.take().and_then(|attack| attack.go_on(&mut self.world, &self.recorder));
+            self.attack =
+                self.attack.take().and_then(|attack| attack.go_on(&mut self.world, &self.recorder));
         }
         if self.speed > 0.0 {
             self.note(&Note::Clock { speed: self.speed });
@@ -142,7 +154,11 @@ impl Simulation {
         if let (Command::Cut { .. } | Command::Heal, Some(attack)) = (command, &mut self.attack) {
             attack.end_early();
         }
-        self.note(&Note::Command { text: command.text(name), line: None, action: command.action(millis(self.now())) });
+        self.note(&Note::Command {
+            text: command.text(name),
+            line: None,
+            action: command.action(millis(self.now())),
+        });
         Ok(payment)
     }
 
@@ -152,20 +168,32 @@ impl Simulation {
         let (trial, net) = self.world.parts_mut();
         let crash = FaultAction::Crash { peers: peers.clone(), tail: UnsyncedWrites::Kept };
         let actions = match command {
-            Command::Attack { .. } if self.attack.is_some() => return Err("an attack is running".to_owned()),
+            Command::Attack { .. } if self.attack.is_some() => {
+                return Err("an attack is running".to_owned());
+            }
             Command::Attack { strategy, share, confirmations, tries } => {
-                self.attack = Some(Attack::new(trial.plan(), strategy, *share, *confirmations, *tries)?);
+                self.attack =
+                    Some(Attack::new(trial.plan(), strategy, *share, *confirmations, *tries)?);
                 Vec::new()
             }
             Command::Behave { behaviour, .. } => {
-                let known = BEHAVIOURS.iter().find(|(_, name, _)| name == behaviour).ok_or("no such behaviour")?;
+                let known = BEHAVIOURS
+                    .iter()
+                    .find(|(_, name, _)| name == behaviour)
+                    .ok_or("no such behaviour")?;
                 vec![FaultAction::Turn { peers, behaviour: known.0 }]
             }
             Command::Cut { .. } => {
-                let cut = FaultAction::Cut { peers, direction: Direction::Both, notice: Some(Duration::ZERO) };
+                let cut = FaultAction::Cut {
+                    peers,
+                    direction: Direction::Both,
+                    notice: Some(Duration::ZERO),
+                };
                 vec![FaultAction::Reconnect, cut]
             }
-            Command::Link { cut: true, .. } if net.neighbours(peers[0]).all(|other| other != peers[1]) => {
+            Command::Link { cut: true, .. }
+                if net.neighbours(peers[0]).all(|other| other != peers[1]) =>
+            {
                 return Err("these two nodes have no link".to_owned());
             }
             Command::Link { cut: true, .. } => {
@@ -174,19 +202,23 @@ impl Simulation {
                 Vec::new()
             }
             Command::Delay { .. } | Command::Link { .. } => {
-                return Err("a simulated link keeps the delay and loss that its scenario gives it".to_owned());
+                return Err("a simulated link keeps the delay and loss that its scenario gives it"
+                    .to_owned());
             }
             Command::Heal => {
                 self.cut_links.drain(..).for_each(|[one, other]| net.connect(one, other));
                 vec![FaultAction::Heal]
             }
             Command::Kill { .. } => vec![crash],
-            Command::Lose { loss, .. } => vec![FaultAction::Omit { peers, sent: *loss, received: 0.0 }],
+            Command::Lose { loss, .. } => {
+                vec![FaultAction::Omit { peers, sent: *loss, received: 0.0 }]
+            }
             Command::Pace { .. } => Vec::new(),
             Command::Pause { .. } => vec![FaultAction::Pause { peers }],
             Command::Pay { .. } => {
-                let payment =
-                    trial.pay_at(net, peers[0]).ok_or("this node is down, or no wallet has a coin to spend yet")?;
+                let payment = trial
+                    .pay_at(net, peers[0])
+                    .ok_or("this node is down, or no wallet has a coin to spend yet")?;
                 self.recorder.lock().traced.insert(short_id(payment.id().0));
                 return Ok(Some(short_id(payment.id().0)));
             }
@@ -194,7 +226,11 @@ impl Simulation {
             Command::Resume { .. } => vec![FaultAction::Resume { peers }],
             Command::Search { node, words } => {
                 let mut state = self.recorder.lock();
-                state.overlays.as_mut().ok_or("this network is too large for overlays")?.search(now, *node, words)?;
+                state
+                    .overlays
+                    .as_mut()
+                    .ok_or("this network is too large for overlays")?
+                    .search(now, *node, words)?;
                 Vec::new()
             }
         };

@@ -1,5 +1,6 @@
-//! The overlays of a simulated run. Scenarios have none, so they run in a second simulation with the same peers, links and
-//! faults. It takes nothing from the first, whose results stay those of its scenario.
+//! The overlays of a simulated run. Scenarios have none, so they run in a second simulation with
+//! the same peers, links and faults. It takes nothing from the first, whose results stay those of
+//! its scenario.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -28,11 +29,13 @@ use crate::record::{Note, Search};
 const PEERS_MAX: usize = 300;
 /// How long the overlays have run when the chain begins.
 const HEAD_START: Duration = Duration::from_secs(240);
-/// The overlays stand still for the part of a longer pause between two events, so that days of slow blocks cost little.
+/// The overlays stand still for the part of a longer pause between two events, so that days of slow
+/// blocks cost little.
 const STEP_MAX: Duration = Duration::from_secs(20);
 /// The interval at which routing tables are recorded.
 const TABLES_INTERVAL: Duration = Duration::from_secs(30);
-/// How long the messages of a search are watched after its result. A flood goes on after the first hit.
+/// How long the messages of a search are watched after its result. A flood goes on after the first
+/// hit.
 const SEARCH_TAIL: Duration = Duration::from_secs(4);
 /// The time after which a peer that starts takes commands.
 const SOON: Duration = Duration::from_millis(10);
@@ -41,7 +44,9 @@ const WORDS: [&str; 8] = ["apple", "banana", "cherry", "date", "elder", "fig", "
 
 /// The search modes of a run with this many peers.
 pub(super) fn modes(peers: usize) -> impl Iterator<Item = FindMode> {
-    FindMode::ALL.into_iter().filter(move |mode| *mode != FindMode::Kademlia && (2..=PEERS_MAX).contains(&peers))
+    FindMode::ALL
+        .into_iter()
+        .filter(move |mode| *mode != FindMode::Kademlia && (2..=PEERS_MAX).contains(&peers))
 }
 
 /// The second simulation.
@@ -75,13 +80,25 @@ impl Overlays {
     pub(super) fn start(plan: &Plan, feed: &Feed) -> Option<Self> {
         let peers = plan.power.len() as u32;
         modes(peers as usize).next()?;
-        let nodes = (0..peers).map(PeerId).map(|peer| Node { id: identity(peer).id(), peer }).collect();
+        let nodes =
+            (0..peers).map(PeerId).map(|peer| Node { id: identity(peer).id(), peer }).collect();
         let links = plan.links.clone();
-        let setup =
-            Setup { seed: plan.seed, graph: Graph::empty(peers), links, disk_sync: Duration::ZERO, codec: false };
+        let setup = Setup {
+            seed: plan.seed,
+            graph: Graph::empty(peers),
+            links,
+            disk_sync: Duration::ZERO,
+            codec: false,
+        };
         let mut world = World::new(
             setup,
-            Hosts { seed: plan.seed, nodes, graph: plan.graph.clone(), query: QueryId(0), found: None },
+            Hosts {
+                seed: plan.seed,
+                nodes,
+                graph: plan.graph.clone(),
+                query: QueryId(0),
+                found: None,
+            },
         );
         let path = Arc::new(Mutex::new(None::<Path>));
         let watched = Arc::clone(&path);
@@ -120,7 +137,9 @@ impl Overlays {
         let (hosts, net) = self.world.parts_mut();
         match event {
             NetEvent::Crashed(peer) => net.crash(*peer, UnsyncedWrites::Kept),
-            NetEvent::Cut(id, group) => _ = self.cuts.insert(*id, net.cut(group, Direction::Both, None)),
+            NetEvent::Cut(id, group) => {
+                _ = self.cuts.insert(*id, net.cut(group, Direction::Both, None))
+            }
             NetEvent::Healed(id) => {
                 self.cuts.remove(id).into_iter().for_each(|cut| net.heal(cut));
                 // As real nodes do when they have connected again.
@@ -136,31 +155,46 @@ impl Overlays {
 
     /// Searches by each mode, and records the results at the time `at` of the chain.
     pub(super) fn search(&mut self, at: Time, node: usize, words: &str) -> Result<(), String> {
-        let (question, peer) = (Question::words(words).map_err(|error| error.to_string())?, PeerId(node as u32));
+        let (question, peer) =
+            (Question::words(words).map_err(|error| error.to_string())?, PeerId(node as u32));
         let quorum = Quorum::new(1, 3).expect("one of three is a quorum");
         for mode in modes(self.tables.len()) {
             let how = match mode {
                 FindMode::Chord => SearchMode::Table(Dht::Chord, quorum),
                 FindMode::Flood => SearchMode::Flood { ttl: 0 },
                 FindMode::Index => SearchMode::Index,
-                FindMode::Kademlia | FindMode::KademliaLab => SearchMode::Table(Dht::Kademlia, quorum),
+                FindMode::Kademlia | FindMode::KademliaLab => {
+                    SearchMode::Table(Dht::Kademlia, quorum)
+                }
                 FindMode::Other(name) => SearchMode::Other(name),
                 FindMode::Superpeer => SearchMode::Superpeer { ttl: 0 },
             };
             self.searches += 1;
-            *self.path.lock().unwrap_or_else(PoisonError::into_inner) = Some(Path::new(node, mode, &question));
+            *self.path.lock().unwrap_or_else(PoisonError::into_inner) =
+                Some(Path::new(node, mode, &question));
             let ((hosts, net), query) = (self.world.parts_mut(), QueryId(self.searches));
             let started_at = net.now();
             (hosts.query, hosts.found) = (query, None);
-            net.command(started_at, peer, Command::Find { query, mode: how, question: question.clone(), wanted: 1 });
+            net.command(
+                started_at,
+                peer,
+                Command::Find { query, mode: how, question: question.clone(), wanted: 1 },
+            );
             for _ in 0..10 {
                 self.run_for(SEARCH_TAIL);
                 if self.world.experiment().found.is_some() {
                     break;
                 }
             }
-            let path = self.path.lock().unwrap_or_else(PoisonError::into_inner).take().expect("the path was set");
-            let Some((ended_at, Event::Found { result, cost, .. })) = self.world.parts_mut().0.found.take() else {
+            let path = self
+                .path
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .take()
+                .expect("the path was set");
+            let Some((ended_at, Event::Found { result, cost, .. })) =
+                self.world.parts_mut().0.found.take()
+            else {
                 return Err(format!("{} is not running", name(node)));
             };
             let search = Search {
@@ -179,7 +213,8 @@ impl Overlays {
         Ok(())
     }
 
-    /// Lets the last peer search for the file of the one in the middle, unless somebody has searched before.
+    /// Lets the last peer search for the file of the one in the middle, unless somebody has
+    /// searched before.
     pub(super) fn search_once(&mut self, at: Time) {
         if self.searches == 0 {
             // That peer may be down, and then there is no search to show.
@@ -199,9 +234,13 @@ impl Overlays {
             else {
                 unreachable!("each peer has all overlays")
             };
-            let nodes = |nodes: &[Node]| nodes.iter().map(|node| index_of(node.peer)).collect::<Vec<_>>();
-            let mut contacts: Vec<Node> =
-                kademlia.buckets().flat_map(kademlia::Bucket::contacts).map(|it| it.node()).collect();
+            let nodes =
+                |nodes: &[Node]| nodes.iter().map(|node| index_of(node.peer)).collect::<Vec<_>>();
+            let mut contacts: Vec<Node> = kademlia
+                .buckets()
+                .flat_map(kademlia::Bucket::contacts)
+                .map(|it| it.node())
+                .collect();
             contacts.sort_unstable();
             let roles = BTreeMap::from([
                 ("bucket", nodes(&contacts)),
@@ -214,10 +253,24 @@ impl Overlays {
             let (keys, is_superpeer) =
                 ((chord.keys().count() + kademlia.keys().count()) as u64, superpeer.is_superpeer());
             // Neighbours for floods change all the time, and are no reason for a record.
-            let text =
-                format!("{:?}", (&roles["finger"], &roles["successor"], &roles["leaf"], contacts.len(), is_superpeer));
+            let text = format!(
+                "{:?}",
+                (
+                    &roles["finger"],
+                    &roles["successor"],
+                    &roles["leaf"],
+                    contacts.len(),
+                    is_superpeer
+                )
+            );
             if std::mem::replace(known, text) != *known {
-                let tables = Note::Tables { node: index_of(own.peer), id: short_id(own.id), is_superpeer, keys, roles };
+                let tables = Note::Tables {
+                    node: index_of(own.peer),
+                    id: short_id(own.id),
+                    is_superpeer,
+                    keys,
+                    roles,
+                };
                 self.feed.note(millis(at), &tables);
             }
         }
@@ -245,21 +298,38 @@ impl Experiment for Hosts {
     fn params(&mut self, net: &NetOf<Self>, peer: PeerId) -> Params {
         let own = self.nodes[index_of(peer)];
         // A restarted node must not repeat its random numbers.
-        let rng = |purpose| Rng::new(self.seed, u64::from(peer.0) | net.stats().starts << 32, purpose);
+        let rng =
+            |purpose| Rng::new(self.seed, u64::from(peer.0) | net.stats().starts << 32, purpose);
         let (sampling, time_out) = (|| Some(Sampling::new(Vec::new())), Duration::from_secs(2));
-        let election = Election::ByCapacity(ElectionRule { uptime_min: Duration::ZERO, ..ElectionRule::DEFAULT });
+        let election = Election::ByCapacity(ElectionRule {
+            uptime_min: Duration::ZERO,
+            ..ElectionRule::DEFAULT
+        });
         let chord = chord::Params::new(own, rng("chord"));
         let superpeer = superpeer::Params::new(own, 1_000, rng("superpeer"));
         Params {
             begin_after: Duration::from_secs(20),
-            chord: Some(chord::Params { fingers_per_round: 2, round: Duration::from_secs(10), time_out, ..chord }),
+            chord: Some(chord::Params {
+                fingers_per_round: 2,
+                round: Duration::from_secs(10),
+                time_out,
+                ..chord
+            }),
             contact: Contact { identity: identity(peer), addresses: Vec::new() },
-            flood: Some(flood::Params { sampling: sampling(), ..flood::Params::new(own, rng("flood")) }),
+            flood: Some(flood::Params {
+                sampling: sampling(),
+                ..flood::Params::new(own, rng("flood"))
+            }),
             index: Some(index::Params::new(own, vec![self.nodes[0]], rng("index"))),
             kademlia: Some(kademlia::Params::new(own, rng("kademlia"))),
             own,
             records: Quorum::new(1, 3).expect("one of three is a quorum"),
-            superpeer: Some(superpeer::Params { election, leaves_max: 12, sampling: sampling(), ..superpeer }),
+            superpeer: Some(superpeer::Params {
+                election,
+                leaves_max: 12,
+                sampling: sampling(),
+                ..superpeer
+            }),
         }
     }
 
@@ -267,14 +337,20 @@ impl Experiment for Hosts {
 
     fn on_event(&mut self, net: &mut NetOf<Self>, peer: PeerId, event: Event) {
         match event {
-            Event::Found { query, .. } if query == self.query => self.found = Some((net.now(), event)),
+            Event::Found { query, .. } if query == self.query => {
+                self.found = Some((net.now(), event))
+            }
             Event::Providers { query, contacts } => {
-                let node_of =
-                    |contact: &Contact| self.nodes.iter().find(|node| node.id == contact.identity.id()).copied();
+                let node_of = |contact: &Contact| {
+                    self.nodes.iter().find(|node| node.id == contact.identity.id()).copied()
+                };
                 net.command(
                     net.now(),
                     peer,
-                    Command::Providers { query, nodes: contacts.iter().filter_map(node_of).collect() },
+                    Command::Providers {
+                        query,
+                        nodes: contacts.iter().filter_map(node_of).collect(),
+                    },
                 );
             }
             // Nothing is fetched or stored.
@@ -285,9 +361,14 @@ impl Experiment for Hosts {
     fn on_start(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
         self.meet_neighbours(net, peer);
         let name = name(index_of(peer));
-        let file = Item::new(hash_of(name.as_bytes()), &name, WORDS[index_of(peer) % WORDS.len()], 1)
-            .expect("the name is valid");
+        let file =
+            Item::new(hash_of(name.as_bytes()), &name, WORDS[index_of(peer) % WORDS.len()], 1)
+                .expect("the name is valid");
         // By then the first overlays have merged, so that the records are where searches look.
-        net.command((net.now() + SOON).max(Time::ZERO + HEAD_START * 3 / 4), peer, Command::Offer(file));
+        net.command(
+            (net.now() + SOON).max(Time::ZERO + HEAD_START * 3 / 4),
+            peer,
+            Command::Offer(file),
+        );
     }
 }

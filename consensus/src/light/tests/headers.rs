@@ -1,4 +1,5 @@
-//! The messages of a light peer: which headers it requests and accepts, and how it answers requests.
+//! The messages of a light peer: which headers it requests and accepts, and how it answers
+//! requests.
 
 use std::string::String;
 use std::vec;
@@ -26,7 +27,11 @@ fn the_header_of_a_gossiped_block_is_accepted_but_the_block_is_not_forwarded() {
     let (mut node, blocks) = new_peer::<Light>(2, &[P1]);
     let expected = ["persist header b1 Header", "ignore", "tip b1 at 1, depth 0"];
     assert_eq!(node.gossip_block(P1, &blocks[0]), expected);
-    assert_eq!(node.gossip_block(P1, &blocks[0]), ["ignore"], "a known header must not be stored again");
+    assert_eq!(
+        node.gossip_block(P1, &blocks[0]),
+        ["ignore"],
+        "a known header must not be stored again"
+    );
     let chain = chain();
     let tx = pay(&chain, 1, coin(chain.state(), 1, 0), 2, 10);
     assert_eq!(node.gossip_payment(P1, &tx), ["ignore"], "a light peer must not forward payments");
@@ -37,8 +42,15 @@ fn the_sender_of_a_gossiped_orphan_is_asked_for_the_missing_headers() {
     let (mut node, blocks) = new_peer::<Light>(3, &[P1]);
     let expected = ["to p1: get headers genesis", "set Sync +1000 ms", "ignore"];
     assert_eq!(node.gossip_block(P1, &blocks[2]), expected);
-    assert_eq!(node.gossip_block(P2, &blocks[1]), ["ignore"], "P2 is not connected and must not receive a request");
-    assert_eq!(node.receive(P1, headers(&blocks)).last().map(String::as_str), Some("tip b3 at 3, depth 0"));
+    assert_eq!(
+        node.gossip_block(P2, &blocks[1]),
+        ["ignore"],
+        "P2 is not connected and must not receive a request"
+    );
+    assert_eq!(
+        node.receive(P1, headers(&blocks)).last().map(String::as_str),
+        Some("tip b3 at 3, depth 0")
+    );
 }
 
 #[test]
@@ -48,14 +60,19 @@ fn a_heavier_branch_becomes_the_best_but_an_equally_heavy_branch_does_not() {
     node.name_all("s", &side_blocks);
     node.receive(P1, claim(&side_blocks[3]));
     let effects = node.receive(P1, headers(&side_blocks[..3]));
-    assert_eq!(effects.len(), 3, "three headers must be stored, and the tip must not change: {effects:?}");
+    assert_eq!(
+        effects.len(),
+        3,
+        "three headers must be stored, and the tip must not change: {effects:?}"
+    );
     assert_eq!(tip(&node), blocks[2].id());
     let expected = ["persist header s4 Header", "ignore", "tip s4 at 4, depth 3"];
     assert_eq!(node.gossip_block(P1, &side_blocks[3]), expected);
     assert_eq!(node.peer.header_at(Height(2)), Some(side_blocks[1].shared_header()));
 }
 
-/// A light peer with 2,200 headers, and a heavier branch from the genesis. The light peer has asked P1 for its headers.
+/// A light peer with 2,200 headers, and a heavier branch from the genesis. The light peer has asked
+/// P1 for its headers.
 fn light_and_long_branch() -> (TestLight, Vec<Block>) {
     let (mut node, blocks) = new_peer::<Light>(2_200, &[P1]);
     node.now = Time::from_secs(10_000);
@@ -77,7 +94,11 @@ fn a_long_branch_shows_its_work_before_its_headers_are_stored() {
     assert_eq!(node.peer.tree().len(), 2_201, "the headers must arrive for the second time first");
     let effects = node.receive(P1, headers(&branch[..HEADERS_MAX]));
     assert_eq!(effects.len(), HEADERS_MAX + 1);
-    assert!(effects[HEADERS_MAX].starts_with("to p1: get headers s2000 s1999 "), "{}", effects[HEADERS_MAX]);
+    assert!(
+        effects[HEADERS_MAX].starts_with("to p1: get headers s2000 s1999 "),
+        "{}",
+        effects[HEADERS_MAX]
+    );
     node.receive(P1, headers(&branch[HEADERS_MAX..]));
     assert_eq!(tip(&node), branch[2_200].id());
 }
@@ -110,12 +131,24 @@ fn unsolicited_messages_are_rejected() {
     let chain = chain();
     let tx = pay(&chain, 1, coin(chain.state(), 1, 0), 2, 10);
     let header = blocks[0].header().clone();
-    let reply = crate::Reply { view: crate::pbft::View(0), height: Height(1), block: blocks[0].id(), payments: vec![] };
-    let reply = crate::pbft::Signed::from_parts(reply, crate::pbft::ValidatorId(0), synod_ledger::Signature::NONE);
+    let reply = crate::Reply {
+        view: crate::pbft::View(0),
+        height: Height(1),
+        block: blocks[0].id(),
+        payments: vec![],
+    };
+    let reply = crate::pbft::Signed::from_parts(
+        reply,
+        crate::pbft::ValidatorId(0),
+        synod_ledger::Signature::NONE,
+    );
     let table = [
         (Message::Block(blocks[0].clone()), "unsolicited"),
         (Message::Client(key(1).public()), "unsolicited"),
-        (Message::Evidence(Box::new(Evidence { first: header.clone(), second: header })), "block_evidence_off"),
+        (
+            Message::Evidence(Box::new(Evidence { first: header.clone(), second: header })),
+            "block_evidence_off",
+        ),
         (headers(&blocks), "unsolicited"),
         (Message::Payments(vec![tx.clone()]), "unsolicited"),
         (Message::Reply(reply), "unsolicited"),
@@ -143,9 +176,17 @@ fn a_restart_restores_the_headers_and_the_winner_of_a_tie() {
     let (mut node, blocks) = synced_peer::<Light>(3, &[P1]);
     let side_blocks = Branch::new(&chain()).fork(1).append_empty(3);
     node.gossip_blocks(P2, &side_blocks);
-    assert_eq!(tip(&node), blocks[2].id(), "the first of two equally heavy branches must remain the best");
+    assert_eq!(
+        tip(&node),
+        blocks[2].id(),
+        "the first of two equally heavy branches must remain the best"
+    );
     let restarted = node.restarted();
-    assert_eq!(restarted.start_effects(), ["tip b3 at 3, depth 0"], "the host must learn the best header");
+    assert_eq!(
+        restarted.start_effects(),
+        ["tip b3 at 3, depth 0"],
+        "the host must learn the best header"
+    );
     assert_eq!(tip(&restarted), blocks[2].id());
     assert_eq!(restarted.peer.tree().len(), 7);
     assert_eq!(restarted.disk, node.disk);
@@ -161,25 +202,37 @@ fn replicas_and_light_peers_can_start_from_each_others_disks() {
     assert_eq!(full.peer.tip(), chain.id(), "the disk must contain no blocks");
     full.connect(P1);
     let effects = full.receive(P1, claim(&blocks[2]));
-    assert_eq!(effects, ["to p1: get blocks b1 b2 b3", "set Sync +1000 ms"], "the disk must contain the headers");
+    assert_eq!(
+        effects,
+        ["to p1: get blocks b1 b2 b3", "set Sync +1000 ms"],
+        "the disk must contain the headers"
+    );
     full.receive_blocks(P1, &blocks);
     assert_eq!(full.peer.tip(), blocks[2].id());
     let tx = pay(&chain, 1, coin(chain.state(), 1, 0), 2, 10);
     full.submit(&tx);
     let mut restarted = TestLight::restored(Light::params(&chain), full.disk.clone());
     assert_eq!(tip(&restarted), blocks[2].id());
-    let next =
-        Branch { state: full.peer.state().clone(), time: blocks[2].header().time, ..Branch::new(&chain) }.append(&[]);
+    let next = Branch {
+        state: full.peer.state().clone(),
+        time: blocks[2].header().time,
+        ..Branch::new(&chain)
+    }
+    .append(&[]);
     restarted.gossip_block(P1, &next);
     assert_eq!(tip(&restarted), next.id());
-    assert!(restarted.disk.contains_key(&Record::payment_key(tx.id())), "the records of a replica must remain on disk");
+    assert!(
+        restarted.disk.contains_key(&Record::payment_key(tx.id())),
+        "the records of a replica must remain on disk"
+    );
 }
 
 #[test]
 fn a_light_peer_cannot_follow_a_chain_with_proof_of_stake() {
     let params = Params::new(staking::chain(false), Limits::default()).map(|_| ());
     assert_eq!(params, Err(LightUnsupported));
-    let expected = "a light peer cannot follow a proof-of-stake chain: a header proves nothing there without the coins";
+    let expected = "a light peer cannot follow a proof-of-stake chain: a header proves nothing \
+                    there without the coins";
     assert!(format!("{LightUnsupported}").starts_with(expected));
 }
 
@@ -192,11 +245,18 @@ fn a_light_peer_stops_at_two_certified_headers_of_one_height() {
     node.gossip_block(P1, &blocks[0]);
     let expected = ["persist header sibling Header", "violation at 1: b1 and sibling", "ignore"];
     assert_eq!(node.gossip_block(P1, &sibling), expected);
-    assert_eq!(node.gossip_block(P1, &blocks[1]), ["ignore"], "a light peer that has stopped must accept nothing");
+    assert_eq!(
+        node.gossip_block(P1, &blocks[1]),
+        ["ignore"],
+        "a light peer that has stopped must accept nothing"
+    );
     assert!(node.receive(P1, claim_with_work(&blocks[1], U256::MAX)).is_empty());
     let violation = node.peer.violation().expect("the violation is kept").clone();
     let restarted = node.restarted();
     // The violation must be reported again.
-    assert_eq!(restarted.start_effects(), ["tip b1 at 1, depth 0", "violation at 1: b1 and sibling"]);
+    assert_eq!(
+        restarted.start_effects(),
+        ["tip b1 at 1, depth 0", "violation at 1: b1 and sibling"]
+    );
     assert_eq!(restarted.peer.violation(), Some(&violation));
 }

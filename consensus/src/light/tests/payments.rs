@@ -15,13 +15,20 @@ use crate::testing::{Branch, chain, claim, coin, pay};
 use crate::{Chain, Message};
 
 /// A light peer whose neighbours are full peers, and three payments.
-fn light_and_payments(chain: &Arc<Chain>, peers: &[PeerId], limits: Limits) -> (TestLight, Vec<Tx>) {
-    let mut node = TestLight::new(Params::new(chain.clone(), limits).expect("light peers can follow this chain"));
+fn light_and_payments(
+    chain: &Arc<Chain>,
+    peers: &[PeerId],
+    limits: Limits,
+) -> (TestLight, Vec<Tx>) {
+    let mut node = TestLight::new(
+        Params::new(chain.clone(), limits).expect("light peers can follow this chain"),
+    );
     for &peer in peers {
         node.connect(peer);
         node.receive(peer, claim(chain.block()));
     }
-    let payments: Vec<Tx> = (0..3).map(|index| pay(chain, 1, coin(chain.state(), 1, index), 2, 10)).collect();
+    let payments: Vec<Tx> =
+        (0..3).map(|index| pay(chain, 1, coin(chain.state(), 1, index), 2, 10)).collect();
     for (index, tx) in payments.iter().enumerate() {
         node.name(&format!("tx{}", index + 1), tx.id().0);
     }
@@ -35,7 +42,10 @@ fn a_payment_is_sent_to_full_peers_in_turn_for_five_minutes() {
     node.connect(P4); // P4 is a light peer, because it claims no tip.
     let expected = ["to [p1, p2]: pool tx1", "set Offer +15000 ms", "accepted tx1"];
     assert_eq!(node.submit(&payments[0]), expected);
-    assert_eq!(node.receive(P1, Message::GetPayments(vec![payments[0].id()])), ["to p1: payments tx1"]);
+    assert_eq!(
+        node.receive(P1, Message::GetPayments(vec![payments[0].id()])),
+        ["to p1: payments tx1"]
+    );
     node.wait_secs(15);
     assert_eq!(node.fire(Timer::Offer), ["to [p3, p1]: pool tx1", "set Offer +15000 ms"]);
     let mut sent_count = 2;
@@ -47,7 +57,10 @@ fn a_payment_is_sent_to_full_peers_in_turn_for_five_minutes() {
         sent_count += 1;
     }
     assert_eq!(sent_count, 20, "a payment must be sent every fifteen seconds for five minutes");
-    assert_eq!(node.receive(P1, Message::GetPayments(vec![payments[0].id()])), ["to p1: payments "]);
+    assert_eq!(
+        node.receive(P1, Message::GetPayments(vec![payments[0].id()])),
+        ["to p1: payments "]
+    );
 }
 
 #[test]
@@ -82,7 +95,8 @@ fn malformed_payments_and_too_many_payments_are_refused() {
     let (mut node, payments) = light_and_payments(&chain(), &[P1], limits);
     let changed = |change: fn(&mut Payment)| {
         let tx = &payments[0];
-        let mut payment = Payment { chain: tx.chain, inputs: tx.inputs.clone(), outputs: tx.outputs.clone() };
+        let mut payment =
+            Payment { chain: tx.chain, inputs: tx.inputs.clone(), outputs: tx.outputs.clone() };
         change(&mut payment);
         Tx::from(payment)
     };
@@ -90,7 +104,10 @@ fn malformed_payments_and_too_many_payments_are_refused() {
     let forged = changed(|payment| payment.outputs[0].amount = Amount(11));
     let empty = changed(|payment| payment.inputs.clear());
     for (invalid, reason) in [
-        (foreign, TxError::ForeignChain { expected: payments[0].chain, got: ChainId(Bytes([3; 8])) }),
+        (
+            foreign,
+            TxError::ForeignChain { expected: payments[0].chain, got: ChainId(Bytes([3; 8])) },
+        ),
         (forged, TxError::Signature { input: 0 }),
         (empty, TxError::InputCount { expected: synod_ledger::INPUTS_MAX, got: 0 }),
     ] {
@@ -100,7 +117,11 @@ fn malformed_payments_and_too_many_payments_are_refused() {
     node.submit(&payments[1]);
     let refused = node.submit(&payments[2]);
     assert!(refused[0].starts_with("refused: 2 accepted payments"), "{refused:?}");
-    assert_eq!(node.submit(&payments[1]), ["accepted tx2"], "a repeated payment must not count twice");
+    assert_eq!(
+        node.submit(&payments[1]),
+        ["accepted tx2"],
+        "a repeated payment must not count twice"
+    );
 }
 
 #[test]
@@ -135,6 +156,7 @@ fn no_payment_is_sent_after_a_safety_violation() {
     }
     node.wait_secs(15);
     assert!(node.fire(Timer::Offer).is_empty());
-    let reason = "this peer has stopped: the validators decided on two blocks of height 1, so no payment is final";
+    let reason = "this peer has stopped: the validators decided on two blocks of height 1, so no \
+                  payment is final";
     assert_eq!(node.submit(&payments[1]), [format!("refused: {reason}")]);
 }

@@ -6,7 +6,8 @@ use std::vec;
 use std::vec::Vec;
 
 use synod_ledger::{
-    Amount, Block, BlockId, Certificate, Coinbase, Height, Output, Payment, Signature, Tx, TxInput, merkle,
+    Amount, Block, BlockId, Certificate, Coinbase, Height, Output, Payment, Signature, Tx, TxInput,
+    merkle,
 };
 
 use crate::light::{HeaderInfo, Inclusion, LightError};
@@ -14,10 +15,12 @@ use crate::pbft::tests::validators;
 use crate::testing::test_peer::{P1, TestLight};
 use crate::testing::{Branch, address, chain, coin, hash, pay};
 
-/// A light peer, three blocks of its best chain, and a sibling of the third block. The second block has five payments.
+/// A light peer, three blocks of its best chain, and a sibling of the third block. The second block
+/// has five payments.
 fn light_with_three_blocks() -> (TestLight, Vec<Block>, Block) {
     let chain = chain();
-    let payments: Vec<Tx> = (0..5).map(|index| pay(&chain, 1, coin(chain.state(), 1, index), 2, 10)).collect();
+    let payments: Vec<Tx> =
+        (0..5).map(|index| pay(&chain, 1, coin(chain.state(), 1, index), 2, 10)).collect();
     let mut branch = Branch::new(&chain);
     let mut blocks = vec![branch.append(&[]), branch.append(&payments)];
     let sibling = branch.fork(1).append(&[]);
@@ -43,7 +46,11 @@ fn headers_are_found_by_id_and_by_height() {
         assert_eq!(node.peer.header_at(block.height()), Some(block.shared_header()));
     }
     let info = HeaderInfo { header: sibling.shared_header(), confirmations: 0 };
-    assert_eq!(node.peer.header(&sibling.id()), Some(info), "a side block must have no confirmations");
+    assert_eq!(
+        node.peer.header(&sibling.id()),
+        Some(info),
+        "a side block must have no confirmations"
+    );
     assert_eq!(node.peer.header(&BlockId(hash(1))), None);
     assert_eq!(node.peer.header_at(Height(4)), None);
     assert_eq!(node.peer.header_at(Height::GENESIS).map(|header| header.id()), Some(chain().id()));
@@ -54,11 +61,17 @@ fn a_block_and_each_of_its_payments_can_be_proven() {
     let (node, blocks, _) = light_with_three_blocks();
     let inclusion = Inclusion { height: Height(2), confirmations: 2 };
     for (index, tx) in blocks[1].payments().iter().enumerate() {
-        assert_eq!(node.peer.check_payment(&blocks[1].id(), tx, &proof(&blocks[1], index)), Ok(inclusion));
+        assert_eq!(
+            node.peer.check_payment(&blocks[1].id(), tx, &proof(&blocks[1], index)),
+            Ok(inclusion)
+        );
     }
     assert_eq!(node.peer.check_block(&blocks[1]), Ok(inclusion));
     let genesis = chain();
-    assert_eq!(node.peer.check_block(genesis.block()), Ok(Inclusion { height: Height(0), confirmations: 4 }));
+    assert_eq!(
+        node.peer.check_block(genesis.block()),
+        Ok(Inclusion { height: Height(0), confirmations: 4 })
+    );
 }
 
 #[test]
@@ -84,10 +97,12 @@ fn a_forged_proof_is_refused() {
         assert_eq!(node.peer.check_payment(&id, tx, &proof), refused, "{proof:?}");
     }
     // Another amount changes the payment's id; another signature does not. The proof covers both.
-    let mut other = Payment { chain: tx.chain, inputs: tx.inputs.clone(), outputs: tx.outputs.clone() };
+    let mut other =
+        Payment { chain: tx.chain, inputs: tx.inputs.clone(), outputs: tx.outputs.clone() };
     other.outputs[0].amount = Amount(11);
     assert_eq!(node.peer.check_payment(&id, &Tx::from(other), &valid), refused);
-    let mut unsigned = Payment { chain: tx.chain, inputs: tx.inputs.clone(), outputs: tx.outputs.clone() };
+    let mut unsigned =
+        Payment { chain: tx.chain, inputs: tx.inputs.clone(), outputs: tx.outputs.clone() };
     unsigned.inputs[0].signature = Signature::NONE;
     assert_eq!(node.peer.check_payment(&id, &Tx::from(unsigned), &valid), refused);
     // The proof is valid, but for another block.
@@ -99,10 +114,18 @@ fn a_forged_proof_is_refused() {
 fn a_block_with_another_blocks_body_is_refused() {
     let (node, blocks, _) = light_with_three_blocks();
     let body = &blocks[1];
-    let mixed = Block::new(blocks[2].shared_header().clone(), body.coinbase().clone(), body.payments().to_vec());
+    let mixed = Block::new(
+        blocks[2].shared_header().clone(),
+        body.coinbase().clone(),
+        body.payments().to_vec(),
+    );
     let (expected, got) = (blocks[2].header().root, body.header().root);
     assert_eq!(node.peer.check_block(&mixed), Err(LightError::Root { expected, got }));
-    let fewer = Block::new(body.shared_header().clone(), body.coinbase().clone(), body.payments()[1..].to_vec());
+    let fewer = Block::new(
+        body.shared_header().clone(),
+        body.coinbase().clone(),
+        body.payments()[1..].to_vec(),
+    );
     assert!(matches!(node.peer.check_block(&fewer), Err(LightError::Root { .. })));
     // If the header has the root of the other body, the block has an unknown id.
     let mut header = blocks[2].header().clone();
@@ -116,7 +139,10 @@ fn a_block_is_refused_until_its_branch_is_the_best() {
     let (mut node, blocks, sibling) = light_with_three_blocks();
     let refused = LightError::Branch { id: sibling.id(), height: Height(3) };
     assert_eq!(node.peer.check_block(&sibling), Err(refused));
-    assert_eq!(refused.to_string(), format!("block {} at height 3 is not on the best chain", sibling.id()));
+    assert_eq!(
+        refused.to_string(),
+        format!("block {} at height 3 is not on the best chain", sibling.id())
+    );
     // Repeat the sibling's branch, and extend it by a block.
     let chain = chain();
     let mut branch = Branch::new(&chain);
@@ -125,9 +151,15 @@ fn a_block_is_refused_until_its_branch_is_the_best() {
     let mut branch = branch.fork(1);
     branch.append(&[]);
     node.gossip_block(P1, &branch.append(&[]));
-    assert_eq!(node.peer.check_block(&sibling), Ok(Inclusion { height: Height(3), confirmations: 2 }));
+    assert_eq!(
+        node.peer.check_block(&sibling),
+        Ok(Inclusion { height: Height(3), confirmations: 2 })
+    );
     assert!(matches!(node.peer.check_block(&blocks[2]), Err(LightError::Branch { .. })));
-    assert_eq!(node.peer.check_block(&blocks[1]), Ok(Inclusion { height: Height(2), confirmations: 3 }));
+    assert_eq!(
+        node.peer.check_block(&blocks[1]),
+        Ok(Inclusion { height: Height(2), confirmations: 3 })
+    );
 }
 
 #[test]
@@ -143,20 +175,29 @@ fn with_pbft_only_blocks_below_a_safety_violation_can_be_proven() {
     });
     let inclusion = Inclusion { height: Height(1), confirmations: 2 };
     // The certificate must not be compared.
-    assert_eq!(node.peer.check_block(&blocks[0].with_certificate(Certificate::none())), Ok(inclusion));
+    assert_eq!(
+        node.peer.check_block(&blocks[0].with_certificate(Certificate::none())),
+        Ok(inclusion)
+    );
     node.gossip_block(P1, &sibling);
-    assert_eq!(node.peer.check_block(&blocks[0]), Ok(inclusion), "a block below the violation must be accepted");
+    assert_eq!(
+        node.peer.check_block(&blocks[0]),
+        Ok(inclusion),
+        "a block below the violation must be accepted"
+    );
     let refused = LightError::Halted { expected: Height(2), got: Height(2) };
     assert_eq!(node.peer.check_block(&blocks[1]), Err(refused));
 }
 
-/// The leaves of coinbases and payments are hashed differently, so the proof of a coinbase proves no payment.
+/// The leaves of coinbases and payments are hashed differently, so the proof of a coinbase proves
+/// no payment.
 #[test]
 fn a_coinbase_cannot_be_proven_as_a_payment() {
     let (node, blocks, _) = light_with_three_blocks();
     let coinbase: &Coinbase = blocks[1].coinbase();
     let outputs: Vec<Output> = coinbase.outputs.clone();
-    let disguised = Tx::from(Payment { chain: coinbase.chain, inputs: vec![TxInput::default()], outputs });
+    let disguised =
+        Tx::from(Payment { chain: coinbase.chain, inputs: vec![TxInput::default()], outputs });
     let proof = merkle::Proof::new(&blocks[1].leaves(), 0);
     assert!(proof.verify(&coinbase.leaf(), &blocks[1].header().root));
     let refused = Err(LightError::Proof { expected: blocks[1].header().root });

@@ -35,17 +35,23 @@ impl Cluster {
         nodes.iter().all(|node| self.nodes[*node].service.has_executed(request))
     }
 
-    /// Sends a request to all replicas, and runs until these have executed it. Panics if that takes longer than `millis`.
+    /// Sends a request to all replicas, and runs until these have executed it. Panics if that takes
+    /// longer than `millis`.
     pub(crate) fn execute(&mut self, request: u32, nodes: &[usize], millis: u64) {
         self.request_all(request);
         self.expect_executed(request, nodes, millis);
     }
 
-    /// Runs until all of these replicas have executed a request. Panics if that takes longer than `millis`.
+    /// Runs until all of these replicas have executed a request. Panics if that takes longer than
+    /// `millis`.
     pub(crate) fn expect_executed(&mut self, request: u32, nodes: &[usize], millis: u64) {
         let end = self.now + Duration::from_millis(millis);
         let is_done = self.run_until(end, |cluster| cluster.is_executed(request, nodes));
-        assert!(is_done, "not all of {nodes:?} have executed request {request} by {end}:\n{}", self.describe());
+        assert!(
+            is_done,
+            "not all of {nodes:?} have executed request {request} by {end}:\n{}",
+            self.describe()
+        );
     }
 
     /// The number of messages of this kind that the replicas have sent in total.
@@ -63,7 +69,11 @@ impl Cluster {
     pub(crate) fn describe(&self) -> std::string::String {
         let describe_node = |(index, node): (usize, &ClusterNode)| {
             let agreement = node.host.as_ref().map(|host| host.protocol().agreement());
-            std::format!("{index} {:?}, waiting {:?}: {agreement:?}\n", node.behaviour, node.service.waiting)
+            std::format!(
+                "{index} {:?}, waiting {:?}: {agreement:?}\n",
+                node.behaviour,
+                node.service.waiting
+            )
         };
         self.nodes.iter().enumerate().map(describe_node).collect()
     }

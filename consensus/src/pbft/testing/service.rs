@@ -1,5 +1,5 @@
-//! The service that simulated replicas run. It executes numbered requests, each once, and does the work of a replica's
-//! host.
+//! The service that simulated replicas run. It executes numbered requests, each once, and does the
+//! work of a replica's host.
 
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::vec::Vec;
@@ -66,16 +66,22 @@ impl TestService {
 
     /// The number of requests that are in no proposal of this view.
     pub(crate) fn pending(&self) -> u32 {
-        let proposed = self.last_proposed.and_then(|last| self.undecided_requests(last)).unwrap_or_default();
+        let proposed =
+            self.last_proposed.and_then(|last| self.undecided_requests(last)).unwrap_or_default();
         self.unproposed_requests(&proposed).count() as u32
     }
 
-    fn unproposed_requests<'a>(&'a self, proposed: &'a BTreeSet<u32>) -> impl Iterator<Item = u32> + 'a {
-        let is_unproposed = |request: &u32| !proposed.contains(request) && !self.censored.contains(request);
+    fn unproposed_requests<'a>(
+        &'a self,
+        proposed: &'a BTreeSet<u32>,
+    ) -> impl Iterator<Item = u32> + 'a {
+        let is_unproposed =
+            |request: &u32| !proposed.contains(request) && !self.censored.contains(request);
         self.waiting.iter().copied().filter(is_unproposed)
     }
 
-    /// The requests in the undecided proposals up to `id`. `None` if they do not continue the chain.
+    /// The requests in the undecided proposals up to `id`. `None` if they do not continue the
+    /// chain.
     fn undecided_requests(&self, mut id: BlockId) -> Option<BTreeSet<u32>> {
         let mut requests = BTreeSet::new();
         while id != self.tip() {
@@ -94,12 +100,15 @@ impl TestService {
         requests_max: usize,
         salt: u32,
     ) -> Vec<Command<TestProposal>> {
-        let Some(proposed) = self.undecided_requests(parent) else { return vec![Command::Propose(None)] };
+        let Some(proposed) = self.undecided_requests(parent) else {
+            return vec![Command::Propose(None)];
+        };
         let requests: Vec<u32> = self.unproposed_requests(&proposed).take(requests_max).collect();
         if requests.is_empty() {
             return vec![Command::Propose(None)];
         }
-        let proposal = TestProposal { height, parent, requests, salt, is_valid: !self.proposes_invalid };
+        let proposal =
+            TestProposal { height, parent, requests, salt, is_valid: !self.proposes_invalid };
         self.valid_proposals.insert(proposal.id(), proposal.clone());
         self.last_proposed = Some(proposal.id());
         let mut commands = vec![Command::Propose(Some(proposal))];
@@ -107,16 +116,25 @@ impl TestService {
         commands
     }
 
-    /// Answers whether a proposal is valid. It must be marked as valid, continue the chain and repeat no request.
+    /// Answers whether a proposal is valid. It must be marked as valid, continue the chain and
+    /// repeat no request.
     pub(crate) fn validate(&mut self, proposal: &TestProposal) -> Vec<Command<TestProposal>> {
         let id = proposal.id();
         let is_new = |proposed: BTreeSet<u32>| {
-            proposal.requests.iter().all(|request| !proposed.contains(request) && !self.executed.contains(request))
+            proposal
+                .requests
+                .iter()
+                .all(|request| !proposed.contains(request) && !self.executed.contains(request))
         };
-        let is_valid = proposal.is_valid && self.undecided_requests(proposal.parent).is_some_and(is_new);
+        let is_valid =
+            proposal.is_valid && self.undecided_requests(proposal.parent).is_some_and(is_new);
         if !is_valid && std::env::var("SYNOD_PBFT_TRACE").is_ok() {
             let known = &self.valid_proposals;
-            std::println!("invalid {proposal:?} {id} tip {} {}: {known:?}", self.chain.len(), self.tip());
+            std::println!(
+                "invalid {proposal:?} {id} tip {} {}: {known:?}",
+                self.chain.len(),
+                self.tip()
+            );
         }
         if is_valid {
             self.valid_proposals.insert(id, proposal.clone());
@@ -156,7 +174,11 @@ impl TestService {
     /// Executes the blocks of another replica's chain that this replica lacks.
     pub(crate) fn adopt_chain(&mut self, chain: &[TestProposal]) -> Vec<Command<TestProposal>> {
         for proposal in &chain[self.chain.len()..] {
-            assert_eq!(proposal.parent, self.tip(), "the other replica's chain must continue this replica's chain");
+            assert_eq!(
+                proposal.parent,
+                self.tip(),
+                "the other replica's chain must continue this replica's chain"
+            );
             self.execute(proposal.clone());
         }
         self.waiting_requests()

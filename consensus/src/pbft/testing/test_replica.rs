@@ -1,8 +1,9 @@
-//! A single replica for tests. The tests sign the messages of all other validators, and compare the effects as short
-//! strings.
+//! A single replica for tests. The tests sign the messages of all other validators, and compare the
+//! effects as short strings.
 //!
-//! Proposals have a letter, and the genesis is `G`. For example, `all: prepare v0 A1` is a broadcast prepare in view 0
-//! for proposal A at height 1, `2: fetch A1` is a message to validator 2, and `disk: voted 1` is a record.
+//! Proposals have a letter, and the genesis is `G`. For example, `all: prepare v0 A1` is a
+//! broadcast prepare in view 0 for proposal A at height 1, `2: fetch A1` is a message to validator
+//! 2, and `disk: voted 1` is a record.
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -14,9 +15,9 @@ use synod_machine::{Effect, Host, Input, Key, Out, PeerId, Protocol, Time};
 
 use super::{GENESIS, TestProposal, rules, secret, settings};
 use crate::pbft::{
-    Agreement, Checkpoint, Command, Commit, Decision, Event, Message, NewView, Order, Params, PrePrepare, Prepare,
-    PreparedCertificate, Proposal, Record, Signed, Statement, Timer, ValidatorId, ValidatorIdentity, View, ViewChange,
-    VotingRules, choose_orders,
+    Agreement, Checkpoint, Command, Commit, Decision, Event, Message, NewView, Order, Params,
+    PrePrepare, Prepare, PreparedCertificate, Proposal, Record, Signed, Statement, Timer,
+    ValidatorId, ValidatorIdentity, View, ViewChange, VotingRules, choose_orders,
 };
 
 pub(crate) struct TestReplica {
@@ -26,15 +27,21 @@ pub(crate) struct TestReplica {
     pub(crate) disk: BTreeMap<Key, Record<TestProposal>>,
     /// The replica's own validator.
     validator: usize,
-    /// Only this many effects of a step are carried out, and the rest are lost. With [`restart`](Self::restart), this
-    /// simulates a crash in the middle of a step.
+    /// Only this many effects of a step are carried out, and the rest are lost. With
+    /// [`restart`](Self::restart), this simulates a crash in the middle of a step.
     pub(crate) effects_max: usize,
     letters: BTreeMap<BlockId, char>,
 }
 
 /// An empty proposal. The letter makes its id unique.
 pub(crate) fn test_proposal(letter: char, height: u64, parent: BlockId) -> TestProposal {
-    TestProposal { height: Height(height), parent, requests: Vec::new(), salt: letter as u32, is_valid: true }
+    TestProposal {
+        height: Height(height),
+        parent,
+        requests: Vec::new(),
+        salt: letter as u32,
+        is_valid: true,
+    }
 }
 
 /// A view change without prepared certificates.
@@ -53,7 +60,10 @@ impl TestReplica {
     }
 
     /// Validator `validator` of four, and a chain of proposals from height 1 with these letters.
-    pub(crate) fn with_chain<const N: usize>(validator: usize, letters: [char; N]) -> (Self, [TestProposal; N]) {
+    pub(crate) fn with_chain<const N: usize>(
+        validator: usize,
+        letters: [char; N],
+    ) -> (Self, [TestProposal; N]) {
         let (mut replica, mut height, mut parent) = (Self::new(validator), 0, GENESIS);
         let proposals = letters.map(|letter| {
             height += 1;
@@ -66,11 +76,28 @@ impl TestReplica {
 
     fn from_disk(validator: usize, disk: BTreeMap<Key, Record<TestProposal>>) -> Self {
         let rules = rules(4);
-        let params = Params { rules: rules.clone(), settings: settings(), secret: Some(secret(validator)), salt: 1 };
+        let params = Params {
+            rules: rules.clone(),
+            settings: settings(),
+            secret: Some(secret(validator)),
+            salt: 1,
+        };
         let mut out = Out::new();
-        let host = Host::start_into(Agreement::restore(params, disk.clone().into_iter()), Time::ZERO, &mut out);
+        let host = Host::start_into(
+            Agreement::restore(params, disk.clone().into_iter()),
+            Time::ZERO,
+            &mut out,
+        );
         let letters = BTreeMap::from([(GENESIS, 'G')]);
-        let mut replica = Self { host, now: Time::ZERO, rules, disk, validator, effects_max: usize::MAX, letters };
+        let mut replica = Self {
+            host,
+            now: Time::ZERO,
+            rules,
+            disk,
+            validator,
+            effects_max: usize::MAX,
+            letters,
+        };
         for peer in (0..4).filter(|peer| *peer != validator) {
             let (peer, validator) = (PeerId(peer as u32), ValidatorId(peer as u8));
             replica.step(Input::PeerUp(peer));
@@ -89,7 +116,12 @@ impl TestReplica {
     }
 
     /// An empty proposal. The effects name it by its letter.
-    pub(crate) fn named_proposal(&mut self, letter: char, height: u64, parent: BlockId) -> TestProposal {
+    pub(crate) fn named_proposal(
+        &mut self,
+        letter: char,
+        height: u64,
+        parent: BlockId,
+    ) -> TestProposal {
         let proposal = test_proposal(letter, height, parent);
         self.letters.insert(proposal.id(), letter);
         proposal
@@ -97,12 +129,18 @@ impl TestReplica {
 
     /// Signs a statement as any validator.
     pub(crate) fn sign<T: Statement>(&self, validator: usize, body: T) -> Signed<T> {
-        let identity = ValidatorIdentity { id: ValidatorId(validator as u8), secret: secret(validator) };
+        let identity =
+            ValidatorIdentity { id: ValidatorId(validator as u8), secret: secret(validator) };
         Signed::new(&self.rules, &identity, body)
     }
 
     pub(crate) fn order(view: u64, proposal: &TestProposal) -> Order {
-        Order { view: View(view), height: proposal.height, id: proposal.id(), parent: proposal.parent }
+        Order {
+            view: View(view),
+            height: proposal.height,
+            id: proposal.id(),
+            parent: proposal.parent,
+        }
     }
 
     pub(crate) fn primary(&self, view: u64) -> usize {
@@ -143,24 +181,36 @@ impl TestReplica {
 
     /// Delivers the message with which validator 1 starts view 1.
     pub(crate) fn new_view(&mut self, changes: Vec<Signed<ViewChange>>) -> Vec<String> {
-        let orders = choose_orders(View(1), &changes).into_iter().map(|order| self.sign(1, PrePrepare(order)));
+        let orders = choose_orders(View(1), &changes)
+            .into_iter()
+            .map(|order| self.sign(1, PrePrepare(order)));
         let orders = orders.collect();
         let new_view = self.sign(1, NewView { view: View(1), changes, orders });
         self.receive(1, Message::NewView(new_view))
     }
 
     /// The certificate with a pre-prepare and the prepares of these validators.
-    pub(crate) fn prepared_certificate(&self, view: u64, proposal: &TestProposal, by: &[usize]) -> PreparedCertificate {
+    pub(crate) fn prepared_certificate(
+        &self,
+        view: u64,
+        proposal: &TestProposal,
+        by: &[usize],
+    ) -> PreparedCertificate {
         let order = Self::order(view, proposal);
-        let vote = |by: &usize| (ValidatorId(*by as u8), self.sign(*by, Prepare(order)).signature());
+        let vote =
+            |by: &usize| (ValidatorId(*by as u8), self.sign(*by, Prepare(order)).signature());
         let primary = self.primary(view);
-        PreparedCertificate { order: self.sign(primary, PrePrepare(order)), votes: by.iter().map(vote).collect() }
+        PreparedCertificate {
+            order: self.sign(primary, PrePrepare(order)),
+            votes: by.iter().map(vote).collect(),
+        }
     }
 
     /// The decision for a proposal, with commits of validators 0, 1 and 2.
     pub(crate) fn decision(&self, proposal: &TestProposal) -> Decision {
         let (height, id) = (proposal.height, proposal.id());
-        let vote = |by: usize| (by as u8, self.sign(by, Commit { view: View(0), height, id }).signature());
+        let vote =
+            |by: usize| (by as u8, self.sign(by, Commit { view: View(0), height, id }).signature());
         Decision { height, id, certificate: Certificate::new(0, [0, 1, 2].map(vote).to_vec()) }
     }
 
@@ -187,10 +237,13 @@ impl TestReplica {
 
     /// Fires timers until one has effects.
     pub(crate) fn fire_until_effects(&mut self) -> Vec<String> {
-        core::iter::repeat_with(|| self.fire_next_timer()).find(|effects| !effects.is_empty()).unwrap_or_default()
+        core::iter::repeat_with(|| self.fire_next_timer())
+            .find(|effects| !effects.is_empty())
+            .unwrap_or_default()
     }
 
-    /// Handles an input, and describes the effects. Leaves out hello, recall and status messages and deleted records.
+    /// Handles an input, and describes the effects. Leaves out hello, recall and status messages
+    /// and deleted records.
     pub(crate) fn step(&mut self, input: Input<Agreement<TestProposal>>) -> Vec<String> {
         let mut out = Out::new();
         self.host.step_into(self.now, input, &mut out);
@@ -201,7 +254,11 @@ impl TestReplica {
     fn describe_effect(&mut self, effect: Effect<Agreement<TestProposal>>) -> Option<String> {
         match effect {
             Effect::Broadcast { to, message } => {
-                assert_eq!(to.len(), self.rules.validators.count() - 1, "a broadcast must go to all other validators");
+                assert_eq!(
+                    to.len(),
+                    self.rules.validators.count() - 1,
+                    "a broadcast must go to all other validators"
+                );
                 self.describe_message(&message).map(|message| format!("all: {message}"))
             }
             Effect::Send { to, message } => {
@@ -218,7 +275,9 @@ impl TestReplica {
                 Some(description)
             }
             Effect::Reject { peer, reason } => Some(format!("reject {}: {reason}", peer.0)),
-            Effect::Cancel(_) | Effect::Set { .. } => unreachable!("the host handles timers itself"),
+            Effect::Cancel(_) | Effect::Set { .. } => {
+                unreachable!("the host handles timers itself")
+            }
         }
     }
 
@@ -245,18 +304,31 @@ impl TestReplica {
             Message::Hello { .. } | Message::Recall { .. } | Message::Status(_) => return None,
             Message::Mark(reply) => format!("last decision {}", reply.body().base.height.0),
             Message::NewView(new_view) => {
-                let orders = new_view.body().orders.iter().map(|order| self.describe_order(&order.body().0));
+                let orders =
+                    new_view.body().orders.iter().map(|order| self.describe_order(&order.body().0));
                 format!("new view {} with {:?}", new_view.body().view, orders.collect::<Vec<_>>())
             }
-            Message::PrePrepare { order, .. } => format!("pre-prepare {}", self.describe_order(&order.body().0)),
-            Message::Prepare(prepare) => format!("prepare {}", self.describe_order(&prepare.body().0)),
+            Message::PrePrepare { order, .. } => {
+                format!("pre-prepare {}", self.describe_order(&order.body().0))
+            }
+            Message::Prepare(prepare) => {
+                format!("prepare {}", self.describe_order(&prepare.body().0))
+            }
             Message::Proposal(proposal) => format!("proposal {}", self.letter_of(proposal.id())),
             Message::RecoveryPoint(point) => {
                 format!("recovery point {} of {}", point.body().height.0, point.by().0)
             }
             Message::ViewChange(change) => {
-                let prepared = change.body().prepared.iter().map(|prepared| self.describe_order(prepared.order()));
-                format!("view change {} with {:?}", change.body().view, prepared.collect::<Vec<_>>())
+                let prepared = change
+                    .body()
+                    .prepared
+                    .iter()
+                    .map(|prepared| self.describe_order(prepared.order()));
+                format!(
+                    "view change {} with {:?}",
+                    change.body().view,
+                    prepared.collect::<Vec<_>>()
+                )
             }
         })
     }
@@ -266,13 +338,18 @@ impl TestReplica {
             Event::Behind(decision) => format!("behind {}", decision.height.0),
             Event::Committed { proposal, certificate } => {
                 let (height, id) = (proposal.height, proposal.id());
-                assert!(self.rules.is_certified(height, id, certificate), "a decision has an invalid certificate");
+                assert!(
+                    self.rules.is_certified(height, id, certificate),
+                    "a decision has an invalid certificate"
+                );
                 format!("committed {}{} in v{}", self.letter_of(id), height.0, certificate.view())
             }
             Event::Evidence(evidence) => format!("evidence against {}", evidence.by().0),
             Event::Overdue(request) => format!("overdue {}", request.0[0]),
             Event::Primary { view, validator } => format!("v{view} led by {}", validator.0),
-            Event::Validate(proposal) => format!("validate {}{}", self.letter_of(proposal.id()), proposal.height.0),
+            Event::Validate(proposal) => {
+                format!("validate {}{}", self.letter_of(proposal.id()), proposal.height.0)
+            }
             Event::WantProposal { view, height, parent } => {
                 format!("want v{view} height {} on {}", height.0, self.letter_of(*parent))
             }
@@ -296,7 +373,9 @@ fn describe_record(record: &Record<TestProposal>) -> String {
         Record::Executed(decision) => format!("executed {}", decision.height.0),
         Record::Prepared(certificate) => format!("prepared {}", certificate.order().height.0),
         Record::Proposal(proposal) => format!("proposal {}", proposal.height.0),
-        Record::RecoveryPoint(point) => format!("recovery point {} of {}", point.body().height.0, point.by().0),
+        Record::RecoveryPoint(point) => {
+            format!("recovery point {} of {}", point.body().height.0, point.by().0)
+        }
         Record::Rejoining(until) => format!("no votes until {until:?}"),
         Record::Stable(height, _) => format!("stable {}", height.0),
         Record::Voted(pre_prepare) => format!("voted {}", pre_prepare.body().0.height.0),

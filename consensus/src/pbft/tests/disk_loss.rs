@@ -9,7 +9,8 @@ use crate::adversary::Behaviour;
 use crate::pbft::testing::test_replica::{TestReplica, change, genesis};
 use crate::pbft::testing::{Cluster, rules, secret, settings};
 use crate::pbft::{
-    Message, PIPELINE_DEPTH_MAX, RecoveryPoint, Signed, ValidatorId, ValidatorIdentity, View, ViewChange,
+    Message, PIPELINE_DEPTH_MAX, RecoveryPoint, Signed, ValidatorId, ValidatorIdentity, View,
+    ViewChange,
 };
 
 #[test]
@@ -22,11 +23,15 @@ fn a_replica_that_lost_its_disk_votes_again_only_after_all_its_old_votes_are_dec
     cluster.execute(11, &[0, 1, 2], 1_000);
     cluster.restart(3);
     cluster.expect_executed(11, &[3], 2_000);
-    assert_eq!(cluster.counts.state_transfers, 1, "replica 3 must get the blocks by state transfer");
+    assert_eq!(
+        cluster.counts.state_transfers, 1,
+        "replica 3 must get the blocks by state transfer"
+    );
     // Replica 3 may vote once this height is decided.
     let silent_until = Some(Height(11 + 2 * PIPELINE_DEPTH_MAX));
     assert_eq!(cluster.agreement(3).silent_until(), silent_until);
-    // While replica 3 must not vote and replica 2 is down, there is no quorum for a decision or a new view.
+    // While replica 3 must not vote and replica 2 is down, there is no quorum for a decision or a
+    // new view.
     cluster.crash(2);
     cluster.request_all(12);
     cluster.run_for(3_000);
@@ -48,12 +53,15 @@ fn a_replica_that_lost_its_disk_votes_again_only_after_all_its_old_votes_are_dec
     assert_eq!(cluster.forks, vec![]);
 }
 
-/// If it could vote, replica 0 would propose a second block at height 1, because it has forgotten the first one.
+/// If it could vote, replica 0 would propose a second block at height 1, because it has forgotten
+/// the first one.
 #[test]
 fn a_primary_that_lost_its_disk_does_not_propose_a_second_block_for_a_height() {
     let mut cluster = Cluster::new(4, 1);
     // Only replica 1 decides height 1. It is isolated when the primary restarts with an empty disk.
-    cluster.filter = Some(|_, to, message| matches!(message, Message::Commit(_) | Message::Decided { .. }) && to != 1);
+    cluster.filter = Some(|_, to, message| {
+        matches!(message, Message::Commit(_) | Message::Decided { .. }) && to != 1
+    });
     cluster.execute(1, &[1], 400);
     cluster.isolate(1);
     cluster.filter = None;
@@ -68,16 +76,21 @@ fn a_primary_that_lost_its_disk_does_not_propose_a_second_block_for_a_height() {
     assert_eq!(cluster.forks, vec![]);
 }
 
-/// Validator 3 is faulty: replicas 3 and 4 both have its key. Replica 2 loses its disk and votes again later. A block is
-/// committed with its vote, but only replica 0 learns that. If the view change from before the loss still counted, the
-/// next view could start without that block, and its voters could commit another one.
+/// Validator 3 is faulty: replicas 3 and 4 both have its key. Replica 2 loses its disk and votes
+/// again later. A block is committed with its vote, but only replica 0 learns that. If the view
+/// change from before the loss still counted, the next view could start without that block, and its
+/// voters could commit another one.
 #[test]
 fn a_view_change_from_before_a_disk_loss_does_not_count() {
     let nodes = [0, 1, 2, 3, 3].map(|validator| (validator, Behaviour::Honest));
     let mut cluster = Cluster::with_nodes(4, nodes.to_vec(), settings(), 1);
     cluster.execute(1, &[0, 1, 2, 3, 4], 1_000);
     let identity = ValidatorIdentity { id: ValidatorId(2), secret: secret(2) };
-    let change = ViewChange { view: View(1), base: cluster.agreement(2).decided().clone(), prepared: vec![] };
+    let change = ViewChange {
+        view: View(1),
+        base: cluster.agreement(2).decided().clone(),
+        prepared: vec![],
+    };
     let old_change = Signed::new(&rules(4), &identity, change);
     cluster.lose_disk(2);
     cluster.restart(2);
@@ -87,7 +100,9 @@ fn a_view_change_from_before_a_disk_loss_does_not_count() {
     assert_eq!(cluster.agreement(2).silent_until(), None, "replica 2 must vote again");
     cluster.isolate(1);
     cluster.isolate(4);
-    cluster.filter = Some(|_, to, message| matches!(message, Message::Commit(_) | Message::Decided { .. }) && to != 0);
+    cluster.filter = Some(|_, to, message| {
+        matches!(message, Message::Commit(_) | Message::Decided { .. }) && to != 0
+    });
     cluster.request(0, 100);
     cluster.expect_executed(100, &[0], 400);
     cluster.filter = None;
@@ -110,7 +125,11 @@ fn a_recovery_point_is_stored_returned_and_makes_earlier_view_changes_void() {
         Message::RecoveryPoint(replica.sign(2, RecoveryPoint { height: Height(height) }))
     };
     let (first, second) = (point(&replica, 40), point(&replica, 33));
-    assert_eq!(replica.receive(1, first.clone()), ["disk: recovery point 40 of 2"], "only its author gets it back");
+    assert_eq!(
+        replica.receive(1, first.clone()),
+        ["disk: recovery point 40 of 2"],
+        "only its author gets it back"
+    );
     assert_eq!(replica.receive(2, first), ["2: recovery point 40 of 2"]);
     assert_eq!(replica.receive(2, second), ["2: recovery point 40 of 2"], "the highest one counts");
     let mut replica = replica.restart();

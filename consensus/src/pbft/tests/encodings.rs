@@ -1,4 +1,5 @@
-//! Golden tests: hashes of encoded messages and records. If one fails, the wire format or the disk format has changed.
+//! Golden tests: hashes of encoded messages and records. If one fails, the wire format or the disk
+//! format has changed.
 
 use std::vec;
 use std::vec::Vec;
@@ -9,8 +10,9 @@ use synod_machine::Bytes;
 use crate::pbft::testing::test_replica::test_proposal;
 use crate::pbft::testing::{GENESIS, TestProposal};
 use crate::pbft::{
-    Checkpoint, Commit, Decision, Hello, Message, NewView, Order, PrePrepare, Prepare, PreparedCertificate, Proposal,
-    Record, RecoveryPoint, RecoveryReply, ReplicaStatus, Signed, Statement, ValidatorId, View, ViewChange,
+    Checkpoint, Commit, Decision, Hello, Message, NewView, Order, PrePrepare, Prepare,
+    PreparedCertificate, Proposal, Record, RecoveryPoint, RecoveryReply, ReplicaStatus, Signed,
+    Statement, ValidatorId, View, ViewChange,
 };
 use crate::tests::encodings::encodings;
 
@@ -38,7 +40,11 @@ fn change() -> Signed<ViewChange> {
 }
 
 fn new_view() -> Signed<NewView> {
-    signed(NewView { view: View(4), changes: vec![change()], orders: vec![signed(PrePrepare(order()))] })
+    signed(NewView {
+        view: View(4),
+        changes: vec![change()],
+        orders: vec![signed(PrePrepare(order()))],
+    })
 }
 
 fn messages() -> Vec<Message<TestProposal>> {

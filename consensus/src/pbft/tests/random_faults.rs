@@ -1,6 +1,6 @@
-//! Clusters with random sizes, settings, faults and faulty validators. While there are faults, no two honest replicas
-//! may decide differently. After the faults have ended, a new request must be executed within a bounded number of
-//! views.
+//! Clusters with random sizes, settings, faults and faulty validators. While there are faults, no
+//! two honest replicas may decide differently. After the faults have ended, a new request must be
+//! executed within a bounded number of views.
 
 use core::time::Duration;
 use std::vec;
@@ -15,20 +15,24 @@ use crate::pbft::testing::{Cluster, FaultCounts, NetworkConditions, RELIABLE, se
 const SEEDS: core::ops::Range<u64> = 0..120;
 
 fn draw_behaviour(rng: &mut Rng) -> Behaviour {
-    let all = Behaviour::NAMES.into_iter().filter_map(|name| Behaviour::named(name, settings().view_timeout));
+    let all = Behaviour::NAMES
+        .into_iter()
+        .filter_map(|name| Behaviour::named(name, settings().view_timeout));
     let excluded = [Behaviour::Equivocator, Behaviour::Honest, Behaviour::LyingDonor];
     let all: Vec<Behaviour> = all.filter(|behaviour| !excluded.contains(behaviour)).collect();
     *rng.pick(&all).expect("the list is not empty")
 }
 
-/// A random cluster, and the replica that will lose its disk, if any. That replica counts as faulty.
+/// A random cluster, and the replica that will lose its disk, if any. That replica counts as
+/// faulty.
 fn draw_cluster(rng: &mut Rng, seed: u64) -> (Cluster, Option<usize>) {
     let count = *rng.pick(&[4, 4, 4, 4, 5, 6, 7, 7, 8, 10]).expect("the list is not empty");
     let faulty_max = (count - 1) / 3;
     let faulty_count = rng.below(faulty_max as u64 + 1) as usize;
     let disk_loss_node = (faulty_count < faulty_max && rng.below(3) == 0)
         .then(|| faulty_count + rng.below((count - faulty_count) as u64) as usize);
-    let mut nodes: Vec<(usize, Behaviour)> = (0..count).map(|validator| (validator, Behaviour::Honest)).collect();
+    let mut nodes: Vec<(usize, Behaviour)> =
+        (0..count).map(|validator| (validator, Behaviour::Honest)).collect();
     let has_twin = faulty_count > 0 && rng.below(5) == 0;
     for node in &mut nodes[..faulty_count] {
         node.1 = draw_behaviour(rng);
@@ -56,8 +60,12 @@ fn disturb(cluster: &mut Cluster, rng: &mut Rng) {
             let lost_per_1000 = *rng.pick(&[0, 0, 20, 100, 300]).expect("the list is not empty");
             let delay_ms_max = *rng.pick(&[1, 20, 80, 300]).expect("the list is not empty");
             let duplicated_per_1000 = lost_per_1000;
-            cluster.conditions =
-                NetworkConditions { delay_ms_min: 1, delay_ms_max, lost_per_1000, duplicated_per_1000 };
+            cluster.conditions = NetworkConditions {
+                delay_ms_min: 1,
+                delay_ms_max,
+                lost_per_1000,
+                duplicated_per_1000,
+            };
         }
         1 | 2 if cluster.is_up(node) => {
             let down_for = Duration::from_millis(1 + rng.below(1_500));
@@ -140,7 +148,9 @@ fn end_faults(cluster: &mut Cluster) {
 fn random_faults_cause_no_fork_and_all_requests_are_executed_after_the_faults_end() {
     let range = std::env::var("SYNOD_PBFT_SEEDS").ok();
     let range = range.as_deref().and_then(|range| range.split_once(".."));
-    let range = range.and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?)).unwrap_or(SEEDS);
+    let range = range
+        .and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?))
+        .unwrap_or(SEEDS);
     let (mut view_changes, mut state_transfers, mut restarts, mut disk_losses) = (0, 0, 0, 0);
     for seed in range.clone() {
         std::println!("SYNOD_PBFT_SEEDS={seed}..{}", seed + 1);
@@ -151,8 +161,8 @@ fn random_faults_cause_no_fork_and_all_requests_are_executed_after_the_faults_en
         disk_losses += u64::from(counts.disk_losses > 0);
     }
     std::println!(
-        "seeds {range:?}: {view_changes} runs with view changes, {state_transfers} with state transfers, \
-         {restarts} with restarts, {disk_losses} with a lost disk"
+        "seeds {range:?}: {view_changes} runs with view changes, {state_transfers} with state \
+         transfers, {restarts} with restarts, {disk_losses} with a lost disk"
     );
     if range == SEEDS {
         assert!(view_changes > 60, "only {view_changes} runs had view changes");

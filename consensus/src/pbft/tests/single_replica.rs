@@ -1,4 +1,5 @@
-//! Tests that give inputs to a single replica and compare all effects. `testing::test_replica` explains the notation.
+//! Tests that give inputs to a single replica and compare all effects. `testing::test_replica`
+//! explains the notation.
 
 use std::string::String;
 use std::vec;
@@ -10,8 +11,9 @@ use synod_machine::{Bytes, Input, Out, PeerId, Protocol, Reject, Time};
 use crate::pbft::testing::test_replica::{TestReplica, change, genesis, test_proposal};
 use crate::pbft::testing::{GENESIS, TestProposal, rules, secret, settings};
 use crate::pbft::{
-    Agreement, Checkpoint, Command, Commit, Decision, Hello, Message, NewView, PIPELINE_DEPTH_MAX, Params, PrePrepare,
-    Prepare, Proposal, Signed, VALIDATORS_MAX, ValidatorId, Validators, ValidatorsError, View, ViewChange,
+    Agreement, Checkpoint, Command, Commit, Decision, Hello, Message, NewView, PIPELINE_DEPTH_MAX,
+    Params, PrePrepare, Prepare, Proposal, Signed, VALIDATORS_MAX, ValidatorId, Validators,
+    ValidatorsError, View, ViewChange,
 };
 
 const NOTHING: [&str; 0] = [];
@@ -37,7 +39,10 @@ fn a_backup_writes_each_vote_to_disk_before_sending_it() {
     assert_eq!(replica.commit(0, 0, &a), NOTHING, "a repeated commit must count only once");
     assert_eq!(replica.commit(2, 0, &a), ["disk: decided 1", "committed A1 in v0"]);
     assert_eq!(replica.commit(3, 0, &a), NOTHING);
-    assert_eq!(replica.command(Command::Executed { height: Height(1), id: a.id() }), ["disk: executed 1"]);
+    assert_eq!(
+        replica.command(Command::Executed { height: Height(1), id: a.id() }),
+        ["disk: executed 1"]
+    );
     assert_eq!(replica.deadline(), None, "no timer may run while nothing is awaited");
 }
 
@@ -62,18 +67,29 @@ fn a_primary_proposes_at_once_when_idle_and_otherwise_in_batches() {
     assert_eq!(replica.prepare(1, 0, &proposals[0]), NOTHING);
     assert_eq!(replica.prepare(2, 0, &proposals[0]), ["disk: prepared 1", "all: commit v0 A1"]);
     assert_eq!(replica.commit(1, 0, &proposals[0]), NOTHING);
-    assert_eq!(replica.commit(2, 0, &proposals[0]), ["disk: decided 1", "committed A1 in v0", "want v0 height 4 on C"]);
+    assert_eq!(
+        replica.commit(2, 0, &proposals[0]),
+        ["disk: decided 1", "committed A1 in v0", "want v0 height 4 on C"]
+    );
     assert_eq!(replica.command(Command::Propose(None)), NOTHING);
 }
 
 #[test]
 fn a_height_gets_votes_only_after_its_parent_is_prepared() {
     let (mut replica, proposals) = TestReplica::with_chain(1, ['A', 'B']);
-    assert_eq!(replica.pre_prepare(0, &proposals[1]), NOTHING, "a proposal without a known parent must wait");
+    assert_eq!(
+        replica.pre_prepare(0, &proposals[1]),
+        NOTHING,
+        "a proposal without a known parent must wait"
+    );
     assert_eq!(replica.pre_prepare(0, &proposals[0]), ["validate A1"]);
     let voted = ["disk: proposal 1", "disk: voted 1", "all: prepare v0 A1", "validate B2"];
     assert_eq!(replica.validate(&proposals[0]), voted);
-    assert_eq!(replica.validate(&proposals[1]), NOTHING, "the vote must wait until the parent is prepared");
+    assert_eq!(
+        replica.validate(&proposals[1]),
+        NOTHING,
+        "the vote must wait until the parent is prepared"
+    );
     assert_eq!(replica.prepare(2, 0, &proposals[1]), NOTHING);
     let effects = replica.prepare(2, 0, &proposals[0]);
     assert_eq!(effects[..2], ["disk: prepared 1", "all: commit v0 A1"]);
@@ -83,7 +99,8 @@ fn a_height_gets_votes_only_after_its_parent_is_prepared() {
     replica.commit(0, 0, &proposals[1]);
     assert_eq!(replica.commit(2, 0, &proposals[1]), NOTHING);
     replica.commit(0, 0, &proposals[0]);
-    let decided = ["disk: decided 1", "committed A1 in v0", "disk: decided 2", "committed B2 in v0"];
+    let decided =
+        ["disk: decided 1", "committed A1 in v0", "disk: decided 2", "committed B2 in v0"];
     assert_eq!(replica.commit(2, 0, &proposals[0]), decided);
 }
 
@@ -95,7 +112,11 @@ fn prepared_proposals_are_in_the_view_change_and_are_decided_in_the_next_view() 
         replica.validate(proposal);
         replica.prepare(2, 0, proposal);
     }
-    assert_eq!(replica.fire_next_timer(), NOTHING, "the first timer must only send status messages");
+    assert_eq!(
+        replica.fire_next_timer(),
+        NOTHING,
+        "the first timer must only send status messages"
+    );
     let effects = replica.fire_until_effects();
     assert_eq!(effects, ["disk: changing to v1", "all: view change 1 with [\"v0 A1\", \"v0 B2\"]"]);
     // Commits of view 0 do not count any more.
@@ -106,15 +127,30 @@ fn prepared_proposals_are_in_the_view_change_and_are_decided_in_the_next_view() 
     let started = replica.receive(3, Message::ViewChange(change_of_3.clone()));
     assert_eq!(started[..2], ["disk: active in v1", "v1 led by 1"]);
     assert_eq!(started[2..], ["all: new view 1 with [\"v1 A1\", \"v1 B2\"]", "validate A1"]);
-    assert_eq!(replica.receive(3, Message::ViewChange(change_of_3)), NOTHING, "view 1 must not start twice");
-    assert_eq!(replica.view_change(0, change(1, genesis())), NOTHING, "view 1 must not start twice");
-    assert_eq!(replica.validate(&proposals[0]), ["validate B2"], "each view must ask the host again");
+    assert_eq!(
+        replica.receive(3, Message::ViewChange(change_of_3)),
+        NOTHING,
+        "view 1 must not start twice"
+    );
+    assert_eq!(
+        replica.view_change(0, change(1, genesis())),
+        NOTHING,
+        "view 1 must not start twice"
+    );
+    assert_eq!(
+        replica.validate(&proposals[0]),
+        ["validate B2"],
+        "each view must ask the host again"
+    );
     assert_eq!(replica.validate(&proposals[1]), NOTHING);
     for (by, proposal) in [(2, &proposals[0]), (2, &proposals[1]), (3, &proposals[1])] {
         assert_eq!(replica.prepare(by, 1, proposal), NOTHING);
     }
     let effects = replica.prepare(3, 1, &proposals[0]);
-    assert_eq!(effects, ["disk: prepared 1", "all: commit v1 A1", "disk: prepared 2", "all: commit v1 B2"]);
+    assert_eq!(
+        effects,
+        ["disk: prepared 1", "all: commit v1 A1", "disk: prepared 2", "all: commit v1 B2"]
+    );
     replica.commit(2, 1, &proposals[0]);
     assert_eq!(replica.commit(3, 1, &proposals[0]), ["disk: decided 1", "committed A1 in v1"]);
     // The next proposal continues the chain: heights do not start again at 1 in a new view.
@@ -147,19 +183,23 @@ fn a_backup_follows_a_new_view_and_fetches_missing_proposals() {
 #[test]
 fn a_replica_joins_the_smallest_view_of_f_plus_one_view_changes() {
     let mut replica = TestReplica::new(3);
-    assert_eq!(replica.view_change(0, change(5, genesis())), NOTHING, "f view changes must not be enough");
+    assert_eq!(
+        replica.view_change(0, change(5, genesis())),
+        NOTHING,
+        "f view changes must not be enough"
+    );
     let joined = replica.view_change(1, change(2, genesis()));
     assert_eq!(joined, ["disk: changing to v2", "all: view change 2 with []"]);
     assert!(!replica.agreement().is_active());
-    // A quorum has left the earlier views, so the view timer starts. In view 2, the timeout of 500 ms has
-    // doubled twice.
+    // A quorum has left the earlier views, so the view timer starts. In view 2, the timeout of 500
+    // ms has doubled twice.
     assert_eq!(replica.deadline(), Some(2_000));
     replica.fire_next_timer();
     assert_eq!(replica.agreement().view(), View(3));
 }
 
-/// Fails if `start_new_view` counts all view changes: a faulty replica could then make the view start above blocks that
-/// no other replica has.
+/// Fails if `start_new_view` counts all view changes: a faulty replica could then make the view
+/// start above blocks that no other replica has.
 #[test]
 fn a_view_change_counts_only_after_its_base_is_decided_here() {
     let (mut replica, [a]) = TestReplica::with_chain(1, ['A']);
@@ -167,14 +207,18 @@ fn a_view_change_counts_only_after_its_base_is_decided_here() {
     assert_eq!(replica.view_change(0, change(1, base.clone())), NOTHING);
     let change_of_2 = replica.sign(2, change(1, genesis()));
     let changed = ["disk: changing to v1", "all: view change 1 with []"];
-    assert_eq!(replica.receive(2, Message::ViewChange(change_of_2)), changed, "the change of 0 must not count yet");
+    assert_eq!(
+        replica.receive(2, Message::ViewChange(change_of_2)),
+        changed,
+        "the change of 0 must not count yet"
+    );
     let effects = replica.receive(0, Message::Decided { base, proposal: Some(a) });
     let started = ["disk: active in v1", "v1 led by 1", "all: new view 1 with []"];
     assert_eq!(effects[effects.len() - 3..], started, "{effects:?}");
 }
 
-/// Fails if `on_view_timeout` extends the timeout of every replica that is behind: the missing decisions may never
-/// arrive.
+/// Fails if `on_view_timeout` extends the timeout of every replica that is behind: the missing
+/// decisions may never arrive.
 #[test]
 fn a_replica_that_is_behind_leaves_the_view_unless_honest_replicas_have_the_missing_decisions() {
     for (height, leaves_view) in [(PIPELINE_DEPTH_MAX, true), (PIPELINE_DEPTH_MAX + 1, false)] {
@@ -201,7 +245,8 @@ fn a_primary_cannot_delay_a_request_forever_by_revealing_old_decisions_one_by_on
     }
     replica.command(Command::Requests { pending: 1, oldest: Some(Bytes([7; 32])) });
     for pair in proposals.windows(2) {
-        // The primary reveals that the next height is decided, but sends only the proposal of the current height.
+        // The primary reveals that the next height is decided, but sends only the proposal of the
+        // current height.
         let (current, next) = (replica.decision(&pair[0]), replica.decision(&pair[1]));
         replica.receive(0, Message::Decided { base: next, proposal: None });
         replica.receive(0, Message::Decided { base: current, proposal: Some(pair[0].clone()) });
@@ -216,7 +261,11 @@ fn a_primary_cannot_delay_a_request_forever_by_revealing_old_decisions_one_by_on
         }
     }
     assert_eq!(replica.agreement().view(), View(1), "at {}", replica.now);
-    assert_eq!(replica.now, Time::from_secs(1), "the timeout of 500 ms must be extended exactly once");
+    assert_eq!(
+        replica.now,
+        Time::from_secs(1),
+        "the timeout of 500 ms must be extended exactly once"
+    );
 }
 
 #[test]
@@ -238,8 +287,15 @@ fn the_host_is_asked_again_if_its_proposal_does_not_continue_the_chain() {
     let (mut replica, proposals) = TestReplica::with_chain(0, ['A', 'B']);
     let requests = Command::Requests { pending: 1, oldest: Some(Bytes([1; 32])) };
     assert_eq!(replica.command(requests), ["want v0 height 1 on G"]);
-    assert_eq!(replica.command(Command::Propose(Some(proposals[1].clone()))), ["want v0 height 1 on G"]);
-    assert_eq!(replica.command(Command::Propose(None)), NOTHING, "a host without a proposal must not be asked again");
+    assert_eq!(
+        replica.command(Command::Propose(Some(proposals[1].clone()))),
+        ["want v0 height 1 on G"]
+    );
+    assert_eq!(
+        replica.command(Command::Propose(None)),
+        NOTHING,
+        "a host without a proposal must not be asked again"
+    );
 }
 
 #[test]
@@ -254,25 +310,45 @@ fn checkpoints_of_a_quorum_move_the_watermarks_and_clear_log_and_disk() {
     replica.commit(0, 0, &proposals[3]);
     replica.commit(2, 0, &proposals[3]);
     assert_eq!(replica.checkpoint(0, &proposals[3]), NOTHING);
-    assert_eq!(replica.checkpoint(2, &proposals[3]), NOTHING, "height 4 must first be executed here");
+    assert_eq!(
+        replica.checkpoint(2, &proposals[3]),
+        NOTHING,
+        "height 4 must first be executed here"
+    );
     let executed = replica.command(Command::Executed { height: Height(4), id: proposals[3].id() });
     assert_eq!(executed, ["disk: executed 4", "all: checkpoint 4", "disk: stable 4"]);
-    assert_eq!((replica.agreement().low_watermark(), replica.agreement().high_watermark()), (Height(4), Height(20)));
+    assert_eq!(
+        (replica.agreement().low_watermark(), replica.agreement().high_watermark()),
+        (Height(4), Height(20))
+    );
     assert_eq!(replica.agreement().log_size(), (0, 0));
-    assert_eq!(replica.disk.len(), 2, "only the last executed decision and the stable checkpoint may be on disk");
+    assert_eq!(
+        replica.disk.len(),
+        2,
+        "only the last executed decision and the stable checkpoint may be on disk"
+    );
 }
 
 #[test]
 fn a_replica_that_was_away_receives_decisions_or_asks_for_state_transfer() {
     let (mut replica, proposals) = TestReplica::with_chain(1, ['A', 'B']);
-    let [first, second] = [&proposals[0], &proposals[1]]
-        .map(|proposal| Message::Decided { base: replica.decision(proposal), proposal: Some(proposal.clone()) });
-    assert_eq!(replica.receive(2, second), NOTHING, "height 2 must wait for the decision of height 1");
+    let [first, second] = [&proposals[0], &proposals[1]].map(|proposal| Message::Decided {
+        base: replica.decision(proposal),
+        proposal: Some(proposal.clone()),
+    });
+    assert_eq!(
+        replica.receive(2, second),
+        NOTHING,
+        "height 2 must wait for the decision of height 1"
+    );
     let effects = replica.receive(2, first);
     assert_eq!(effects[..3], ["disk: proposal 1", "disk: decided 1", "committed A1 in v0"]);
     assert_eq!(effects[3..], ["disk: proposal 2", "disk: decided 2", "committed B2 in v0"]);
     let base = replica.decision(&test_proposal('Z', 60, GENESIS));
-    assert_eq!(replica.receive(2, Message::Decided { base: base.clone(), proposal: None }), ["behind 60"]);
+    assert_eq!(
+        replica.receive(2, Message::Decided { base: base.clone(), proposal: None }),
+        ["behind 60"]
+    );
     let synced = replica.command(Command::Synced(base));
     assert_eq!(synced, ["disk: executed 60", "disk: stable 60", "all: checkpoint 60"]);
     assert_eq!(replica.agreement().high_watermark(), Height(76));
@@ -286,7 +362,11 @@ fn a_restarted_replica_keeps_its_votes_and_prepared_certificates() {
     replica.validate(&a);
     let mut replica = replica.restart();
     let other = replica.named_proposal('X', 1, GENESIS);
-    assert_eq!(replica.pre_prepare(0, &other), ["evidence against 0"], "the vote for A must survive the restart");
+    assert_eq!(
+        replica.pre_prepare(0, &other),
+        ["evidence against 0"],
+        "the vote for A must survive the restart"
+    );
     assert_eq!(replica.validate(&a), NOTHING);
     assert_eq!(replica.prepare(2, 0, &a), ["disk: prepared 1", "all: commit v0 A1"]);
     let mut replica = replica.restart();
@@ -305,7 +385,8 @@ fn each_invalid_message_is_rejected_with_its_own_reason() {
     let order = TestReplica::order(0, a);
     let commit = Commit { view: View(0), height: Height(1), id: a.id() };
     let unsigned = |by: u8| Signed::from_parts(commit, ValidatorId(by), Signature::NONE);
-    let uncertified = |id: BlockId| Decision { height: Height(1), id, certificate: Certificate::none() };
+    let uncertified =
+        |id: BlockId| Decision { height: Height(1), id, certificate: Certificate::none() };
     let with_prepared = |view: u64, proposal: &TestProposal, by: &[usize]| ViewChange {
         prepared: vec![replica.prepared_certificate(view, proposal, by)],
         ..change(1, genesis())
@@ -321,10 +402,14 @@ fn each_invalid_message_is_rejected_with_its_own_reason() {
     let same_change_twice = vec![changes[0].clone(), changes[1].clone(), changes[1].clone()];
     let same_change_twice = NewView { view: View(1), changes: same_change_twice, orders: vec![] };
     let not_prepared = replica.sign(1, PrePrepare(TestReplica::order(1, a)));
-    let not_prepared = NewView { view: View(1), changes: changes.clone(), orders: vec![not_prepared] };
+    let not_prepared =
+        NewView { view: View(1), changes: changes.clone(), orders: vec![not_prepared] };
     let prepared = replica.sign(0, with_prepared(0, a, &[1, 2]));
-    let without_prepared =
-        NewView { view: View(1), changes: vec![prepared, changes[1].clone(), changes[2].clone()], orders: vec![] };
+    let without_prepared = NewView {
+        view: View(1),
+        changes: vec![prepared, changes[1].clone(), changes[2].clone()],
+        orders: vec![],
+    };
     let sent_by_backup = NewView { view: View(1), changes, orders: vec![] };
     let cases: Vec<(Message<TestProposal>, Reject)> = vec![
         (Message::Commit(unsigned(1)), Reject::VoteSignature),
@@ -338,8 +423,14 @@ fn each_invalid_message_is_rejected_with_its_own_reason() {
             Reject::VoteSignature,
         ),
         (Message::Prepare(replica.sign(0, Prepare(order))), Reject::VotePrimary),
-        (Message::PrePrepare { order: replica.sign(1, PrePrepare(order)), proposal: a.clone() }, Reject::VotePrimary),
-        (Message::PrePrepare { order: replica.sign(0, PrePrepare(order)), proposal: b.clone() }, Reject::VoteProposal),
+        (
+            Message::PrePrepare { order: replica.sign(1, PrePrepare(order)), proposal: a.clone() },
+            Reject::VotePrimary,
+        ),
+        (
+            Message::PrePrepare { order: replica.sign(0, PrePrepare(order)), proposal: b.clone() },
+            Reject::VoteProposal,
+        ),
         (Message::Decided { base: uncertified(a.id()), proposal: None }, Reject::VoteCertificate),
         (Message::ViewChange(replica.sign(0, height_gap)), Reject::VoteChange),
         (Message::ViewChange(replica.sign(0, no_quorum)), Reject::VoteChange),
@@ -355,7 +446,11 @@ fn each_invalid_message_is_rejected_with_its_own_reason() {
     ];
     for (message, reason) in cases {
         let description = std::format!("{message:?}");
-        assert_eq!(replica.receive(2, message), [std::format!("reject 2: {reason}")], "{description}");
+        assert_eq!(
+            replica.receive(2, message),
+            [std::format!("reject 2: {reason}")],
+            "{description}"
+        );
     }
     assert_eq!((replica.agreement().view(), replica.agreement().log_size()), (View(0), (0, 0)));
     assert_eq!(replica.deadline(), None);
@@ -366,7 +461,10 @@ fn an_invalid_proposal_causes_a_view_change_at_once() {
     let (mut replica, [a]) = TestReplica::with_chain(3, ['A']);
     replica.pre_prepare(0, &a);
     let effects = replica.command(Command::Validated { id: a.id(), is_valid: false });
-    assert_eq!(effects, ["reject 0: vote_proposal", "disk: changing to v1", "all: view change 1 with []"]);
+    assert_eq!(
+        effects,
+        ["reject 0: vote_proposal", "disk: changing to v1", "all: view change 1 with []"]
+    );
 }
 
 #[test]
@@ -377,7 +475,11 @@ fn conflicting_votes_are_reported_and_only_the_first_counts() {
     replica.validate(&a);
     assert_eq!(replica.prepare(1, 0, &other), NOTHING);
     assert_eq!(replica.prepare(1, 0, &a), ["evidence against 1"]);
-    assert_eq!(replica.prepare(1, 0, &a), NOTHING, "a validator must be reported only once per height");
+    assert_eq!(
+        replica.prepare(1, 0, &a),
+        NOTHING,
+        "a validator must be reported only once per height"
+    );
     assert_eq!(replica.commit(2, 0, &other), NOTHING);
     assert_eq!(replica.commit(2, 0, &a), ["evidence against 2"]);
     assert_eq!(replica.prepare(2, 0, &a), ["disk: prepared 1", "all: commit v0 A1"]);
@@ -419,7 +521,8 @@ fn an_observer_ignores_all_inputs() {
 
 #[test]
 fn validators_are_at_least_four_different_keys_and_take_turns_as_primary() {
-    let keys = |count: usize| (0..count).map(|validator| secret(validator).public()).collect::<Vec<_>>();
+    let keys =
+        |count: usize| (0..count).map(|validator| secret(validator).public()).collect::<Vec<_>>();
     assert_eq!(Validators::new(&keys(3)).err(), Some(ValidatorsError::Count { got: 3 }));
     assert_eq!(
         Validators::new(&keys(VALIDATORS_MAX + 1)).err(),
@@ -428,7 +531,10 @@ fn validators_are_at_least_four_different_keys_and_take_turns_as_primary() {
     assert!(Validators::new(&keys(VALIDATORS_MAX)).is_ok());
     let mut repeated = keys(5);
     repeated[4] = repeated[1];
-    assert_eq!(Validators::new(&repeated).err(), Some(ValidatorsError::Twice { first: 1, second: 4 }));
+    assert_eq!(
+        Validators::new(&repeated).err(),
+        Some(ValidatorsError::Twice { first: 1, second: 4 })
+    );
     let four = rules(4).validators;
     assert_eq!([0, 1, 3, 4, 7].map(|view| four.primary(View(view)).0), [0, 1, 3, 0, 3]);
     assert_eq!(four.find(&secret(2).public()), Some(ValidatorId(2)));

@@ -8,11 +8,13 @@ use std::vec;
 use std::vec::Vec;
 
 use synod_ledger::{
-    Block, BlockId, Certificate, Engine, Height, PbftParams, Seal, SecretKey, Signature, Tx, U256, Validator,
-    commit_digest,
+    Block, BlockId, Certificate, Engine, Height, PbftParams, Seal, SecretKey, Signature, Tx, U256,
+    Validator, commit_digest,
 };
 
-use crate::pbft::{self, Decision, Hello, Signed, ValidatorId, ValidatorIdentity, View, ViewChange, VotingRules};
+use crate::pbft::{
+    self, Decision, Hello, Signed, ValidatorId, ValidatorIdentity, View, ViewChange, VotingRules,
+};
 use crate::testing::test_peer::{P1, P2, P3, P4, TestPeer, TestReplica, Tested};
 use crate::testing::{Branch, chain_with, claim_with_work, coin, hash, headers, key, params, pay};
 use crate::{AcceptedReply, Chain, Light, Message, Params, Replica, Reply, Timer};
@@ -23,7 +25,8 @@ pub(crate) fn validator_key(id: u8) -> SecretKey {
 
 /// A chain with four validators, so that a quorum has three.
 pub(crate) fn chain() -> Arc<Chain> {
-    let validators = (0..4).map(|id| Validator { name: format!("v{id}"), key: validator_key(id).public() });
+    let validators =
+        (0..4).map(|id| Validator { name: format!("v{id}"), key: validator_key(id).public() });
     let engine = PbftParams {
         validators: validators.collect(),
         view_timeout_ms: 1_000,
@@ -39,7 +42,10 @@ pub(crate) fn chain() -> Arc<Chain> {
 pub(crate) fn votes(block: &Block, voters: &[u8]) -> Certificate {
     let header = block.header();
     let digest = commit_digest(header.chain, 0, header.height, block.id());
-    Certificate::new(0, voters.iter().map(|id| (*id, validator_key(*id).sign(digest.as_slice()))).collect())
+    Certificate::new(
+        0,
+        voters.iter().map(|id| (*id, validator_key(*id).sign(digest.as_slice()))).collect(),
+    )
 }
 
 fn observer(chain: &Arc<Chain>) -> Params {
@@ -53,7 +59,9 @@ fn claim(block: &Block) -> Message {
 
 /// The same block with one invalid vote in its certificate.
 pub(crate) fn with_invalid_vote(block: &Block) -> Block {
-    let Seal::Agreed { certificate } = &block.header().seal else { panic!("expected a certificate") };
+    let Seal::Agreed { certificate } = &block.header().seal else {
+        panic!("expected a certificate")
+    };
     let mut votes = certificate.votes().to_vec();
     votes[1].1 = Signature::NONE;
     block.with_certificate(Certificate::new(0, votes))
@@ -72,8 +80,12 @@ fn a_replica_stops_at_two_certified_blocks_of_the_same_height() {
     node.name("sibling", sibling.id().0);
     assert_eq!(node.gossip_verdict(P1, &blocks[0]), "accept");
     assert_eq!(node.peer.violation(), None);
-    let expected =
-        ["persist header sibling Header", "violation at 1: b1 and sibling", "to [p1]: tip b1 at 1", "ignore"];
+    let expected = [
+        "persist header sibling Header",
+        "violation at 1: b1 and sibling",
+        "to [p1]: tip b1 at 1",
+        "ignore",
+    ];
     assert_eq!(node.gossip_block(P1, &sibling), expected);
     let violation = node.peer.violation().expect("the violation is kept").clone();
     assert_eq!(violation.height, Height(1));
@@ -81,22 +93,33 @@ fn a_replica_stops_at_two_certified_blocks_of_the_same_height() {
         assert_eq!(header, block.shared_header(), "the header must have its certificate");
     }
     let tx = pay(&chain, 1, coin(chain.state(), 1, 0), 2, 10);
-    let reason = "this peer has stopped: the validators decided on two blocks of height 1, so no payment is final";
+    let reason = "this peer has stopped: the validators decided on two blocks of height 1, so no \
+                  payment is final";
     assert_eq!(node.submit(&tx), [format!("refused: {reason}")]);
-    assert_eq!(node.gossip_block(P1, &blocks[1]), ["ignore"], "a stopped replica must accept no block");
+    assert_eq!(
+        node.gossip_block(P1, &blocks[1]),
+        ["ignore"],
+        "a stopped replica must accept no block"
+    );
     assert_eq!(node.peer.tip(), blocks[0].id());
     let answer = node.receive(P1, Message::GetHeaders(vec![chain.id()]));
     assert_eq!(answer, ["to p1: headers b1"], "requests must still be answered");
     let mut restarted = node.restarted();
-    let reports = restarted.start_effects().iter().filter(|text| text.starts_with("violation")).count();
-    assert_eq!(reports, 1, "the violation must be reported after a restart: {:?}", restarted.start_effects());
+    let reports =
+        restarted.start_effects().iter().filter(|text| text.starts_with("violation")).count();
+    assert_eq!(
+        reports,
+        1,
+        "the violation must be reported after a restart: {:?}",
+        restarted.start_effects()
+    );
     restarted.answer_loads();
     assert_eq!(restarted.peer.violation(), Some(&violation));
     assert_eq!(restarted.gossip_block(P1, &blocks[1]), ["ignore"]);
 }
 
-/// Both branches have the same weight. A claim of a lighter or equal branch is usually ignored, but here it reveals a
-/// violation.
+/// Both branches have the same weight. A claim of a lighter or equal branch is usually ignored, but
+/// here it reveals a violation.
 #[test]
 fn a_claim_of_another_block_at_a_final_height_leads_to_a_request() {
     let chain = chain();
@@ -104,8 +127,12 @@ fn a_claim_of_another_block_at_a_final_height_leads_to_a_request() {
     let (mut node, blocks) = TestReplica::with_blocks(&chain, 1, &[P1]);
     node.name("sibling", sibling.id().0);
     node.gossip_block(P2, &blocks[0]);
-    assert_eq!(node.receive(P1, claim(&sibling)), ["to p1: get headers b1 genesis", "set Sync +1000 ms"]);
-    let expected = ["persist header sibling Header", "violation at 1: b1 and sibling", "to [p1]: tip b1 at 1"];
+    assert_eq!(
+        node.receive(P1, claim(&sibling)),
+        ["to p1: get headers b1 genesis", "set Sync +1000 ms"]
+    );
+    let expected =
+        ["persist header sibling Header", "violation at 1: b1 and sibling", "to [p1]: tip b1 at 1"];
     assert_eq!(node.receive(P1, headers(&[sibling])), expected);
     node.wait_secs(1);
     assert!(node.fire(Timer::Sync).is_empty(), "no further request may be sent");
@@ -115,14 +142,21 @@ fn needs_the_votes_of_a_quorum<P: Tested>(verdict: &str) {
     let (mut node, blocks) = TestPeer::<P>::with_blocks(&chain(), 2, &[P1, P2, P3]);
     let block = &blocks[0];
     let too_few = block.with_certificate(votes(block, &[0, 1]));
-    let repeated_votes =
-        votes(block, &[0, 1]).votes().iter().chain(&votes(block, &[1]).votes().to_vec()).copied().collect();
+    let repeated_votes = votes(block, &[0, 1])
+        .votes()
+        .iter()
+        .chain(&votes(block, &[1]).votes().to_vec())
+        .copied()
+        .collect();
     let repeated = block.with_certificate(Certificate::new(0, repeated_votes));
     let none = block.with_certificate(Certificate::none());
     for invalid in [with_invalid_vote(block), too_few, repeated, none] {
         assert_eq!(node.gossip_block(P1, &invalid), ["reject p1 block_seal", "reject"]);
         node.receive(P1, claim(&blocks[1]));
-        assert_eq!(node.receive(P1, headers(&[invalid])).first().map(String::as_str), Some("reject p1 block_seal"));
+        assert_eq!(
+            node.receive(P1, headers(&[invalid])).first().map(String::as_str),
+            Some("reject p1 block_seal")
+        );
         assert!(!node.headers().tree.contains(&block.id()));
         // After a useless answer, P1 is asked for headers again only after a pause.
         node.wait_secs(3_600);
@@ -142,11 +176,16 @@ fn an_invalid_certificate_does_not_replace_the_known_one() {
     let (mut node, blocks) = TestReplica::with_blocks(&chain(), 3, &[P1, P2]);
     node.receive(P2, claim(&blocks[1]));
     node.receive(P2, headers(&blocks[..2]));
-    // The header is known with valid votes. Now the block arrives with an invalid vote, but with a valid body.
+    // The header is known with valid votes. Now the block arrives with an invalid vote, but with a
+    // valid body.
     node.receive(P2, Message::Block(with_invalid_vote(&blocks[0])));
     assert_eq!(node.peer.tip(), blocks[0].id());
     assert_eq!(served(&mut node, &blocks[0]), Some(blocks[0].header().seal.clone()));
-    assert_eq!(node.gossip_block(P1, &with_invalid_vote(&blocks[0])), ["ignore"], "a known block must be ignored");
+    assert_eq!(
+        node.gossip_block(P1, &with_invalid_vote(&blocks[0])),
+        ["ignore"],
+        "a known block must be ignored"
+    );
     // The last block is rejected with an invalid vote, and accepted with its valid certificate.
     assert_eq!(node.gossip_verdict(P1, &with_invalid_vote(&blocks[2])), "reject");
     node.receive(P2, Message::Block(blocks[1].clone()));
@@ -181,13 +220,20 @@ pub(crate) fn identity(id: u8) -> ValidatorIdentity {
     ValidatorIdentity { id: ValidatorId(id), secret: validator_key(id) }
 }
 
-/// A validator's reply that a payment is in a block. The block does not exist: each byte of its id is `id_byte`.
+/// A validator's reply that a payment is in a block. The block does not exist: each byte of its id
+/// is `id_byte`.
 fn reply(chain: &Chain, id: u8, id_byte: u8, payment: &Tx) -> Message {
-    let body = Reply { view: View(0), height: Height(1), block: BlockId(hash(id_byte)), payments: vec![payment.id()] };
+    let body = Reply {
+        view: View(0),
+        height: Height(1),
+        block: BlockId(hash(id_byte)),
+        payments: vec![payment.id()],
+    };
     Message::Reply(Signed::new(&rules(chain), &identity(id), body))
 }
 
-/// A client whose neighbours are three validators, the primary P1 among them, and a payment of its user.
+/// A client whose neighbours are three validators, the primary P1 among them, and a payment of its
+/// user.
 fn client(chain: &Arc<Chain>) -> (TestReplica, Tx) {
     let mut node = TestReplica::on(chain);
     for (peer, id) in [(P1, 0), (P2, 1), (P3, 2)] {
@@ -199,7 +245,8 @@ fn client(chain: &Arc<Chain>) -> (TestReplica, Tx) {
     (node, tx)
 }
 
-/// A validator with two other validators and the client P3 as neighbours, and a payment of the client.
+/// A validator with two other validators and the client P3 as neighbours, and a payment of the
+/// client.
 pub(crate) fn voter(chain: &Arc<Chain>, id: u8) -> (TestReplica, Tx) {
     let mut node = TestReplica::new(Params { signer: Some(validator_key(id)), ..observer(chain) });
     let others = (0..3).filter(|other| *other != id);
@@ -230,17 +277,32 @@ fn a_client_asks_the_primary_then_all_validators_and_accepts_f_plus_one_equal_re
     assert_eq!(node.submit(&tx), expected);
     node.wait(Duration::from_millis(500));
     assert_eq!(node.fire(Timer::Offer), ["to [p1, p2, p3]: request tx", "set Offer +500 ms"]);
-    assert!(node.receive(P1, reply(&chain, 0, 7, &tx)).is_empty(), "the reply of one validator must not suffice");
+    assert!(
+        node.receive(P1, reply(&chain, 0, 7, &tx)).is_empty(),
+        "the reply of one validator must not suffice"
+    );
     // A validator's reply must not count again if another peer sends it.
     assert!(node.receive(P2, reply(&chain, 0, 7, &tx)).is_empty());
-    assert!(node.receive(P3, reply(&chain, 2, 8, &tx)).is_empty(), "a reply with another block must not count");
+    assert!(
+        node.receive(P3, reply(&chain, 2, 8, &tx)).is_empty(),
+        "a reply with another block must not count"
+    );
     assert_eq!(node.peer.accepted_reply(&tx.id()), None);
     let block = format!("{:?}", hash(7));
-    assert_eq!(node.receive(P2, reply(&chain, 1, 7, &tx)), [format!("replied: tx in {block} at 1")]);
-    let accepted =
-        AcceptedReply { height: Height(1), block: BlockId(hash(7)), validators: vec![ValidatorId(0), ValidatorId(1)] };
+    assert_eq!(
+        node.receive(P2, reply(&chain, 1, 7, &tx)),
+        [format!("replied: tx in {block} at 1")]
+    );
+    let accepted = AcceptedReply {
+        height: Height(1),
+        block: BlockId(hash(7)),
+        validators: vec![ValidatorId(0), ValidatorId(1)],
+    };
     assert_eq!(node.peer.accepted_reply(&tx.id()), Some(&accepted));
-    assert!(node.receive(P3, reply(&chain, 2, 7, &tx)).is_empty(), "further replies must be ignored");
+    assert!(
+        node.receive(P3, reply(&chain, 2, 7, &tx)).is_empty(),
+        "further replies must be ignored"
+    );
 }
 
 #[test]
@@ -249,7 +311,10 @@ fn a_stranger_that_repeats_a_validators_hello_gets_no_payments() {
     let (mut node, tx) = client(&chain);
     let hello = Signed::new(&rules(&chain), &identity(3), Hello { salt: 1 });
     node.connect(P4);
-    assert!(node.receive(P4, Message::Agreement(pbft::Message::Hello { hello, asks: false })).is_empty());
+    assert!(
+        node.receive(P4, Message::Agreement(pbft::Message::Hello { hello, asks: false }))
+            .is_empty()
+    );
     node.submit(&tx);
     node.wait(Duration::from_millis(500));
     assert_eq!(node.fire(Timer::Offer), ["to [p1, p2, p3]: request tx", "set Offer +500 ms"]);
@@ -280,7 +345,8 @@ fn the_primary_sends_its_own_payment_to_the_others_only_after_a_whole_interval()
         node.wait(Duration::from_millis(10));
         node.fire_due();
     }
-    let mut requests = || node.fire(Timer::Offer).iter().filter(|text| text.contains(": request ")).count();
+    let mut requests =
+        || node.fire(Timer::Offer).iter().filter(|text| text.contains(": request ")).count();
     assert_eq!([requests(), requests()], [0, 1]);
 }
 
@@ -291,7 +357,8 @@ fn a_validator_sends_an_overdue_request_to_all_others() {
     let (mut node, tx) = voter(&chain, 1);
     assert_eq!(node.receive(P3, Message::Request(tx))[..2], ["pooled tx", "to [p1]: request tx"]);
     node.wait(Duration::from_millis(500));
-    let effects = node.fire(Timer::Agreement(crate::ValidatorTimer::Agreement(pbft::Timer::Resend)));
+    let effects =
+        node.fire(Timer::Agreement(crate::ValidatorTimer::Agreement(pbft::Timer::Resend)));
     assert!(effects.contains(&String::from("to [p1, p2]: request tx")), "{effects:?}");
 }
 
@@ -303,9 +370,15 @@ fn a_payment_of_an_abandoned_view_is_proposed_again() {
     let is_proposed = |effects: &[String]| effects.iter().any(|text| text.contains("pre_prepare"));
     assert!(is_proposed(&node.receive(P3, Message::Request(tx))));
     // With four validators, validator 0 is also the primary of view 4.
-    let change = ViewChange { view: View(4), base: Decision::genesis(chain.id()), prepared: vec![] };
-    let view_change =
-        |id| Message::Agreement(pbft::Message::ViewChange(Signed::new(&rules(&chain), &identity(id), change.clone())));
+    let change =
+        ViewChange { view: View(4), base: Decision::genesis(chain.id()), prepared: vec![] };
+    let view_change = |id| {
+        Message::Agreement(pbft::Message::ViewChange(Signed::new(
+            &rules(&chain),
+            &identity(id),
+            change.clone(),
+        )))
+    };
     assert!(!is_proposed(&node.receive(P1, view_change(1))));
     let effects = node.receive(P2, view_change(2));
     assert!(is_proposed(&effects), "{effects:?}");
@@ -315,7 +388,10 @@ fn a_payment_of_an_abandoned_view_is_proposed_again() {
 fn forged_and_unexpected_replies_do_not_count() {
     let chain = chain();
     let (mut node, tx) = client(&chain);
-    assert!(node.receive(P1, reply(&chain, 0, 7, &tx)).is_empty(), "a reply for an unknown payment must be ignored");
+    assert!(
+        node.receive(P1, reply(&chain, 0, 7, &tx)).is_empty(),
+        "a reply for an unknown payment must be ignored"
+    );
     node.submit(&tx);
     let Message::Reply(valid) = reply(&chain, 0, 7, &tx) else { panic!("expected a reply") };
     for (id, reason) in [(1, "vote_signature"), (9, "vote_stranger")] {
@@ -342,19 +418,34 @@ fn a_validator_replies_to_the_client_and_repeats_the_reply_on_request() {
     }
     node.connect(P3);
     assert!(node.receive(P3, Message::Client(key(1).public())).is_empty());
-    assert!(node.receive(P3, Message::Client(key(1).public())).is_empty(), "a known key must be accepted again");
+    assert!(
+        node.receive(P3, Message::Client(key(1).public())).is_empty(),
+        "a known key must be accepted again"
+    );
     // Another validator sends the decided block.
-    let Seal::Agreed { certificate } = block.header().seal.clone() else { panic!("expected a certificate") };
+    let Seal::Agreed { certificate } = block.header().seal.clone() else {
+        panic!("expected a certificate")
+    };
     let base = Decision { height: Height(1), id: block.id(), certificate };
     let proposal = Some(block.with_certificate(Certificate::none()));
     let effects = node.receive(P1, Message::Agreement(pbft::Message::Decided { base, proposal }));
     assert_eq!(effects.iter().filter(|text| *text == "to p3: reply").count(), 1, "{effects:?}");
     let position = |wanted: &str| {
-        effects.iter().position(|text| text == wanted).unwrap_or_else(|| panic!("no `{wanted}` in {effects:?}"))
+        effects
+            .iter()
+            .position(|text| text == wanted)
+            .unwrap_or_else(|| panic!("no `{wanted}` in {effects:?}"))
     };
-    assert!(position("persist body b1") < position("to p3: reply"), "the block must be on disk first: {effects:?}");
+    assert!(
+        position("persist body b1") < position("to p3: reply"),
+        "the block must be on disk first: {effects:?}"
+    );
     assert_eq!(node.peer.tip(), block.id());
-    assert_eq!(node.receive(P3, Message::Request(tx.clone())), ["to p3: reply"], "a payment must be executed once");
+    assert_eq!(
+        node.receive(P3, Message::Request(tx.clone())),
+        ["to p3: reply"],
+        "a payment must be executed once"
+    );
     node.disconnect(P3);
     let effects = node.receive(P2, Message::Request(tx));
     assert_eq!(effects, ["to p2: reply"]);

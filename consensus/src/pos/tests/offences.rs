@@ -1,4 +1,5 @@
-//! Tests of double signing: wallets that sign on several branches are detected, and honest wallets are never accused.
+//! Tests of double signing: wallets that sign on several branches are detected, and honest wallets
+//! are never accused.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -8,12 +9,19 @@ use synod_machine::{Bytes, Rng};
 
 use super::*;
 
-/// A header on `parent` with the time `second`, signed by a wallet. `content` tells apart headers that are otherwise
-/// equal.
+/// A header on `parent` with the time `second`, signed by a wallet. `content` tells apart headers
+/// that are otherwise equal.
 fn header(pos: &PosRule, parent: &Header, wallet: u8, second: u64, content: u8) -> Header {
     let seal = pos.unsigned_seal(&key(wallet), 1);
     let (height, root) = (parent.height.next(), Bytes([content; 32]));
-    let header = Header { parent: parent.id(), height, time: Time::from_secs(second), root, seal, ..parent.clone() };
+    let header = Header {
+        parent: parent.id(),
+        height,
+        time: Time::from_secs(second),
+        root,
+        seal,
+        ..parent.clone()
+    };
     header.signed(&key(wallet))
 }
 
@@ -38,8 +46,14 @@ impl RandomTree {
         let wallet = 1 + self.rng.below(6) as u8;
         let ids: Vec<BlockId> = self.tree.iter().map(BlockNode::id).collect();
         let ago = self.rng.below(6).min(ids.len() as u64 - 1) as usize;
-        let parent = self.tree.get(&ids[ids.len() - 1 - ago]).expect("the block is in the tree").header().clone();
-        let (second, content) = (parent.time.as_secs() + 1 + self.rng.below(5), self.rng.below(256) as u8);
+        let parent = self
+            .tree
+            .get(&ids[ids.len() - 1 - ago])
+            .expect("the block is in the tree")
+            .header()
+            .clone();
+        let (second, content) =
+            (parent.time.as_secs() + 1 + self.rng.below(5), self.rng.below(256) as u8);
         (wallet, header(&self.pos, &parent, wallet, second, content))
     }
 
@@ -66,8 +80,11 @@ fn only_the_wallet_that_signs_on_every_branch_is_accused() {
                 continue;
             }
             *signed = LastSigned { height: header.height, second: header.time.as_secs() };
-            let others: Vec<Header> = random.tree.iter().skip(1).map(|node| node.header().clone()).collect();
-            let is_evidence = |other: &Header| Evidence::new(other.clone(), header.clone()).check(header.chain).is_ok();
+            let others: Vec<Header> =
+                random.tree.iter().skip(1).map(|node| node.header().clone()).collect();
+            let is_evidence = |other: &Header| {
+                Evidence::new(other.clone(), header.clone()).check(header.chain).is_ok()
+            };
             let expected = others.iter().any(is_evidence);
             let evidence = random.insert(header);
             assert_eq!(evidence.is_some(), expected, "seed {seed}");
@@ -75,7 +92,11 @@ fn only_the_wallet_that_signs_on_every_branch_is_accused() {
         }
         seeds_with_evidence += usize::from(!found.is_empty());
         for evidence in found {
-            assert_eq!(evidence.check(random.tree.genesis().header().chain), Ok(key(6).public()), "seed {seed}");
+            assert_eq!(
+                evidence.check(random.tree.genesis().header().chain),
+                Ok(key(6).public()),
+                "seed {seed}"
+            );
         }
     }
     assert!(seeds_with_evidence > 25, "only {seeds_with_evidence} of 30 seeds had evidence");

@@ -23,13 +23,17 @@ fn has_effect(effects: &[String], prefix: &str) -> bool {
 fn a_heavier_branch_whose_blocks_are_withheld_does_not_stop_the_download_of_others() {
     let chain = chain(true);
     let (mut honest, mut withheld) = (Branch::new(&chain), Branch::new(&chain));
-    let honest_blocks = [(1, 900), (2, 901), (1, 902)].map(|(user, secs)| honest.append(user, secs));
+    let honest_blocks =
+        [(1, 900), (2, 901), (1, 902)].map(|(user, secs)| honest.append(user, secs));
     let withheld_blocks: Vec<Block> = (800..809).map(|secs| withheld.append(3, secs)).collect();
     let mut node = replica(&chain, None);
     assert!(has_effect(&node.receive(P1, claim(&withheld_blocks)), "to p1: get headers"));
     assert!(has_effect(&node.receive(P1, headers(&withheld_blocks)), "to p1: get blocks"));
     let effects = node.receive(P2, claim(&honest_blocks));
-    assert!(!has_effect(&effects, "to p2: get headers"), "P2 must not be asked yet, as it claims less work");
+    assert!(
+        !has_effect(&effects, "to p2: get headers"),
+        "P2 must not be asked yet, as it claims less work"
+    );
     let mut seconds = 0;
     loop {
         node.wait_secs(1);
@@ -59,8 +63,9 @@ fn pass_a_minute(node: &mut TestReplica) {
     }
 }
 
-/// A replica to which P1 sent the headers of three blocks but no block, so that they count as withheld. The replica has
-/// since connected five other blocks. Also returns the blocks that P1 has by now.
+/// A replica to which P1 sent the headers of three blocks but no block, so that they count as
+/// withheld. The replica has since connected five other blocks. Also returns the blocks that P1 has
+/// by now.
 fn replica_with_withheld_blocks() -> (TestReplica, Vec<Block>) {
     let chain = chain(true);
     let (mut ours, mut branch_of_p1) = (Branch::new(&chain), Branch::new(&chain));
@@ -68,7 +73,10 @@ fn replica_with_withheld_blocks() -> (TestReplica, Vec<Block>) {
     let mut node = replica(&chain, None);
     node.name_all("p1b", &p1_blocks);
     node.receive(P1, claim(&p1_blocks[..3]));
-    assert!(has_effect(&node.receive(P1, headers(&p1_blocks[..3])), "to p1: get blocks p1b1 p1b2 p1b3"));
+    assert!(has_effect(
+        &node.receive(P1, headers(&p1_blocks[..3])),
+        "to p1: get blocks p1b1 p1b2 p1b3"
+    ));
     pass_a_minute(&mut node);
     for secs in 900..905 {
         node.gossip_block(P2, &ours.append(1, secs));
@@ -107,7 +115,8 @@ fn a_peer_that_withholds_a_block_is_asked_for_it_rarely_and_never_for_headers() 
         assert!(!has_effect(&effects, "to p1: get headers"), "{effects:?}");
         requests += effects.iter().filter(|text| *text == "to p1: get blocks p1b1").count();
     }
-    // Each request times out after ten seconds. The pauses between requests are 5, 10, 20 and then always 40 seconds.
+    // Each request times out after ten seconds. The pauses between requests are 5, 10, 20 and then
+    // always 40 seconds.
     assert!((10..=16).contains(&requests), "{requests} requests");
 }
 

@@ -37,11 +37,21 @@ fn a_miner_starts_on_the_genesis_and_continues_on_each_new_block() {
     let mut node = TestReplica::new(params(&chain, Some(9)));
     assert_eq!(node.start_effects(), ["mine job 1"]);
     let effects = node.mined(1, Solution::Declared { draw: 4 });
-    let kinds: Vec<&str> = effects.iter().map(|text| text.split(' ').next().unwrap_or_default()).collect();
-    assert_eq!(kinds, ["persist", "persist", "persist", "persist", "persist", "tip", "mine", "publish"]);
+    let kinds: Vec<&str> =
+        effects.iter().map(|text| text.split(' ').next().unwrap_or_default()).collect();
+    assert_eq!(
+        kinds,
+        ["persist", "persist", "persist", "persist", "persist", "tip", "mine", "publish"]
+    );
     assert_eq!(effects[6], "mine job 2");
-    assert!(node.mined(1, Solution::Declared { draw: 5 }).is_empty(), "a solution of an old job must be ignored");
-    assert!(node.mined(9, Solution::Declared { draw: 5 }).is_empty(), "a solution of an unknown job must be ignored");
+    assert!(
+        node.mined(1, Solution::Declared { draw: 5 }).is_empty(),
+        "a solution of an old job must be ignored"
+    );
+    assert!(
+        node.mined(9, Solution::Declared { draw: 5 }).is_empty(),
+        "a solution of an unknown job must be ignored"
+    );
     assert!(node.mined(2, Solution::Nonce(3)).is_empty(), "a real proof of work must be ignored");
 }
 
@@ -60,13 +70,26 @@ fn a_job_is_refreshed_and_solutions_of_the_last_four_jobs_are_accepted() {
         let first_solution = nonce(&mut node, true);
         for job in 2..=last_job {
             node.wait(Duration::from_millis(500));
-            assert_eq!(node.fire(Timer::Refresh), [&std::format!("mine job {job}"), "set Refresh +500 ms"]);
+            assert_eq!(
+                node.fire(Timer::Refresh),
+                [&std::format!("mine job {job}"), "set Refresh +500 ms"]
+            );
         }
         let wrong = nonce(&mut node, false);
-        assert!(node.mined(last_job, Solution::Nonce(wrong)).is_empty(), "a nonce that is no solution must be ignored");
-        assert!(node.mined(1, Solution::Declared { draw: 1 }).is_empty(), "a simulated proof of work must be ignored");
+        assert!(
+            node.mined(last_job, Solution::Nonce(wrong)).is_empty(),
+            "a nonce that is no solution must be ignored"
+        );
+        assert!(
+            node.mined(1, Solution::Declared { draw: 1 }).is_empty(),
+            "a simulated proof of work must be ignored"
+        );
         let effects = node.mined(1, Solution::Nonce(first_solution));
-        assert_eq!(effects.last().is_some_and(|text| text.starts_with("publish")), is_accepted, "{effects:?}");
+        assert_eq!(
+            effects.last().is_some_and(|text| text.starts_with("publish")),
+            is_accepted,
+            "{effects:?}"
+        );
         assert!(
             !is_accepted || node.mined(4, Solution::Nonce(0)).is_empty(),
             "a solution for an old tip must be ignored"
@@ -82,9 +105,14 @@ fn needs_a_real_proof_of_work<P: Tested>() {
     let target = chain.pow().expect("the chain uses proof of work").params().target;
     let id_max = target.to_target().expect("the target is valid");
     let mined = |is_valid: bool| -> Block {
-        let with_nonce = |nonce| branch.changed_block(&[], |header, _| header.seal = Seal::Work { target, nonce });
+        let with_nonce = |nonce| {
+            branch.changed_block(&[], |header, _| header.seal = Seal::Work { target, nonce })
+        };
         let has_work = |block: &Block| U256::from_be_bytes(block.id().0.0) <= id_max;
-        (0..1_000).map(with_nonce).find(|block| has_work(block) == is_valid).expect("half of all nonces are solutions")
+        (0..1_000)
+            .map(with_nonce)
+            .find(|block| has_work(block) == is_valid)
+            .expect("half of all nonces are solutions")
     };
     let simulated = branch.changed_block(&[], |_, _| {});
     for invalid in [simulated, mined(false)] {
@@ -113,7 +141,11 @@ fn a_mined_block_contains_the_payments_and_claims_their_fees() {
     node.mined(1, Solution::Declared { draw: 4 });
     let block = node.peer.block(&node.peer.tip()).expect("the new block is in memory");
     assert_eq!(block.payments(), [tx]);
-    assert_eq!(block.coinbase().total().map(|sum| sum.0), Some(51), "expected the subsidy of 50 and a fee of 1");
+    assert_eq!(
+        block.coinbase().total().map(|sum| sum.0),
+        Some(51),
+        "expected the subsidy of 50 and a fee of 1"
+    );
     assert!(node.peer.mempool().is_empty());
 }
 
@@ -129,8 +161,12 @@ fn a_miner_whose_clock_was_set_back_waits_until_the_clock_has_caught_up() {
     let job = 13; // The genesis and each of the twelve blocks started a job.
     assert!(node.mined(job, Solution::Declared { draw: 1 }).is_empty());
     node.now = Time::from_secs(990);
-    assert_eq!(node.mined(job, Solution::Declared { draw: 1 }).last().map(|text| &text[..7]), Some("publish"));
-    let tip = node.peer.tree().get(&node.peer.tip()).expect("the tip is in the tree").header().clone();
+    assert_eq!(
+        node.mined(job, Solution::Declared { draw: 1 }).last().map(|text| &text[..7]),
+        Some("publish")
+    );
+    let tip =
+        node.peer.tree().get(&node.peer.tip()).expect("the tip is in the tree").header().clone();
     // The block must have the earliest time that is allowed.
     assert_eq!(tip.time, PowRule::earliest_time(node.peer.tree(), &tip.parent));
 }

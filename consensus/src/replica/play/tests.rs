@@ -81,7 +81,10 @@ fn a_longer_branch_returns_the_payments_of_the_old_one() {
     assert_eq!(node.peer.tip(), old.id(), "branches of equal length do not replace each other");
     let second = mine(&mut node, first.id(), &[]).expect("a block");
     assert_eq!(node.peer.tip(), second.id());
-    assert_eq!((node.peer.tx_status(&tx.id()), node.peer.mempool().len()), (Some(TxStatus::Open), 1));
+    assert_eq!(
+        (node.peer.tx_status(&tx.id()), node.peer.mempool().len()),
+        (Some(TxStatus::Open), 1)
+    );
     let third = mine(&mut node, chain.id(), &[]).expect("a block");
     assert_ne!(third.id(), first.id(), "two empty blocks on one parent must differ");
 }
@@ -94,11 +97,17 @@ fn a_wallet_signs_no_two_blocks_of_one_height() {
     assert!(first.timers.is_empty(), "no stake waits for its second: {:?}", first.timers);
     let block = mine(&mut first, chain.id(), &[]).expect("a block");
     assert_eq!(first.peer.tip(), block.id());
-    assert_eq!(mine(&mut first, chain.id(), &[]).expect_err("a second one"), DraftError::Signed { height: Height(1) });
+    assert_eq!(
+        mine(&mut first, chain.id(), &[]).expect_err("a second one"),
+        DraftError::Signed { height: Height(1) }
+    );
     second.connect(P1);
     second.gossip_block(P1, &block);
     let other = mine(&mut second, chain.id(), &[]).expect("another wallet may sign this height");
-    assert_eq!(second.peer.tree().get(&other.id()).map(|node| node.status()), Some(BlockStatus::Body));
+    assert_eq!(
+        second.peer.tree().get(&other.id()).map(|node| node.status()),
+        Some(BlockStatus::Body)
+    );
 }
 
 #[test]
@@ -110,7 +119,10 @@ fn payments_wait_until_they_are_released_to_the_validators() {
     command(&mut node, Command::HoldPayments(true));
     let tx = pay(&chain, 1, coin(chain.state(), 1, 0), 2, 10);
     let count = |node: &TestReplica| {
-        node.sent.iter().filter(|(_, message)| matches!(message, crate::Message::Request(_))).count()
+        node.sent
+            .iter()
+            .filter(|(_, message)| matches!(message, crate::Message::Request(_)))
+            .count()
     };
     node.submit(&tx);
     node.fire(Timer::Offer);

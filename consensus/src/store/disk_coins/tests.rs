@@ -36,7 +36,8 @@ fn restarted(node: &TestReplica, chain: &Arc<Chain>) -> (TestReplica, usize) {
     (node, blocks)
 }
 
-/// Delivers blocks as from another process: without the results of connecting them, which are values in memory.
+/// Delivers blocks as from another process: without the results of connecting them, which are
+/// values in memory.
 fn deliver(node: &mut TestReplica, blocks: &[Block]) {
     for block in blocks {
         let block = wire::decode(&wire::encode(block)).expect("a block can be decoded");
@@ -64,7 +65,9 @@ fn payment(chain: &Arc<Chain>, index: usize) -> Tx {
 }
 
 fn snapshot_height(node: &TestReplica) -> Height {
-    let Record::Snapshot(snapshot) = &node.disk[&Record::snapshot_key()] else { panic!("expected a snapshot") };
+    let Record::Snapshot(snapshot) = &node.disk[&Record::snapshot_key()] else {
+        panic!("expected a snapshot")
+    };
     snapshot.height()
 }
 
@@ -79,7 +82,10 @@ fn coins_on_disk_equal_those_in_memory_after_each_block_and_after_each_restart()
         deliver(&mut node, &[branch.append(&[first, second])]);
         assert_at_tip(&node, &branch);
         assert!(node.peer.state().change_count_max() < 20, "the changes in memory must be bounded");
-        assert!(node.peer.state().loaded_count_max() < 20, "the loaded coins in memory must be bounded");
+        assert!(
+            node.peer.state().loaded_count_max() < 20,
+            "the loaded coins in memory must be bounded"
+        );
         let (restarted, blocks) = restarted(&node, &chain);
         assert_at_tip(&restarted, &branch);
         assert!(blocks <= 4, "{blocks} blocks were read after a restart at height {}", index + 1);
@@ -91,7 +97,8 @@ fn a_restart_reads_few_blocks_even_if_they_are_empty() {
     let chain = chain();
     let mut params = small_params(&chain);
     params.limits.bodies_bytes_max = 1_000 * super::COIN_BYTES;
-    let mut node = TestReplica::restored(params, Record::first_snapshot(&chain).into_iter().collect());
+    let mut node =
+        TestReplica::restored(params, Record::first_snapshot(&chain).into_iter().collect());
     let mut branch = Branch::new(&chain);
     deliver(&mut node, &branch.append_empty(300));
     assert_eq!(snapshot_height(&node), Height(super::SNAPSHOT_BLOCKS));
@@ -104,7 +111,8 @@ fn a_restart_reads_few_blocks_even_if_they_are_empty() {
 fn a_disk_of_an_earlier_release_gets_its_snapshot_while_the_blocks_are_connected_again() {
     let chain = chain();
     let (mut old, mut branch) = (TestReplica::on(&chain), Branch::new(&chain));
-    let blocks: Vec<Block> = (0..20).map(|index| branch.append(&[payment(&chain, index)])).collect();
+    let blocks: Vec<Block> =
+        (0..20).map(|index| branch.append(&[payment(&chain, index)])).collect();
     deliver(&mut old, &blocks);
     old.disk.extend(Record::first_snapshot(&chain));
     // The first start may be interrupted at any moment.
@@ -126,12 +134,16 @@ fn a_disk_of_an_earlier_release_gets_its_snapshot_while_the_blocks_are_connected
 #[test]
 fn only_the_last_two_states_stay_in_memory_and_undo_data_replaces_the_others() {
     let chain = chain();
-    let mut node = TestReplica::restored(params(&chain, None), Record::first_snapshot(&chain).into_iter().collect());
+    let mut node = TestReplica::restored(
+        params(&chain, None),
+        Record::first_snapshot(&chain).into_iter().collect(),
+    );
     let mut first = Branch::new(&chain);
     let mut second = first.fork(1);
     let blocks: Vec<Block> = (0..5).map(|index| first.append(&[payment(&chain, index)])).collect();
     deliver(&mut node, &blocks);
-    let has_state = |block: &Block| node.peer.block(&block.id()).expect("a cached block").connected().is_some();
+    let has_state =
+        |block: &Block| node.peer.block(&block.id()).expect("a cached block").connected().is_some();
     assert_eq!(blocks.iter().map(has_state).collect::<Vec<_>>(), [false, false, false, true, true]);
     deliver(&mut node, &second.append_empty(6));
     assert_at_tip(&node, &second);
@@ -149,7 +161,10 @@ fn a_reorganisation_may_begin_below_the_snapshot() {
     assert!(snapshot_height(&node) > Height(6));
     deliver(&mut node, &second.append_empty(13));
     assert_at_tip(&node, &second);
-    assert!(payments.iter().all(|tx| node.peer.mempool().contains(&tx.id())), "all payments must return");
+    assert!(
+        payments.iter().all(|tx| node.peer.mempool().contains(&tx.id())),
+        "all payments must return"
+    );
     assert_at_tip(&restarted(&node, &chain).0, &second);
     for txs in payments.chunks(4) {
         deliver(&mut node, &[second.append(txs)]);
@@ -195,7 +210,13 @@ fn coins_with_the_same_key_are_read_at_once() {
         invented.tx.0.0[31] = invented.tx.0.0[31].wrapping_add(1 + end);
         builder = builder.spend(invented, real.1, &owner);
     }
-    node.submit(&builder.pay(address(2), Amount(10)).fee(Amount(1)).build(address(1)).expect("the coins suffice"));
+    node.submit(
+        &builder
+            .pay(address(2), Amount(10))
+            .fee(Amount(1))
+            .build(address(1))
+            .expect("the coins suffice"),
+    );
     assert_eq!(node.pending_loads.len(), 1);
     assert!(node.answer_load().iter().any(|text| text.starts_with("refused")));
     node.submit(&payment(&chain, 0));
@@ -212,7 +233,10 @@ fn payments_with_invented_coins_take_bounded_memory() {
         missing.index = 1_000 + index;
         node.submit(&pay(&chain, 1, (missing, funds), 2, 10));
         node.answer_loads();
-        assert!(node.peer.state().loaded_count_max() < 20, "the loaded coins in memory must be bounded");
+        assert!(
+            node.peer.state().loaded_count_max() < 20,
+            "the loaded coins in memory must be bounded"
+        );
     }
 }
 
@@ -260,12 +284,14 @@ fn a_payment_may_lose_its_parent_just_before_it_is_checked() {
     let chain = chain();
     let mut params = small_params(&chain);
     params.limits.mempool.payments_max = 1;
-    let mut node = TestReplica::restored(params, Record::first_snapshot(&chain).into_iter().collect());
+    let mut node =
+        TestReplica::restored(params, Record::first_snapshot(&chain).into_iter().collect());
     let parent = payment(&chain, 0);
     let child = pay(&chain, 1, output_coin(&parent, 1, chain.state()), 2, 10);
     let (outpoint, funds) = coin(chain.state(), 1, 1);
     let owner = crate::testing::key(1);
-    let builder = synod_ledger::PaymentBuilder::new(chain.rules().chain).spend(outpoint, funds, &owner);
+    let builder =
+        synod_ledger::PaymentBuilder::new(chain.rules().chain).spend(outpoint, funds, &owner);
     let builder = builder.pay(crate::testing::address(2), Amount(10)).fee(Amount(500));
     let better = builder.build(owner.address()).expect("the coin covers the payment");
     node.connect(P1);
@@ -283,7 +309,8 @@ fn a_replica_whose_old_blocks_were_pruned_says_so_and_stays_on_its_branch() {
     let chain = chain();
     let (mut node, mut branch) = (node(&chain), Branch::new(&chain));
     let other = branch.fork(1).append_empty(13);
-    let blocks: Vec<Block> = (0..12).map(|index| branch.append(&[payment(&chain, index)])).collect();
+    let blocks: Vec<Block> =
+        (0..12).map(|index| branch.append(&[payment(&chain, index)])).collect();
     deliver(&mut node, &blocks);
     for block in &blocks[..4] {
         node.disk.remove(&Record::body_key(block.id()));
@@ -306,7 +333,8 @@ fn a_late_answer_about_a_pruned_block_does_not_invalidate_the_own_branch() {
     let chain = chain();
     let (mut node, mut branch) = (node(&chain), Branch::new(&chain));
     let other = branch.fork(1).append_empty(13);
-    let blocks: Vec<Block> = (0..12).map(|index| branch.append(&[payment(&chain, index)])).collect();
+    let blocks: Vec<Block> =
+        (0..12).map(|index| branch.append(&[payment(&chain, index)])).collect();
     deliver(&mut node, &blocks);
     for block in &blocks[..4] {
         node.disk.remove(&Record::body_key(block.id()));

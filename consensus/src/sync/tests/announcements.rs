@@ -71,7 +71,10 @@ fn a_tip_is_announced_again_until_all_neighbours_have_claimed_it() {
     node.wait_secs(30);
     assert_eq!(node.fire(Timer::Announce), ["to [p2]: tip b1 at 1", "set Announce +30000 ms"]);
     node.disconnect(P2);
-    assert!(node.fire(Timer::Announce).is_empty(), "P1 has claimed the tip, so it must not receive it");
+    assert!(
+        node.fire(Timer::Announce).is_empty(),
+        "P1 has claimed the tip, so it must not receive it"
+    );
     node.disconnect(P1);
     assert!(node.fire(Timer::Announce).is_empty(), "without neighbours, nothing may be sent");
 }
@@ -98,8 +101,12 @@ fn a_neighbour_that_claims_less_than_it_sent_receives_the_tip() {
     node.gossip_block(P1, &blocks[1]);
     node.receive(P2, claim(&blocks[1]));
     node.receive(P1, claim(&blocks[1]));
-    assert!(node.fire(Timer::Announce).is_empty(), "neighbours that have claimed the tip must not receive it");
-    // P1 sent the second block, but may not have connected it, because it may lack an earlier block.
+    assert!(
+        node.fire(Timer::Announce).is_empty(),
+        "neighbours that have claimed the tip must not receive it"
+    );
+    // P1 sent the second block, but may not have connected it, because it may lack an earlier
+    // block.
     let effects = node.receive(P1, claim(&blocks[0]));
     assert_eq!(effects, ["set Announce +30000 ms"], "the tip must not be announced again at once");
     node.wait_secs(30);
@@ -112,7 +119,11 @@ fn a_neighbour_with_an_unknown_tip_receives_our_tip_only_if_ours_has_more_work()
     node.gossip_block(P2, &blocks[0]);
     node.gossip_block(P2, &blocks[1]);
     let unknown = |work: u64| {
-        Message::Tip(ChainTip { tip: BlockId(hash(9)), height: Height(2), work: Bytes(U256::from(work).to_be_bytes()) })
+        Message::Tip(ChainTip {
+            tip: BlockId(hash(9)),
+            height: Height(2),
+            work: Bytes(U256::from(work).to_be_bytes()),
+        })
     };
     node.receive(P1, unknown(4));
     // A tip with the same work must not be sent, because the neighbour would ignore it.
@@ -148,11 +159,14 @@ fn the_delay_of_an_announcement_lies_between_one_and_two_block_times() {
         let mut node = TestReplica::new(crate::Params { extra, ..params(&chain, None) });
         node.connect(P1);
         let effects = node.gossip_block(P2, &Branch::new(&chain).append(&[]));
-        let delay = effects.iter().find_map(|text| text.strip_prefix("set Announce +")?.strip_suffix(" ms"));
+        let delay = effects
+            .iter()
+            .find_map(|text| text.strip_prefix("set Announce +")?.strip_suffix(" ms"));
         delay.and_then(|millis| millis.parse::<u64>().ok()).expect("an announcement is scheduled")
     };
     for extra in 0..20 {
-        // A block time below two seconds counts as two seconds (`DELAY_MIN` in `sync::announcements`).
+        // A block time below two seconds counts as two seconds (`DELAY_MIN` in
+        // `sync::announcements`).
         assert!((2_000..4_000).contains(&delay_ms(1_000, extra)));
         assert!((600_000..1_200_000).contains(&delay_ms(600_000, extra)));
     }

@@ -23,7 +23,10 @@ fn follows_the_best_chain<P: Tested>() {
     assert_eq!(network.centre.headers().tree.best_header().id(), blocks[299].id());
     let (first, second) = (branch.append_empty(2), fork.clone().append_empty(3));
     for (blocks, best) in [(&first, first[1].id()), (&second, second[2].id())] {
-        network.neighbours.iter_mut().for_each(|neighbour| drop(neighbour.gossip_blocks(P1, blocks)));
+        network
+            .neighbours
+            .iter_mut()
+            .for_each(|neighbour| drop(neighbour.gossip_blocks(P1, blocks)));
         network.run_secs(600);
         assert_eq!(network.centre.headers().tree.best_header().id(), best);
     }

@@ -5,7 +5,11 @@ use super::*;
 #[test]
 fn a_step_is_answered_with_the_owner_or_else_with_a_nearer_node() {
     let mut host = TestHost::member();
-    let owner = |position, more: &[u8]| Message::Owner { number: 1, node: node(position), more: nodes(more) };
+    let owner = |position, more: &[u8]| Message::Owner {
+        number: 1,
+        node: node(position),
+        more: nodes(more),
+    };
     let next = |position| Message::Next { number: 1, node: node(position) };
     let table = [
         // (key, number of nodes to find, nodes to avoid, answer)
@@ -15,7 +19,8 @@ fn a_step_is_answered_with_the_owner_or_else_with_a_nearer_node() {
         (101, 1, vec![], owner(120, &[])),
         (120, 1, vec![], owner(120, &[])),
         (121, 2, vec![], owner(160, &[220])),
-        // If there are nodes to avoid, only the first successor that is not among them can be named as the owner.
+        // If there are nodes to avoid, only the first successor that is not among them can be named
+        // as the owner.
         (121, 3, vec![160], next(120)),
         (121, 1, vec![120, 160], owner(220, &[])),
         (221, 1, vec![], next(220)),
@@ -49,7 +54,10 @@ fn without_the_shortcut_lookups_use_only_the_first_successor() {
 fn an_iterative_lookup_avoids_nodes_that_do_not_answer() {
     let mut host = TestHost::member();
     let first = host.last_number() + 1;
-    assert_eq!(host.command(lookup(15, LookupStyle::Iterative)), [sent(220, &step(first, 15, &[]))]);
+    assert_eq!(
+        host.command(lookup(15, LookupStyle::Iterative)),
+        [sent(220, &step(first, 15, &[]))]
+    );
     let next = Message::Next { number: first, node: node(240) };
     assert_eq!(host.receive(220, next), [sent(240, &step(first + 1, 15, &[]))]);
     // 240 does not answer. 220 is asked for another next hop.
@@ -62,8 +70,8 @@ fn an_iterative_lookup_avoids_nodes_that_do_not_answer() {
     assert_eq!(host.receive(20, pong), [found(Ok(node(20)), 2, 5, 4, 1)]);
 }
 
-/// Starts a lookup of key 15 on a member, and answers it with this owner. Returns the host and the number of the ping
-/// to the owner.
+/// Starts a lookup of key 15 on a member, and answers it with this owner. Returns the host and the
+/// number of the ping to the owner.
 fn lookup_that_finds(owner: u8) -> (TestHost, u32) {
     let mut host = TestHost::member();
     host.command(lookup(15, LookupStyle::Iterative));
@@ -123,7 +131,8 @@ fn an_owner_that_named_itself_and_then_failed_is_not_asked_for_another_hop() {
 #[test]
 fn a_supposed_owner_that_names_this_node_as_its_predecessor_is_not_the_owner() {
     let (mut host, number) = lookup_that_finds(110);
-    // The key 15 also lies before this node (100), so that this node's own predecessor (20) is the next candidate.
+    // The key 15 also lies before this node (100), so that this node's own predecessor (20) is the
+    // next candidate.
     assert_eq!(host.receive(110, pong(number, 100)), [sent(20, &ping(number + 1))]);
     assert_eq!(host.receive(20, pong(number + 1, 220)), [found(Ok(node(20)), 1, 3, 3, 0)]);
     // Without a predecessor, this node is the owner.
@@ -153,10 +162,14 @@ fn a_request_to_an_unreachable_peer_fails_at_once() {
     let mut host = TestHost::member();
     let first = host.last_number() + 1;
     host.command(lookup(15, LookupStyle::Iterative));
-    // 220 was also a successor, but not the first one. This node stores nothing, so that no repair is due.
+    // 220 was also a successor, but not the first one. This node stores nothing, so that no repair
+    // is due.
     assert_eq!(host.step(Input::PeerDown(PeerId(220))), [sent(160, &step(first + 1, 15, &[220]))]);
     assert_eq!(host.chord().successors(), nodes(&[120, 160]));
-    assert_eq!(host.step(Input::PeerDown(PeerId(160))), [sent(120, &step(first + 2, 15, &[220, 160]))]);
+    assert_eq!(
+        host.step(Input::PeerDown(PeerId(160))),
+        [sent(120, &step(first + 2, 15, &[220, 160]))]
+    );
     assert_eq!(
         host.step(Input::PeerDown(PeerId(120))),
         [
@@ -169,7 +182,8 @@ fn a_request_to_an_unreachable_peer_fails_at_once() {
 #[test]
 fn a_recursive_lookup_is_forwarded_and_the_last_node_answers_the_origin() {
     let mut host = TestHost::member();
-    let route = |token, hops| Message::Route { token, origin: node(9), key: id(15), count: 1, hops };
+    let route =
+        |token, hops| Message::Route { token, origin: node(9), key: id(15), count: 1, hops };
     assert_eq!(host.receive(9, route(5, 0)), [sent(220, &route(5, 1))]);
     let route = Message::Route { token: 5, origin: node(9), key: id(121), count: 2, hops: 63 };
     let routed = Message::Routed { token: 5, hops: 64, node: node(160), more: nodes(&[220]) };
@@ -180,7 +194,9 @@ fn a_recursive_lookup_is_forwarded_and_the_last_node_answers_the_origin() {
 fn a_recursive_lookup_accepts_only_answers_with_its_token_and_fails_after_three_attempts() {
     let sent_token = |host: &TestHost| {
         let request = host.chord().requests.all().last().expect("the lookup was just sent");
-        let RequestKind::Route(_, token) = request.kind else { panic!("not a recursive lookup: {request:?}") };
+        let RequestKind::Route(_, token) = request.kind else {
+            panic!("not a recursive lookup: {request:?}")
+        };
         token
     };
     let mut host = TestHost::member();
@@ -193,7 +209,8 @@ fn a_recursive_lookup_accepts_only_answers_with_its_token_and_fails_after_three_
     let pong = Message::Pong { number: host.last_number(), predecessor: Some(node(240)) };
     assert_eq!(host.receive(20, pong), [found(Ok(node(20)), 2, 3, 3, 0)]);
     host.command(lookup(15, LookupStyle::Recursive));
-    let sends: Vec<String> = host.advance(SECOND * 10).into_iter().filter(|text| text.contains("Route")).collect();
+    let sends: Vec<String> =
+        host.advance(SECOND * 10).into_iter().filter(|text| text.contains("Route")).collect();
     assert_eq!(sends.len(), 2, "the lookup must be sent twice more: {sends:?}");
     host.command(lookup(15, LookupStyle::Recursive));
     let effects = host.advance(SECOND * 10);
@@ -205,7 +222,9 @@ fn a_recursive_lookup_continues_iteratively_if_the_owner_has_failed() {
     let mut host = TestHost::member();
     host.command(lookup(15, LookupStyle::Recursive));
     let request = host.chord().requests.all().last().expect("the lookup was just sent");
-    let RequestKind::Route(_, token) = request.kind else { panic!("not a recursive lookup: {request:?}") };
+    let RequestKind::Route(_, token) = request.kind else {
+        panic!("not a recursive lookup: {request:?}")
+    };
     let number = host.last_number();
     let routed = Message::Routed { token, hops: 2, node: node(18), more: vec![] };
     assert_eq!(host.receive(240, routed), [sent(18, &Message::Ping { number: number + 1 })]);
@@ -214,7 +233,10 @@ fn a_recursive_lookup_continues_iteratively_if_the_owner_has_failed() {
         effects.contains(&sent(18, &Message::Ping { number: number + 2 })),
         "the owner must be pinged twice: {effects:?}"
     );
-    assert!(effects.contains(&sent(220, &step(number + 3, 15, &[18]))), "220 must be asked for an owner: {effects:?}");
+    assert!(
+        effects.contains(&sent(220, &step(number + 3, 15, &[18]))),
+        "220 must be asked for an owner: {effects:?}"
+    );
     let owner = Message::Owner { number: number + 3, node: node(20), more: vec![] };
     assert_eq!(host.receive(220, owner), [sent(20, &Message::Ping { number: number + 4 })]);
     let pong = Message::Pong { number: number + 4, predecessor: Some(node(18)) };
@@ -245,9 +267,14 @@ fn a_node_that_names_an_impossible_next_hop_or_owner_is_rejected_and_avoided() {
     for (message, reason) in owners {
         let mut host = TestHost::member();
         let number = start(&mut host);
-        let Message::Owner { node, more, .. } = message else { unreachable!("all messages are `Owner`") };
+        let Message::Owner { node, more, .. } = message else {
+            unreachable!("all messages are `Owner`")
+        };
         let next_request = sent(160, &step(number + 1, 15, &[220]));
-        assert_eq!(host.receive(220, owner(number, node, more)), [rejected(220, reason), vec![next_request]].concat());
+        assert_eq!(
+            host.receive(220, owner(number, node, more)),
+            [rejected(220, reason), vec![next_request]].concat()
+        );
     }
     // An answer from another node is rejected.
     let mut host = TestHost::member();
@@ -257,7 +284,8 @@ fn a_node_that_names_an_impossible_next_hop_or_owner_is_rejected_and_avoided() {
 
 #[test]
 fn a_path_of_dishonest_nodes_ends() {
-    // Each node names another, just after itself on the ring. On an honest ring, paths are far shorter.
+    // Each node names another, just after itself on the ring. On an honest ring, paths are far
+    // shorter.
     let mut host = TestHost::member();
     let mut bytes = [0; 32];
     bytes[0] = 230;
@@ -271,10 +299,14 @@ fn a_path_of_dishonest_nodes_ends() {
         bytes[3] = count as u8;
         let peer = PeerId(1_000 + count);
         let node = Node { id: Id::from(Bytes(bytes)), peer };
-        effects = host.step(Input::Message { from: PeerId(from), message: Message::Next { number, node } });
+        effects = host
+            .step(Input::Message { from: PeerId(from), message: Message::Next { number, node } });
         from = peer.0;
     }
-    assert_eq!(effects, [found(Err(Failure::Lost), 0, LOOKUP_MESSAGES_MAX, LOOKUP_MESSAGES_MAX, 0)]);
+    assert_eq!(
+        effects,
+        [found(Err(Failure::Lost), 0, LOOKUP_MESSAGES_MAX, LOOKUP_MESSAGES_MAX, 0)]
+    );
 }
 
 #[test]
@@ -283,14 +315,21 @@ fn open_requests_of_the_host_are_bounded() {
     for _ in 0..HOST_REQUESTS_MAX {
         assert!(host.command(lookup(15, LookupStyle::Iterative))[0].starts_with("send"));
     }
-    assert_eq!(host.command(lookup(15, LookupStyle::Iterative)), [found(Err(Failure::Busy), 0, 0, 0, 0)]);
+    assert_eq!(
+        host.command(lookup(15, LookupStyle::Iterative)),
+        [found(Err(Failure::Busy), 0, 0, 0, 0)]
+    );
     let ended = host.advance(SECOND * 10).iter().filter(|text| text.contains("LookedUp")).count();
     assert_eq!(ended, HOST_REQUESTS_MAX, "every request must end");
 }
 
 #[test]
 fn a_node_that_does_not_know_enough_replicas_names_a_nearer_node() {
-    let owner = |position: u8, more: &[u8]| Message::Owner { number: 1, node: node(position), more: nodes(more) };
+    let owner = |position: u8, more: &[u8]| Message::Owner {
+        number: 1,
+        node: node(position),
+        more: nodes(more),
+    };
     let next = |position: u8| Message::Next { number: 1, node: node(position) };
     for (key, count, answer) in [
         // (key, number of nodes to find, answer)
@@ -299,10 +338,15 @@ fn a_node_that_does_not_know_enough_replicas_names_a_nearer_node() {
         (150, 2, owner(160, &[220])),
         (150, 3, next(120)),
         (110, 3, owner(120, &[160, 220])),
-        // No node is nearer to the owner than its predecessor, which therefore names as many nodes as it knows.
+        // No node is nearer to the owner than its predecessor, which therefore names as many nodes
+        // as it knows.
         (110, 5, owner(120, &[160, 220])),
     ] {
         let request = Message::Step { number: 1, key: id(key), count, avoid: vec![] };
-        assert_eq!(TestHost::member().receive(20, request), [sent(20, &answer)], "{count} nodes for key {key}");
+        assert_eq!(
+            TestHost::member().receive(20, request),
+            [sent(20, &answer)],
+            "{count} nodes for key {key}"
+        );
     }
 }

@@ -5,7 +5,10 @@ use super::*;
 #[test]
 fn a_node_without_contacts_starts_a_ring_and_owns_every_key() {
     let mut host = TestHost::outside(params(100));
-    assert_eq!(host.command(lookup(7, LookupStyle::Iterative)), [found(Err(Failure::Apart), 0, 0, 0, 0)]);
+    assert_eq!(
+        host.command(lookup(7, LookupStyle::Iterative)),
+        [found(Err(Failure::Apart), 0, 0, 0, 0)]
+    );
     let joined = Event::Joined { result: Ok(()), cost: Cost::default() };
     assert_eq!(host.command(Command::Join { via: vec![] }), [emitted(&joined)]);
     for style in [LookupStyle::Iterative, LookupStyle::Recursive] {
@@ -14,26 +17,45 @@ fn a_node_without_contacts_starts_a_ring_and_owns_every_key() {
     assert!(host.chord().successors().is_empty() && host.chord().is_member());
 }
 
-/// The node looks up its successor, avoiding itself, because others may still know it from an earlier time on the ring.
+/// The node looks up its successor, avoiding itself, because others may still know it from an
+/// earlier time on the ring.
 #[test]
 fn a_joining_node_finds_its_successor_stabilises_with_it_and_adopts_its_fingers() {
     let mut host = TestHost::outside(params(100));
-    assert_eq!(host.command(Command::Join { via: nodes(&[20]) }), [sent(20, &step(1, 100, &[100]))]);
-    assert_eq!(host.receive(20, Message::Next { number: 1, node: node(70) }), [sent(70, &step(2, 100, &[100]))]);
+    assert_eq!(
+        host.command(Command::Join { via: nodes(&[20]) }),
+        [sent(20, &step(1, 100, &[100]))]
+    );
+    assert_eq!(
+        host.receive(20, Message::Next { number: 1, node: node(70) }),
+        [sent(70, &step(2, 100, &[100]))]
+    );
     let stabilise = Message::Stabilise { number: 3, node: node(100), seen: 0 };
     let owner = Message::Owner { number: 2, node: node(120), more: vec![] };
     assert_eq!(host.receive(70, owner), [sent(120, &stabilise)]);
     assert!(!host.chord().is_member(), "a node must not join before its successor has answered");
     let successors = nodes(&[160, 220, 20, 70]);
-    let stable = Message::Stable { number: 3, version: 7, predecessor: Some(node(100)), successors };
-    let joined = Event::Joined { result: Ok(()), cost: Cost { hops: 2, messages: 3, asked: 2, timeouts: 0 } };
-    assert_eq!(host.receive(120, stable), [emitted(&joined), sent(120, &Message::Table { number: 4 })]);
-    assert_eq!(host.chord().successors(), nodes(&[120, 160, 220]), "expected the successor and those after it");
-    // The nearest of the reported fingers are adopted. The finger for 2^253 (from 132 on) is checked first.
+    let stable =
+        Message::Stable { number: 3, version: 7, predecessor: Some(node(100)), successors };
+    let joined = Event::Joined {
+        result: Ok(()),
+        cost: Cost { hops: 2, messages: 3, asked: 2, timeouts: 0 },
+    };
+    assert_eq!(
+        host.receive(120, stable),
+        [emitted(&joined), sent(120, &Message::Table { number: 4 })]
+    );
+    assert_eq!(
+        host.chord().successors(),
+        nodes(&[120, 160, 220]),
+        "expected the successor and those after it"
+    );
+    // The nearest of the reported fingers are adopted. The finger for 2^253 (from 132 on) is
+    // checked first.
     let tabled = Message::Tabled { number: 4, fingers: nodes(&[160, 170, 70]) };
     assert_eq!(host.receive(120, tabled), [sent(160, &Message::Ping { number: 5 })]);
-    // 160 is right, because its predecessor 120 is nearer than 132. For 2^254 (from 164 on), 170 is the first known
-    // node.
+    // 160 is right, because its predecessor 120 is nearer than 132. For 2^254 (from 164 on), 170 is
+    // the first known node.
     let pong = |number, predecessor| Message::Pong { number, predecessor: Some(node(predecessor)) };
     assert_eq!(host.receive(160, pong(5, 120)), [sent(170, &Message::Ping { number: 6 })]);
     // The predecessor of 170, 166, is a better finger.
@@ -49,14 +71,22 @@ fn a_joining_node_finds_its_successor_stabilises_with_it_and_adopts_its_fingers(
 #[test]
 fn a_join_fails_if_no_contact_finds_the_successor() {
     let mut host = TestHost::outside(params(100));
-    assert_eq!(host.command(Command::Join { via: nodes(&[20, 30]) }), [sent(20, &step(1, 100, &[100]))]);
+    assert_eq!(
+        host.command(Command::Join { via: nodes(&[20, 30]) }),
+        [sent(20, &step(1, 100, &[100]))]
+    );
     assert_eq!(
         host.command(Command::Join { via: vec![] }),
         [emitted(&Event::Joined { result: Err(Failure::Busy), cost: Cost::default() })]
     );
-    assert_eq!(host.receive(20, Message::Helpless { number: 1 }), [sent(30, &step(2, 100, &[100]))]);
-    let failed =
-        Event::Joined { result: Err(Failure::Silence), cost: Cost { hops: 0, messages: 2, asked: 2, timeouts: 1 } };
+    assert_eq!(
+        host.receive(20, Message::Helpless { number: 1 }),
+        [sent(30, &step(2, 100, &[100]))]
+    );
+    let failed = Event::Joined {
+        result: Err(Failure::Silence),
+        cost: Cost { hops: 0, messages: 2, asked: 2, timeouts: 1 },
+    };
     assert_eq!(host.advance(SECOND), [emitted(&failed)]);
     assert_eq!(host.host.next_deadline(), None);
 }
@@ -66,11 +96,14 @@ fn a_new_first_successor_replaces_a_finger_at_the_same_distance() {
     let mut host = TestHost::member();
     host.receive(120, Message::Between { node: node(118) });
     let (number, successors) = (host.last_number(), nodes(&[120, 160, 220]));
-    host.receive(118, Message::Stable { number, version: 3, predecessor: Some(node(100)), successors });
+    host.receive(
+        118,
+        Message::Stable { number, version: 3, predecessor: Some(node(100)), successors },
+    );
     assert_eq!(host.chord().fingers(), nodes(&[120, 160, 220, 20]));
     next_round(&mut host);
-    // Both 118 and 120 are at a distance of 2^252 or more (from 116 on) and below 2^253. If 120 remained the finger, it
-    // would never be checked.
+    // Both 118 and 120 are at a distance of 2^252 or more (from 116 on) and below 2^253. If 120
+    // remained the finger, it would never be checked.
     assert_eq!(host.chord().fingers(), nodes(&[118, 160, 220, 20]));
 }
 
@@ -104,9 +137,13 @@ fn stabilise_is_answered_with_changed_neighbours_and_a_nearer_predecessor_is_ado
         host.receive(70, stabilise(70, 0)),
         [sent(20, &Message::Between { node: node(70) }), sent(70, &stable(version + 1, 70))]
     );
-    // 30 is farther than 70, and can be the predecessor only if 70 has failed. Therefore 70 is pinged.
+    // 30 is farther than 70, and can be the predecessor only if 70 has failed. Therefore 70 is
+    // pinged.
     let ping = Message::Ping { number: host.last_number() + 1 };
-    assert_eq!(host.receive(30, stabilise(30, 0)), [sent(70, &ping), sent(30, &stable(version + 1, 70))]);
+    assert_eq!(
+        host.receive(30, stabilise(30, 0)),
+        [sent(70, &ping), sent(30, &stable(version + 1, 70))]
+    );
     host.advance(SECOND);
     assert_eq!(host.chord().predecessor(), None);
     host.receive(30, stabilise(30, 0));
@@ -120,17 +157,29 @@ fn a_nearer_successor_is_adopted_after_it_has_answered() {
     let stabilise = Message::Stabilise { number, node: node(100), seen: 0 };
     assert_eq!(host.receive(120, Message::Between { node: node(110) }), [sent(110, &stabilise)]);
     assert_eq!(host.chord().successors(), nodes(&[120, 160, 220]));
-    let stable = Message::Stable { number, version: 3, predecessor: Some(node(100)), successors: nodes(&[120, 160]) };
+    let stable = Message::Stable {
+        number,
+        version: 3,
+        predecessor: Some(node(100)),
+        successors: nodes(&[120, 160]),
+    };
     // The old successor and the predecessor are notified.
     assert_eq!(
         host.receive(110, stable),
-        [sent(120, &Message::Between { node: node(110) }), sent(20, &Message::Hello { node: node(100) })]
+        [
+            sent(120, &Message::Between { node: node(110) }),
+            sent(20, &Message::Hello { node: node(100) })
+        ]
     );
     assert_eq!(host.chord().successors(), nodes(&[110, 120, 160]));
-    // A node that may be the successor is sent `Stabilise`. A node that may be the predecessor is sent `Hello`.
+    // A node that may be the successor is sent `Stabilise`. A node that may be the predecessor is
+    // sent `Hello`.
     let stabilise = Message::Stabilise { number: number + 1, node: node(100), seen: 0 };
     assert_eq!(host.receive(105, Message::Hello { node: node(105) }), [sent(105, &stabilise)]);
-    assert_eq!(host.receive(20, Message::Between { node: node(60) }), [sent(60, &Message::Hello { node: node(100) })]);
+    assert_eq!(
+        host.receive(20, Message::Between { node: node(60) }),
+        [sent(60, &Message::Hello { node: node(100) })]
+    );
 }
 
 #[test]
@@ -147,7 +196,10 @@ fn a_successor_that_leaves_two_requests_unanswered_is_replaced_by_the_next() {
         effects.extend(host.advance(SECOND / 10));
     }
     // The known version belongs to 120. Version 0 makes 160 send its neighbours in any case.
-    assert_eq!(effects, [sent(120, &stabilise(number + 1, 7)), sent(160, &stabilise(number + 2, 0))]);
+    assert_eq!(
+        effects,
+        [sent(120, &stabilise(number + 1, 7)), sent(160, &stabilise(number + 2, 0))]
+    );
     assert_eq!(host.chord().successors(), nodes(&[160, 220]));
 }
 
@@ -181,7 +233,12 @@ fn a_successor_that_leaves_is_replaced_by_the_next() {
 fn invalid_and_unsolicited_messages_are_rejected() {
     let mut host = TestHost::member();
     let inconsistent = Node { id: id(100), peer: PeerId(9) };
-    let step = |count, avoid_len| Message::Step { number: 1, key: id(1), count, avoid: vec![id(1); avoid_len] };
+    let step = |count, avoid_len| Message::Step {
+        number: 1,
+        key: id(1),
+        count,
+        avoid: vec![id(1); avoid_len],
+    };
     let route = |origin, count, hops| Message::Route { token: 1, origin, key: id(1), count, hops };
     let table = [
         (Message::Between { node: inconsistent }, Reject::NodeForeign),
@@ -218,9 +275,14 @@ fn invalid_and_unsolicited_messages_are_rejected() {
     // The greatest allowed values are accepted.
     assert_eq!(host.receive(9, step(Quorum::REPLICAS_MAX, AVOIDED_MAX)).len(), 1);
     assert!(host.receive(9, step(Quorum::REPLICAS_MAX, AVOIDED_MAX))[0].starts_with("send"));
-    assert!(host.receive(9, route(node(9), Quorum::REPLICAS_MAX, HOPS_MAX - 2))[0].starts_with("send"));
+    assert!(
+        host.receive(9, route(node(9), Quorum::REPLICAS_MAX, HOPS_MAX - 2))[0].starts_with("send")
+    );
     // The next node would blame this one for forwarding a lookup that has used up its hops.
-    assert_eq!(host.receive(9, route(node(9), Quorum::REPLICAS_MAX, HOPS_MAX - 1)), Vec::<String>::new());
+    assert_eq!(
+        host.receive(9, route(node(9), Quorum::REPLICAS_MAX, HOPS_MAX - 1)),
+        Vec::<String>::new()
+    );
 }
 
 #[test]
@@ -255,7 +317,8 @@ fn lost_nodes_are_remembered_and_asked_for_this_nodes_successor() {
     // Every fourth round queries a lost node. Six rounds take at most 270 seconds.
     let effects = host.advance(Duration::from_secs(6 * 46));
     // The identifier of this node begins with 100, which is 64 in hexadecimal.
-    let asks_for_successor = |text: &String| text.contains("Step") && text.contains("key: 64000000");
+    let asks_for_successor =
+        |text: &String| text.contains("Step") && text.contains("key: 64000000");
     assert!(effects.iter().any(asks_for_successor), "{effects:?}");
     assert_eq!(host.chord().lost.len(), LOST_NODES_MAX);
 }

@@ -37,7 +37,8 @@ fn store(number: u32, key: u8, entries: Vec<Entry>) -> Message {
     Message::Store { number, key: id(key), entries }
 }
 
-/// A member that stores an entry under each of these keys. Its first repair comes long before its first round.
+/// A member that stores an entry under each of these keys. Its first repair comes long before its
+/// first round.
 fn member_with_keys(keys: &[u8]) -> TestHost {
     let mut host = TestHost::member_with(Params { repair: SECOND * 2, ..params(100) });
     for key in keys {
@@ -90,7 +91,10 @@ fn a_failed_write_reports_how_many_replicas_have_stored_the_entry() {
     assert_eq!(host.receive(120, refused), [put_ended(Err(failure), cost(1, 1, 0))]);
     let long = Entry { value: vec![7; ENTRY_BYTES_MAX + 1], ..entry(9, 1) };
     let failure = Failure::TooFew { got: 0, expected: 1 };
-    assert_eq!(host.command(put(60, long, quorum(1, 1))), [put_ended(Err(failure), Cost::default())]);
+    assert_eq!(
+        host.command(put(60, long, quorum(1, 1))),
+        [put_ended(Err(failure), Cost::default())]
+    );
 }
 
 #[test]
@@ -100,7 +104,11 @@ fn a_replica_that_does_not_answer_is_replaced_by_the_next_node() {
     host.command(put(60, entry(9, 1), quorum(3, 3)));
     host.receive(120, Message::Stored { number: first, kept: true });
     let effects = host.advance(SECOND / 2);
-    assert_eq!(effects, [sent(220, &store(first + 2, 60, vec![entry(9, 1)]))], "220 must replace 160");
+    assert_eq!(
+        effects,
+        [sent(220, &store(first + 2, 60, vec![entry(9, 1)]))],
+        "220 must replace 160"
+    );
     let answer = host.receive(220, Message::Stored { number: first + 2, kept: true });
     assert_eq!(answer, [put_ended(Ok(3), cost(3, 3, 1))]);
 }
@@ -110,7 +118,10 @@ fn a_read_returns_the_latest_entries_and_repairs_replicas_that_lack_them() {
     let mut host = member_with_keys(&[60]);
     let first = host.last_number() + 1;
     let fetch = |number| Message::Fetch { number, key: id(60) };
-    assert_eq!(host.command(get(60, quorum(2, 3))), [sent(120, &fetch(first)), sent(160, &fetch(first + 1))]);
+    assert_eq!(
+        host.command(get(60, quorum(2, 3))),
+        [sent(120, &fetch(first)), sent(160, &fetch(first + 1))]
+    );
     let latest = vec![entry(8, 1), entry(9, 2)];
     let fetched = Message::Fetched { number: first, entries: latest.clone() };
     assert_eq!(host.receive(120, fetched), [get_ended(Ok(latest.clone()), cost(2, 2, 0))]);
@@ -118,7 +129,10 @@ fn a_read_returns_the_latest_entries_and_repairs_replicas_that_lack_them() {
     let fetched = Message::Fetched { number: first + 1, entries: vec![] };
     let repair = store(first + 2, 60, latest.clone());
     assert_eq!(host.receive(160, fetched), [persisted(60, latest), sent(160, &repair)]);
-    assert_eq!(host.receive(160, Message::Stored { number: first + 2, kept: true }), Vec::<String>::new());
+    assert_eq!(
+        host.receive(160, Message::Stored { number: first + 2, kept: true }),
+        Vec::<String>::new()
+    );
 }
 
 #[test]
@@ -128,14 +142,18 @@ fn a_read_fails_as_not_found_only_after_all_replicas_have_answered() {
     host.command(get(60, quorum(1, 3)));
     let nothing = |number| Message::Fetched { number, entries: vec![] };
     assert_eq!(host.receive(120, nothing(first)), Vec::<String>::new());
-    assert_eq!(host.receive(160, nothing(first + 1)), [get_ended(Err(Failure::NotFound), cost(2, 2, 0))]);
+    assert_eq!(
+        host.receive(160, nothing(first + 1)),
+        [get_ended(Err(Failure::NotFound), cost(2, 2, 0))]
+    );
 }
 
 #[test]
 fn invalid_entries_are_rejected() {
     let too_long = Entry { value: vec![7; ENTRY_BYTES_MAX + 1], ..entry(9, 1) };
     let longest = Entry { value: vec![7; ENTRY_BYTES_MAX], ..entry(9, 1) };
-    let too_many: Vec<Entry> = (0..=ENTRIES_MAX as u8).map(|publisher| entry(publisher, 1)).collect();
+    let too_many: Vec<Entry> =
+        (0..=ENTRIES_MAX as u8).map(|publisher| entry(publisher, 1)).collect();
     let table = [
         (vec![too_long], Reject::ValueForm),
         (vec![entry(9, 1), entry(9, 2)], Reject::QueryList),
@@ -153,7 +171,10 @@ fn invalid_entries_are_rejected() {
     }
     let mut host = TestHost::member();
     let stored = |kept| sent(9, &Message::Stored { number: 1, kept });
-    assert_eq!(host.receive(9, store(1, 60, vec![longest.clone()])), [persisted(60, vec![longest]), stored(true)]);
+    assert_eq!(
+        host.receive(9, store(1, 60, vec![longest.clone()])),
+        [persisted(60, vec![longest]), stored(true)]
+    );
     let full = too_many[..ENTRIES_MAX].to_vec();
     assert_eq!(host.receive(9, store(1, 61, full.clone())), [persisted(61, full), stored(true)]);
     // A version that is not newer is confirmed, but not written to disk.
@@ -168,7 +189,10 @@ fn the_entries_of_many_publishers_are_read_and_handed_over_in_pages() {
     all.chunks(ENTRIES_MAX).for_each(|page| drop(host.receive(9, store(1, 60, page.to_vec()))));
     let fetched = |entries| [sent(9, &Message::Fetched { number: 1, entries })];
     assert_eq!(host.receive(9, Message::Fetch { number: 1, key: id(60) }), fetched(first.clone()));
-    assert_eq!(host.receive(9, Message::FetchAfter { number: 1, key: id(60), after: id(19) }), fetched(second.clone()));
+    assert_eq!(
+        host.receive(9, Message::FetchAfter { number: 1, key: id(60), after: id(19) }),
+        fetched(second.clone())
+    );
     host.receive(70, Message::Stabilise { number: 1, node: node(70), seen: 0 });
     let number = host.last_number();
     let pages = [sent(70, &store(number + 1, 60, first)), sent(70, &store(number + 2, 60, second))];
@@ -196,11 +220,18 @@ fn a_new_predecessor_is_offered_the_keys_that_it_owns() {
 fn an_offer_is_answered_with_a_bit_for_each_key_whose_entries_are_missing_or_differ() {
     let mut host = member_with_keys(&[40]);
     let same = digest(&[entry(9, 1)]);
-    let offer = Message::Offer { number: 3, keys: vec![(id(40), same), (id(60), same), (id(61), 0)] };
+    let offer =
+        Message::Offer { number: 3, keys: vec![(id(40), same), (id(60), same), (id(61), 0)] };
     assert_eq!(host.receive(20, offer), [sent(20, &Message::Wanted { number: 3, keys: 0b110 })]);
-    let offer = |count: u8| Message::Offer { number: 3, keys: (0..count).map(|key| (id(key), 0)).collect() };
+    let offer = |count: u8| Message::Offer {
+        number: 3,
+        keys: (0..count).map(|key| (id(key), 0)).collect(),
+    };
     assert_eq!(host.receive(20, offer(OFFERED_MAX as u8 + 1)), rejected(20, Reject::QueryList));
-    assert_eq!(host.receive(20, offer(OFFERED_MAX as u8)), [sent(20, &Message::Wanted { number: 3, keys: u32::MAX })]);
+    assert_eq!(
+        host.receive(20, offer(OFFERED_MAX as u8)),
+        [sent(20, &Message::Wanted { number: 3, keys: u32::MAX })]
+    );
 }
 
 #[test]
@@ -246,10 +277,16 @@ fn a_leaving_node_first_hands_its_keys_to_its_successor() {
     let digest = digest(&[entry(9, 1)]);
     let offer = Message::Offer { number, keys: vec![(id(40), digest), (id(60), digest)] };
     assert_eq!(host.command(Command::Leave), [sent(120, &offer)]);
-    assert!(host.chord().is_member(), "a node must stay on the ring until its keys are handed over");
+    assert!(
+        host.chord().is_member(),
+        "a node must stay on the ring until its keys are handed over"
+    );
     host.receive(120, Message::Wanted { number, keys: 0b01 });
     let stored = host.receive(120, Message::Stored { number: number + 1, kept: true });
-    assert_eq!(stored, [sent(20, &Message::Leave), sent(120, &Message::Leave), emitted(&Event::Left)]);
+    assert_eq!(
+        stored,
+        [sent(20, &Message::Leave), sent(120, &Message::Leave), emitted(&Event::Left)]
+    );
 }
 
 #[test]

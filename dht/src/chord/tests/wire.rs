@@ -27,22 +27,39 @@ fn every_message() -> Vec<(Message, &'static str, Vec<u8>)> {
     let join = |parts: &[&[u8]]| parts.concat();
     // The encoded node and key of the messages.
     let (n, k) = (node_bytes(7), id_bytes(3));
-    // 300 is encoded as 251 and two bytes, `long` as 253 and eight bytes, the least significant byte first.
+    // 300 is encoded as 251 and two bytes, `long` as 253 and eight bytes, the least significant
+    // byte first.
     let long = 0x0102_0304_0506_0708_u64;
     let long_bytes = [253, 8, 7, 6, 5, 4, 3, 2, 1];
     vec![
         (Message::Between { node: node(7) }, "chord_between", join(&[&[0], &n])),
         (Message::Fetch { number: 300, key: id(3) }, "chord_fetch", join(&[&[1, 251, 44, 1], &k])),
-        (Message::Fetched { number: 1, entries: vec![entry()] }, "chord_fetched", join(&[&[2, 1, 1], &entry_bytes])),
+        (
+            Message::Fetched { number: 1, entries: vec![entry()] },
+            "chord_fetched",
+            join(&[&[2, 1, 1], &entry_bytes]),
+        ),
         (Message::Hello { node: node(7) }, "chord_hello", join(&[&[3], &n])),
         (Message::Helpless { number: 1 }, "chord_helpless", vec![4, 1]),
         (Message::Leave, "chord_leave", vec![5]),
         (Message::Next { number: 1, node: node(7) }, "chord_next", join(&[&[6, 1], &n])),
-        (Message::Offer { number: 1, keys: vec![(id(3), long)] }, "chord_offer", join(&[&[7, 1, 1], &k, &long_bytes])),
-        (Message::Owner { number: 1, node: node(7), more: nodes(&[7]) }, "chord_owner", join(&[&[8, 1], &n, &[1], &n])),
+        (
+            Message::Offer { number: 1, keys: vec![(id(3), long)] },
+            "chord_offer",
+            join(&[&[7, 1, 1], &k, &long_bytes]),
+        ),
+        (
+            Message::Owner { number: 1, node: node(7), more: nodes(&[7]) },
+            "chord_owner",
+            join(&[&[8, 1], &n, &[1], &n]),
+        ),
         (Message::Ping { number: 1 }, "chord_ping", vec![9, 1]),
         (Message::Pong { number: 1, predecessor: None }, "chord_pong", vec![10, 1, 0]),
-        (Message::Pong { number: 1, predecessor: Some(node(7)) }, "chord_pong", join(&[&[10, 1, 1], &n])),
+        (
+            Message::Pong { number: 1, predecessor: Some(node(7)) },
+            "chord_pong",
+            join(&[&[10, 1, 1], &n]),
+        ),
         (
             Message::Route { token: long, origin: node(7), key: id(3), count: 2, hops: 4 },
             "chord_route",
@@ -55,11 +72,20 @@ fn every_message() -> Vec<(Message, &'static str, Vec<u8>)> {
         ),
         (Message::Same { number: 1 }, "chord_same", vec![13, 1]),
         (
-            Message::Stable { number: 1, version: 300, predecessor: None, successors: nodes(&[7, 7]) },
+            Message::Stable {
+                number: 1,
+                version: 300,
+                predecessor: None,
+                successors: nodes(&[7, 7]),
+            },
             "chord_stable",
             join(&[&[14, 1, 251, 44, 1, 0, 2], &n, &n]),
         ),
-        (Message::Stabilise { number: 1, node: node(7), seen: 2 }, "chord_stabilise", join(&[&[15, 1], &n, &[2]])),
+        (
+            Message::Stabilise { number: 1, node: node(7), seen: 2 },
+            "chord_stabilise",
+            join(&[&[15, 1], &n, &[2]]),
+        ),
         (
             Message::Step { number: 1, key: id(3), count: 2, avoid: vec![id(3)] },
             "chord_step",
@@ -72,9 +98,17 @@ fn every_message() -> Vec<(Message, &'static str, Vec<u8>)> {
         ),
         (Message::Stored { number: 1, kept: true }, "chord_stored", vec![18, 1, 1]),
         (Message::Table { number: 1 }, "chord_table", vec![19, 1]),
-        (Message::Tabled { number: 1, fingers: nodes(&[7]) }, "chord_tabled", join(&[&[20, 1, 1], &n])),
+        (
+            Message::Tabled { number: 1, fingers: nodes(&[7]) },
+            "chord_tabled",
+            join(&[&[20, 1, 1], &n]),
+        ),
         (Message::Wanted { number: 1, keys: 5 }, "chord_wanted", vec![21, 1, 5]),
-        (Message::FetchAfter { number: 1, key: id(3), after: id(3) }, "chord_fetch", join(&[&[22, 1], &k, &k])),
+        (
+            Message::FetchAfter { number: 1, key: id(3), after: id(3) },
+            "chord_fetch",
+            join(&[&[22, 1], &k, &k]),
+        ),
     ]
 }
 
@@ -88,7 +122,9 @@ fn every_node_can_prefetch_for_every_message() {
     // The distance from the node to this key is zero.
     let own_key = Message::Step { number: 1, key: id(100), count: 1, avoid: vec![] };
     for host in [TestHost::outside(params(100)), TestHost::member()] {
-        for message in every_message().into_iter().map(|(message, ..)| message).chain([own_key.clone()]) {
+        for message in
+            every_message().into_iter().map(|(message, ..)| message).chain([own_key.clone()])
+        {
             for hint in [PrefetchHint::First, PrefetchHint::Second] {
                 host.chord().prefetch(&message, hint, |line| assert!(!line.is_null()));
             }
@@ -120,10 +156,20 @@ fn no_message_is_longer_than_the_bound_and_the_longest_reaches_it() {
     assert_eq!(wire::encode(&store).len(), <Message as Wire>::BYTES_MAX);
     let others: [Message; 5] = [
         Message::Tabled { number, fingers: vec![far; FINGERS_SENT_MAX] },
-        Message::Stable { number, version: u32::MAX, predecessor: Some(far), successors: vec![far; SUCCESSORS_MAX] },
+        Message::Stable {
+            number,
+            version: u32::MAX,
+            predecessor: Some(far),
+            successors: vec![far; SUCCESSORS_MAX],
+        },
         Message::Offer { number, keys: vec![(Id::MAX, u64::MAX); OFFERED_MAX] },
         Message::Step { number, key: Id::MAX, count: u8::MAX, avoid: vec![Id::MAX; AVOIDED_MAX] },
-        Message::Routed { token: u64::MAX, hops: u8::MAX, node: far, more: vec![far; Quorum::REPLICAS_MAX.into()] },
+        Message::Routed {
+            token: u64::MAX,
+            hops: u8::MAX,
+            node: far,
+            more: vec![far; Quorum::REPLICAS_MAX.into()],
+        },
     ];
     for message in others {
         assert!(wire::encode(&message).len() <= <Message as Wire>::BYTES_MAX, "{}", message.kind());
@@ -133,7 +179,11 @@ fn no_message_is_longer_than_the_bound_and_the_longest_reaches_it() {
 
 #[test]
 fn a_record_is_encoded_as_a_list_of_entries() {
-    assert_encodings([(Record(vec![entry()]), "chord_entries", [vec![1], id_bytes(9), vec![2, 2, 5, 6]].concat())]);
+    assert_encodings([(
+        Record(vec![entry()]),
+        "chord_entries",
+        [vec![1], id_bytes(9), vec![2, 2, 5, 6]].concat(),
+    )]);
     let entry = Entry { publisher: Id::MAX, version: u64::MAX, value: vec![7; ENTRY_BYTES_MAX] };
     assert_eq!(wire::encode(&Record(vec![entry; PUBLISHERS_MAX])).len(), Record::BYTES_MAX);
 }

@@ -6,7 +6,10 @@ use super::*;
 fn a_request_is_answered_with_the_closest_contacts_and_its_sender_becomes_a_contact() {
     let mut kademlia = new_node();
     let find = Message::FindNode { request: 7, node: node(3), target: id(1) };
-    assert_eq!(sent(receive(&mut kademlia, 1, 3, find)), ["send to p3: Nodes { request: 7, nodes: [] }"]);
+    assert_eq!(
+        sent(receive(&mut kademlia, 1, 3, find)),
+        ["send to p3: Nodes { request: 7, nodes: [] }"]
+    );
     for sender in [1, 2, 200] {
         receive(&mut kademlia, 1, sender, Message::Ping { request: 7, node: node(sender) });
     }
@@ -50,11 +53,13 @@ fn a_node_joins_by_looking_up_itself_and_then_refreshes_all_farther_buckets() {
     assert_eq!(receivers(&receive(&mut kademlia, 1, 200, answer(1, &[3, 100]))), [3, 100]);
     receive(&mut kademlia, 1, 100, answer(3, &[]));
     let effects = receive(&mut kademlia, 1, 3, answer(2, &[]));
-    // 200 is in the first bucket, 100 in the second, and 3, the closest contact, in the seventh. Six buckets are
-    // farther away.
+    // 200 is in the first bucket, 100 in the second, and 3, the closest contact, in the seventh.
+    // Six buckets are farther away.
     let first = receivers(&effects);
     assert_eq!(first.len(), 3, "the refresh of the first bucket must query three nodes");
-    let [Event::Joined { result: Ok(()), cost }] = &events(effects)[..] else { panic!("the node must have joined") };
+    let [Event::Joined { result: Ok(()), cost }] = &events(effects)[..] else {
+        panic!("the node must have joined")
+    };
     assert_eq!(*cost, Cost { hops: 2, messages: 3, asked: 3, timeouts: 0 });
     let (mut request, mut refreshed) = (4, 0);
     let mut waiting: Vec<u32> = first;
@@ -66,8 +71,16 @@ fn a_node_joins_by_looking_up_itself_and_then_refreshes_all_farther_buckets() {
     }
     assert_eq!(refreshed, 6 * 3, "each of the six refreshes must query three nodes");
     assert!(kademlia.is_idle(), "all refreshes must have ended");
-    assert_eq!(receivers(&fire(&mut kademlia, 3_600, Timer::Refresh)), [], "the next refresh must not start yet");
-    assert_eq!(receivers(&fire(&mut kademlia, 3_602, Timer::Refresh)).len(), 3, "a refresh must start after an hour");
+    assert_eq!(
+        receivers(&fire(&mut kademlia, 3_600, Timer::Refresh)),
+        [],
+        "the next refresh must not start yet"
+    );
+    assert_eq!(
+        receivers(&fire(&mut kademlia, 3_602, Timer::Refresh)).len(),
+        3,
+        "a refresh must start after an hour"
+    );
 }
 
 #[test]
@@ -76,10 +89,15 @@ fn a_spare_replaces_the_least_recently_seen_contact_after_two_failures() {
     let ping_from = |kademlia: &mut Kademlia, now, from: u8| {
         sent(receive(kademlia, now, from, Message::Ping { request: 1, node: node(from) }))
     };
-    let ping = |request, to| format!("send to p{to}: Ping {{ request: {request}, node: 00000000…@p0 }}");
+    let ping =
+        |request, to| format!("send to p{to}: Ping {{ request: {request}, node: 00000000…@p0 }}");
     let pong = |to| format!("send to p{to}: Pong {{ request: 1 }}");
     assert_eq!(ping_from(&mut kademlia, 2, 200), [ping(1, 128), pong(200)]);
-    assert_eq!(ping_from(&mut kademlia, 2, 201), [pong(201)], "the next ping must wait for a minute");
+    assert_eq!(
+        ping_from(&mut kademlia, 2, 201),
+        [pong(201)],
+        "the next ping must wait for a minute"
+    );
     // 128 answers, and is now the most recently seen contact.
     receive(&mut kademlia, 3, 128, Message::Pong { request: 1 });
     assert_eq!(contacts(&kademlia).last(), Some(&128));
@@ -89,7 +107,11 @@ fn a_spare_replaces_the_least_recently_seen_contact_after_two_failures() {
     assert!(contacts(&kademlia).contains(&129), "one failure must not remove a contact");
     assert!(sent(fire(&mut kademlia, 80, Timer::Request)).is_empty());
     assert!(!contacts(&kademlia).contains(&129), "two failures must remove the contact");
-    assert_eq!(contacts(&kademlia).last(), Some(&202), "the most recently seen spare must replace it");
+    assert_eq!(
+        contacts(&kademlia).last(),
+        Some(&202),
+        "the most recently seen spare must replace it"
+    );
     assert_eq!(spares(&kademlia), [200, 201]);
     kademlia.check_all();
 }
@@ -120,7 +142,11 @@ fn failed_contacts_are_kept_until_another_node_can_replace_them() {
     }
     receive(&mut kademlia, 91, 200, Message::Ping { request: 1, node: node(200) });
     assert_eq!(contacts(&kademlia).len(), 20);
-    assert_eq!(contacts(&kademlia).last(), Some(&200), "the new node must replace a contact that has failed twice");
+    assert_eq!(
+        contacts(&kademlia).last(),
+        Some(&200),
+        "the new node must replace a contact that has failed twice"
+    );
     assert!(spares(&kademlia).is_empty());
     kademlia.check_all();
 }
@@ -129,7 +155,8 @@ fn failed_contacts_are_kept_until_another_node_can_replace_them() {
 fn the_peer_of_a_contact_changes_only_after_the_old_peer_has_failed() {
     let mut kademlia = member(&[1]);
     let moved = Node { peer: PeerId(77), ..node(1) };
-    let ping = || Input::Message { from: PeerId(77), message: Message::Ping { request: 1, node: moved } };
+    let ping =
+        || Input::Message { from: PeerId(77), message: Message::Ping { request: 1, node: moved } };
     step(&mut kademlia, at(2), ping());
     assert_eq!(contacts(&kademlia), [1]);
     command(&mut kademlia, 2, lookup(9));

@@ -19,9 +19,17 @@ fn unsolicited_answers_are_rejected() {
         let input = Input::Message { from: node(from).peer, message };
         assert_eq!(step(&mut kademlia, at(2), input), [format!("reject p{from}: unsolicited")]);
     }
-    assert_eq!(events(receive(&mut kademlia, 2, 1, answer(1, &[]))).len(), 1, "the expected answer must be accepted");
+    assert_eq!(
+        events(receive(&mut kademlia, 2, 1, answer(1, &[]))).len(),
+        1,
+        "the expected answer must be accepted"
+    );
     let input = Input::Message { from: PeerId(1), message: answer(1, &[]) };
-    assert_eq!(step(&mut kademlia, at(2), input), ["reject p1: unsolicited"], "a second answer must be rejected");
+    assert_eq!(
+        step(&mut kademlia, at(2), input),
+        ["reject p1: unsolicited"],
+        "a second answer must be rejected"
+    );
 }
 
 #[test]
@@ -44,7 +52,8 @@ fn an_answer_with_an_invalid_list_of_nodes_is_rejected_and_counts_as_a_failure()
         command(&mut kademlia, 2, lookup(9));
         let effects = receive(&mut kademlia, 2, 1, Message::Nodes { request: 1, nodes: list });
         assert_eq!(format!("{:?}", effects[0]), "reject p1: query_list");
-        let [Event::Found { result: Err(Failure::Silence), cost, .. }] = &events(effects)[..] else {
+        let [Event::Found { result: Err(Failure::Silence), cost, .. }] = &events(effects)[..]
+        else {
             panic!("the lookup must end")
         };
         assert_eq!((cost.messages, cost.asked, cost.timeouts), (1, 1, 0));
@@ -59,19 +68,28 @@ fn an_answer_with_an_invalid_list_of_nodes_is_rejected_and_counts_as_a_failure()
 #[test]
 fn a_lookup_queries_alpha_nodes_at_a_time_and_ends_when_the_closest_have_answered() {
     let mut kademlia = member(&[1, 2, 3, 4]);
-    // The nodes by their distance to 9, which is given in parentheses: 8 (1), 10 (3), 1 (8), 0 (9), 3 (10), 2 (11) and
-    // 4 (13). Node 0 is the tested node.
+    // The nodes by their distance to 9, which is given in parentheses: 8 (1), 10 (3), 1 (8), 0 (9),
+    // 3 (10), 2 (11) and 4 (13). Node 0 is the tested node.
     let effects = command(&mut kademlia, 2, lookup(9));
     let find = |request, to| {
-        format!("send to p{to}: FindNode {{ request: {request}, node: 00000000…@p0, target: 09090909… }}")
+        format!(
+            "send to p{to}: FindNode {{ request: {request}, node: 00000000…@p0, target: 09090909… \
+             }}"
+        )
     };
     assert_eq!(sent(effects), [find(1, 1), find(2, 3), find(3, 2)]);
     assert_eq!(sent(receive(&mut kademlia, 2, 1, answer(1, &[8]))), [find(4, 8)]);
     assert_eq!(sent(receive(&mut kademlia, 2, 8, answer(4, &[10, 1]))), [find(5, 10)]);
     // Nodes 3 and 2 have not answered yet. Node 10 has, so that node 4 can be queried.
     assert_eq!(sent(receive(&mut kademlia, 2, 10, answer(5, &[8, 1]))), [find(6, 4)]);
-    assert!(receive(&mut kademlia, 2, 3, answer(2, &[1])).is_empty(), "the lookup must wait for more answers");
-    assert!(receive(&mut kademlia, 2, 4, answer(6, &[1])).is_empty(), "the lookup must wait for more answers");
+    assert!(
+        receive(&mut kademlia, 2, 3, answer(2, &[1])).is_empty(),
+        "the lookup must wait for more answers"
+    );
+    assert!(
+        receive(&mut kademlia, 2, 4, answer(6, &[1])).is_empty(),
+        "the lookup must wait for more answers"
+    );
     let [Event::Found { query: QueryId(1), result: Ok(found), cost }] =
         &events(receive(&mut kademlia, 2, 2, answer(3, &[])))[..]
     else {
@@ -79,7 +97,11 @@ fn a_lookup_queries_alpha_nodes_at_a_time_and_ends_when_the_closest_have_answere
     };
     assert_eq!(found[..], nodes(&[8, 10, 1, 0, 3, 2, 4]));
     assert_eq!(*cost, Cost { hops: 2, messages: 6, asked: 6, timeouts: 0 });
-    assert_eq!(contacts(&kademlia), [8, 10, 4, 3, 2, 1], "all nodes that answered must be contacts");
+    assert_eq!(
+        contacts(&kademlia),
+        [8, 10, 4, 3, 2, 1],
+        "all nodes that answered must be contacts"
+    );
 }
 
 #[test]
@@ -122,14 +144,22 @@ fn a_lookup_fails_if_all_its_requests_time_out() {
 fn requests_to_an_unreachable_peer_fail_at_once() {
     let mut kademlia = member(&[1, 2]);
     command(&mut kademlia, 2, lookup(9));
-    assert!(effects(&mut kademlia, at(2), Input::PeerDown(PeerId(1))).is_empty(), "the lookup must wait for peer 2");
+    assert!(
+        effects(&mut kademlia, at(2), Input::PeerDown(PeerId(1))).is_empty(),
+        "the lookup must wait for peer 2"
+    );
     let found = events(receive(&mut kademlia, 2, 2, answer(2, &[])));
-    let [Event::Found { result: Ok(found), cost, .. }] = &found[..] else { panic!("the lookup must end") };
+    let [Event::Found { result: Ok(found), cost, .. }] = &found[..] else {
+        panic!("the lookup must end")
+    };
     assert_eq!(found[..], nodes(&[0, 2]));
     assert_eq!((cost.messages, cost.timeouts), (2, 0));
     // A failed contact is not named to other nodes.
     let find = Message::FindNode { request: 7, node: node(3), target: id(1) };
-    assert_eq!(sent(receive(&mut kademlia, 3, 3, find)), ["send to p3: Nodes { request: 7, nodes: [02020202…@p2] }"]);
+    assert_eq!(
+        sent(receive(&mut kademlia, 3, 3, find)),
+        ["send to p3: Nodes { request: 7, nodes: [02020202…@p2] }"]
+    );
     // No request to peer 2 is pending.
     assert!(effects(&mut kademlia, at(3), Input::PeerDown(PeerId(2))).is_empty());
     assert!(step(&mut kademlia, at(3), Input::PeerUp(PeerId(2))).is_empty());
@@ -142,12 +172,14 @@ fn a_lookup_ends_even_if_every_answer_names_a_closer_node() {
     command(&mut kademlia, 2, lookup(9));
     let mut last_effects = vec![];
     for request in 1.. {
-        // The key with one bit flipped. Each answer flips a less significant bit than the answer before.
+        // The key with one bit flipped. Each answer flips a less significant bit than the answer
+        // before.
         let closer = id(9).with_flipped_bit(request % 256);
         let from = unanswered.remove(0);
         let peer = PeerId(1_000 + request);
         let message = Message::Nodes { request, nodes: vec![Node { id: closer, peer }] };
-        last_effects = effects(&mut kademlia, at(2), Input::Message { from: PeerId(from), message });
+        last_effects =
+            effects(&mut kademlia, at(2), Input::Message { from: PeerId(from), message });
         unanswered.extend(receivers(&last_effects));
         if unanswered.is_empty() {
             assert!(request <= LOOKUP_REQUESTS_MAX, "too many requests: {request}");
@@ -161,7 +193,8 @@ fn a_lookup_ends_even_if_every_answer_names_a_closer_node() {
 fn a_lookup_fails_after_the_maximum_number_of_requests() {
     let mut kademlia = member(&[1]);
     command(&mut kademlia, 2, lookup(9));
-    // Each node answers with 20 new nodes. They share ever more leading bits with the key, and so are ever closer.
+    // Each node answers with 20 new nodes. They share ever more leading bits with the key, and so
+    // are ever closer.
     let mut rng = Rng::new(1, 0, "liars");
     let mut unanswered = vec![(1, PeerId(1))];
     let (mut last_request, mut shared_bits, mut result) = (1, 8, None);
@@ -179,8 +212,8 @@ fn a_lookup_fails_after_the_maximum_number_of_requests() {
         let message = Message::Nodes { request, nodes: list };
         let effects = effects(&mut kademlia, at(2), Input::Message { from, message });
         for to in receivers(&effects) {
-            // Some of these requests are pings to contacts in full buckets. The test answers them with nodes as well,
-            // and the node rejects these answers.
+            // Some of these requests are pings to contacts in full buckets. The test answers them
+            // with nodes as well, and the node rejects these answers.
             last_request += 1;
             unanswered.push((last_request, PeerId(to)));
         }
@@ -199,7 +232,10 @@ fn a_lookup_fails_after_the_maximum_number_of_requests() {
 fn a_node_that_has_not_joined_accepts_no_requests_of_the_host() {
     let mut kademlia = new_node();
     let refused = |event: &str| {
-        vec![format!("emit {event} {{ query: QueryId(1), result: Err(Apart), cost: {:?} }}", Cost::default())]
+        vec![format!(
+            "emit {event} {{ query: QueryId(1), result: Err(Apart), cost: {:?} }}",
+            Cost::default()
+        )]
     };
     assert_eq!(step(&mut kademlia, at(1), Input::Command(lookup(9))), refused("Found"));
     assert_eq!(step(&mut kademlia, at(1), Input::Command(put(b"x", 1, 1))), refused("Stored"));
@@ -222,7 +258,9 @@ fn open_requests_of_the_host_are_bounded() {
         let ended = events(effects(&mut kademlia, at(2), Input::Command(command)));
         assert!(ended.is_empty(), "lookup {number} must not end yet");
     }
-    let [Event::Found { result: Err(Failure::Busy), .. }] = events(command(&mut kademlia, 2, lookup(9)))[..] else {
+    let [Event::Found { result: Err(Failure::Busy), .. }] =
+        events(command(&mut kademlia, 2, lookup(9)))[..]
+    else {
         panic!("the node must be busy")
     };
     let ended = events(fire(&mut kademlia, 7, Timer::Request));

@@ -9,24 +9,26 @@ use super::super::{Hit, Question, hits_len_max, larger};
 use crate::gossip::{DESCRIPTORS_MAX, Descriptor};
 use crate::overlay::Node;
 
-/// A message. `N` represents a node: a [`Node`] within the protocol, and a contact on sockets. The id of a query is 8
-/// random bytes; Gnutella's descriptor ids have 16.
+/// A message. `N` represents a node: a [`Node`] within the protocol, and a contact on sockets. The
+/// id of a query is 8 random bytes; Gnutella's descriptor ids have 16.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "each variant describes its fields")]
 pub enum Message<N = Node> {
-    /// A walker asks the searching peer whether to continue ("checking" in Lv et al. 2002, section 4.2).
+    /// A walker asks the searching peer whether to continue ("checking" in Lv et al. 2002, section
+    /// 4.2).
     Check { id: u64 },
     /// The answer to `Check`.
     Checked { id: u64, goes_on: bool },
-    /// Gnutella's QUERYHIT. It travels back along the path of the query. Hits of a walker go directly to the searching
-    /// peer.
+    /// Gnutella's QUERYHIT. It travels back along the path of the query. Hits of a walker go
+    /// directly to the searching peer.
     /// - `hops`: the number of peers that forwarded the hits or, for a walker, the query.
     Hit { id: u64, hops: u16, hits: Vec<Hit<N>> },
     /// Gnutella's QUERY.
     /// - `ttl`: the number of hops left, including this one.
     /// - `hops`: the number of peers that forwarded the query.
     Query { id: u64, ttl: u8, hops: u8, question: Question },
-    /// Part of the sender's view, in exchange for as many entries of the receiver's. The last entry is the sender.
+    /// Part of the sender's view, in exchange for as many entries of the receiver's. The last entry
+    /// is the sender.
     Shuffle(Vec<Descriptor<N>>),
     /// The answer to `Shuffle`.
     Shuffled(Vec<Descriptor<N>>),
@@ -61,7 +63,9 @@ impl<N> Message<N> {
                 Message::Hit { id, hops, hits: hits.into_iter().map(|hit| hit.map(f)).collect() }
             }
             Self::Query { id, ttl, hops, question } => Message::Query { id, ttl, hops, question },
-            Self::Shuffle(descriptors) => Message::Shuffle(descriptors.into_iter().map(|entry| entry.map(f)).collect()),
+            Self::Shuffle(descriptors) => {
+                Message::Shuffle(descriptors.into_iter().map(|entry| entry.map(f)).collect())
+            }
             Self::Shuffled(descriptors) => {
                 Message::Shuffled(descriptors.into_iter().map(|entry| entry.map(f)).collect())
             }

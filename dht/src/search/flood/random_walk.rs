@@ -1,11 +1,13 @@
 //! Random walkers (Lv et al. 2002, section 4.2).
 //!
-//! A peer that a walker visits sends its hits directly to the searching peer, whose address the walker carries. Walkers
-//! regularly ask the searching peer whether to continue. If a message with a walker, its check or the answer is lost,
-//! the walker ends. The search ends when no check has arrived for some time.
+//! A peer that a walker visits sends its hits directly to the searching peer, whose address the
+//! walker carries. Walkers regularly ask the searching peer whether to continue. If a message with
+//! a walker, its check or the answer is lost, the walker ends. The search ends when no check has
+//! arrived for some time.
 //!
-//! Any peer can write another's address into a walker. Beyond the paper, a walker therefore also checks before hits are
-//! sent, so that a peer that does not search gets one short message and no more.
+//! Any peer can write another's address into a walker. Beyond the paper, a walker therefore also
+//! checks before hits are sent, so that a peer that does not search gets one short message and no
+//! more.
 
 use synod_machine::{Out, PeerId, Reject, Time};
 
@@ -16,12 +18,15 @@ use crate::search::active_searches::new_message_query_id;
 
 /// The greatest length of a walk, in hops: the TTL of walkers in Lv et al.
 pub const WALK_HOPS_MAX: u16 = 1_024;
-/// The maximum number of walkers that wait at one peer for the answers to their checks. Further walkers are dropped.
+/// The maximum number of walkers that wait at one peer for the answers to their checks. Further
+/// walkers are dropped.
 pub const WAITING_WALKERS_MAX: usize = 256;
 
-/// A waiting walker is dropped after this many times `hop_wait`. A check and its answer should take two.
+/// A waiting walker is dropped after this many times `hop_wait`. A check and its answer should take
+/// two.
 const CHECK_WAIT_HOPS: u32 = 8;
-/// A search ends when it has received no check for this many times the usual interval between two checks.
+/// A search ends when it has received no check for this many times the usual interval between two
+/// checks.
 const MISSED_CHECKS_MAX: u32 = 3;
 
 /// A walker that waits for the answer to its check.
@@ -54,7 +59,8 @@ impl FloodSearch {
         search.cost.asked = u32::from(walkers).min(neighbours.len() as u32);
         // The walkers are distributed evenly over the neighbours, in random order.
         self.params.rng.shuffle(&mut neighbours);
-        let walk = Walk { id, asker: self.params.own, left: hops_max, hops: 0, check_every, question };
+        let walk =
+            Walk { id, asker: self.params.own, left: hops_max, hops: 0, check_every, question };
         for (_, &to) in (0..walkers).zip(neighbours.iter().cycle()) {
             out.send(to, Message::Walk(walk.clone()));
         }
@@ -81,7 +87,9 @@ impl FloodSearch {
         let must_check = walk.left > 0 && walk.hops.is_multiple_of(u16::from(walk.check_every));
         if is_own {
             // The walker has come back to the searching peer, so no check has to be sent.
-            if !must_check || self.searches.find_by_state(|state| state.has_query_id(walk.id)).is_some() {
+            if !must_check
+                || self.searches.find_by_state(|state| state.has_query_id(walk.id)).is_some()
+            {
                 self.forward_walker(from, walk, out);
             }
         } else if must_check || !self.shared.hits(&walk.question, self.params.own).is_empty() {
@@ -91,8 +99,8 @@ impl FloodSearch {
         }
     }
 
-    /// Sends a walker to a random neighbour, unless it has ended. It goes back to `from`, its sender, only if there is
-    /// no other neighbour.
+    /// Sends a walker to a random neighbour, unless it has ended. It goes back to `from`, its
+    /// sender, only if there is no other neighbour.
     fn forward_walker(&mut self, from: PeerId, walk: Walk, out: &mut Out<Self>) {
         if walk.left > 0
             && let Some(to) = self.neighbours.pick(Some(from), &mut self.params.rng)
@@ -101,7 +109,8 @@ impl FloodSearch {
         }
     }
 
-    /// Asks the searching peer whether the walker should continue, and keeps the walker until the answer arrives.
+    /// Asks the searching peer whether the walker should continue, and keeps the walker until the
+    /// answer arrives.
     fn pause_walker(&mut self, now: Time, from: PeerId, walk: Walk, out: &mut Out<Self>) {
         let wait_max = self.params.hop_wait * CHECK_WAIT_HOPS;
         self.waiting_walkers.retain(|waiting| now.since(waiting.since) < wait_max);
@@ -130,7 +139,8 @@ impl FloodSearch {
     }
 
     pub(super) fn on_checked(&mut self, from: PeerId, id: u64, goes_on: bool, out: &mut Out<Self>) {
-        let is_match = |waiting: &WaitingWalker| waiting.walk.id == id && waiting.walk.asker.peer == from;
+        let is_match =
+            |waiting: &WaitingWalker| waiting.walk.id == id && waiting.walk.asker.peer == from;
         let Some(index) = self.waiting_walkers.iter().position(is_match) else {
             return out.reject(from, Reject::Unsolicited);
         };

@@ -6,13 +6,16 @@ use synod_machine::{Bytes, Wire, wire};
 use super::*;
 use crate::gossip::{DESCRIPTORS_MAX, Descriptor, SEEN_TIME_MIN};
 use crate::search::{NAME_BYTES_MAX, WORDS_BYTES_MAX};
-use crate::testing::{assert_encodings, hash_bytes, item, last, message_from, node, sent, step, words};
+use crate::testing::{
+    assert_encodings, hash_bytes, item, last, message_from, node, sent, step, words,
+};
 
 const NOW: Time = Time::from_secs(100);
 
 /// Peer 0 with these neighbours.
 fn peer(neighbours: impl IntoIterator<Item = u32>) -> FloodSearch {
-    let mut peer = FloodSearch::restore(Params::new(node(0), Rng::new(1, 0, "flood")), core::iter::empty());
+    let mut peer =
+        FloodSearch::restore(Params::new(node(0), Rng::new(1, 0, "flood")), core::iter::empty());
     for neighbour in neighbours {
         assert!(step(&mut peer, NOW, Input::PeerUp(PeerId(neighbour))).is_empty());
     }
@@ -56,7 +59,11 @@ fn a_query_goes_to_all_neighbours_and_ends_after_a_round_trip() {
     let out = step(&mut peer, NOW, find(1, 1, Strategy::flood(3)));
     assert!(out[0].starts_with("broadcast to [p1, p2]: Query { id: "), "{out:?}");
     assert!(out[0].ends_with(r#", ttl: 3, hops: 0, question: Words(Words("fox")) }"#), "{out:?}");
-    assert_eq!(out[1..], ["set Search(QueryId(1)) at 103.000000000s"], "three hops there and back, half a second each");
+    assert_eq!(
+        out[1..],
+        ["set Search(QueryId(1)) at 103.000000000s"],
+        "three hops there and back, half a second each"
+    );
     let out = step(&mut peer, NOW, Input::Timer(Timer::Search(QueryId(1))));
     let cost = "Cost { hops: 0, messages: 2, asked: 2, timeouts: 0 }";
     let ended = format!("emit Ended {{ query: QueryId(1), cost: {cost}, result: Err(NotFound) }}");
@@ -68,9 +75,19 @@ fn a_query_is_answered_and_forwarded_once_until_its_id_expires() {
     let mut peer = peer_sharing([1, 2, 3], "red fox");
     let hits = vec![Hit { item: item(7, "red fox"), holder: node(0) }];
     let answer = (vec![1], Message::Hit { id: 5, hops: 0, hits });
-    assert_eq!(sent(&mut peer, NOW, message_from(1, query(5, 3, 2))), [answer.clone(), (vec![2, 3], query(5, 2, 3))]);
-    assert!(sent(&mut peer, NOW, message_from(2, query(5, 3, 2))).is_empty(), "a duplicate must be ignored");
-    assert_eq!(sent(&mut peer, NOW, message_from(2, query(6, 1, 6))).len(), 1, "it must not be forwarded");
+    assert_eq!(
+        sent(&mut peer, NOW, message_from(1, query(5, 3, 2))),
+        [answer.clone(), (vec![2, 3], query(5, 2, 3))]
+    );
+    assert!(
+        sent(&mut peer, NOW, message_from(2, query(5, 3, 2))).is_empty(),
+        "a duplicate must be ignored"
+    );
+    assert_eq!(
+        sent(&mut peer, NOW, message_from(2, query(6, 1, 6))).len(),
+        1,
+        "it must not be forwarded"
+    );
     let later = NOW + 2 * SEEN_TIME_MIN;
     assert_eq!(sent(&mut peer, later, message_from(1, query(5, 3, 2))).len(), 2);
     step(&mut peer, later, Input::Command(Command::Unshare(Bytes([7; 32]))));
@@ -83,7 +100,11 @@ fn hits_go_back_along_the_path_of_the_query() {
     step(&mut peer, NOW, message_from(1, query(5, 3, 0)));
     assert_eq!(sent(&mut peer, NOW, message_from(2, hit(5, 0, 2))), [(vec![1], hit(5, 1, 2))]);
     assert_eq!(sent(&mut peer, NOW, message_from(2, hit(5, 4, 8))), [(vec![1], hit(5, 5, 8))]);
-    assert_eq!(sent(&mut peer, NOW, message_from(2, hit(5, 6, 8))), [], "peer 1 would reject a seventh hop");
+    assert_eq!(
+        sent(&mut peer, NOW, message_from(2, hit(5, 6, 8))),
+        [],
+        "peer 1 would reject a seventh hop"
+    );
     assert_eq!(step(&mut peer, NOW, message_from(2, hit(6, 0, 2))), ["reject p2: unsolicited"]);
 }
 
@@ -93,15 +114,26 @@ fn each_hit_is_reported_once_and_the_search_ends_when_there_are_enough() {
     let id = begin(&mut peer, 2, Strategy::flood(3));
     let out = step(&mut peer, NOW, message_from(1, hit(id, 2, 8)));
     assert_eq!(out.len(), 1);
-    assert!(out[0].starts_with("emit Hit { query: QueryId(1), hit: Hit { item: Item { hash: 07070707"), "{out:?}");
-    assert!(out[0].ends_with("holder: 08080808…@p8 }, hops: 2 }"), "{out:?}");
-    assert!(step(&mut peer, NOW, message_from(2, hit(id, 1, 8))).is_empty(), "a hit must be reported once");
-    let out = step(&mut peer, NOW, message_from(2, hit(id, 0, 2)));
     assert!(
-        last(&out).ends_with("cost: Cost { hops: 2, messages: 2, asked: 2, timeouts: 0 }, result: Ok(2) }"),
+        out[0].starts_with("emit Hit { query: QueryId(1), hit: Hit { item: Item { hash: 07070707"),
         "{out:?}"
     );
-    assert!(step(&mut peer, NOW, message_from(2, hit(id, 1, 5))).is_empty(), "the search must have ended");
+    assert!(out[0].ends_with("holder: 08080808…@p8 }, hops: 2 }"), "{out:?}");
+    assert!(
+        step(&mut peer, NOW, message_from(2, hit(id, 1, 8))).is_empty(),
+        "a hit must be reported once"
+    );
+    let out = step(&mut peer, NOW, message_from(2, hit(id, 0, 2)));
+    assert!(
+        last(&out).ends_with(
+            "cost: Cost { hops: 2, messages: 2, asked: 2, timeouts: 0 }, result: Ok(2) }"
+        ),
+        "{out:?}"
+    );
+    assert!(
+        step(&mut peer, NOW, message_from(2, hit(id, 1, 5))).is_empty(),
+        "the search must have ended"
+    );
 }
 
 #[test]
@@ -120,7 +152,10 @@ fn an_expanding_ring_increases_the_ttl_until_there_are_enough_hits() {
         );
     }
     let out = step(&mut peer, NOW, Input::Timer(Timer::Search(QueryId(1))));
-    assert!(last(&out).ends_with("messages: 3, asked: 1, timeouts: 0 }, result: Ok(1) }"), "{out:?}");
+    assert!(
+        last(&out).ends_with("messages: 3, asked: 1, timeouts: 0 }, result: Ok(1) }"),
+        "{out:?}"
+    );
 }
 
 #[test]
@@ -132,7 +167,9 @@ fn the_number_and_the_ttl_of_floods_are_bounded() {
     for _ in 1..DEPTHS_MAX {
         assert_eq!(sent(&mut peer, NOW, Input::Timer(Timer::Search(QueryId(1)))).len(), 1);
     }
-    assert!(last(&step(&mut peer, NOW, Input::Timer(Timer::Search(QueryId(1))))).contains("NotFound"));
+    assert!(
+        last(&step(&mut peer, NOW, Input::Timer(Timer::Search(QueryId(1))))).contains("NotFound")
+    );
 }
 
 #[test]
@@ -164,19 +201,32 @@ fn each_walker_goes_to_one_neighbour_and_its_hits_to_the_searching_peer() {
     let mut peer = peer_sharing([1, 2], "fox");
     let hits = vec![Hit { item: item(7, "fox"), holder: node(0) }];
     let answer = (vec![9], Message::Hit { id: 5, hops: 2, hits });
-    // Peer 1 may have invented the walker, so peer 9 gets no hits unless it confirms that it searches.
-    let table =
-        [(5, true, vec![answer.clone(), (vec![2], walk(4, 3, 4))]), (1, true, vec![answer]), (5, false, vec![])];
+    // Peer 1 may have invented the walker, so peer 9 gets no hits unless it confirms that it
+    // searches.
+    let table = [
+        (5, true, vec![answer.clone(), (vec![2], walk(4, 3, 4))]),
+        (1, true, vec![answer]),
+        (5, false, vec![]),
+    ];
     for (left, goes_on, expected) in table {
-        assert_eq!(sent(&mut peer, NOW, message_from(1, walk(left, 2, 4))), [(vec![9], Message::Check { id: 5 })]);
-        assert_eq!(sent(&mut peer, NOW, message_from(9, Message::Checked { id: 5, goes_on })), expected);
+        assert_eq!(
+            sent(&mut peer, NOW, message_from(1, walk(left, 2, 4))),
+            [(vec![9], Message::Check { id: 5 })]
+        );
+        assert_eq!(
+            sent(&mut peer, NOW, message_from(9, Message::Checked { id: 5, goes_on })),
+            expected
+        );
     }
 }
 
 #[test]
 fn a_walker_continues_only_if_the_searching_peer_says_so() {
     let mut peer = peer([1, 2]);
-    assert_eq!(sent(&mut peer, NOW, message_from(1, walk(5, 3, 4))), [(vec![9], Message::Check { id: 5 })]);
+    assert_eq!(
+        sent(&mut peer, NOW, message_from(1, walk(5, 3, 4))),
+        [(vec![9], Message::Check { id: 5 })]
+    );
     let checked = |goes_on| Message::Checked { id: 5, goes_on };
     assert_eq!(
         step(&mut peer, NOW, message_from(8, checked(true))),
@@ -201,7 +251,11 @@ fn walkers_continue_while_the_search_is_in_progress_and_the_number_of_checks_is_
     for _ in 0..8 {
         assert_eq!(sent(&mut peer, NOW, check()), [answer(true)]);
     }
-    assert_eq!(sent(&mut peer, NOW, check()), [answer(false)], "two walkers check at most at each of four hops");
+    assert_eq!(
+        sent(&mut peer, NOW, check()),
+        [answer(false)],
+        "two walkers check at most at each of four hops"
+    );
     let out = step(&mut peer, NOW, message_from(8, hit(id, 3, 8)));
     assert!(last(&out).contains("result: Ok(1)"), "{out:?}");
     assert_eq!(sent(&mut peer, NOW, check()), [answer(false)]);
@@ -214,14 +268,19 @@ fn the_number_of_waiting_walkers_is_bounded_and_old_ones_are_dropped() {
         assert_eq!(sent(&mut peer, NOW, message_from(1, walk(5, 3, 4))).len(), 1);
     }
     assert!(sent(&mut peer, NOW, message_from(1, walk(5, 3, 4))).is_empty());
-    // A walker waits for the answer to its check for at most 8 times `hop_wait`, which is half a second.
-    assert_eq!(sent(&mut peer, NOW + Duration::from_secs(4), message_from(1, walk(5, 3, 4))).len(), 1);
+    // A walker waits for the answer to its check for at most 8 times `hop_wait`, which is half a
+    // second.
+    assert_eq!(
+        sent(&mut peer, NOW + Duration::from_secs(4), message_from(1, walk(5, 3, 4))).len(),
+        1
+    );
 }
 
 #[test]
 fn sampled_neighbours_begin_with_the_bootstrap_nodes_and_are_shuffled() {
     let sampling = Sampling::new(vec![node(0), node(1)]);
-    let params = Params { sampling: Some(sampling), ..Params::new(node(0), Rng::new(1, 0, "flood")) };
+    let params =
+        Params { sampling: Some(sampling), ..Params::new(node(0), Rng::new(1, 0, "flood")) };
     let mut peer = FloodSearch::restore(params, core::iter::empty());
     assert_eq!(peer.neighbours(), [PeerId(1)], "a peer must not be its own neighbour");
     let entry = |number| Descriptor { peer: node(number), age: 0 };
@@ -229,7 +288,9 @@ fn sampled_neighbours_begin_with_the_bootstrap_nodes_and_are_shuffled() {
     assert_eq!(out, [(vec![2], Message::Shuffled(vec![entry(1)]))]);
     assert_eq!(peer.neighbours(), [1, 3, 2].map(PeerId));
     let out = sent(&mut peer, NOW, Input::Timer(Timer::Shuffle));
-    let (partner, Message::Shuffle(descriptors)) = (out[0].0[0], &out[0].1) else { panic!("{out:?}") };
+    let (partner, Message::Shuffle(descriptors)) = (out[0].0[0], &out[0].1) else {
+        panic!("{out:?}")
+    };
     assert_eq!(descriptors.last(), Some(&entry(0)), "the sender's descriptor must be the last");
     let other = if partner == 3 { 2 } else { 3 };
     assert_eq!(
@@ -275,7 +336,10 @@ fn invalid_messages_are_rejected_with_a_reason() {
             "{message:?}"
         );
     }
-    let params = Params { sampling: Some(Sampling::new(vec![])), ..Params::new(node(0), Rng::new(1, 0, "flood")) };
+    let params = Params {
+        sampling: Some(Sampling::new(vec![])),
+        ..Params::new(node(0), Rng::new(1, 0, "flood"))
+    };
     let table = [
         (vec![entry(1); DESCRIPTORS_MAX + 1], "query_list"),
         (vec![], "node_foreign"),
@@ -284,7 +348,10 @@ fn invalid_messages_are_rejected_with_a_reason() {
     for (descriptors, reason) in table {
         let mut peer = FloodSearch::restore(params.clone(), core::iter::empty());
         let message = Message::Shuffle(descriptors);
-        assert_eq!(step(&mut peer, NOW, message_from(1, message)), [format!("reject p1: {reason}")]);
+        assert_eq!(
+            step(&mut peer, NOW, message_from(1, message)),
+            [format!("reject p1: {reason}")]
+        );
     }
 }
 
@@ -295,7 +362,10 @@ fn hits_that_do_not_match_the_question_or_name_another_holder_are_rejected() {
     let hits = vec![Hit { item: item(7, "hen"), holder: node(1) }];
     let wrong = Message::Hit { id, hops: 0, hits };
     assert_eq!(step(&mut peer, NOW, message_from(1, wrong)), ["reject p1: unsolicited"]);
-    assert!(step(&mut peer, NOW, message_from(1, hit(id, 2, 0))).is_empty(), "own items must not be reported");
+    assert!(
+        step(&mut peer, NOW, message_from(1, hit(id, 2, 0))).is_empty(),
+        "own items must not be reported"
+    );
     let mut peer = self::peer([1]);
     let id = begin(&mut peer, 1, Strategy::walks());
     assert_eq!(
@@ -307,7 +377,10 @@ fn hits_that_do_not_match_the_question_or_name_another_holder_are_rejected() {
 
 #[test]
 fn messages_have_fixed_encodings_and_kinds() {
-    let (fox, eight) = ([hash_bytes(7), b"\x03fox\x03fox\x64".to_vec()].concat(), [hash_bytes(8), vec![8]].concat());
+    let (fox, eight) = (
+        [hash_bytes(7), b"\x03fox\x03fox\x64".to_vec()].concat(),
+        [hash_bytes(8), vec![8]].concat(),
+    );
     let join = |parts: &[&[u8]]| parts.concat();
     let entry = vec![Descriptor { peer: node(8), age: 2 }];
     let table = [
@@ -317,16 +390,23 @@ fn messages_have_fixed_encodings_and_kinds() {
         (query(300, 7, 2), "flood_query", join(&[&[3, 251, 44, 1, 7, 2, 2, 3], b"fox"])),
         (Message::Shuffle(entry.clone()), "flood_shuffle", join(&[&[4, 1], &eight, &[2]])),
         (Message::Shuffled(entry), "flood_shuffled", join(&[&[5, 1], &eight, &[2]])),
-        (walk(4, 3, 2), "flood_walk", join(&[&[6, 5], &hash_bytes(9), &[9, 4, 3, 2, 2, 3], b"fox"])),
+        (
+            walk(4, 3, 2),
+            "flood_walk",
+            join(&[&[6, 5], &hash_bytes(9), &[9, 4, 3, 2, 2, 3], b"fox"]),
+        ),
     ];
-    table.iter().for_each(|(message, ..)| assert_eq!(message.clone().map(&mut |node| node), *message));
+    table
+        .iter()
+        .for_each(|(message, ..)| assert_eq!(message.clone().map(&mut |node| node), *message));
     assert_encodings(table);
 }
 
 #[test]
 fn bytes_max_is_the_length_of_the_longest_message() {
     let node = Node { id: crate::Id::MAX, peer: PeerId(u32::MAX) };
-    let (name, words) = ("n".repeat(NAME_BYTES_MAX), "w".repeat(WORDS_BYTES_MAX - NAME_BYTES_MAX - 1));
+    let (name, words) =
+        ("n".repeat(NAME_BYTES_MAX), "w".repeat(WORDS_BYTES_MAX - NAME_BYTES_MAX - 1));
     let item = crate::search::Item::new(Bytes::ZERO, &name, &words, u64::MAX).expect("an item");
     let hits = vec![Hit { item, holder: node }; HITS_MAX];
     let longest: Message = Message::Hit { id: u64::MAX, hops: u16::MAX, hits };

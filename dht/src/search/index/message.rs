@@ -24,8 +24,10 @@ pub enum Message<N = Node> {
     /// - `is_first`: whether these items replace all registered ones.
     /// - `items`: the items, [`PAGE_MAX`] at most.
     Register { node: N, is_first: bool, items: Vec<Item> },
-    /// From a server: the digest of the items that the receiver has registered. The answer to `Ping` and `Register`.
-    /// - `digest`: the exclusive or of the first 8 bytes of all registered hashes, or `None` if the client is unknown.
+    /// From a server: the digest of the items that the receiver has registered. The answer to
+    /// `Ping` and `Register`.
+    /// - `digest`: the exclusive or of the first 8 bytes of all registered hashes, or `None` if the
+    ///   client is unknown.
     Registered { digest: Option<u64> },
     /// To a server: removes the items with these hashes.
     Withdraw(Vec<Bytes<32>>),
@@ -40,7 +42,9 @@ impl<N> Message<N> {
             }
             Self::Ask { request, question } => Message::Ask { request, question },
             Self::Ping => Message::Ping,
-            Self::Register { node, is_first, items } => Message::Register { node: f(node), is_first, items },
+            Self::Register { node, is_first, items } => {
+                Message::Register { node: f(node), is_first, items }
+            }
             Self::Registered { digest } => Message::Registered { digest },
             Self::Withdraw(hashes) => Message::Withdraw(hashes),
         }

@@ -9,11 +9,19 @@ const NOW: Time = Time::from_secs(100);
 
 fn index(own: u32, servers: &[u32]) -> Index {
     let servers = servers.iter().map(|&server| node(server)).collect();
-    Index::restore(Params::new(node(own), servers, Rng::new(1, u64::from(own), "index")), core::iter::empty())
+    Index::restore(
+        Params::new(node(own), servers, Rng::new(1, u64::from(own), "index")),
+        core::iter::empty(),
+    )
 }
 
 fn find(query: u64) -> Input<Index> {
-    Input::Command(Command::Find { query: QueryId(query), question: words("fox"), wanted: 1, options: () })
+    Input::Command(Command::Find {
+        query: QueryId(query),
+        question: words("fox"),
+        wanted: 1,
+        options: (),
+    })
 }
 
 fn register(peer: u32, is_first: bool, items: Vec<Item>) -> Message {
@@ -22,7 +30,9 @@ fn register(peer: u32, is_first: bool, items: Vec<Item>) -> Message {
 
 /// The effects that end a search.
 fn ended(query: u64, cost: &str, result: &str) -> [String; 2] {
-    let ended = format!("emit Ended {{ query: QueryId({query}), cost: Cost {{ {cost} }}, result: {result} }}");
+    let ended = format!(
+        "emit Ended {{ query: QueryId({query}), cost: Cost {{ {cost} }}, result: {result} }}"
+    );
     [format!("cancel Search(QueryId({query}))"), ended]
 }
 
@@ -33,7 +43,10 @@ fn a_client_registers_with_every_server_when_it_starts_even_if_it_shares_nothing
     index.start(NOW, &mut out);
     let out: Vec<String> = out.drain().map(|effect| format!("{effect:?}")).collect();
     let empty_page = "Register { node: 00000000…@p0, is_first: true, items: [] }";
-    assert_eq!(out[1..], [format!("send to p8: {empty_page}"), format!("send to p9: {empty_page}")]);
+    assert_eq!(
+        out[1..],
+        [format!("send to p8: {empty_page}"), format!("send to p9: {empty_page}")]
+    );
 }
 
 #[test]
@@ -41,7 +54,10 @@ fn sharing_registers_an_item_with_every_server_and_unsharing_withdraws_it() {
     let mut index = index(0, &[8, 9]);
     let out = step(&mut index, NOW, Input::Command(Command::Share(item(7, "fox"))));
     assert_eq!(out.len(), 1);
-    assert!(out[0].starts_with("broadcast to [p8, p9]: Register { node: 00000000…@p0, is_first: false"), "{out:?}");
+    assert!(
+        out[0].starts_with("broadcast to [p8, p9]: Register { node: 00000000…@p0, is_first: false"),
+        "{out:?}"
+    );
     let unshare = || Input::Command(Command::Unshare(Bytes([7; 32])));
     assert_eq!(step(&mut index, NOW, unshare()), ["broadcast to [p8, p9]: Withdraw([07070707…])"]);
     assert!(step(&mut index, NOW, unshare()).is_empty());
@@ -57,12 +73,16 @@ fn a_server_answers_with_registered_items_until_they_are_withdrawn() {
     let out = step(&mut server, NOW, message_from(2, register(2, true, vec![item(7, "red fox")])));
     assert_eq!(out, [format!("send to p2: Registered {{ digest: Some({digest}) }}")]);
     let holders = |server: &mut Index| {
-        let out = sent(server, NOW, message_from(3, Message::Ask { request: 4, question: words("fox") }));
+        let out =
+            sent(server, NOW, message_from(3, Message::Ask { request: 4, question: words("fox") }));
         let [(_, Message::Answer { request: 4, hits })] = &out[..] else { panic!("{out:?}") };
         hits.iter().map(|hit| hit.holder.peer.0).collect::<Vec<_>>()
     };
     assert_eq!(holders(&mut server), [8, 2]);
-    assert!(step(&mut server, NOW, message_from(2, Message::Withdraw(vec![Bytes([7; 32]); PAGE_MAX]))).is_empty());
+    assert!(
+        step(&mut server, NOW, message_from(2, Message::Withdraw(vec![Bytes([7; 32]); PAGE_MAX])))
+            .is_empty()
+    );
     assert_eq!(holders(&mut server), [8]);
 }
 
@@ -87,7 +107,10 @@ fn a_search_asks_one_server_after_the_other_and_fails_if_none_answers() {
     };
     let set = "set Search(QueryId(1)) at 102.000000000s";
     assert_eq!(step(&mut client, NOW, find(1)), [query_message(8, 1), set.into()]);
-    assert_eq!(step(&mut client, NOW, Input::Timer(Timer::Search(QueryId(1)))), [query_message(9, 1), set.into()]);
+    assert_eq!(
+        step(&mut client, NOW, Input::Timer(Timer::Search(QueryId(1)))),
+        [query_message(9, 1), set.into()]
+    );
     let late = || Message::Answer { request: 1, hits: vec![] };
     assert_eq!(step(&mut client, NOW, message_from(8, late())), ["reject p8: unsolicited"]);
     let hits = vec![Hit { item: item(7, "fox"), holder: node(2) }];
@@ -118,11 +141,21 @@ fn a_client_registers_all_items_again_with_a_server_that_lacks_some() {
     assert_eq!(client.registrations(), 1);
     assert_eq!(step(&mut client, NOW, Input::Timer(Timer::Beat))[1..], ["send to p8: Ping"]);
     let out = step(&mut client, NOW, message_from(8, Message::Registered { digest: None }));
-    assert!(out[0].starts_with("send to p8: Register { node: 00000000…@p0, is_first: true, items: [Item"), "{out:?}");
-    assert!(step(&mut client, NOW, message_from(8, Message::Registered { digest: Some(1) })).is_empty());
+    assert!(
+        out[0]
+            .starts_with("send to p8: Register { node: 00000000…@p0, is_first: true, items: [Item"),
+        "{out:?}"
+    );
+    assert!(
+        step(&mut client, NOW, message_from(8, Message::Registered { digest: Some(1) })).is_empty()
+    );
     assert_eq!(client.registrations(), 0);
     let out = step(&mut client, NOW, Input::Timer(Timer::Beat));
-    assert!(out[1].starts_with("send to p8: Register { node: 00000000…@p0, is_first: true, items: [Item"), "{out:?}");
+    assert!(
+        out[1]
+            .starts_with("send to p8: Register { node: 00000000…@p0, is_first: true, items: [Item"),
+        "{out:?}"
+    );
 }
 
 #[test]
@@ -134,7 +167,9 @@ fn items_are_registered_in_pages_and_the_first_page_replaces_all_earlier_items()
     let mut server = index(8, &[8]);
     step(&mut server, NOW, message_from(0, register(0, true, vec![item(99, "old")])));
     let mut pages = vec![];
-    for (_, message) in sent(&mut client, NOW, message_from(8, Message::Registered { digest: None })) {
+    for (_, message) in
+        sent(&mut client, NOW, message_from(8, Message::Registered { digest: None }))
+    {
         let Message::Register { is_first, ref items, .. } = message else { panic!("{message:?}") };
         pages.push((is_first, items.len()));
         step(&mut server, NOW, message_from(0, message));
@@ -188,7 +223,10 @@ fn an_answer_that_does_not_match_the_question_is_rejected_and_ends_the_search() 
 fn a_server_registers_its_items_with_the_other_servers() {
     let mut server = index(8, &[8, 9]);
     let out = step(&mut server, NOW, Input::Command(Command::Share(item(7, "fox"))));
-    assert!(out[0].starts_with("broadcast to [p9]: Register { node: 08080808…@p8, is_first: false"), "{out:?}");
+    assert!(
+        out[0].starts_with("broadcast to [p9]: Register { node: 08080808…@p8, is_first: false"),
+        "{out:?}"
+    );
     assert_eq!(server.items(), 1);
     let digest = Some(u64::from_le_bytes([7; 8]));
     assert!(step(&mut server, NOW, message_from(9, Message::Registered { digest })).is_empty());
@@ -197,28 +235,55 @@ fn a_server_registers_its_items_with_the_other_servers() {
 
 #[test]
 fn clients_beyond_the_limit_are_rejected() {
-    let params = Params { clients_max: 2, ..Params::new(node(8), vec![node(8)], Rng::new(1, 8, "index")) };
+    let params =
+        Params { clients_max: 2, ..Params::new(node(8), vec![node(8)], Rng::new(1, 8, "index")) };
     let mut server = Index::restore(params, core::iter::empty());
     for client in 1..=2 {
-        assert_eq!(step(&mut server, NOW, message_from(client, register(client, true, vec![]))).len(), 1);
+        assert_eq!(
+            step(&mut server, NOW, message_from(client, register(client, true, vec![]))).len(),
+            1
+        );
     }
-    assert_eq!(step(&mut server, NOW, message_from(3, register(3, true, vec![]))), ["reject p3: too_many"]);
-    assert_eq!(step(&mut server, NOW, message_from(2, register(2, true, vec![item(7, "fox")]))).len(), 1);
+    assert_eq!(
+        step(&mut server, NOW, message_from(3, register(3, true, vec![]))),
+        ["reject p3: too_many"]
+    );
+    assert_eq!(
+        step(&mut server, NOW, message_from(2, register(2, true, vec![item(7, "fox")]))).len(),
+        1
+    );
 }
 
 #[test]
 fn messages_have_fixed_encodings_and_kinds() {
-    let (fox, eight) = ([hash_bytes(7), b"\x03fox\x03fox\x64".to_vec()].concat(), [hash_bytes(8), vec![8]].concat());
+    let (fox, eight) = (
+        [hash_bytes(7), b"\x03fox\x03fox\x64".to_vec()].concat(),
+        [hash_bytes(8), vec![8]].concat(),
+    );
     let join = |parts: &[&[u8]]| parts.concat();
     let hits = vec![Hit { item: item(7, "fox"), holder: node(8) }];
     let table = [
         (Message::Answer { request: 5, hits }, "index_answer", join(&[&[0, 5, 1], &fox, &eight])),
-        (Message::Ask { request: 5, question: words("fox") }, "index_ask", join(&[&[1, 5, 2, 3], b"fox"])),
+        (
+            Message::Ask { request: 5, question: words("fox") },
+            "index_ask",
+            join(&[&[1, 5, 2, 3], b"fox"]),
+        ),
         (Message::Ping, "index_ping", vec![2]),
-        (register(8, true, vec![item(7, "fox")]), "index_register", join(&[&[3], &eight, &[1, 1], &fox])),
+        (
+            register(8, true, vec![item(7, "fox")]),
+            "index_register",
+            join(&[&[3], &eight, &[1, 1], &fox]),
+        ),
         (Message::Registered { digest: Some(300) }, "index_registered", vec![4, 1, 251, 44, 1]),
-        (Message::Withdraw(vec![Bytes([7; 32])]), "index_withdraw", join(&[&[5, 1], &hash_bytes(7)])),
+        (
+            Message::Withdraw(vec![Bytes([7; 32])]),
+            "index_withdraw",
+            join(&[&[5, 1], &hash_bytes(7)]),
+        ),
     ];
-    table.iter().for_each(|(message, ..)| assert_eq!(message.clone().map(&mut |node| node), *message));
+    table
+        .iter()
+        .for_each(|(message, ..)| assert_eq!(message.clone().map(&mut |node| node), *message));
     assert_encodings(table);
 }

@@ -1,13 +1,15 @@
-//! The choice of superpeers. There is no vote: each peer decides for itself, based on what it observes.
+//! The choice of superpeers. There is no vote: each peer decides for itself, based on what it
+//! observes.
 //!
-//! - *Promotion*: a leaf that finds no superpeer becomes one after a delay. The delay is shorter for more capable peers
-//!   and for those that have been online longer, so the best candidates are promoted first. The others are promoted
-//!   only if there are no better ones.
-//! - *Demotion*: a superpeer with few leaves becomes a leaf if neighbours with more capacity have room for it and all
-//!   its leaves. A superpeer with too little capacity does so with any number of leaves. The most capable superpeer of
-//!   a neighbourhood therefore always stays, even if all decide at the same time.
-//! - *No oscillation*: a superpeer keeps its role for a minimum time, and is only demoted if there is room elsewhere. A
-//!   leaf is only promoted if it finds no superpeer.
+//! - *Promotion*: a leaf that finds no superpeer becomes one after a delay. The delay is shorter
+//!   for more capable peers and for those that have been online longer, so the best candidates are
+//!   promoted first. The others are promoted only if there are no better ones.
+//! - *Demotion*: a superpeer with few leaves becomes a leaf if neighbours with more capacity have
+//!   room for it and all its leaves. A superpeer with too little capacity does so with any number
+//!   of leaves. The most capable superpeer of a neighbourhood therefore always stays, even if all
+//!   decide at the same time.
+//! - *No oscillation*: a superpeer keeps its role for a minimum time, and is only demoted if there
+//!   is room elsewhere. A leaf is only promoted if it finds no superpeer.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -25,18 +27,19 @@ use crate::overlay::Node;
 pub enum Election {
     /// Each peer decides by itself.
     ByCapacity(ElectionRule),
-    /// The roles are fixed, and so are the superpeers that each peer connects to. For measurements of a given topology.
-    /// There are at most [`KNOWN_SUPERPEERS_MAX`].
+    /// The roles are fixed, and so are the superpeers that each peer connects to. For measurements
+    /// of a given topology. There are at most [`KNOWN_SUPERPEERS_MAX`].
     Fixed { is_superpeer: bool, superpeers: Vec<Node> },
 }
 
 /// When a peer is promoted to superpeer or demoted to leaf.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ElectionRule {
-    /// The minimum capacity of a regular superpeer. A peer with less is one only if there is no other.
+    /// The minimum capacity of a regular superpeer. A peer with less is one only if there is no
+    /// other.
     pub capacity_min: u32,
-    /// A leaf that finds no superpeer is promoted after one to two times this delay. With a low capacity or a short
-    /// uptime, it waits several times as long.
+    /// A leaf that finds no superpeer is promoted after one to two times this delay. With a low
+    /// capacity or a short uptime, it waits several times as long.
     pub claim_wait: Duration,
     /// A superpeer with fewer leaves than this may be demoted.
     pub leaves_low: u16,
@@ -49,11 +52,15 @@ pub struct ElectionRule {
 impl ElectionRule {
     /// The default rule.
     pub const DEFAULT: Self = Self {
-        capacity_min: 32, // In kilobytes a second. LimeWire's ultrapeers needed 15 downstream and 10 upstream.
-        claim_wait: Duration::from_secs(5), // Four requests for superpeers at the default heartbeat.
-        leaves_low: 5,    // A sixth of the default `leaves_max`.
-        role_min: Duration::from_secs(120), // Four times as long as it takes to notice a failed superpeer.
-        uptime_min: Duration::from_secs(600), // LimeWire required an hour, which is too long for a test network.
+        // In kilobytes a second. LimeWire's ultrapeers needed 15 downstream and 10 upstream.
+        capacity_min: 32,
+        // Four requests for superpeers at the default heartbeat.
+        claim_wait: Duration::from_secs(5),
+        leaves_low: 5, // A sixth of the default `leaves_max`.
+        // Four times as long as it takes to notice a failed superpeer.
+        role_min: Duration::from_secs(120),
+        // LimeWire required an hour, which is too long for a test network.
+        uptime_min: Duration::from_secs(600),
     };
 }
 
@@ -76,7 +83,11 @@ impl Election {
                     superpeers.len() <= KNOWN_SUPERPEERS_MAX,
                     "at most {KNOWN_SUPERPEERS_MAX} superpeers can be fixed"
                 );
-                let role = if *is_superpeer { Role::Superpeer(Box::default()) } else { Role::Leaf(Vec::new()) };
+                let role = if *is_superpeer {
+                    Role::Superpeer(Box::default())
+                } else {
+                    Role::Leaf(Vec::new())
+                };
                 (role, superpeers.clone())
             }
         }
@@ -92,21 +103,27 @@ impl Superpeer {
         }
     }
 
-    /// Whether this leaf becomes a superpeer now. The delay is drawn when the leaf first finds itself without a
-    /// superpeer, but not in the first `claim_wait` of its role.
+    /// Whether this leaf becomes a superpeer now. The delay is drawn when the leaf first finds
+    /// itself without a superpeer, but not in the first `claim_wait` of its role.
     pub(super) fn should_promote(&mut self, now: Time) -> bool {
         let Election::ByCapacity(rule) = self.params.election else { return false };
         let Role::Leaf(attachments) = &self.role else { return false };
-        if attachments.iter().any(|attachment| attachment.is_accepted) || now.since(self.role_since) < rule.claim_wait {
+        if attachments.iter().any(|attachment| attachment.is_accepted)
+            || now.since(self.role_since) < rule.claim_wait
+        {
             self.promote_at = None;
             return false;
         }
         let is_weak = self.params.capacity < rule.capacity_min;
         let is_young = now.since(self.started_at) < rule.uptime_min;
-        let factor = 1 + if is_weak { WEAK_EXTRA_WAITS } else { 0 } + if is_young { YOUNG_EXTRA_WAITS } else { 0 };
+        let factor = 1
+            + if is_weak { WEAK_EXTRA_WAITS } else { 0 }
+            + if is_young { YOUNG_EXTRA_WAITS } else { 0 };
         let wait = rule.claim_wait * factor;
         let rng = &mut self.params.rng;
-        let at = *self.promote_at.get_or_insert_with(|| now + wait + Duration::from_nanos(rng.below(nanos(wait))));
+        let at = *self
+            .promote_at
+            .get_or_insert_with(|| now + wait + Duration::from_nanos(rng.below(nanos(wait))));
         now >= at
     }
 
@@ -123,7 +140,10 @@ impl Superpeer {
 
     pub(super) fn promote(&mut self, now: Time, out: &mut Out<Self>) {
         if let Role::Leaf(attachments) = &self.role {
-            out.broadcast(attachments.iter().map(|attachment| attachment.node.peer).collect(), Message::Leave);
+            out.broadcast(
+                attachments.iter().map(|attachment| attachment.node.peer).collect(),
+                Message::Leave,
+            );
         }
         self.role = Role::Superpeer(Box::default());
         self.promote_at = None;
@@ -147,7 +167,10 @@ impl Superpeer {
     fn start_superpeer(&mut self, now: Time, out: &mut Out<Self>) {
         let mut superpeer = Box::new(SuperpeerState::default());
         let items = self.shared.0.clone();
-        superpeer.catalogue.register(now, self.params.own, true, items).expect("shared items have the same limit");
+        superpeer
+            .catalogue
+            .register(now, self.params.own, true, items)
+            .expect("shared items have the same limit");
         self.role = Role::Superpeer(superpeer);
         self.link_superpeers(now, self.params.degree, out);
         out.set(Timer::Beat, self.heartbeats.next_tick(now));

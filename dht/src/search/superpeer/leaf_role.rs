@@ -21,12 +21,13 @@ pub(super) struct Attachment {
 /// A leaf without a superpeer looks for one this many times per heartbeat.
 const SEEKS_PER_HEARTBEAT: u32 = 8;
 
-/// On average, a leaf with enough superpeers looks for others at one in this many heartbeats, to tell its superpeers of
-/// them.
+/// On average, a leaf with enough superpeers looks for others at one in this many heartbeats, to
+/// tell its superpeers of them.
 const SEEK_ONE_IN: u64 = 4;
 
 impl Superpeer {
-    /// Drops silent superpeers, registers all items again with superpeers that lack some, and pings the others.
+    /// Drops silent superpeers, registers all items again with superpeers that lack some, and pings
+    /// the others.
     pub(super) fn on_leaf_heartbeat(&mut self, now: Time, out: &mut Out<Self>) {
         let heartbeat = self.params.beat;
         let Role::Leaf(attachments) = &mut self.role else { return };
@@ -52,7 +53,8 @@ impl Superpeer {
         self.maintain_attachments(now, out);
     }
 
-    /// Looks for superpeers if there are too few. Promotes the leaf to superpeer if it has found none for too long.
+    /// Looks for superpeers if there are too few. Promotes the leaf to superpeer if it has found
+    /// none for too long.
     pub(super) fn maintain_attachments(&mut self, now: Time, out: &mut Out<Self>) {
         self.attach(now, out);
         let Role::Leaf(attachments) = &self.role else { return };
@@ -76,12 +78,18 @@ impl Superpeer {
         if missing == 0 {
             return;
         }
-        let is_new = |node: &&Node| attachments.iter().all(|attachment| attachment.node.peer != node.peer);
+        let is_new =
+            |node: &&Node| attachments.iter().all(|attachment| attachment.node.peer != node.peer);
         let mut new: Vec<Node> = self.known_superpeers.iter().filter(is_new).copied().collect();
         self.params.rng.shuffle(&mut new);
         new.truncate(missing);
         for &node in &new {
-            attachments.push(Attachment { node, last_heard: now, is_accepted: false, is_registered: false });
+            attachments.push(Attachment {
+                node,
+                last_heard: now,
+                is_accepted: false,
+                is_registered: false,
+            });
         }
         new.into_iter().for_each(|node| self.register_items(node.peer, out));
     }
@@ -89,15 +97,25 @@ impl Superpeer {
     /// Registers all shared items, which also asks the superpeer to accept this leaf.
     fn register_items(&self, to: PeerId, out: &mut Out<Self>) {
         let node = self.params.own;
-        self.shared.pages().for_each(|(is_first, items)| out.send(to, Message::Attach { node, is_first, items }));
+        self.shared
+            .pages()
+            .for_each(|(is_first, items)| out.send(to, Message::Attach { node, is_first, items }));
     }
 
-    /// A superpeer accepts this leaf or answers its ping. A sender that is not one of this leaf's superpeers is told so
-    /// with `Leave`.
-    pub(super) fn on_attached(&mut self, now: Time, from: PeerId, digest: u64, out: &mut Out<Self>) {
+    /// A superpeer accepts this leaf or answers its ping. A sender that is not one of this leaf's
+    /// superpeers is told so with `Leave`.
+    pub(super) fn on_attached(
+        &mut self,
+        now: Time,
+        from: PeerId,
+        digest: u64,
+        out: &mut Out<Self>,
+    ) {
         let own_digest = self.shared.digest();
         let attachment = match &mut self.role {
-            Role::Leaf(attachments) => attachments.iter_mut().find(|attachment| attachment.node.peer == from),
+            Role::Leaf(attachments) => {
+                attachments.iter_mut().find(|attachment| attachment.node.peer == from)
+            }
             Role::Superpeer(_) => None,
         };
         let Some(attachment) = attachment else {
@@ -105,7 +123,8 @@ impl Superpeer {
             return out.send(from, Message::Leave);
         };
         let is_new = !attachment.is_accepted;
-        (attachment.last_heard, attachment.is_accepted, attachment.is_registered) = (now, true, digest == own_digest);
+        (attachment.last_heard, attachment.is_accepted, attachment.is_registered) =
+            (now, true, digest == own_digest);
         self.promote_at = None;
         if is_new {
             out.set(Timer::Beat, self.heartbeats.next_tick(now));

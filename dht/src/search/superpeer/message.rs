@@ -13,8 +13,8 @@ use crate::overlay::Node;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "each variant describes its fields")]
 pub enum Message<N = Node> {
-    /// Superpeers that the sender knows: the answer to `Seek`. A leaf also tells its own superpeers of new
-    /// ones, without being asked.
+    /// Superpeers that the sender knows: the answer to `Seek`. A leaf also tells its own superpeers
+    /// of new ones, without being asked.
     Advice(Vec<N>),
     /// Leaf to superpeer: asks to be a leaf, and registers items.
     /// - `node`: the sender.
@@ -24,13 +24,14 @@ pub enum Message<N = Node> {
     /// Superpeer to leaf: accepts the leaf, or answers its `Ping`.
     /// - `digest`: the exclusive or of the first 8 bytes of each registered item's hash.
     Attached { digest: u64 },
-    /// Query hits, which travel back along the path of the query. A superpeer always answers its own leaf, even if
-    /// there are no hits.
+    /// Query hits, which travel back along the path of the query. A superpeer always answers its
+    /// own leaf, even if there are no hits.
     /// - `hops`: the number of superpeers that forwarded the hits.
     Hit { id: u64, hops: u8, hits: Vec<Hit<N>> },
     /// The sender is no longer a leaf, superpeer or neighbour of the receiver.
     Leave,
-    /// Superpeer to superpeer: asks to be neighbours, or tells a neighbour that the sender is alive.
+    /// Superpeer to superpeer: asks to be neighbours, or tells a neighbour that the sender is
+    /// alive.
     /// - `node`: the sender.
     /// - `free`: the number of further leaves that the sender accepts.
     Link { node: N, capacity: u32, free: u16 },
@@ -40,14 +41,18 @@ pub enum Message<N = Node> {
     /// Leaf to superpeer: the leaf is alive.
     Ping,
     /// A query from a leaf or a superpeer.
-    /// - `ttl`: the number of hops left among superpeers. It includes this hop if the sender is a superpeer.
-    /// - `hops`: the number of superpeers that forwarded the query. A leaf's own superpeer does not count.
+    /// - `ttl`: the number of hops left among superpeers. It includes this hop if the sender is a
+    ///   superpeer.
+    /// - `hops`: the number of superpeers that forwarded the query. A leaf's own superpeer does not
+    ///   count.
     Query { id: u64, ttl: u8, hops: u8, question: Question },
-    /// The sender refuses the receiver as a leaf or neighbour, and suggests these superpeers instead.
+    /// The sender refuses the receiver as a leaf or neighbour, and suggests these superpeers
+    /// instead.
     Refused(Vec<N>),
     /// Asks for known superpeers.
     Seek,
-    /// Some entries of the sender's view, in exchange for as many of the receiver's. The last one is the sender itself.
+    /// Some entries of the sender's view, in exchange for as many of the receiver's. The last one
+    /// is the sender itself.
     Shuffle(Vec<Descriptor<N>>),
     /// The answer to `Shuffle`.
     Shuffled(Vec<Descriptor<N>>),
@@ -63,7 +68,9 @@ impl<N> Message<N> {
     pub fn map<M>(self, f: &mut impl FnMut(N) -> M) -> Message<M> {
         match self {
             Self::Advice(nodes) => Message::Advice(nodes.into_iter().map(f).collect()),
-            Self::Attach { node, is_first, items } => Message::Attach { node: f(node), is_first, items },
+            Self::Attach { node, is_first, items } => {
+                Message::Attach { node: f(node), is_first, items }
+            }
             Self::Attached { digest } => Message::Attached { digest },
             Self::Hit { id, hops, hits } => {
                 Message::Hit { id, hops, hits: hits.into_iter().map(|hit| hit.map(f)).collect() }
@@ -75,7 +82,9 @@ impl<N> Message<N> {
             Self::Query { id, ttl, hops, question } => Message::Query { id, ttl, hops, question },
             Self::Refused(nodes) => Message::Refused(nodes.into_iter().map(f).collect()),
             Self::Seek => Message::Seek,
-            Self::Shuffle(descriptors) => Message::Shuffle(descriptors.into_iter().map(|entry| entry.map(f)).collect()),
+            Self::Shuffle(descriptors) => {
+                Message::Shuffle(descriptors.into_iter().map(|entry| entry.map(f)).collect())
+            }
             Self::Shuffled(descriptors) => {
                 Message::Shuffled(descriptors.into_iter().map(|entry| entry.map(f)).collect())
             }

@@ -21,19 +21,26 @@ pub(super) struct SearchState {
     tried: Vec<PeerId>,
     /// The superpeer that is handling the query, or `None` if this peer floods it.
     superpeer: Option<PeerId>,
-    /// Whether the superpeer has answered, with or without hits. Always true if this peer floods the query.
+    /// Whether the superpeer has answered, with or without hits. Always true if this peer floods
+    /// the query.
     is_acknowledged: bool,
 }
 
 impl SearchState {
     pub(super) const fn new(ttl: u8) -> Self {
-        Self { query_ids: Vec::new(), ttl, tried: Vec::new(), superpeer: None, is_acknowledged: false }
+        Self {
+            query_ids: Vec::new(),
+            ttl,
+            tried: Vec::new(),
+            superpeer: None,
+            is_acknowledged: false,
+        }
     }
 }
 
 impl Superpeer {
-    /// Sends the query of a search. A superpeer floods it. A leaf sends it to one of its superpeers that it
-    /// has not asked yet, or ends the search if there is none.
+    /// Sends the query of a search. A superpeer floods it. A leaf sends it to one of its superpeers
+    /// that it has not asked yet, or ends the search if there is none.
     pub(super) fn send_query(&mut self, now: Time, query: QueryId, out: &mut Out<Self>) {
         let own = self.params.own;
         let id = new_message_query_id(&mut self.params.rng, now);
@@ -49,7 +56,11 @@ impl Superpeer {
                 let untried = attachments.iter().filter(is_untried);
                 let untried: Vec<PeerId> = untried.map(|attachment| attachment.node.peer).collect();
                 let Some(&to) = self.params.rng.pick(&untried) else {
-                    let failure = if search.state.tried.is_empty() { Failure::Apart } else { Failure::Silence };
+                    let failure = if search.state.tried.is_empty() {
+                        Failure::Apart
+                    } else {
+                        Failure::Silence
+                    };
                     return self.searches.end(query, failure, out);
                 };
                 search.state.superpeer = Some(to);
@@ -64,7 +75,8 @@ impl Superpeer {
                 let hits = superpeer.catalogue.hits(&search.question);
                 search.report_hits(own, own.peer, hits, 0, out);
                 (search.state.superpeer, search.state.is_acknowledged) = (None, true);
-                let to: Vec<PeerId> = superpeer.accepted_neighbours().map(|node| node.peer).collect();
+                let to: Vec<PeerId> =
+                    superpeer.accepted_neighbours().map(|node| node.peer).collect();
                 search.cost.messages += to.len() as u32;
                 search.cost.asked += to.len() as u32;
                 self.routes.insert(now, id, None);
@@ -78,8 +90,8 @@ impl Superpeer {
         }
     }
 
-    /// The time after which a superpeer's flood has ended: the longest round trip over `ttl` hops and, as a margin, one
-    /// more.
+    /// The time after which a superpeer's flood has ended: the longest round trip over `ttl` hops
+    /// and, as a margin, one more.
     fn flood_wait(&self, ttl: u8) -> Duration {
         self.params.hop_wait * 2 * (u32::from(ttl) + 1)
     }
@@ -97,7 +109,15 @@ impl Superpeer {
     }
 
     /// Reports hits for this peer's own searches, and forwards all others.
-    pub(super) fn on_hit(&mut self, now: Time, from: PeerId, id: u64, hops: u8, hits: Vec<Hit>, out: &mut Out<Self>) {
+    pub(super) fn on_hit(
+        &mut self,
+        now: Time,
+        from: PeerId,
+        id: u64,
+        hops: u8,
+        hits: Vec<Hit>,
+        out: &mut Out<Self>,
+    ) {
         if hits.len() > HITS_MAX {
             return out.reject(from, Reject::QueryList);
         }
@@ -105,7 +125,8 @@ impl Superpeer {
             return out.reject(from, Reject::QueryHops);
         }
         let hop_wait = self.params.hop_wait;
-        let Some(search) = self.searches.find_by_state(|state| state.query_ids.contains(&id)) else {
+        let Some(search) = self.searches.find_by_state(|state| state.query_ids.contains(&id))
+        else {
             return self.forward_hits(now, from, id, hops, hits, out);
         };
         let query = search.query;
@@ -122,15 +143,23 @@ impl Superpeer {
     }
 
     /// Sends hits back to the neighbour or leaf that sent the query.
-    fn forward_hits(&mut self, now: Time, from: PeerId, id: u64, hops: u8, hits: Vec<Hit>, out: &mut Out<Self>) {
+    fn forward_hits(
+        &mut self,
+        now: Time,
+        from: PeerId,
+        id: u64,
+        hops: u8,
+        hits: Vec<Hit>,
+        out: &mut Out<Self>,
+    ) {
         match self.routes.sender(now, id) {
             None => out.reject(from, Reject::Unsolicited),
             Some(_) if hits.is_empty() => out.reject(from, Reject::QueryList),
             Some(Some(sender)) if hops < self.params.ttl_max => {
                 out.send(sender, Message::Hit { id, hops: hops + 1, hits })
             }
-            // The query was this peer's own, and its search has ended. Or the hits have come so far that the next peer
-            // would blame this one.
+            // The query was this peer's own, and its search has ended. Or the hits have come so far
+            // that the next peer would blame this one.
             Some(_) => {}
         }
     }

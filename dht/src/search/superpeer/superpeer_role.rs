@@ -1,4 +1,5 @@
-//! The role of a superpeer: it knows what its leaves share, and floods queries among other superpeers.
+//! The role of a superpeer: it knows what its leaves share, and floods queries among other
+//! superpeers.
 
 use alloc::vec::Vec;
 
@@ -31,7 +32,10 @@ struct SuperpeerNeighbour {
 
 impl SuperpeerState {
     pub(super) fn accepted_neighbours(&self) -> impl Iterator<Item = Node> {
-        self.neighbours.iter().filter(|neighbour| neighbour.is_accepted).map(|neighbour| neighbour.node)
+        self.neighbours
+            .iter()
+            .filter(|neighbour| neighbour.is_accepted)
+            .map(|neighbour| neighbour.node)
     }
 
     pub(super) fn leaves(&self, own: PeerId) -> impl Iterator<Item = PeerId> {
@@ -44,16 +48,20 @@ impl SuperpeerState {
         self.neighbours.len() < count
     }
 
-    /// The free leaf slots of the neighbours that stay superpeers if this peer steps down: those with more capacity, or
-    /// with the same capacity and a greater id.
+    /// The free leaf slots of the neighbours that stay superpeers if this peer steps down: those
+    /// with more capacity, or with the same capacity and a greater id.
     pub(super) fn free_slots_above(&self, own: Node, capacity: u32) -> usize {
         let accepted = self.neighbours.iter().filter(|neighbour| neighbour.is_accepted);
-        let above = accepted.filter(|neighbour| (neighbour.capacity, neighbour.node.id) > (capacity, own.id));
+        let above = accepted
+            .filter(|neighbour| (neighbour.capacity, neighbour.node.id) > (capacity, own.id));
         above.map(|neighbour| usize::from(neighbour.free)).sum()
     }
 
     pub(super) fn check(&self, params: &Params) {
-        assert!(self.catalogue.holder_count() <= usize::from(params.leaves_max) + 1, "there are too many leaves");
+        assert!(
+            self.catalogue.holder_count() <= usize::from(params.leaves_max) + 1,
+            "there are too many leaves"
+        );
         assert!(self.neighbours.len() <= 2 * params.degree, "there are too many neighbours");
         let is_leaf = |neighbour: &SuperpeerNeighbour| self.catalogue.contains(neighbour.node.peer);
         assert!(!self.neighbours.iter().any(is_leaf), "a leaf must not be a neighbour as well");
@@ -91,7 +99,8 @@ impl Superpeer {
         out.send(to, Message::Refused(nodes));
     }
 
-    /// Accepts or refuses a leaf. If it was a neighbour, it has been demoted, and is removed from the neighbours.
+    /// Accepts or refuses a leaf. If it was a neighbour, it has been demoted, and is removed from
+    /// the neighbours.
     pub(super) fn on_attach(
         &mut self,
         now: Time,
@@ -114,13 +123,18 @@ impl Superpeer {
         if let Err(reason) = superpeer.catalogue.register(now, node, is_first, items) {
             out.reject(from, reason);
         }
-        let digest = superpeer.catalogue.record_contact(now, from).expect("the leaf has just been registered");
+        let digest = superpeer
+            .catalogue
+            .record_contact(now, from)
+            .expect("the leaf has just been registered");
         self.forget_superpeer(from);
         out.send(from, Message::Attached { digest });
     }
 
     pub(super) fn on_ping(&mut self, now: Time, from: PeerId, out: &mut Out<Self>) {
-        let digest = self.superpeer_state().and_then(|superpeer| superpeer.catalogue.record_contact(now, from));
+        let digest = self
+            .superpeer_state()
+            .and_then(|superpeer| superpeer.catalogue.record_contact(now, from));
         match digest {
             Some(digest) => out.send(from, Message::Attached { digest }),
             None => self.send_refused(from, out),
@@ -132,12 +146,15 @@ impl Superpeer {
             return out.reject(from, Reject::QueryList);
         }
         match self.superpeer_state().filter(|superpeer| superpeer.catalogue.contains(from)) {
-            Some(superpeer) => hashes.iter().for_each(|hash| superpeer.catalogue.withdraw(from, hash)),
+            Some(superpeer) => {
+                hashes.iter().for_each(|hash| superpeer.catalogue.withdraw(from, hash))
+            }
             None => self.send_refused(from, out),
         }
     }
 
-    /// Accepts or refuses a neighbour. If it was a leaf, it has been promoted, and is removed from the leaves.
+    /// Accepts or refuses a neighbour. If it was a leaf, it has been promoted, and is removed from
+    /// the leaves.
     pub(super) fn on_link(
         &mut self,
         now: Time,
@@ -153,7 +170,8 @@ impl Superpeer {
         let neighbours_max = 2 * self.params.degree;
         let Some(superpeer) = self.superpeer_state() else { return self.send_refused(from, out) };
         let is_full = superpeer.neighbours.len() >= neighbours_max;
-        let neighbour = SuperpeerNeighbour { node, last_heard: now, is_accepted: true, capacity, free };
+        let neighbour =
+            SuperpeerNeighbour { node, last_heard: now, is_accepted: true, capacity, free };
         match superpeer.neighbour(from) {
             Some(known) => *known = neighbour,
             None if is_full => return self.send_refused(from, out),
@@ -164,12 +182,22 @@ impl Superpeer {
         out.send(from, Message::Linked { capacity: self.params.capacity, free: self.free_slots() });
     }
 
-    pub(super) fn on_linked(&mut self, now: Time, from: PeerId, capacity: u32, free: u16, out: &mut Out<Self>) {
-        let Some(neighbour) = self.superpeer_state().and_then(|superpeer| superpeer.neighbour(from)) else {
+    pub(super) fn on_linked(
+        &mut self,
+        now: Time,
+        from: PeerId,
+        capacity: u32,
+        free: u16,
+        out: &mut Out<Self>,
+    ) {
+        let Some(neighbour) =
+            self.superpeer_state().and_then(|superpeer| superpeer.neighbour(from))
+        else {
             out.reject(from, Reject::Unsolicited);
             return out.send(from, Message::Leave);
         };
-        (neighbour.last_heard, neighbour.is_accepted, neighbour.capacity, neighbour.free) = (now, true, capacity, free);
+        (neighbour.last_heard, neighbour.is_accepted, neighbour.capacity, neighbour.free) =
+            (now, true, capacity, free);
     }
 
     /// Asks random known superpeers to be neighbours, `count` at most.
@@ -179,7 +207,8 @@ impl Superpeer {
         let Role::Superpeer(superpeer) = &mut self.role else { return };
         let room = (2 * self.params.degree).saturating_sub(superpeer.neighbours.len());
         let is_new = |node: &&Node| {
-            let is_linked = superpeer.neighbours.iter().any(|neighbour| neighbour.node.peer == node.peer);
+            let is_linked =
+                superpeer.neighbours.iter().any(|neighbour| neighbour.node.peer == node.peer);
             !is_linked && !superpeer.catalogue.contains(node.peer)
         };
         let mut new: Vec<Node> = self.known_superpeers.iter().filter(is_new).copied().collect();
@@ -197,15 +226,16 @@ impl Superpeer {
         }
     }
 
-    /// Drops silent leaves and neighbours, tells the other neighbours that this peer is alive, and keeps the number of
-    /// neighbours near `degree`.
+    /// Drops silent leaves and neighbours, tells the other neighbours that this peer is alive, and
+    /// keeps the number of neighbours near `degree`.
     pub(super) fn on_superpeer_heartbeat(&mut self, now: Time, out: &mut Out<Self>) {
         let Params { own, capacity, degree, beat, .. } = *self.params;
         let free = self.free_slots();
         let Role::Superpeer(superpeer) = &mut self.role else { return };
         superpeer.catalogue.expire(now - beat * SILENT_HEARTBEATS_MAX, own.peer);
-        let is_expired =
-            |neighbour: &SuperpeerNeighbour| is_silent(now, neighbour.last_heard, neighbour.is_accepted, beat);
+        let is_expired = |neighbour: &SuperpeerNeighbour| {
+            is_silent(now, neighbour.last_heard, neighbour.is_accepted, beat)
+        };
         let silent = superpeer.neighbours.iter().filter(|neighbour| is_expired(neighbour));
         let silent: Vec<PeerId> = silent.map(|neighbour| neighbour.node.peer).collect();
         superpeer.neighbours.retain(|neighbour| !is_expired(neighbour));
@@ -228,8 +258,8 @@ impl Superpeer {
         out.set(Timer::Beat, self.heartbeats.next_tick(now));
     }
 
-    /// Answers a query and floods it among the neighbours. A leaf always gets an answer, which confirms that the
-    /// superpeer is searching. A neighbour only gets an answer if there are hits.
+    /// Answers a query and floods it among the neighbours. A leaf always gets an answer, which
+    /// confirms that the superpeer is searching. A neighbour only gets an answer if there are hits.
     pub(super) fn on_query(
         &mut self,
         now: Time,
@@ -242,7 +272,9 @@ impl Superpeer {
         if ttl == 0 || ttl.checked_add(hops).is_none_or(|sum| sum > self.params.ttl_max) {
             return out.reject(from, Reject::QueryHops);
         }
-        let Role::Superpeer(superpeer) = &mut self.role else { return self.send_refused(from, out) };
+        let Role::Superpeer(superpeer) = &mut self.role else {
+            return self.send_refused(from, out);
+        };
         let is_leaf = superpeer.catalogue.contains(from);
         if !is_leaf && superpeer.neighbour(from).is_none() {
             return self.send_refused(from, out);
@@ -255,7 +287,11 @@ impl Superpeer {
         if is_leaf || !hits.is_empty() {
             out.send(from, Message::Hit { id, hops: 0, hits });
         }
-        let to = superpeer.accepted_neighbours().map(|node| node.peer).filter(|peer| *peer != from).collect();
+        let to = superpeer
+            .accepted_neighbours()
+            .map(|node| node.peer)
+            .filter(|peer| *peer != from)
+            .collect();
         if is_leaf {
             out.broadcast(to, Message::Query { id, ttl, hops: 0, question });
         } else if ttl > 1 {

@@ -6,7 +6,9 @@ use synod_machine::Effect;
 use super::*;
 use crate::gossip::{DESCRIPTORS_MAX, Descriptor};
 use crate::search::{HITS_MAX, Hit, PAGE_MAX};
-use crate::testing::{assert_encodings, hash_bytes, item, last, message_from, node, sent, step, words};
+use crate::testing::{
+    assert_encodings, hash_bytes, item, last, message_from, node, sent, step, words,
+};
 
 const NOW: Time = Time::from_secs(1_000);
 
@@ -25,7 +27,8 @@ fn started(params: Params) -> Superpeer {
 /// Peer 0 as a leaf that these superpeers have accepted.
 fn leaf(superpeers: &[u32]) -> Superpeer {
     let superpeers = superpeers.iter().map(|&number| node(number)).collect::<Vec<_>>();
-    let mut peer = started(params(0, Election::Fixed { is_superpeer: false, superpeers: superpeers.clone() }));
+    let mut peer =
+        started(params(0, Election::Fixed { is_superpeer: false, superpeers: superpeers.clone() }));
     for superpeer in superpeers {
         step(&mut peer, NOW, message_from(superpeer.peer.0, Message::Attached { digest: 0 }));
     }
@@ -44,7 +47,14 @@ fn connect(peer: &mut Superpeer, leaves: &[u32], neighbours: &[u32]) {
         step(peer, NOW, message_from(leaf, attach(leaf, true, vec![])));
     }
     for &neighbour in neighbours {
-        step(peer, NOW, message_from(neighbour, Message::Link { node: node(neighbour), capacity: 200, free: 3 }));
+        step(
+            peer,
+            NOW,
+            message_from(
+                neighbour,
+                Message::Link { node: node(neighbour), capacity: 200, free: 3 },
+            ),
+        );
     }
 }
 
@@ -61,7 +71,12 @@ fn hit(id: u64, hops: u8, holder: u32) -> Message {
 }
 
 fn find(query: u64) -> Input<Superpeer> {
-    Input::Command(Command::Find { query: QueryId(query), question: words("fox"), wanted: 1, options: 3 })
+    Input::Command(Command::Find {
+        query: QueryId(query),
+        question: words("fox"),
+        wanted: 1,
+        options: 3,
+    })
 }
 
 /// Messages and their receivers.
@@ -77,7 +92,10 @@ fn a_leaf_attaches_to_two_superpeers_and_registers_its_items_with_both() {
     // The digest of a single item is the beginning of its hash.
     let digest = u64::from_le_bytes([7; 8]);
     let (first, second) = (to[0], to[1]);
-    assert!(peer.superpeers().is_empty(), "superpeers that have not accepted the leaf must not be listed");
+    assert!(
+        peer.superpeers().is_empty(),
+        "superpeers that have not accepted the leaf must not be listed"
+    );
     step(&mut peer, NOW, message_from(first, Message::Attached { digest }));
     assert_eq!(peer.superpeers(), [node(first)]);
     assert!(!peer.is_registered(), "both superpeers must confirm the items first");
@@ -94,8 +112,11 @@ fn a_leaf_attaches_to_two_superpeers_and_registers_its_items_with_both() {
 
 #[test]
 fn a_refused_leaf_attaches_to_a_suggested_superpeer() {
-    let mut peer = started(params(0, Election::Fixed { is_superpeer: false, superpeers: vec![node(1)] }));
-    assert!(sent(&mut peer, NOW, message_from(1, Message::Refused(vec![node(1), node(2)]))).is_empty());
+    let mut peer =
+        started(params(0, Election::Fixed { is_superpeer: false, superpeers: vec![node(1)] }));
+    assert!(
+        sent(&mut peer, NOW, message_from(1, Message::Refused(vec![node(1), node(2)]))).is_empty()
+    );
     let out = sent(&mut peer, NOW, Input::Timer(Timer::Beat));
     assert_eq!(out, [(vec![2], attach(0, true, vec![]))]);
 }
@@ -107,7 +128,11 @@ fn a_leaf_replaces_a_superpeer_that_leaves_disconnects_or_is_silent() {
         |peer| sent(peer, NOW, Input::PeerDown(PeerId(1))),
         // Three heartbeats take 30 seconds.
         |peer| {
-            step(peer, NOW + Duration::from_secs(15), message_from(2, Message::Attached { digest: 0 }));
+            step(
+                peer,
+                NOW + Duration::from_secs(15),
+                message_from(2, Message::Attached { digest: 0 }),
+            );
             sent(peer, NOW + Duration::from_secs(31), Input::Timer(Timer::Beat))
         },
     ];
@@ -130,7 +155,8 @@ fn a_leaf_sends_its_query_to_another_superpeer_if_the_first_does_not_answer() {
     let Some((second, Message::Query { id, .. })) = out.last() else { panic!("{out:?}") };
     assert_ne!(first, second);
     let (id, second) = (*id, second[0]);
-    let out = step(&mut peer, NOW, message_from(second, Message::Hit { id, hops: 0, hits: vec![] }));
+    let out =
+        step(&mut peer, NOW, message_from(second, Message::Hit { id, hops: 0, hits: vec![] }));
     assert_eq!(
         out,
         ["set Search(QueryId(1)) at 1005.000000000s"],
@@ -138,7 +164,9 @@ fn a_leaf_sends_its_query_to_another_superpeer_if_the_first_does_not_answer() {
     );
     let out = step(&mut peer, NOW, message_from(second, hit(id, 2, 9)));
     assert!(
-        last(&out).ends_with("cost: Cost { hops: 3, messages: 2, asked: 2, timeouts: 1 }, result: Ok(1) }"),
+        last(&out).ends_with(
+            "cost: Cost { hops: 3, messages: 2, asked: 2, timeouts: 1 }, result: Ok(1) }"
+        ),
         "{out:?}"
     );
 }
@@ -164,9 +192,15 @@ fn a_superpeer_always_answers_a_leaf_but_a_neighbour_only_if_there_are_hits() {
     let mut peer = superpeer(&[5, 6], &[1, 2]);
     let no_hits = |id| Message::Hit { id, hops: 0, hits: vec![] };
     let forwarded = (vec![1, 2], query(9, 7, 0));
-    assert_eq!(sent(&mut peer, NOW, message_from(5, query(9, 7, 0))), [(vec![5], no_hits(9)), forwarded]);
+    assert_eq!(
+        sent(&mut peer, NOW, message_from(5, query(9, 7, 0))),
+        [(vec![5], no_hits(9)), forwarded]
+    );
     assert_eq!(sent(&mut peer, NOW, message_from(1, query(8, 3, 2))), [(vec![2], query(8, 2, 3))]);
-    assert!(sent(&mut peer, NOW, message_from(2, query(8, 3, 2))).is_empty(), "a duplicate must be ignored");
+    assert!(
+        sent(&mut peer, NOW, message_from(2, query(8, 3, 2))).is_empty(),
+        "a duplicate must be ignored"
+    );
     step(&mut peer, NOW, message_from(6, attach(6, false, vec![item(7, "fox")])));
     assert_eq!(sent(&mut peer, NOW, message_from(1, query(7, 1, 2))), [(vec![1], hit(7, 0, 6))]);
     assert_eq!(
@@ -182,22 +216,34 @@ fn a_superpeer_always_answers_a_leaf_but_a_neighbour_only_if_there_are_hits() {
 fn a_superpeer_first_searches_the_items_of_its_leaves() {
     let mut peer = superpeer(&[5], &[1, 2]);
     let out = sent(&mut peer, NOW, find(1));
-    assert!(matches!(&out[..], [(to, Message::Query { ttl: 3, hops: 0, .. })] if to[..] == [1, 2]), "{out:?}");
+    assert!(
+        matches!(&out[..], [(to, Message::Query { ttl: 3, hops: 0, .. })] if to[..] == [1, 2]),
+        "{out:?}"
+    );
     step(&mut peer, NOW, message_from(5, attach(5, true, vec![item(7, "fox")])));
     let out = step(&mut peer, NOW, find(2));
     assert!(last(&out).contains("hops: 0") && last(&out).ends_with("result: Ok(1) }"), "{out:?}");
     let out = step(&mut superpeer(&[], &[]), NOW, find(3));
-    assert!(last(&out).ends_with("result: Err(NotFound) }"), "without neighbours, a search must end at once: {out:?}");
+    assert!(
+        last(&out).ends_with("result: Err(NotFound) }"),
+        "without neighbours, a search must end at once: {out:?}"
+    );
 }
 
 #[test]
 fn unknown_peers_and_leaves_beyond_the_limit_are_refused_with_suggestions() {
     let mut peer = superpeer(&[5, 6, 7], &[1]);
     let refused = Message::Refused(vec![node(1)]);
-    assert_eq!(sent(&mut peer, NOW, message_from(8, attach(8, true, vec![]))), [(vec![8], refused.clone())]);
+    assert_eq!(
+        sent(&mut peer, NOW, message_from(8, attach(8, true, vec![]))),
+        [(vec![8], refused.clone())]
+    );
     assert_eq!(sent(&mut peer, NOW, message_from(8, Message::Ping)), [(vec![8], refused.clone())]);
     assert_eq!(sent(&mut peer, NOW, message_from(8, query(9, 3, 0))), [(vec![8], refused.clone())]);
-    assert_eq!(sent(&mut peer, NOW, message_from(8, Message::Withdraw(vec![]))), [(vec![8], refused.clone())]);
+    assert_eq!(
+        sent(&mut peer, NOW, message_from(8, Message::Withdraw(vec![]))),
+        [(vec![8], refused.clone())]
+    );
     step(&mut peer, NOW, message_from(5, Message::Leave));
     assert_eq!(
         sent(&mut peer, NOW, message_from(8, attach(8, false, vec![]))),
@@ -218,11 +264,15 @@ fn unknown_peers_and_leaves_beyond_the_limit_are_refused_with_suggestions() {
 #[test]
 fn a_superpeer_asks_for_as_many_neighbours_as_its_degree_and_accepts_twice_as_many() {
     let superpeers = [1, 2, 3].map(node).to_vec();
-    let mut peer =
-        Superpeer::restore(params(0, Election::Fixed { is_superpeer: true, superpeers }), core::iter::empty());
+    let mut peer = Superpeer::restore(
+        params(0, Election::Fixed { is_superpeer: true, superpeers }),
+        core::iter::empty(),
+    );
     let mut out = Out::new();
     peer.start(NOW, &mut out);
-    let requests = out.drain().filter(|effect| matches!(effect, Effect::Send { message: Message::Link { .. }, .. }));
+    let requests = out
+        .drain()
+        .filter(|effect| matches!(effect, Effect::Send { message: Message::Link { .. }, .. }));
     assert_eq!(requests.count(), 2);
     let mut peer = superpeer(&[], &[1, 2, 3, 4]);
     let link = Message::Link { node: node(5), capacity: 1, free: 1 };
@@ -259,7 +309,8 @@ fn electable_leaf(own: u32, capacity: u32) -> Superpeer {
     started(params)
 }
 
-/// The time from `start` until a leaf without superpeers is promoted, in seconds; 200 if it is not promoted by then.
+/// The time from `start` until a leaf without superpeers is promoted, in seconds; 200 if it is not
+/// promoted by then.
 fn promotion_delay(capacity: u32, start: Time) -> u64 {
     let mut peer = electable_leaf(0, capacity);
     for wait in 0..200 {
@@ -275,7 +326,8 @@ fn promotion_delay(capacity: u32, start: Time) -> u64 {
 fn a_leaf_without_superpeers_is_promoted_sooner_if_it_has_more_capacity_and_a_longer_uptime() {
     let early = NOW + ElectionRule::DEFAULT.claim_wait;
     let late = NOW + ElectionRule::DEFAULT.uptime_min;
-    let (capable, young, weak) = (promotion_delay(100, late), promotion_delay(100, early), promotion_delay(1, late));
+    let (capable, young, weak) =
+        (promotion_delay(100, late), promotion_delay(100, early), promotion_delay(1, late));
     // From 1, 4 and 13 times `claim_wait` to twice as long.
     assert!((5..=10).contains(&capable), "{capable}");
     assert!((20..=40).contains(&young), "{young}");
@@ -299,9 +351,14 @@ fn a_leaf_is_not_promoted_before_it_has_been_without_a_superpeer_for_the_full_de
     assert!(!peer.is_superpeer(), "the delay must begin when the last superpeer is lost");
 }
 
-/// A superpeer with these leaves and one neighbour, and the earliest time at which it can be demoted. The neighbour has
-/// room for `free` leaves.
-fn established_superpeer(capacity: u32, leaves: &[u32], neighbour_capacity: u32, free: u16) -> (Superpeer, Time) {
+/// A superpeer with these leaves and one neighbour, and the earliest time at which it can be
+/// demoted. The neighbour has room for `free` leaves.
+fn established_superpeer(
+    capacity: u32,
+    leaves: &[u32],
+    neighbour_capacity: u32,
+    free: u16,
+) -> (Superpeer, Time) {
     let mut peer = electable_leaf(3, capacity);
     peer.promote(NOW, &mut Out::new());
     let now = NOW + ElectionRule::DEFAULT.role_min;
@@ -309,14 +366,22 @@ fn established_superpeer(capacity: u32, leaves: &[u32], neighbour_capacity: u32,
     for &leaf in leaves {
         step(&mut peer, now, message_from(leaf, Message::Ping));
     }
-    step(&mut peer, now, message_from(9, Message::Link { node: node(9), capacity: neighbour_capacity, free }));
+    step(
+        &mut peer,
+        now,
+        message_from(9, Message::Link { node: node(9), capacity: neighbour_capacity, free }),
+    );
     (peer, now)
 }
 
 #[test]
 fn a_superpeer_with_few_leaves_is_demoted_if_a_more_capable_neighbour_has_room_for_all() {
     let table = [
-        ((100, 200, 3), true, "a neighbour with more capacity has room for two leaves and the superpeer"),
+        (
+            (100, 200, 3),
+            true,
+            "a neighbour with more capacity has room for two leaves and the superpeer",
+        ),
         ((100, 100, 3), true, "the neighbour has the same capacity and a greater id"),
         ((100, 99, 3), false, "no neighbour has more capacity"),
         ((100, 200, 2), false, "the neighbour has too little room"),
@@ -370,8 +435,10 @@ fn a_leaf_suggests_new_superpeers_to_its_own_superpeers_which_link_to_them() {
     // A leaf with enough superpeers asks for others at random heartbeats.
     let mut to_contact = vec![];
     while to_contact != [(vec![4], Message::Seek)] {
-        to_contact =
-            sent(&mut peer, NOW, Input::Timer(Timer::Beat)).into_iter().filter(|(to, _)| to[..] == [4]).collect();
+        to_contact = sent(&mut peer, NOW, Input::Timer(Timer::Beat))
+            .into_iter()
+            .filter(|(to, _)| to[..] == [4])
+            .collect();
     }
     let advice = Message::Advice(vec![node(7)]);
     let out = sent(&mut peer, NOW, message_from(4, Message::Advice(vec![node(5), node(7)])));
@@ -427,16 +494,27 @@ fn invalid_messages_are_rejected_with_a_reason() {
 
 #[test]
 fn messages_have_fixed_encodings_and_kinds() {
-    let (fox, eight) = ([hash_bytes(7), b"\x03fox\x03fox\x64".to_vec()].concat(), [hash_bytes(8), vec![8]].concat());
+    let (fox, eight) = (
+        [hash_bytes(7), b"\x03fox\x03fox\x64".to_vec()].concat(),
+        [hash_bytes(8), vec![8]].concat(),
+    );
     let join = |parts: &[&[u8]]| parts.concat();
     let entry = vec![Descriptor { peer: node(8), age: 2 }];
     let table = [
         (Message::Advice(vec![node(8)]), "super_advice", join(&[&[0, 1], &eight])),
-        (attach(8, true, vec![item(7, "fox")]), "super_attach", join(&[&[1], &eight, &[1, 1], &fox])),
+        (
+            attach(8, true, vec![item(7, "fox")]),
+            "super_attach",
+            join(&[&[1], &eight, &[1, 1], &fox]),
+        ),
         (Message::Attached { digest: 300 }, "super_attached", vec![2, 251, 44, 1]),
         (hit(5, 3, 8), "super_hit", join(&[&[3, 5, 3, 1], &fox, &eight])),
         (Message::Leave, "super_leave", vec![4]),
-        (Message::Link { node: node(8), capacity: 9, free: 2 }, "super_link", join(&[&[5], &eight, &[9, 2]])),
+        (
+            Message::Link { node: node(8), capacity: 9, free: 2 },
+            "super_link",
+            join(&[&[5], &eight, &[9, 2]]),
+        ),
         (Message::Linked { capacity: 9, free: 300 }, "super_linked", vec![6, 9, 251, 44, 1]),
         (Message::Ping, "super_ping", vec![7]),
         (query(5, 7, 2), "super_query", join(&[&[8, 5, 7, 2, 2, 3], b"fox"])),
@@ -444,8 +522,14 @@ fn messages_have_fixed_encodings_and_kinds() {
         (Message::Seek, "super_seek", vec![10]),
         (Message::Shuffle(entry.clone()), "super_shuffle", join(&[&[11, 1], &eight, &[2]])),
         (Message::Shuffled(entry), "super_shuffled", join(&[&[12, 1], &eight, &[2]])),
-        (Message::Withdraw(vec![Bytes([7; 32])]), "super_withdraw", join(&[&[13, 1], &hash_bytes(7)])),
+        (
+            Message::Withdraw(vec![Bytes([7; 32])]),
+            "super_withdraw",
+            join(&[&[13, 1], &hash_bytes(7)]),
+        ),
     ];
-    table.iter().for_each(|(message, ..)| assert_eq!(message.clone().map(&mut |node| node), *message));
+    table
+        .iter()
+        .for_each(|(message, ..)| assert_eq!(message.clone().map(&mut |node| node), *message));
     assert_encodings(table);
 }

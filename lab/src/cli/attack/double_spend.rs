@@ -6,7 +6,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use synod_localnet::attack::{self, DoubleSpendOutcome, DoubleSpendParams, DoubleSpendReport, DoubleSpendRun};
+use synod_localnet::attack::{
+    self, DoubleSpendOutcome, DoubleSpendParams, DoubleSpendReport, DoubleSpendRun,
+};
 use synod_localnet::files;
 
 use self::strategy::{Simulated, StrategyArg};
@@ -33,50 +35,57 @@ Example:
   synod attack double-spend --sim --strategy vector76 --share 0.1 --merchant-share 0.2
   synod attack double-spend --sim --strategy partition --share 0.5 --span 2,12
 
-The attacker is an additional node that runs during the attack. On a proof-of-stake network, existing peers with the
-requested share of the stake act as the attacker. Only the network in --dir is attacked, and all its peers must listen
-on loopback. The exit code is 0 if all attacks ended, successful or not. With --sim it is 5 if the results disagree with
+The attacker is an additional node that runs during the attack. On a proof-of-stake network, \
+                        existing peers with the
+requested share of the stake act as the attacker. Only the network in --dir is attacked, and all \
+                        its peers must listen
+on loopback. The exit code is 0 if all attacks ended, successful or not. With --sim it is 5 if the \
+                        results disagree with
 theory. docs/attacks.md describes the strategies.")]
 pub(in crate::cli) struct DoubleSpendArgs {
     /// The strategy of the attack
     #[arg(long, value_name = "STRATEGY", default_value = "majority")]
     pub(super) strategy: StrategyArg,
-    /// The attacker's share of the total hash rate or stake; with --sim a list [default: 0.51, with --sim 0.1 to 0.4]
+    /// The attacker's share of the total hash rate or stake; with --sim a list [default: 0.51, with
+    /// --sim 0.1 to 0.4]
     #[arg(long, value_name = "SHARE", value_delimiter = ',', value_parser = share)]
     pub(super) share: Vec<f64>,
-    /// The number of confirmations after which the merchant delivers; with --sim a list [default: 6, with --sim several
-    /// that suit the strategy]
+    /// The number of confirmations after which the merchant delivers; with --sim a list [default:
+    /// 6, with --sim several that suit the strategy]
     #[arg(long, short = 'z', value_name = "N", value_delimiter = ',')]
     pub(super) confirmations: Vec<u64>,
     /// Simulate many attacks and compare their success rate with theory; not with --strategy finney
     #[arg(long)]
     sim: bool,
-    /// With --sim: use stake instead of hash rate, minting in secret or on both branches, with and without slashing
+    /// With --sim: use stake instead of hash rate, minting in secret or on both branches, with and
+    /// without slashing
     #[arg(long, requires = "sim")]
     pub(super) stake: bool,
-    /// With --sim: the durations of an eclipse or partition, in block times [default: 1 to 160 for eclipse, 2,12,48 for
-    /// partition]
+    /// With --sim: the durations of an eclipse or partition, in block times [default: 1 to 160 for
+    /// eclipse, 2,12,48 for partition]
     #[arg(long, value_name = "TIMES", value_delimiter = ',', value_parser = units::non_negative_number, requires = "sim")]
     pub(super) span: Vec<f64>,
-    /// With --sim: the shares of the honest hash rate on the merchant's side [default: 0 for eclipse, 0.2 for race and
-    /// vector76]
+    /// With --sim: the shares of the honest hash rate on the merchant's side [default: 0 for
+    /// eclipse, 0.2 for race and vector76]
     #[arg(long, value_name = "SHARE", value_delimiter = ',', value_parser = units::share, requires = "sim")]
     pub(super) merchant_share: Vec<f64>,
     /// With --sim: the number of blocks that the attacker has mined before the payment [default: 1]
     #[arg(long, value_name = "N", requires = "sim")]
     pub(super) in_hand: Option<u64>,
-    /// With --sim: the honest blocks arrive at exactly their expected times, as Nakamoto 2008 assumes
+    /// With --sim: the honest blocks arrive at exactly their expected times, as Nakamoto 2008
+    /// assumes
     #[arg(long, requires = "sim")]
     pub(super) held: bool,
-    /// With --sim: the propagation delays of honest blocks between honest miners, in block times [default: 0, for race
-    /// 0,0.021,0.5]
+    /// With --sim: the propagation delays of honest blocks between honest miners, in block times
+    /// [default: 0, for race 0,0.021,0.5]
     #[arg(long, value_name = "TIMES", value_delimiter = ',', value_parser = units::share, requires = "sim")]
     pub(super) delay: Vec<f64>,
-    /// With --sim: the maximum number of runs per cell; a cell that would need more to reach 100 successes is marked as
-    /// untested [default: 50000, with --stake 5000]
+    /// With --sim: the maximum number of runs per cell; a cell that would need more to reach 100
+    /// successes is marked as untested [default: 50000, with --stake 5000]
     #[arg(long, value_name = "N", requires = "sim")]
     pub(super) runs_max: Option<u64>,
-    /// With --sim: write a plot of the depths of reorganisations, with theory as lines, to this SVG file
+    /// With --sim: write a plot of the depths of reorganisations, with theory as lines, to this SVG
+    /// file
     #[arg(long, value_name = "FILE", requires = "sim")]
     pub(super) depth_svg: Option<PathBuf>,
     #[command(flatten)]
@@ -84,8 +93,8 @@ pub(in crate::cli) struct DoubleSpendArgs {
     /// The number of blocks behind the honest chain at which the attacker gives up [default: 10]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(super) give_up: Option<u64>,
-    /// The number of attacks; with --sim the minimum per cell [default: 1, with --sim 2000, for partition 5000, with
-    /// --stake 500]
+    /// The number of attacks; with --sim the minimum per cell [default: 1, with --sim 2000, for
+    /// partition 5000, with --stake 500]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     pub(super) runs: Option<u64>,
     /// The time limit of one attack
@@ -107,9 +116,11 @@ pub(in crate::cli) struct DoubleSpendArgs {
     roles: RolesArgs,
 }
 
-/// The default of `--give-up`. An attacker with less than half of the hash rate rarely catches up from further behind.
+/// The default of `--give-up`. An attacker with less than half of the hash rate rarely catches up
+/// from further behind.
 pub(super) const GIVE_UP: u64 = 10;
-/// The maximum number of attacks on a real network. More would take hours and need more coins than the wallet has.
+/// The maximum number of attacks on a real network. More would take hours and need more coins than
+/// the wallet has.
 const ATTACKS_MAX: u64 = 100;
 
 pub(super) async fn run(context: &Context, args: DoubleSpendArgs) -> Result<Exit, CommandError> {
@@ -136,18 +147,24 @@ fn single_value<T: Copy>(given: &[T], option: &str, default: T) -> Result<T, Com
     match given {
         [] => Ok(default),
         [only] => Ok(*only),
-        _ => Err(CommandError::Usage { message: format!("`{option}`: a list of values needs `--sim`") }),
+        _ => Err(CommandError::Usage {
+            message: format!("`{option}`: a list of values needs `--sim`"),
+        }),
     }
 }
 
 async fn attack_network(context: &Context, args: DoubleSpendArgs) -> Result<Exit, CommandError> {
     let strategy = args.strategy.real();
-    let (share, confirmations) =
-        (single_value(&args.share, "--share", 0.51)?, single_value(&args.confirmations, "--confirmations", 6)?);
+    let (share, confirmations) = (
+        single_value(&args.share, "--share", 0.51)?,
+        single_value(&args.confirmations, "--confirmations", 6)?,
+    );
     let tries = args.runs.unwrap_or(1);
     if tries > ATTACKS_MAX {
         return Err(CommandError::Usage {
-            message: format!("`--runs`: at most {ATTACKS_MAX} attacks are possible on a real network"),
+            message: format!(
+                "`--runs`: at most {ATTACKS_MAX} attacks are possible on a real network"
+            ),
         });
     }
     let params = DoubleSpendParams {
@@ -164,7 +181,9 @@ async fn attack_network(context: &Context, args: DoubleSpendArgs) -> Result<Exit
         bar.inc(1);
         bar.set_message(format!("attack {}: {}", run.number, run.outcome.name()));
     };
-    let report = attack::double_spend(target, &program()?, strategy, params, wait_for_signal(), show).await?;
+    let report =
+        attack::double_spend(target, &program()?, strategy, params, wait_for_signal(), show)
+            .await?;
     bar.finish_and_clear();
     if let Some(path) = &args.html {
         files::write(path, page::double_spend_page(&report).as_bytes())?;
@@ -177,7 +196,11 @@ fn text(shell: Shell, report: &DoubleSpendReport) -> String {
     let mut text = String::new();
     // A single attack is shown in full, several only as a table.
     if let [run] = report.runs.as_slice() {
-        text = format!("{}\n\n{}\n\n", timeline_table(shell, &run.timeline), status_table(shell, &run.pair_statuses));
+        text = format!(
+            "{}\n\n{}\n\n",
+            timeline_table(shell, &run.timeline),
+            status_table(shell, &run.pair_statuses)
+        );
     }
     let mut table = shell.table(&[
         "#ATTACK",
@@ -192,13 +215,19 @@ fn text(shell: Shell, report: &DoubleSpendReport) -> String {
     for run in &report.runs {
         let end_ms = run.timeline.last().map_or(0, |event| event.at_ms);
         let costs = &run.costs;
-        let color =
-            if run.outcome == DoubleSpendOutcome::Undone { comfy_table::Color::Red } else { comfy_table::Color::Green };
-        let mut row = vec![comfy_table::Cell::new(run.number), shell.cell(run.outcome.name(), color)];
-        let figures = [run.reorganisation.to_string(), costs.blocks.to_string(), costs.hashes.to_string()];
+        let color = if run.outcome == DoubleSpendOutcome::Undone {
+            comfy_table::Color::Red
+        } else {
+            comfy_table::Color::Green
+        };
+        let mut row =
+            vec![comfy_table::Cell::new(run.number), shell.cell(run.outcome.name(), color)];
+        let figures =
+            [run.reorganisation.to_string(), costs.blocks.to_string(), costs.hashes.to_string()];
         row.extend(figures.map(comfy_table::Cell::new));
         row.extend(
-            [format_number(costs.joules), costs.stake.to_string(), end_ms.to_string()].map(comfy_table::Cell::new),
+            [format_number(costs.joules), costs.stake.to_string(), end_ms.to_string()]
+                .map(comfy_table::Cell::new),
         );
         table.add_row(row);
     }

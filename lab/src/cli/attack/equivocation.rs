@@ -19,9 +19,11 @@ use crate::units;
 Example:
   synod up --consensus pbft --nodes 5 --validators 4 --detach
   synod attack equivocation --colluders 1 --for 20s     # as many as pbft tolerates: no fork
-  synod attack equivocation                             # one more: the chain forks, as two certificates prove
+  synod attack equivocation                             # one more: the chain forks, as two \
+                        certificates prove
 
-Afterwards the validators are honest again, but a forked chain stays forked. The exit code is 5 if the chain forked.")]
+Afterwards the validators are honest again, but a forked chain stays forked. The exit code is 5 if \
+                        the chain forked.")]
 pub(in crate::cli) struct EquivocationArgs {
     /// The number of colluding validators [default: one more than pbft tolerates]
     #[arg(long, value_name = "N")]
@@ -38,7 +40,8 @@ pub(in crate::cli) struct EquivocationArgs {
 pub(super) async fn run(context: &Context, args: EquivocationArgs) -> Result<Exit, CommandError> {
     let target = args.roles.target(context).await?;
     let bar = context.shell.spinner("waiting for two decided blocks at the same height");
-    let report = attack::equivocate(target, args.colluders, args.time_limit, wait_for_signal()).await?;
+    let report =
+        attack::equivocate(target, args.colluders, args.time_limit, wait_for_signal()).await?;
     bar.finish_and_clear();
     let sentence = if report.forked {
         "The chain forked: two blocks were decided at the same height."
@@ -46,7 +49,8 @@ pub(super) async fn run(context: &Context, args: EquivocationArgs) -> Result<Exi
         "The chain did not fork."
     };
     context.shell.result(&report, || {
-        let conclusion = report.violation.as_ref().map_or_else(|| sentence.to_owned(), violation::text);
+        let conclusion =
+            report.violation.as_ref().map_or_else(|| sentence.to_owned(), violation::text);
         format!(
             "{}\n\n{}\n\n{conclusion}",
             timeline_table(context.shell, &report.timeline),

@@ -52,22 +52,35 @@ pub(super) async fn run(context: &Context, args: FloodArgs) -> Result<(), Comman
     }
     let FloodArgs { kind, rate, honest_rate, duration, page, .. } = args;
     let params = FloodParams { kind, rate, honest_rate, duration };
-    let bar =
-        context.shell.spinner("measuring payments of an honest client, first without the flood and then during it");
+    let bar = context.shell.spinner(
+        "measuring payments of an honest client, first without the flood and then during it",
+    );
     let report = attack::flood(target, &program()?, params, honest, wait_for_signal()).await?;
     bar.finish_and_clear();
     let FloodReport { peer, taken, refused, answers, .. } = &report;
-    let mut sentence = format!("{peer} was flooded with {}: {taken} succeeded, {refused} failed.", kind.name());
+    let mut sentence =
+        format!("{peer} was flooded with {}: {taken} succeeded, {refused} failed.", kind.name());
     if let Some(FloodAnswers { messages, bytes, hung_up }) = answers {
         sentence += &format!(
-            " {peer} sent {messages} answers with {bytes} bytes in total and closed the connection {hung_up} times."
+            " {peer} sent {messages} answers with {bytes} bytes in total and closed the \
+             connection {hung_up} times."
         );
     }
     context.shell.result(&report, || {
-        let header = ["", "#SCHEDULED", "#ACCEPTED", "#CONFIRMED", "#ACCEPT P50 MS", "#P99", "#CONFIRM P50 MS", "#P99"];
+        let header = [
+            "",
+            "#SCHEDULED",
+            "#ACCEPTED",
+            "#CONFIRMED",
+            "#ACCEPT P50 MS",
+            "#P99",
+            "#CONFIRM P50 MS",
+            "#P99",
+        ];
         let mut table = context.shell.table(&header);
         for (name, load) in [("before", &report.before), ("during", &report.during)] {
-            let counts = [load.scheduled, load.accepted, load.confirmed].map(|count| count.to_string());
+            let counts =
+                [load.scheduled, load.accepted, load.confirmed].map(|count| count.to_string());
             let times = [load.acceptance, load.confirmation].map(|latency| match latency.count {
                 0 => ["-".to_owned(), "-".to_owned()],
                 _ => [latency.p50_ms, latency.p99_ms].map(format_number),

@@ -87,7 +87,9 @@ pub(super) async fn run(context: &Context, args: GrindingArgs) -> Result<Exit, C
         report.blocks,
         format_number(report.share),
     );
-    context.shell.result(&report, || format!("{}\n\n{sentence}", timeline_table(context.shell, &report.timeline)));
+    context.shell.result(&report, || {
+        format!("{}\n\n{sentence}", timeline_table(context.shell, &report.timeline))
+    });
     args.page.write(report.attack, &sentence, &report)?;
     Ok(Exit::Ok)
 }

@@ -36,13 +36,18 @@ pub(super) async fn run(context: &Context, args: NothingAtStakeArgs) -> Result<(
     let target = args.roles.target(context).await?;
     let index = target.network.find(&args.minter)?;
     let bar = context.shell.spinner("waiting until the peer's stake is slashed");
-    let report = attack::mint_on_every_branch(target, index, args.time_limit, wait_for_signal()).await?;
+    let report =
+        attack::mint_on_every_branch(target, index, args.time_limit, wait_for_signal()).await?;
     bar.finish_and_clear();
     let NothingAtStakeReport { peer, stake, blocks, .. } = &report;
     let sentence = match report.lost_at {
-        Some(height) => format!("The stake of {peer}, {stake} coins, was slashed in block {height}."),
+        Some(height) => {
+            format!("The stake of {peer}, {stake} coins, was slashed in block {height}.")
+        }
         None => format!("{peer} still has its stake of {stake} coins after {blocks} blocks."),
     };
-    context.shell.result(&report, || format!("{}\n\n{sentence}", timeline_table(context.shell, &report.timeline)));
+    context.shell.result(&report, || {
+        format!("{}\n\n{sentence}", timeline_table(context.shell, &report.timeline))
+    });
     args.page.write(report.attack, &sentence, &report)
 }

@@ -6,13 +6,16 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 use crate::shell::{format_number, short};
-use synod_localnet::attack::{DoubleSpendEvidence, DoubleSpendOutcome, DoubleSpendReport, DoubleSpendRun};
+use synod_localnet::attack::{
+    DoubleSpendEvidence, DoubleSpendOutcome, DoubleSpendReport, DoubleSpendRun,
+};
 
 const STYLE: &str = "\
-body{font:15px/1.45 system-ui,sans-serif;max-width:60rem;margin:2rem auto;padding:0 1rem;color:#222}\
-table{border-collapse:collapse;margin:.5rem 0 1.5rem}\
-td,th{border-bottom:1px solid #ccc;padding:.2rem .8rem;text-align:left}\
-td.number,th.number{text-align:right}.undone{color:#b00020}.kept{color:#1b5e20}code{font-size:90%}";
+body{font:15px/1.45 system-ui,sans-serif;max-width:60rem;margin:2rem auto;padding:0 \
+                     1rem;color:#222}table{border-collapse:collapse;margin:.5rem 0 \
+                     1.5rem}td,th{border-bottom:1px solid #ccc;padding:.2rem \
+                     .8rem;text-align:left}td.number,th.number{text-align:right}.undone{color:#\
+                     b00020}.kept{color:#1b5e20}code{font-size:90%}";
 
 /// Returns the page of a double-spend attack.
 pub(super) fn double_spend_page(report: &DoubleSpendReport) -> String {
@@ -20,8 +23,8 @@ pub(super) fn double_spend_page(report: &DoubleSpendReport) -> String {
     let title = format!("{}: {}", report.attack, report.strategy.name());
     let _ = write!(
         html,
-        "<!doctype html><html lang=\"en\"><head><meta charset=\"utf-8\"><title>{}</title>\
-         <style>{STYLE}</style></head><body>",
+        "<!doctype html><html lang=\"en\"><head><meta \
+         charset=\"utf-8\"><title>{}</title><style>{STYLE}</style></head><body>",
         escape(&title)
     );
     let _ = write!(html, "<h1>{}</h1><p>{}</p>", escape(&title), escape(&summary(report)));
@@ -33,24 +36,27 @@ pub(super) fn double_spend_page(report: &DoubleSpendReport) -> String {
     html
 }
 
-/// Returns the page of any other attack: a sentence with the result, and the report's JSON as tables.
+/// Returns the page of any other attack: a sentence with the result, and the report's JSON as
+/// tables.
 pub(super) fn report_page<T: Serialize>(attack: &str, sentence: &str, report: &T) -> String {
     let value = serde_json::to_value(report).expect("the value can be serialised");
     let (attack, sentence) = (escape(attack), escape(sentence));
     format!(
-        "<!doctype html><html lang=\"en\"><head><meta charset=\"utf-8\"><title>{attack}</title>\
-         <style>{STYLE}</style></head><body><h1>{attack}</h1><p>{sentence}</p>{}</body></html>\n",
+        "<!doctype html><html lang=\"en\"><head><meta \
+         charset=\"utf-8\"><title>{attack}</title><style>{STYLE}</style></\
+         head><body><h1>{attack}</h1><p>{sentence}</p>{}</body></html>\n",
         value_html(&value)
     )
 }
 
-/// Formats a JSON value as HTML. An object becomes a table with a row for each field, and a list of objects a table
-/// with a column for each field.
+/// Formats a JSON value as HTML. An object becomes a table with a row for each field, and a list of
+/// objects a table with a column for each field.
 fn value_html(value: &Value) -> String {
     match value {
         Value::Object(fields) => {
-            let row =
-                |(name, value): (&String, &Value)| format!("<tr><th>{}</th>{}</tr>", field_label(name), cell(value));
+            let row = |(name, value): (&String, &Value)| {
+                format!("<tr><th>{}</th>{}</tr>", field_label(name), cell(value))
+            };
             format!("<table>{}</table>", fields.iter().map(row).collect::<String>())
         }
         Value::Array(items) if items.iter().any(Value::is_object) => {
@@ -60,9 +66,11 @@ fn value_html(value: &Value) -> String {
                     names.push(name);
                 }
             }
-            let header: String = names.iter().map(|name| format!("<th>{}</th>", field_label(name))).collect();
+            let header: String =
+                names.iter().map(|name| format!("<th>{}</th>", field_label(name))).collect();
             let row = |item: &Value| {
-                let cells = names.iter().map(|name| cell(item.get(name.as_str()).unwrap_or(&Value::Null)));
+                let cells =
+                    names.iter().map(|name| cell(item.get(name.as_str()).unwrap_or(&Value::Null)));
                 format!("<tr>{}</tr>", cells.collect::<String>())
             };
             format!("<table><tr>{header}</tr>{}</table>", items.iter().map(row).collect::<String>())
@@ -86,10 +94,12 @@ fn field_label(name: &str) -> String {
 
 /// Summarises the result in a sentence.
 pub(super) fn summary(report: &DoubleSpendReport) -> String {
-    let expected =
-        report.expected.map_or_else(String::new, |expected| format!("; theory: {}", format_number(expected)));
+    let expected = report
+        .expected
+        .map_or_else(String::new, |expected| format!("; theory: {}", format_number(expected)));
     format!(
-        "{} of {} attacks undid a payment after the delivery: success probability {} to {} (95 % confidence){expected}",
+        "{} of {} attacks undid a payment after the delivery: success probability {} to {} (95 % \
+         confidence){expected}",
         report.undone,
         report.tried,
         format_number(report.probability_low),
@@ -100,8 +110,14 @@ pub(super) fn summary(report: &DoubleSpendReport) -> String {
 fn params_table(report: &DoubleSpendReport) -> String {
     let params = &report.params;
     let rows = [
-        ("network", format!("{} ({} peers, chain {})", report.dir, report.peers, short(&report.chain_id))),
-        ("the attacker's share of the hash rate or stake", format!("{} %", format_number(params.share * 100.0))),
+        (
+            "network",
+            format!("{} ({} peers, chain {})", report.dir, report.peers, short(&report.chain_id)),
+        ),
+        (
+            "the attacker's share of the hash rate or stake",
+            format!("{} %", format_number(params.share * 100.0)),
+        ),
         (
             "peers of the attacker",
             match report.corrupted_peers.as_slice() {
@@ -113,18 +129,19 @@ fn params_table(report: &DoubleSpendReport) -> String {
         ("the attacker gives up", format!("{} blocks behind", params.give_up)),
         ("the merchant's loss", format!("{} coins", report.lost)),
     ];
-    let rows: String =
-        rows.iter().map(|(name, value)| format!("<tr><th>{name}</th><td>{}</td></tr>", escape(value))).collect();
+    let rows: String = rows
+        .iter()
+        .map(|(name, value)| format!("<tr><th>{name}</th><td>{}</td></tr>", escape(value)))
+        .collect();
     format!("<table>{rows}</table>")
 }
 
 fn attack_section(run: &DoubleSpendRun) -> String {
     let class = if run.outcome == DoubleSpendOutcome::Undone { "undone" } else { "kept" };
     let mut html = format!(
-        "<h2>Attack {}: <span class=\"{class}\">{}</span></h2>\
-         <p>Payment <code>{}</code>, conflicting payment <code>{}</code>. \
-         Reorganisation of {} blocks; {} blocks mined in secret; {} hashes, {} J; {} messages with {} bytes; \
-         {} coins of stake slashed.</p>",
+        "<h2>Attack {}: <span class=\"{class}\">{}</span></h2><p>Payment <code>{}</code>, \
+         conflicting payment <code>{}</code>. Reorganisation of {} blocks; {} blocks mined in \
+         secret; {} hashes, {} J; {} messages with {} bytes; {} coins of stake slashed.</p>",
         run.number,
         run.outcome.name(),
         run.payment,
@@ -139,20 +156,31 @@ fn attack_section(run: &DoubleSpendRun) -> String {
     );
     html.push_str("<table><tr><th class=\"number\">ms</th><th>event</th></tr>");
     for event in &run.timeline {
-        let _ = write!(html, "<tr><td class=\"number\">{}</td><td>{}</td></tr>", event.at_ms, escape(&event.what));
+        let _ = write!(
+            html,
+            "<tr><td class=\"number\">{}</td><td>{}</td></tr>",
+            event.at_ms,
+            escape(&event.what)
+        );
     }
-    html.push_str("</table><table><tr><th>peer</th><th>payment</th><th>conflicting payment</th></tr>");
+    html.push_str(
+        "</table><table><tr><th>peer</th><th>payment</th><th>conflicting payment</th></tr>",
+    );
     for status in &run.pair_statuses {
         let (payment, rival) = (status.payment.name(), status.rival.name());
-        let _ = write!(html, "<tr><td>{}</td><td>{payment}</td><td>{rival}</td></tr>", escape(&status.peer));
+        let _ = write!(
+            html,
+            "<tr><td>{}</td><td>{payment}</td><td>{rival}</td></tr>",
+            escape(&status.peer)
+        );
     }
     html.push_str("</table>");
     for DoubleSpendEvidence { peer, kept, seen } in &run.evidence {
         let peer = escape(peer);
         let _ = write!(
             html,
-            "<p>{peer} has evidence of the double spend: <code>{seen}</code> spends the same coin as \
-             <code>{kept}</code>.</p>"
+            "<p>{peer} has evidence of the double spend: <code>{seen}</code> spends the same coin \
+             as <code>{kept}</code>.</p>"
         );
     }
     html
@@ -186,8 +214,8 @@ mod tests {
             "<td>peer1, peer2</td>",
             "<th>forked</th><td>yes</td>",
             "<table><tr><th>accepted</th><td class=\"number\">7</td></tr></table>",
-            "<tr><th>at ms</th><th>what</th><th>more</th></tr>\
-             <tr><td class=\"number\">3</td><td>it &amp; they</td><td>–</td></tr>",
+            "<tr><th>at ms</th><th>what</th><th>more</th></tr><tr><td \
+             class=\"number\">3</td><td>it &amp; they</td><td>–</td></tr>",
         ] {
             assert!(page.contains(text), "the page must contain {text}: {page}");
         }

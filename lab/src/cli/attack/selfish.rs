@@ -1,11 +1,14 @@
-//! `synod attack selfish-mining`: attacks the local network with a selfish pool, or simulates the attack.
+//! `synod attack selfish-mining`: attacks the local network with a selfish pool, or simulates the
+//! attack.
 
 use std::time::Duration;
 
 use clap::Args;
 use synod_scenario::attack::selfish::{self, SelfishMiningGrid};
 
-use synod_localnet::attack::{self, AttackedNetwork, BLOCKS_MAX, Roles, SelfishMiningParams, SelfishMiningReport};
+use synod_localnet::attack::{
+    self, AttackedNetwork, BLOCKS_MAX, Roles, SelfishMiningParams, SelfishMiningReport,
+};
 
 use super::simulation::{self, SimulationArgs};
 use super::{JOULES_PER_HASH, PageArg, share, timeline_table};
@@ -25,8 +28,10 @@ Example:
   synod attack selfish-mining --sim
   synod attack selfish-mining --sim --alpha 0.25,0.33,0.4 --gamma 0.5 --runs 50 --svg revenue.svg
 
-The selfish pool is an additional node that runs during the attack. Its revenue is its share of the rewards on the main
-chain. After an interruption or timeout, the report covers the blocks until then, and the exit code is 8. With --sim the
+The selfish pool is an additional node that runs during the attack. Its revenue is its share of \
+                        the rewards on the main
+chain. After an interruption or timeout, the report covers the blocks until then, and the exit \
+                        code is 8. With --sim the
 exit code is 5 if the results disagree with theory.")]
 pub(in crate::cli) struct SelfishArgs {
     /// Simulate the attack and compare the revenue with theory
@@ -74,8 +79,8 @@ pub(in crate::cli) struct SelfishArgs {
         requires = "sim"
     )]
     runs: Option<u64>,
-    /// The number of main chain blocks until the attack ends; with --sim the blocks mined per run [default: 100, with
-    /// --sim 2000]
+    /// The number of main chain blocks until the attack ends; with --sim the blocks mined per run
+    /// [default: 100, with --sim 2000]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=BLOCKS_MAX))]
     blocks: Option<u64>,
     #[command(flatten)]
@@ -88,7 +93,8 @@ pub(super) async fn run(context: &Context, args: SelfishArgs) -> Result<Exit, Co
 
 async fn simulate(context: &Context, args: SelfishArgs) -> Result<Exit, CommandError> {
     let default = SelfishMiningGrid::default();
-    let or_default = |given: Vec<f64>, default: Vec<f64>| if given.is_empty() { default } else { given };
+    let or_default =
+        |given: Vec<f64>, default: Vec<f64>| if given.is_empty() { default } else { given };
     let grid = SelfishMiningGrid {
         alphas: or_default(args.alpha, default.alphas),
         gammas: or_default(args.gamma, default.gammas),
@@ -114,7 +120,8 @@ async fn attack_network(context: &Context, args: SelfishArgs) -> Result<Exit, Co
     let params = SelfishMiningParams { share, blocks, limit, joules_per_hash };
     let bar = context.shell.bar(blocks);
     let show = |new_blocks| bar.set_position(new_blocks);
-    let report = attack::mine_selfishly(target, &program()?, params, wait_for_signal(), show).await?;
+    let report =
+        attack::mine_selfishly(target, &program()?, params, wait_for_signal(), show).await?;
     bar.finish_and_clear();
     context.shell.result(&report, || text(context.shell, &report));
     args.page.write(report.attack, &sentence(&report), &report)?;
@@ -127,8 +134,8 @@ fn sentence(report: &SelfishMiningReport) -> String {
         format!(" (95 % confidence interval {})", simulation::show_interval(&interval))
     });
     format!(
-        "The pool is paid for {} of {all} main chain blocks: a revenue share of {}{interval} with {} of the hash rate. \
-         Theory expects {} to {}.",
+        "The pool is paid for {} of {all} main chain blocks: a revenue share of {}{interval} with \
+         {} of the hash rate. Theory expects {} to {}.",
         report.own_main,
         format_number(report.revenue),
         format_number(report.alpha),
@@ -139,9 +146,17 @@ fn sentence(report: &SelfishMiningReport) -> String {
 
 fn text(shell: Shell, report: &SelfishMiningReport) -> String {
     let mut table = shell.table(&["", "#BLOCKS MINED", "#MAIN CHAIN", "#STALE"]);
-    let rows = [("pool", report.own_found, report.own_main), ("others", report.others_found, report.others_main)];
+    let rows = [
+        ("pool", report.own_found, report.own_main),
+        ("others", report.others_found, report.others_main),
+    ];
     for (miner, found, main) in rows {
-        table.add_row([miner.to_owned(), found.to_string(), main.to_string(), found.saturating_sub(main).to_string()]);
+        table.add_row([
+            miner.to_owned(),
+            found.to_string(),
+            main.to_string(),
+            found.saturating_sub(main).to_string(),
+        ]);
     }
     let costs = format!(
         "Cost: {} hashes, {} J, {} messages with {} bytes. The pool computed {} of all hashes.",
@@ -151,7 +166,12 @@ fn text(shell: Shell, report: &SelfishMiningReport) -> String {
         report.bytes,
         format_number(report.hash_share),
     );
-    format!("{}\n\n{}\n\n{}\n{costs}", timeline_table(shell, &report.timeline), render(&table), sentence(report))
+    format!(
+        "{}\n\n{}\n\n{}\n{costs}",
+        timeline_table(shell, &report.timeline),
+        render(&table),
+        sentence(report)
+    )
 }
 
 /// The default of `--blocks`, which takes some minutes with the default block time.

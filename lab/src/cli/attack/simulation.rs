@@ -1,5 +1,5 @@
-//! Simulates attacks and compares the results with theory. This module has the options and the output that all attacks
-//! share.
+//! Simulates attacks and compares the results with theory. This module has the options and the
+//! output that all attacks share.
 
 mod grinding;
 mod majority;
@@ -82,8 +82,8 @@ struct Output<R> {
     report: R,
 }
 
-/// Simulates attacks with `run_grid`, which gets the number of parallel runs and a progress callback. Then writes the
-/// plot and prints the report.
+/// Simulates attacks with `run_grid`, which gets the number of parallel runs and a progress
+/// callback. Then writes the plot and prints the report.
 async fn simulate<R: SimulatedAttack, E: ToString>(
     context: &Context,
     args: SimulationArgs,
@@ -91,7 +91,8 @@ async fn simulate<R: SimulatedAttack, E: ToString>(
 ) -> Result<Exit, CommandError> {
     let shell = context.shell;
     until_stopped(move |stop| {
-        let report = run_grid(args.jobs(), &mut progress_callback(shell, stop)).map_err(CommandError::usage)?;
+        let report = run_grid(args.jobs(), &mut progress_callback(shell, stop))
+            .map_err(CommandError::usage)?;
         write_plot(args.svg.as_deref(), || report.plot())?;
         let exit = match (report.is_as_expected(), report.is_complete()) {
             (false, _) => Exit::Check,
@@ -106,7 +107,10 @@ async fn simulate<R: SimulatedAttack, E: ToString>(
 }
 
 /// Returns a callback that shows a progress bar and stops the runs when `stop` is set.
-fn progress_callback<'a>(shell: Shell, stop: &'a AtomicBool) -> impl FnMut(GridProgress) -> Watch + use<'a> {
+fn progress_callback<'a>(
+    shell: Shell,
+    stop: &'a AtomicBool,
+) -> impl FnMut(GridProgress) -> Watch + use<'a> {
     let mut bar = None;
     move |progress: GridProgress| {
         let bar = bar.get_or_insert_with(|| shell.bar(progress.runs));
@@ -126,14 +130,19 @@ fn write_plot(path: Option<&Path>, plot: impl FnOnce() -> Plot) -> Result<(), Co
     Ok(())
 }
 
-/// Returns an error if the user gave one of `options`, which have no effect on this simulated strategy. Each option has
-/// a flag that tells whether it was given.
-pub(super) fn reject_options(args: &DoubleSpendArgs, options: &[(&str, bool)]) -> Result<(), CommandError> {
+/// Returns an error if the user gave one of `options`, which have no effect on this simulated
+/// strategy. Each option has a flag that tells whether it was given.
+pub(super) fn reject_options(
+    args: &DoubleSpendArgs,
+    options: &[(&str, bool)],
+) -> Result<(), CommandError> {
     match options.iter().find(|(_, is_given)| *is_given) {
         None => Ok(()),
         Some((option, _)) => {
             let strategy = args.strategy.name();
-            Err(CommandError::usage(format!("`{option}` has no effect on a simulated `--strategy {strategy}`")))
+            Err(CommandError::usage(format!(
+                "`{option}` has no effect on a simulated `--strategy {strategy}`"
+            )))
         }
     }
 }

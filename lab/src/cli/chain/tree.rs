@@ -8,8 +8,8 @@ use synod_node::api::types::{NodeStatus, TreeNode};
 
 use crate::shell::short;
 
-/// Draws the tree, lowest block first. The heaviest branch is not indented, the other branches are. Of the blocks below
-/// those that were asked for, only those are drawn at which branches join.
+/// Draws the tree, lowest block first. The heaviest branch is not indented, the other branches are.
+/// Of the blocks below those that were asked for, only those are drawn at which branches join.
 pub(super) fn draw(tree: &BlockTree) -> String {
     let mut children: BTreeMap<BlockId, Vec<BlockId>> = BTreeMap::new();
     // For each block, the weight of the heaviest branch that contains it.
@@ -17,7 +17,8 @@ pub(super) fn draw(tree: &BlockTree) -> String {
     // The highest blocks come first, so all descendants of a block precede it.
     for block in tree.all_blocks() {
         let node = &block.node;
-        let branch_weight = branch_weights.get(&node.id).cloned().unwrap_or_default().max(weight(node));
+        let branch_weight =
+            branch_weights.get(&node.id).cloned().unwrap_or_default().max(weight(node));
         branch_weights.insert(node.id, branch_weight.clone());
         if tree.get(&node.parent).is_some() {
             children.entry(node.parent).or_default().push(node.id);
@@ -46,7 +47,8 @@ struct Drawing<'a> {
 }
 
 impl Drawing<'_> {
-    /// Draws a block and its descendants. `first` indents the block's own line, `rest` all later lines.
+    /// Draws a block and its descendants. `first` indents the block's own line, `rest` all later
+    /// lines.
     fn branch(&mut self, root: BlockId, first: &str, rest: &str) {
         let (mut next, mut prefix) = (Some(root), first);
         let mut drawn = BTreeSet::new();
@@ -81,7 +83,8 @@ impl Drawing<'_> {
     }
 }
 
-/// The length and the digits of a hexadecimal number without leading zeros. These pairs compare like the numbers.
+/// The length and the digits of a hexadecimal number without leading zeros. These pairs compare
+/// like the numbers.
 type Weight = (usize, String);
 
 fn weight(node: &TreeNode) -> Weight {
@@ -95,7 +98,11 @@ fn line(block: &TreeBlock) -> String {
         NodeStatus::Invalid => "  (invalid)",
         NodeStatus::Valid => "",
     };
-    let tips = if block.tip_of.is_empty() { String::new() } else { format!("  <- {}", block.tip_of.join(", ")) };
+    let tips = if block.tip_of.is_empty() {
+        String::new()
+    } else {
+        format!("  <- {}", block.tip_of.join(", "))
+    };
     format!("{}  {}{status}{tips}", block.node.height, short(block.node.id))
 }
 
@@ -129,13 +136,9 @@ mod tests {
         let right = [node(6, 2, 6, "6"), node(7, 6, 7, "10")];
         tree.add("peer1", id(5), common.iter().chain(&left).cloned().collect());
         tree.add("peer2", id(7), common.iter().chain(&right).cloned().collect());
-        let expected = "4  010101010101\n\
-                        5  020202020202\n\
-                        ├─ 6  030303030303\n\
-                        │  7  040404040404\n\
-                        │  8  050505050505  <- peer1\n\
-                        6  060606060606\n\
-                        7  070707070707  <- peer2";
+        let expected = "4  010101010101\n5  020202020202\n├─ 6  030303030303\n│  7  \
+                        040404040404\n│  8  050505050505  <- peer1\n6  060606060606\n7  \
+                        070707070707  <- peer2";
         assert_eq!(draw(&tree), expected);
         assert_eq!(tree.blocks().len(), 7);
         assert_eq!(tree.blocks()[6].active_at, ["peer1", "peer2"]);
@@ -143,29 +146,29 @@ mod tests {
 
     #[test]
     fn branches_that_join_below_the_requested_heights_are_drawn_from_there() {
-        let (left, right) = ([node(5, 4, 8, "8"), node(6, 5, 9, "9")], [node(9, 8, 8, "7"), node(10, 9, 9, "8")]);
+        let (left, right) =
+            ([node(5, 4, 8, "8"), node(6, 5, 9, "9")], [node(9, 8, 8, "7"), node(10, 9, 9, "8")]);
         let mut tree = BlockTree::default();
         tree.add("peer1", id(6), left.to_vec());
         tree.add("peer2", id(10), right.to_vec());
         assert_eq!(
             draw(&tree),
-            "8  050505050505\n9  060606060606  <- peer1\n⋮  another branch, which joins further below:\n\
-             8  090909090909\n9  0a0a0a0a0a0a  <- peer2"
+            "8  050505050505\n9  060606060606  <- peer1\n⋮  another branch, which joins further \
+             below:\n8  090909090909\n9  0a0a0a0a0a0a  <- peer2"
         );
         let mut deeper = BlockTree::default();
         let common = [node(1, 0, 4, "4"), node(2, 1, 5, "5")];
         let to_left = [node(3, 2, 6, "6"), node(4, 3, 7, "7")];
         let to_right = [node(7, 2, 6, "5"), node(8, 7, 7, "6")];
         deeper.add("peer1", id(6), common.iter().chain(&to_left).chain(&left).cloned().collect());
-        deeper.add("peer2", id(10), common.iter().chain(&to_right).chain(&right).cloned().collect());
+        deeper.add(
+            "peer2",
+            id(10),
+            common.iter().chain(&to_right).chain(&right).cloned().collect(),
+        );
         tree.add_lower(deeper);
-        let expected = "5  020202020202\n\
-                        ├─ ⋮\n\
-                        │  8  090909090909\n\
-                        │  9  0a0a0a0a0a0a  <- peer2\n\
-                        ⋮\n\
-                        8  050505050505\n\
-                        9  060606060606  <- peer1";
+        let expected = "5  020202020202\n├─ ⋮\n│  8  090909090909\n│  9  0a0a0a0a0a0a  <- \
+                        peer2\n⋮\n8  050505050505\n9  060606060606  <- peer1";
         assert_eq!(draw(&tree), expected);
         assert_eq!(tree.blocks().len(), 4, "only the requested blocks are listed");
     }

@@ -28,32 +28,48 @@ pub(super) fn list_json() -> Value {
             "moments": moments, "params": params, "broken_by": broken_by,
         })
     };
-    let all = SUBJECTS.iter().flat_map(|(subject, classics)| classics.iter().map(|classic| describe(subject, classic)));
+    let all = SUBJECTS
+        .iter()
+        .flat_map(|(subject, classics)| classics.iter().map(|classic| describe(subject, classic)));
     json!({ "classics": all.collect::<Vec<_>>() })
 }
 
 /// One run, with all that was claimed and seen.
-pub(super) fn run(classic: &Classic, report: &Report, diagram: &Diagram, command: &str, effort: Effort) -> String {
+pub(super) fn run(
+    classic: &Classic,
+    report: &Report,
+    diagram: &Diagram,
+    command: &str,
+    effort: Effort,
+) -> String {
     let line = |label: &str, text: &str| labelled(label, LABEL, text);
-    let mut lines =
-        vec![line("Source", &format!("{}; {}", classic.source, classic.file)), line("Claim", classic.claim)];
+    let mut lines = vec![
+        line("Source", &format!("{}; {}", classic.source, classic.file)),
+        line("Claim", classic.claim),
+    ];
     lines.push(line("Assumes", &classic.assumptions()));
     lines.extend(effort.must_fail.then(|| line("Break", classic.broken_by)));
     // A command stays on one line, so that it can be copied.
     lines.extend([format!("{:LABEL$}{command}", "Run"), String::new(), diagram.text(width())]);
-    let omitted =
-        if diagram.omitted > 0 { format!(" --full draws {} more steps.", diagram.omitted) } else { String::new() };
+    let omitted = if diagram.omitted > 0 {
+        format!(" --full draws {} more steps.", diagram.omitted)
+    } else {
+        String::new()
+    };
     lines.push(line("", &format!("A message is drawn when it arrives.{omitted}")));
     lines.extend(
         (diagram.names.len() > diagram.lanes())
             .then(|| line("", &format!("Only the first {} nodes have a line.", diagram.lanes()))),
     );
     lines.extend([String::new(), line("Seen", &report.seen)]);
-    let faults = if effort.keeps_faults { "like this run" } else { "with random faults that the claim allows" };
-    lines.extend(
-        (report.seeds.runs > 0)
-            .then(|| line("Seeds", &format!("{} {faults}: {}", report.seeds.runs, sweep(&report.seeds)))),
-    );
+    let faults = if effort.keeps_faults {
+        "like this run"
+    } else {
+        "with random faults that the claim allows"
+    };
+    lines.extend((report.seeds.runs > 0).then(|| {
+        line("Seeds", &format!("{} {faults}: {}", report.seeds.runs, sweep(&report.seeds)))
+    }));
     if let Some((options, violation)) =
         report.seeds.first_failure.as_ref().filter(|(options, _)| *options != report.options)
     {
@@ -64,13 +80,26 @@ pub(super) fn run(classic: &Classic, report: &Report, diagram: &Diagram, command
     }
     lines.extend(report.costs.iter().map(cost));
     let outside = report.excluded.map(|what| format!("; the claim does not cover {what}"));
-    lines.push(line("Verdict", &format!("{}{}", report.verdict.words(), outside.unwrap_or_default())));
-    let mut tries: Vec<String> =
-        classic.params.iter().map(|param| format!("--set {}=… ({})", param.name, param.about)).collect();
-    tries
-        .extend((!classic.moments.is_empty()).then(|| format!("--crash NODE@MOMENT ({})", classic.moments.join(", "))));
+    lines.push(line(
+        "Verdict",
+        &format!("{}{}", report.verdict.words(), outside.unwrap_or_default()),
+    ));
+    let mut tries: Vec<String> = classic
+        .params
+        .iter()
+        .map(|param| format!("--set {}=… ({})", param.name, param.about))
+        .collect();
+    tries.extend(
+        (!classic.moments.is_empty())
+            .then(|| format!("--crash NODE@MOMENT ({})", classic.moments.join(", "))),
+    );
     tries.extend((!effort.must_fail).then(|| format!("--break ({})", classic.broken_by)));
-    lines.extend(tries.iter().enumerate().map(|(index, text)| line(if index == 0 { "Try" } else { "" }, text)));
+    lines.extend(
+        tries
+            .iter()
+            .enumerate()
+            .map(|(index, text)| line(if index == 0 { "Try" } else { "" }, text)),
+    );
     lines.join("\n")
 }
 
@@ -79,7 +108,10 @@ pub(super) fn line(classic: &Classic, report: &Report, is_broken: bool) -> Strin
     let mut parts = vec![format!("Claim: {}.", classic.claim)];
     parts.extend(is_broken.then(|| format!("Break: {}.", classic.broken_by)));
     parts.push(format!("Seen: {}.", report.seen));
-    parts.extend((report.seeds.runs > 0).then(|| format!("{} seeds: {}.", report.seeds.runs, sweep(&report.seeds))));
+    parts.extend(
+        (report.seeds.runs > 0)
+            .then(|| format!("{} seeds: {}.", report.seeds.runs, sweep(&report.seeds))),
+    );
     parts.extend(report.costs.iter().filter_map(|table| {
         let row = table.rows.iter().find(|row| !row.holds).or(table.rows.last())?;
         Some(format!(
@@ -95,8 +127,13 @@ pub(super) fn line(classic: &Classic, report: &Report, is_broken: bool) -> Strin
 }
 
 pub(super) fn answers(operations: usize, answers: &[(&str, Answer)]) -> String {
-    let lines = answers.iter().map(|(property, answer)| labelled(property, NAME, &answer.to_string()));
-    [labelled("operations", NAME, &operations.to_string())].into_iter().chain(lines).collect::<Vec<_>>().join("\n")
+    let lines =
+        answers.iter().map(|(property, answer)| labelled(property, NAME, &answer.to_string()));
+    [labelled("operations", NAME, &operations.to_string())]
+        .into_iter()
+        .chain(lines)
+        .collect::<Vec<_>>()
+        .join("\n")
 }
 
 fn sweep(Sweep { failed, idle, .. }: &Sweep) -> String {
@@ -116,12 +153,18 @@ fn cost(table: &CostTable) -> String {
         "formula",
         table.against.unwrap_or_default()
     );
-    let mut lines = vec![labelled("Cost", LABEL, &format!("{}: {}", table.figure, table.formula)), heading];
+    let mut lines =
+        vec![labelled("Cost", LABEL, &format!("{}: {}", table.figure, table.formula)), heading];
     for row in &table.rows {
-        let error = if row.error > 1e-9 { format!(" ± {}", figure(row.error)) } else { String::new() };
+        let error =
+            if row.error > 1e-9 { format!(" ± {}", figure(row.error)) } else { String::new() };
         let (measured, theory) = (figure(row.mean) + &error, figure(row.theory));
-        let (other, remark) = (row.against.map(figure).unwrap_or_default(), if row.holds { "" } else { " differs" });
-        lines.push(format!("{:LABEL$}{:>8}{measured:>16}{theory:>10}   {other}{remark}", "", row.at));
+        let (other, remark) =
+            (row.against.map(figure).unwrap_or_default(), if row.holds { "" } else { " differs" });
+        lines.push(format!(
+            "{:LABEL$}{:>8}{measured:>16}{theory:>10}   {other}{remark}",
+            "", row.at
+        ));
     }
     lines.iter().map(|line| line.trim_end()).collect::<Vec<_>>().join("\n")
 }
@@ -129,7 +172,10 @@ fn cost(table: &CostTable) -> String {
 /// A whole number, or three digits.
 fn figure(value: f64) -> String {
     let is_whole = (value - value.round()).abs() < 1e-9;
-    format!("{value:.*}", if is_whole { 0 } else { (2.0 - value.log10().floor()).clamp(0.0, 4.0) as usize })
+    format!(
+        "{value:.*}",
+        if is_whole { 0 } else { (2.0 - value.log10().floor()).clamp(0.0, 4.0) as usize }
+    )
 }
 
 /// A text that is wrapped to the right of its label.

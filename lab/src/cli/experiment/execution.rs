@@ -55,7 +55,8 @@ impl Execution {
         let mut command = format!("synod run --resume {}", quote_path(folder.path()));
         if let Some(slurm) = &self.cluster {
             command += " --on slurm";
-            command.extend(slurm.options.iter().map(|option| format!(" --sbatch={}", quote(option))));
+            command
+                .extend(slurm.options.iter().map(|option| format!(" --sbatch={}", quote(option))));
             command.extend(slurm.tasks_at_once_max.iter().map(|count| format!(" --jobs {count}")));
             command.extend(slurm.tasks_max.iter().map(|count| format!(" --tasks {count}")));
         }
@@ -73,7 +74,9 @@ impl Execution {
             poll_times: PollTimes::default(),
         });
         if cluster.is_none() && !args.sbatch.is_empty() {
-            return Err(CommandError::Usage { message: "`--sbatch` needs `--on slurm`".to_owned() });
+            return Err(CommandError::Usage {
+                message: "`--sbatch` needs `--on slurm`".to_owned(),
+            });
         }
         if cluster.is_none() && args.tasks.is_some() {
             return Err(CommandError::Usage { message: "`--tasks` needs `--on slurm`".to_owned() });
@@ -81,7 +84,12 @@ impl Execution {
         let dir = std::env::temp_dir().join(format!("synod-experiment-{}", std::process::id()));
         let real = is_real.then_some(RealPeers { program, dir, logs: None });
         let cores = || std::thread::available_parallelism().map_or(1, usize::from);
-        Ok(Self { real, jobs: args.jobs.map_or_else(cores, usize::from), cluster, records: args.record })
+        Ok(Self {
+            real,
+            jobs: args.jobs.map_or_else(cores, usize::from),
+            cluster,
+            records: args.record,
+        })
     }
 }
 
@@ -130,7 +138,8 @@ pub(super) fn run_all(
     })
 }
 
-/// Executes those of the runs that remain. Returns `false` if `stop` became true before all of them ended.
+/// Executes those of the runs that remain. Returns `false` if `stop` became true before all of them
+/// ended.
 fn run_stage(
     shell: Shell,
     experiment: &Experiment,
@@ -141,18 +150,23 @@ fn run_stage(
 ) -> Result<bool, CommandError> {
     let to_error = |source| CommandError::Experiment { file: folder.path().to_path_buf(), source };
     if let Some(slurm) = &execution.cluster {
-        return submit_and_follow(shell, (slurm, execution.runner().place()), runs, folder, stop).map_err(to_error);
+        return submit_and_follow(shell, (slurm, execution.runner().place()), runs, folder, stop)
+            .map_err(to_error);
     }
     if let Some(job) = SlurmJob::load(folder).map_err(to_error)? {
         let dir = quote_path(folder.path());
-        let message =
-            format!("Slurm job {} runs this experiment; follow it with `synod run --resume {dir} --on slurm`", job.id);
+        let message = format!(
+            "Slurm job {} runs this experiment; follow it with `synod run --resume {dir} --on \
+             slurm`",
+            job.id
+        );
         return Err(CommandError::Usage { message });
     }
     let _lock = folder.lock().map_err(to_error)?;
     let runner = execution.runner();
     let remaining = runs.iter().filter(|(cell, seed)| !folder.has_ended(cell, *seed));
-    let times: Vec<Duration> = remaining.map(|(cell, _)| effort::of_run(experiment, cell, runner.place())).collect();
+    let times: Vec<Duration> =
+        remaining.map(|(cell, _)| effort::of_run(experiment, cell, runner.place())).collect();
     let jobs = execution.jobs.min(runner.jobs_max()).min(times.len());
     if jobs > 0 {
         let time = rough(times.iter().sum::<Duration>() / jobs as u32);
@@ -172,7 +186,8 @@ fn rough(time: Duration) -> String {
     }
 }
 
-/// Executes one part of the runs. It writes no combined results, because other processes execute the other parts.
+/// Executes one part of the runs. It writes no combined results, because other processes execute
+/// the other parts.
 pub(super) fn run_part(
     shell: Shell,
     (experiment, cells): (&Experiment, &[GridCell]),
@@ -183,19 +198,27 @@ pub(super) fn run_part(
     let to_error = |source| CommandError::Experiment { file: folder.path().to_path_buf(), source };
     let runs = part.select(pool::planned_runs(experiment, cells, folder).map_err(to_error)?);
     let _lock = folder.lock_shared_within(SUBMISSION_LIMIT).map_err(to_error)?;
-    let is_complete = run_here(shell, experiment, &runs, folder, execution, stop).map_err(to_error)?;
+    let is_complete =
+        run_here(shell, experiment, &runs, folder, execution, stop).map_err(to_error)?;
     let mut failures = Vec::new();
     for (cell, seed) in &runs {
-        if let Some(record::RunOutcome::Failed(failure)) = folder.load(cell, *seed).map_err(to_error)? {
+        if let Some(record::RunOutcome::Failed(failure)) =
+            folder.load(cell, *seed).map_err(to_error)?
+        {
             failures.push(failure);
         }
     }
-    let results =
-        PartResults { folder: folder.path().to_path_buf(), interrupted: !is_complete, runs: runs.len(), failures };
+    let results = PartResults {
+        folder: folder.path().to_path_buf(),
+        interrupted: !is_complete,
+        runs: runs.len(),
+        failures,
+    };
     shell.result(&results, || {
         let failures = results.failures.iter();
-        let mut lines: Vec<String> =
-            failures.map(|run| format!("FAILED {}, seed {}: {}", run.cell.join(" "), run.seed, run.reason)).collect();
+        let mut lines: Vec<String> = failures
+            .map(|run| format!("FAILED {}, seed {}: {}", run.cell.join(" "), run.seed, run.reason))
+            .collect();
         let (part, of) = (part.number, part.of);
         let state = if is_complete { "finished" } else { "interrupted" };
         lines.push(format!("part {part} of {of} with {} runs: {state}", results.runs));
@@ -208,7 +231,8 @@ pub(super) fn run_part(
     })
 }
 
-/// Executes the remaining runs on this machine. Returns `false` if `stop` became true before all of them ended.
+/// Executes the remaining runs on this machine. Returns `false` if `stop` became true before all of
+/// them ended.
 fn run_here(
     shell: Shell,
     experiment: &Experiment,
@@ -219,14 +243,20 @@ fn run_here(
 ) -> Result<bool, ExperimentError> {
     silence_panics();
     let mut bar = ExperimentProgress::new(shell, runs.len());
-    let is_complete =
-        pool::run(experiment, runs, folder, (execution.runner(), execution.jobs), stop, |progress| bar.show(progress));
+    let is_complete = pool::run(
+        experiment,
+        runs,
+        folder,
+        (execution.runner(), execution.jobs),
+        stop,
+        |progress| bar.show(progress),
+    );
     bar.bar.finish_and_clear();
     is_complete
 }
 
-/// Submits the remaining runs as a Slurm job, unless the experiment already has a job, and waits for the job. Returns
-/// `false` if `stop` became true before the job ended.
+/// Submits the remaining runs as a Slurm job, unless the experiment already has a job, and waits
+/// for the job. Returns `false` if `stop` became true before the job ended.
 fn submit_and_follow(
     shell: Shell,
     (slurm, platform): (&SlurmCluster, Platform),
@@ -249,7 +279,8 @@ fn submit_and_follow(
     let Some(job) = submitted else { return Ok(true) };
     // The job's tasks hold shared locks, too.
     let _lock = folder.lock_shared()?;
-    let cluster_option = job.cluster.as_ref().map_or_else(String::new, |cluster| format!(" --clusters={cluster}"));
+    let cluster_option =
+        job.cluster.as_ref().map_or_else(String::new, |cluster| format!(" --clusters={cluster}"));
     shell.print_text(&format!(
         "following Slurm job {}; Ctrl-C leaves it running, `scancel{cluster_option} {}` stops it",
         job.id, job.id
@@ -287,12 +318,16 @@ impl ExperimentProgress {
         let done_at_start = *self.done_at_start.get_or_insert(progress.done);
         self.bar.set_position(progress.done as u64);
         let (done, pending) = (progress.done - done_at_start, progress.total - progress.done);
-        let last =
-            progress.last.as_ref().map(|(cell, seed)| format!("{} seed {seed}", cell.join(" "))).unwrap_or_default();
+        let last = progress
+            .last
+            .as_ref()
+            .map(|(cell, seed)| format!("{} seed {seed}", cell.join(" ")))
+            .unwrap_or_default();
         // A rough estimate, because runs differ in length.
         let left = (done > 0).then(|| self.start.elapsed().mul_f64(pending as f64 / done as f64));
-        let left =
-            left.map_or_else(String::new, |left| format!("about {} left, ", format_duration(whole_seconds(left))));
+        let left = left.map_or_else(String::new, |left| {
+            format!("about {} left, ", format_duration(whole_seconds(left)))
+        });
         self.bar.set_message(format!("{left}{} failed  {last}", progress.failed));
     }
 }
@@ -302,7 +337,8 @@ const fn whole_seconds(span: Duration) -> Duration {
     Duration::from_secs(span.as_secs())
 }
 
-/// How long a part waits for another process that has locked the folder: longer than it takes to submit a job.
+/// How long a part waits for another process that has locked the folder: longer than it takes to
+/// submit a job.
 const SUBMISSION_LIMIT: Duration = Duration::from_secs(60);
 /// The subfolder for the logs of real peers, with a folder for each run.
 const LOGS: &str = "logs";

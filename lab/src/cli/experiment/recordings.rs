@@ -1,4 +1,5 @@
-//! `--record`: repeats runs of an experiment with a recorder, and writes the pages that its report links to.
+//! `--record`: repeats runs of an experiment with a recorder, and writes the pages that its report
+//! links to.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -24,11 +25,15 @@ pub(super) fn record_runs(
 ) -> Result<(), ExperimentError> {
     let runs = recordable_runs(folder, cells)?;
     if runs.is_empty() {
-        shell.print_text("Nothing to record: that needs a finished, simulated run with a chain and at most 200 peers.");
+        shell.print_text(
+            "Nothing to record: that needs a finished, simulated run with a chain and at most 200 \
+             peers.",
+        );
     }
     for run in runs.iter().filter(|run| !folder.path().join(&run.file).exists()) {
         shell.print_text(&format!("recording {}", run.label));
-        let error = |reason| ExperimentError::file(folder.path().join(&run.file), "recording", reason);
+        let error =
+            |reason| ExperimentError::file(folder.path().join(&run.file), "recording", reason);
         let Some(page) = page_of(run, stop).map_err(error)? else { break };
         folder.create_dir(RECORDINGS)?;
         folder.write(&run.file, page.as_bytes())?;
@@ -42,7 +47,9 @@ fn page_of(run: &RecordableRun<'_>, stop: &AtomicBool) -> Result<Option<String>,
     let recorder = Recorder::new(run.scenario, &plan).map_err(|error| error.to_string())?;
     let (end, mut world) = (plan.stop.time, Trial::world(plan));
     recorder.attach(world.net_mut());
-    while advance(&mut world, end, EVENTS_PER_LOOK).map_err(|broken| broken.to_string())? == RunStatus::Paused {
+    while advance(&mut world, end, EVENTS_PER_LOOK).map_err(|broken| broken.to_string())?
+        == RunStatus::Paused
+    {
         if stop.load(Ordering::Relaxed) {
             return Ok(None);
         }

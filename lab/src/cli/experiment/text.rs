@@ -31,7 +31,12 @@ pub(super) fn results_text(shell: Shell, results: &ExperimentResults) -> String 
     if let Some(summary) = &results.summary {
         lines.push(answer(shell, summary));
         for failure in &summary.failures {
-            lines.push(format!("FAILED {}, seed {}: {}", failure.cell.join(" "), failure.seed, failure.reason));
+            lines.push(format!(
+                "FAILED {}, seed {}: {}",
+                failure.cell.join(" "),
+                failure.seed,
+                failure.reason
+            ));
         }
     }
     if results.interrupted {
@@ -46,22 +51,35 @@ pub(super) fn results_text(shell: Shell, results: &ExperimentResults) -> String 
 
 /// Formats the headline metrics of each cell, and the result in words.
 fn answer(shell: Shell, summary: &Summary) -> String {
-    let metrics: Vec<_> = summary.answer.headline.iter().filter_map(|name| summary.metric(name)).collect();
+    let metrics: Vec<_> =
+        summary.answer.headline.iter().filter_map(|name| summary.metric(name)).collect();
     let axes = summary.varied_axes();
-    let mut header: Vec<String> = axes.iter().map(|&axis| summary.axes[axis].name.to_uppercase()).collect();
-    header.extend(metrics.iter().map(|metric| format!("#{}", two_lines(&words::title(metric).to_uppercase()))));
+    let mut header: Vec<String> =
+        axes.iter().map(|&axis| summary.axes[axis].name.to_uppercase()).collect();
+    header.extend(
+        metrics
+            .iter()
+            .map(|metric| format!("#{}", two_lines(&words::title(metric).to_uppercase()))),
+    );
     let row = |cell: &CellSummary| {
-        let figure =
-            |metric: &&Metric| cell.figures.get(&metric.name).map_or("-".to_owned(), |it| words::estimate(metric, it));
-        axes.iter().map(|&axis| cell.values[axis].clone()).chain(metrics.iter().map(figure)).map(Cell::new).collect()
+        let figure = |metric: &&Metric| {
+            cell.figures.get(&metric.name).map_or("-".to_owned(), |it| words::estimate(metric, it))
+        };
+        axes.iter()
+            .map(|&axis| cell.values[axis].clone())
+            .chain(metrics.iter().map(figure))
+            .map(Cell::new)
+            .collect()
     };
     let rows: Vec<Vec<Cell>> = summary.cells.iter().map(row).collect();
     let header: Vec<&str> = header.iter().map(String::as_str).collect();
     // The first metrics are the most important ones.
-    let optional = header[axes.len()..].iter().skip(1).rev().map(|name| name.trim_start_matches('#'));
+    let optional =
+        header[axes.len()..].iter().skip(1).rev().map(|name| name.trim_start_matches('#'));
     let (table, _) = layout::narrow_table(shell, &header, &rows, &optional.collect::<Vec<_>>());
     let left_out = &summary.answer.left_out;
-    let left_out = (!left_out.is_empty()).then(|| format!("Left out (add --full): {}.", left_out.join("; ")));
+    let left_out =
+        (!left_out.is_empty()).then(|| format!("Left out (add --full): {}.", left_out.join("; ")));
     let paragraphs = summary.answer.verdict.iter().chain(&summary.answer.notes).chain(&left_out);
     [table]
         .into_iter()
@@ -87,11 +105,16 @@ pub(super) fn changes_text(shell: Shell, difference: &Comparison) -> String {
     if changes.is_empty() {
         lines.push(format!("no significant change in {compared} comparisons"));
     } else {
-        let mut table = shell.table(&["CELL", "METRIC", "#BEFORE", "#AFTER", "#RATIO", "#P-VALUE", ""]);
+        let mut table =
+            shell.table(&["CELL", "METRIC", "#BEFORE", "#AFTER", "#RATIO", "#P-VALUE", ""]);
         for change in changes {
-            let ratio =
-                if change.before == 0.0 { "-".to_owned() } else { format!("{:.3}", change.after / change.before) };
-            let verdict = change.is_better.map_or("", |is_better| if is_better { "better" } else { "worse" });
+            let ratio = if change.before == 0.0 {
+                "-".to_owned()
+            } else {
+                format!("{:.3}", change.after / change.before)
+            };
+            let verdict =
+                change.is_better.map_or("", |is_better| if is_better { "better" } else { "worse" });
             table.add_row([
                 change.cell.join(" "),
                 change.metric.clone(),
@@ -103,11 +126,13 @@ pub(super) fn changes_text(shell: Shell, difference: &Comparison) -> String {
             ]);
         }
         lines.push(render(&table).to_string());
-        lines.push(format!("{} of {compared} comparisons show a significant change", changes.len()));
+        lines
+            .push(format!("{} of {compared} comparisons show a significant change", changes.len()));
     }
     if *unjudged > 0 {
         lines.push(format!(
-            "{unjudged} comparisons could not be tested, which needs at least two runs per cell and values that vary"
+            "{unjudged} comparisons could not be tested, which needs at least two runs per cell \
+             and values that vary"
         ));
     }
     if !run_differently.is_empty() {

@@ -1,5 +1,5 @@
-//! Simulates several seeds in parallel. Each simulation is created, run and dropped on one thread. Results are reported
-//! in the order of the seeds, even if the simulations finish in another order.
+//! Simulates several seeds in parallel. Each simulation is created, run and dropped on one thread.
+//! Results are reported in the order of the seeds, even if the simulations finish in another order.
 
 use std::any::Any;
 use std::collections::BTreeMap;
@@ -13,7 +13,8 @@ use std::thread;
 use synod_machine::Time;
 use synod_scenario::Broken;
 
-/// Runs `work` for every seed on `jobs` threads, and passes the results to `on_result` in the order of the seeds.
+/// Runs `work` for every seed on `jobs` threads, and passes the results to `on_result` in the order
+/// of the seeds.
 pub(in crate::cli) fn batch<T: Send>(
     seeds: RangeInclusive<u64>,
     jobs: usize,
@@ -61,12 +62,15 @@ pub(in crate::cli) fn batch<T: Send>(
     });
 }
 
-/// Runs `work` on a separate thread. If it panics, the panic is returned as an error and not printed.
+/// Runs `work` on a separate thread. If it panics, the panic is returned as an error and not
+/// printed.
 pub(super) fn run_on_thread<T: Send>(work: impl FnOnce() -> T + Send) -> Result<T, Broken> {
     silence_panics();
     thread::scope(|scope| {
         let thread = thread::Builder::new().name(format!("{THREAD_NAME_PREFIX}0"));
-        let running = thread.spawn_scoped(scope, || catch_panic(work)).expect("the system can start a thread");
+        let running = thread
+            .spawn_scoped(scope, || catch_panic(work))
+            .expect("the system can start a thread");
         running.join().expect("`catch_panic` returns panics as errors")
     })
 }
@@ -77,7 +81,11 @@ fn catch_panic<T>(work: impl FnOnce() -> T) -> Result<T, Broken> {
         let panic: &(dyn Any + Send) = &*panic;
         let text = panic.downcast_ref::<String>().cloned();
         let reason = text.or_else(|| panic.downcast_ref::<&str>().map(ToString::to_string));
-        Broken { step: 0, at: Time::ZERO, reason: reason.unwrap_or_else(|| "panic without a message".to_owned()) }
+        Broken {
+            step: 0,
+            at: Time::ZERO,
+            reason: reason.unwrap_or_else(|| "panic without a message".to_owned()),
+        }
     })
 }
 
@@ -111,14 +119,20 @@ mod tests {
             seed * seed
         };
         batch(3..=8, 4, work, |seed, result| results.push((seed, result.ok())));
-        let expected: Vec<(u64, Option<u64>)> = (3..9).map(|seed| (seed, Some(seed * seed))).collect();
+        let expected: Vec<(u64, Option<u64>)> =
+            (3..9).map(|seed| (seed, Some(seed * seed))).collect();
         assert_eq!(results, expected);
     }
 
     #[test]
     fn the_last_seeds_are_run_once() {
         let mut results = Vec::new();
-        batch(u64::MAX - 1..=u64::MAX, 4, |seed| seed, |seed, result| results.push((seed, result.ok())));
+        batch(
+            u64::MAX - 1..=u64::MAX,
+            4,
+            |seed| seed,
+            |seed, result| results.push((seed, result.ok())),
+        );
         assert_eq!(results, [u64::MAX - 1, u64::MAX].map(|seed| (seed, Some(seed))));
     }
 
@@ -129,7 +143,9 @@ mod tests {
             assert!(seed != 2, "two is not allowed");
             seed
         };
-        batch(1..=3, 2, work, |seed, result| results.push((seed, result.map_err(|broken| broken.reason))));
+        batch(1..=3, 2, work, |seed, result| {
+            results.push((seed, result.map_err(|broken| broken.reason)))
+        });
         assert_eq!(results, [(1, Ok(1)), (2, Err("two is not allowed".to_owned())), (3, Ok(3))]);
     }
 }

@@ -1,4 +1,5 @@
-//! Reads scenarios from files or from the program itself, applies the options of the command line, and plans runs.
+//! Reads scenarios from files or from the program itself, applies the options of the command line,
+//! and plans runs.
 
 use std::fs;
 use std::io;
@@ -16,14 +17,15 @@ use crate::error::CommandError;
 use crate::quote::quote_path;
 use crate::units;
 
-/// The options that select a scenario and a seed. The scenario is part of the program, read from a file, or generated
-/// as by `synod swarm`.
+/// The options that select a scenario and a seed. The scenario is part of the program, read from a
+/// file, or generated as by `synod swarm`.
 #[derive(Clone, Debug, Args)]
 pub(super) struct SeededScenario {
     /// A scenario file, or a name from `synod sim list`
     #[arg(value_name = "FILE|NAME", required_unless_present = "swarm")]
     pub(super) file: Option<PathBuf>,
-    /// Use the scenario that `synod swarm` generates from the seed for this consensus engine, instead of a file
+    /// Use the scenario that `synod swarm` generates from the seed for this consensus engine,
+    /// instead of a file
     #[arg(long, value_name = "ENGINE", conflicts_with = "file", value_parser = choices::swarm())]
     swarm: Option<Swarm>,
     /// The seed of the run
@@ -40,7 +42,8 @@ impl SeededScenario {
             (Some(path), _) => ScenarioFile::read(path, &self.overrides),
             (None, engine) => {
                 let swarm = engine.unwrap_or(Swarm::Pow);
-                let (path, scenario) = (Path::new(SWARM).join(swarm.name()), swarm.scenario(self.seed));
+                let (path, scenario) =
+                    (Path::new(SWARM).join(swarm.name()), swarm.scenario(self.seed));
                 ScenarioFile { path, scenario, overrides: self.overrides.clone() }.apply_overrides()
             }
         }
@@ -59,8 +62,8 @@ pub(super) struct ScenarioFile {
 }
 
 impl ScenarioFile {
-    /// Reads a scenario and applies the overrides. If there is no file at `path`, it is the name of a scenario that is
-    /// part of the program.
+    /// Reads a scenario and applies the overrides. If there is no file at `path`, it is the name of
+    /// a scenario that is part of the program.
     pub(super) fn read(path: &Path, overrides: &Overrides) -> Result<Self, CommandError> {
         let to_error = |source| CommandError::Scenario { path: path.to_path_buf(), source };
         let bundled = path.to_str().filter(|_| !path.is_file()).and_then(bundled::text);
@@ -68,7 +71,9 @@ impl ScenarioFile {
             Some(text) => text.to_owned(),
             None => {
                 let bytes = fs::read(path).map_err(|source| match source.kind() {
-                    io::ErrorKind::NotFound => CommandError::ScenarioNotFound { path: path.to_path_buf() },
+                    io::ErrorKind::NotFound => {
+                        CommandError::ScenarioNotFound { path: path.to_path_buf() }
+                    }
                     _ => CommandError::io(path, source),
                 })?;
                 text::decode(&bytes).map_err(|error| to_error(error.into()))?
@@ -81,11 +86,14 @@ impl ScenarioFile {
     fn apply_overrides(mut self) -> Result<Self, CommandError> {
         if !self.overrides.set.is_empty() {
             let changed = with_fields(&self.scenario, &self.overrides.set)?;
-            self.scenario = changed.map_err(|source| CommandError::Scenario { path: self.path.clone(), source })?;
+            self.scenario = changed
+                .map_err(|source| CommandError::Scenario { path: self.path.clone(), source })?;
         }
         self.scenario.peers = self.overrides.peers.unwrap_or(self.scenario.peers);
         self.scenario.codec |= self.overrides.codec;
-        self.scenario.check().map_err(|source| CommandError::Scenario { path: self.path.clone(), source })?;
+        self.scenario
+            .check()
+            .map_err(|source| CommandError::Scenario { path: self.path.clone(), source })?;
         Ok(self)
     }
 
@@ -102,15 +110,17 @@ impl ScenarioFile {
     /// Reads all scenarios in a folder, sorted by file name.
     pub(super) fn read_all(folder: &Path) -> Result<Vec<Self>, CommandError> {
         let entries = fs::read_dir(folder).map_err(|error| CommandError::io(folder, error))?;
-        let paths =
-            entries.map(|entry| entry.map(|entry| entry.path()).map_err(|error| CommandError::io(folder, error)));
+        let paths = entries.map(|entry| {
+            entry.map(|entry| entry.path()).map_err(|error| CommandError::io(folder, error))
+        });
         let mut paths = paths.collect::<Result<Vec<_>, _>>()?;
         paths.retain(|path| path.extension().is_some_and(|extension| extension == "toml"));
         paths.sort_unstable();
         paths.iter().map(|path| Self::read(path, &Overrides::default())).collect()
     }
 
-    /// Plans the run of a seed. Other files that the scenario names are read from the scenario's folder.
+    /// Plans the run of a seed. Other files that the scenario names are read from the scenario's
+    /// folder.
     pub(super) fn plan(&self, seed: u64) -> Result<Plan, CommandError> {
         let folder = self.path.parent().unwrap_or(Path::new(""));
         let plan = self.scenario.plan_in(seed, folder);
@@ -120,31 +130,40 @@ impl ScenarioFile {
     /// The command that replays a seed.
     pub(super) fn replay_command(&self, seed: u64) -> String {
         let options = self.overrides.options();
-        if let Some(swarm) = self.path.strip_prefix(SWARM).ok().and_then(|name| Swarm::named(name.to_str()?)) {
+        if let Some(swarm) =
+            self.path.strip_prefix(SWARM).ok().and_then(|name| Swarm::named(name.to_str()?))
+        {
             return format!("synod sim replay --swarm {swarm} --seed {seed}{options}");
         }
         format!("synod sim replay {} --seed {seed}{options}", quote_path(&self.path))
     }
 }
 
-/// The scenario with other values in some fields. A new `kind` replaces its whole table, because each kind has its own
-/// fields. It is therefore set first.
+/// The scenario with other values in some fields. A new `kind` replaces its whole table, because
+/// each kind has its own fields. It is therefore set first.
 fn with_fields(
     scenario: &Scenario,
     fields: &[(String, String)],
 ) -> Result<Result<Scenario, ScenarioError>, CommandError> {
-    let mut table =
-        toml::Table::try_from(scenario).map_err(|error| CommandError::usage(format!("`--set`: {error}")))?;
-    let (kinds, others): (Vec<_>, Vec<_>) = fields.iter().partition(|(field, _)| field.ends_with(".kind"));
+    let mut table = toml::Table::try_from(scenario)
+        .map_err(|error| CommandError::usage(format!("`--set`: {error}")))?;
+    let (kinds, others): (Vec<_>, Vec<_>) =
+        fields.iter().partition(|(field, _)| field.ends_with(".kind"));
     for (field, text) in kinds.into_iter().chain(others) {
         let value = units::toml_value(text);
-        let current = field.split('.').try_fold(toml::Value::Table(table.clone()), |at, name| at.get(name).cloned());
-        let (path, value) = match field.strip_suffix(".kind").filter(|_| current.as_ref() != Some(&value)) {
+        let current = field
+            .split('.')
+            .try_fold(toml::Value::Table(table.clone()), |at, name| at.get(name).cloned());
+        let (path, value) = match field
+            .strip_suffix(".kind")
+            .filter(|_| current.as_ref() != Some(&value))
+        {
             Some(section) => (section, toml::Table::from_iter([("kind".to_owned(), value)]).into()),
             None => (field.as_str(), value),
         };
-        put(&mut table, path, &value)
-            .map_err(|expected| CommandError::usage(format!("`--set {field}`: expected {expected}")))?;
+        put(&mut table, path, &value).map_err(|expected| {
+            CommandError::usage(format!("`--set {field}`: expected {expected}"))
+        })?;
     }
     // The text is in no file, so a line would mislead.
     Ok(Scenario::parse(&table.to_string()).map_err(ScenarioError::unplaced))

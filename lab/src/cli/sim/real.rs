@@ -1,4 +1,5 @@
-//! `synod sim run --real`: runs a scenario with real peers and in the simulator, and compares their messages.
+//! `synod sim run --real`: runs a scenario with real peers and in the simulator, and compares their
+//! messages.
 
 use std::fs;
 use std::time::Duration;
@@ -34,7 +35,8 @@ pub(super) async fn run(
     let folder = std::env::temp_dir().join(format!("synod-real-{}", std::process::id()));
     let options = Options { program: program()?, dir: folder.clone(), gossip };
     let spinner = shell.spinner("starting real peers");
-    let measured = measure::run(&file.scenario, &plan, &options, |stage| spinner.set_message(stage)).await;
+    let measured =
+        measure::run(&file.scenario, &plan, &options, |stage| spinner.set_message(stage)).await;
     spinner.finish_and_clear();
     // After a failure the folder stays, because the error refers to the logs in it.
     let real = measured?;
@@ -50,14 +52,24 @@ fn text(shell: Shell, comparison: &RunComparison) -> String {
     let RunComparison { simulated, real, .. } = comparison;
     let mut table = shell.table(&["", "#SIMULATED", "#REAL", "#REAL/SIMULATED"]);
     let mut row = |name: &str, simulated: Option<f64>, real: Option<f64>| {
-        let show = |value: Option<f64>| value.map_or_else(|| "-".to_owned(), |value| format!("{value:.2}"));
+        let show = |value: Option<f64>| {
+            value.map_or_else(|| "-".to_owned(), |value| format!("{value:.2}"))
+        };
         let ratio = simulated.zip(real).filter(|(simulated, _)| *simulated > 0.0);
         let ratio = ratio.map(|(simulated, real)| real / simulated);
         table.add_row([name.to_owned(), show(simulated), show(real), show(ratio)]);
     };
     let (simulated_costs, real_costs) = (&simulated.costs, &real.costs);
-    row("pushes per block", Some(simulated_costs.pushes_per_block), Some(real_costs.pushes_per_block));
-    row("pushes per payment", Some(simulated_costs.pushes_per_payment), Some(real_costs.pushes_per_payment));
+    row(
+        "pushes per block",
+        Some(simulated_costs.pushes_per_block),
+        Some(real_costs.pushes_per_block),
+    );
+    row(
+        "pushes per payment",
+        Some(simulated_costs.pushes_per_payment),
+        Some(real_costs.pushes_per_payment),
+    );
     row("lists per second", simulated_costs.lists_per_second, real_costs.lists_per_second);
     row("messages per block", Some(simulated_costs.per_block), Some(real_costs.per_block));
     row("messages per payment", simulated_costs.per_payment, real_costs.per_payment);

@@ -23,7 +23,8 @@ Example:
   synod sim replay --swarm pow --seed 7
   synod sim replay partition --seed 7 --until-step 12000 --trace-peers 3,4 --trace before.shiviz
 
-The scenario runs twice: first to find the step where it fails, then to record the events before that step. The exit
+The scenario runs twice: first to find the step where it fails, then to record the events before \
+                        that step. The exit
 code is 5 if the run failed.")]
 pub(in crate::cli) struct ReplayArgs {
     #[command(flatten)]
@@ -43,14 +44,18 @@ pub(in crate::cli) struct ReplayArgs {
 struct ReplayReport {
     #[serde(flatten)]
     report: RunReport,
-    /// Whether the second run failed at the same step and for the same reason as the first. `None` if the first run did
-    /// not fail, or if a signal interrupted the second one.
+    /// Whether the second run failed at the same step and for the same reason as the first. `None`
+    /// if the first run did not fail, or if a signal interrupted the second one.
     reproduced: Option<bool>,
     /// The latest events, oldest first.
     last: Vec<String>,
 }
 
-pub(super) fn run(shell: Shell, args: &ReplayArgs, stop: &AtomicBool) -> Result<Exit, CommandError> {
+pub(super) fn run(
+    shell: Shell,
+    args: &ReplayArgs,
+    stop: &AtomicBool,
+) -> Result<Exit, CommandError> {
     let seed = args.scenario.seed;
     let file = args.scenario.read()?;
     let plan = file.plan(seed)?;
@@ -60,7 +65,11 @@ pub(super) fn run(shell: Shell, args: &ReplayArgs, stop: &AtomicBool) -> Result<
         Err(error) if args.trace.file().is_some() => return Err(error),
         Err(_) => None,
     };
-    let options = |record| RunOptions { checks: file.scenario.checks.clone(), record, steps_max: args.until_step };
+    let options = |record| RunOptions {
+        checks: file.scenario.checks.clone(),
+        record,
+        steps_max: args.until_step,
+    };
     let spinner = shell.spinner(&format!("running seed {seed}"));
     let run_once = |record: Option<TraceOptions>| {
         let (plan, options) = (&plan, options(record));
@@ -73,16 +82,22 @@ pub(super) fn run(shell: Shell, args: &ReplayArgs, stop: &AtomicBool) -> Result<
         Err(broken) => broken.step,
     };
     let record = filter.map(|filter| {
-        let from_step = if args.trace.file().is_some() { 0 } else { last_step.saturating_sub(STEPS_BEFORE_END) };
+        let from_step = if args.trace.file().is_some() {
+            0
+        } else {
+            last_step.saturating_sub(STEPS_BEFORE_END)
+        };
         TraceOptions { filter, from_step }
     });
     let second = if stop.load(Ordering::Relaxed) { None } else { Some(run_once(record)) };
     spinner.finish_and_clear();
     let first = result_or_error(&file, seed, first)?;
     let second = second.map(|second| result_or_error(&file, seed, second)).transpose()?;
-    let completed = second.as_ref().map(|second| &second.report).filter(|report| !report.interrupted);
-    let reproduced =
-        completed.filter(|_| first.report.failed.is_some()).map(|report| report.failed == first.report.failed);
+    let completed =
+        second.as_ref().map(|second| &second.report).filter(|report| !report.interrupted);
+    let reproduced = completed
+        .filter(|_| first.report.failed.is_some())
+        .map(|report| report.failed == first.report.failed);
     let last = second.map(|second| second.last_events).unwrap_or_default();
     let interrupted = first.report.interrupted;
     let replay = ReplayReport { report: first.report, reproduced, last };
@@ -114,12 +129,22 @@ impl RunResult {
             (None, _) | (_, None) => Ok(()),
         };
         let steps = run.world.net().stats().steps;
-        Self { report: RunReport::of(file, run.outcome, run.broken, run.is_interrupted), steps, last_events, written }
+        Self {
+            report: RunReport::of(file, run.outcome, run.broken, run.is_interrupted),
+            steps,
+            last_events,
+            written,
+        }
     }
 }
 
-/// Returns the result of a run, or an error if the trace could not be written. A panic becomes a failure report.
-fn result_or_error(file: &ScenarioFile, seed: u64, run: Result<RunResult, Broken>) -> Result<RunResult, CommandError> {
+/// Returns the result of a run, or an error if the trace could not be written. A panic becomes a
+/// failure report.
+fn result_or_error(
+    file: &ScenarioFile,
+    seed: u64,
+    run: Result<RunResult, Broken>,
+) -> Result<RunResult, CommandError> {
     match run {
         Ok(RunResult { written: Err(error), .. }) => Err(error),
         Ok(result) => Ok(result),
@@ -141,14 +166,20 @@ fn text(shell: Shell, replay: &ReplayReport) -> String {
         lines.extend(replay.last.iter().map(|line| format!("  {line}")));
     }
     match replay.reproduced {
-        None if has_failed => lines.push("interrupted before the failure was reproduced".to_owned()),
+        None if has_failed => {
+            lines.push("interrupted before the failure was reproduced".to_owned())
+        }
         None => lines.push("the run did not fail".to_owned()),
-        Some(true) => lines.push("reproduced: both runs failed at the same step for the same reason".to_owned()),
-        Some(false) => lines.push("not reproduced: the second run did not fail in the same way".to_owned()),
+        Some(true) => lines
+            .push("reproduced: both runs failed at the same step for the same reason".to_owned()),
+        Some(false) => {
+            lines.push("not reproduced: the second run did not fail in the same way".to_owned())
+        }
     }
     lines.extend(replay.report.failure());
     lines.join("\n")
 }
 
-/// The number of steps that are recorded before the end of the run, unless the whole trace is written to a file.
+/// The number of steps that are recorded before the end of the run, unless the whole trace is
+/// written to a file.
 const STEPS_BEFORE_END: u64 = 2_000;

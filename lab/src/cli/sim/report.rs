@@ -1,4 +1,5 @@
-//! Prints the results of simulated runs as text or JSON, and failures with the commands that replay them.
+//! Prints the results of simulated runs as text or JSON, and failures with the commands that replay
+//! them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -42,7 +43,12 @@ pub(super) struct RunFailure {
 }
 
 impl RunReport {
-    pub(super) fn of(file: &ScenarioFile, outcome: Outcome, broken: Option<Broken>, interrupted: bool) -> Self {
+    pub(super) fn of(
+        file: &ScenarioFile,
+        outcome: Outcome,
+        broken: Option<Broken>,
+        interrupted: bool,
+    ) -> Self {
         let seed = outcome.seed;
         let failed = broken.map(|broken| RunFailure::of(file, seed, &broken));
         let file = file.path.display().to_string();
@@ -65,14 +71,16 @@ impl RunReport {
         let Self { file, seed, commit, .. } = self;
         let RunFailure { step, time, reason, replay } = self.failed.as_ref()?;
         Some(format!(
-            "FAILED scenario={file} seed={seed} commit={commit} step={step} time={time}: {reason}\nreplay: {replay}"
+            "FAILED scenario={file} seed={seed} commit={commit} step={step} time={time}: \
+             {reason}\nreplay: {replay}"
         ))
     }
 }
 
 impl RunFailure {
     pub(super) fn of(file: &ScenarioFile, seed: u64, broken: &Broken) -> Self {
-        let lines: Vec<&str> = broken.reason.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
+        let lines: Vec<&str> =
+            broken.reason.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
         let (step, time) = (broken.step, broken.at.to_string());
         Self { step, time, reason: lines.join("; "), replay: file.replay_command(seed) }
     }
@@ -83,13 +91,16 @@ pub(super) fn print(shell: Shell, runs: &[RunReport], is_single: bool) {
     if shell.json {
         match runs {
             [run] if is_single => shell.print(&run.json()),
-            runs => shell.print(&serde_json::to_string_pretty(runs).expect("the value can be serialised")),
+            runs => shell
+                .print(&serde_json::to_string_pretty(runs).expect("the value can be serialised")),
         }
         return;
     }
     match runs {
         [] => shell.print("interrupted before the first run ended"),
-        [RunReport { outcome: Some(outcome), .. }] if is_single => shell.print(&run_text(shell, outcome)),
+        [RunReport { outcome: Some(outcome), .. }] if is_single => {
+            shell.print(&run_text(shell, outcome))
+        }
         runs => shell.print(&runs_table(shell, runs)),
     }
     for failure in runs.iter().filter_map(RunReport::failure) {
@@ -112,10 +123,22 @@ pub(super) fn run_text(shell: Shell, outcome: &Outcome) -> String {
             percent(chain.stale_rate),
             percent(chain.fork_rate)
         ),
-        format!("           depth of reorganisations: {}", format_counts(&chain.reorganisations, "none")),
-        format!("intervals  {} on average", format_figure(chain.interval_mean_seconds, format_seconds)),
-        format!("blocks     {} bytes on average", format_figure(chain.block_bytes_mean, format_count)),
-        format!("payments   {} acknowledged, {} confirmed", payments.acknowledged, payments.confirmed),
+        format!(
+            "           depth of reorganisations: {}",
+            format_counts(&chain.reorganisations, "none")
+        ),
+        format!(
+            "intervals  {} on average",
+            format_figure(chain.interval_mean_seconds, format_seconds)
+        ),
+        format!(
+            "blocks     {} bytes on average",
+            format_figure(chain.block_bytes_mean, format_count)
+        ),
+        format!(
+            "payments   {} acknowledged, {} confirmed",
+            payments.acknowledged, payments.confirmed
+        ),
         format!("           refused: {}", format_counts(&payments.refused, "none")),
         format!("           double spends detected: {}", payments.conflicts_seen),
         format!("rejects    {}", format_counts(&outcome.rejects, "none")),
@@ -127,30 +150,53 @@ pub(super) fn run_text(shell: Shell, outcome: &Outcome) -> String {
     let mut delays = shell.table(&["DELAY (s)", "#MEAN", "#P50", "#P90", "#P99", "#MAX"]);
     let delay = |percentile: &str| format_delay(&outcome.spread, percentile);
     let mean = format_figure(spread.delay_mean, three_decimals);
-    delays.add_row(["block to peer".to_owned(), mean, delay("50"), delay("90"), delay("99"), delay("100")]);
+    delays.add_row([
+        "block to peer".to_owned(),
+        mean,
+        delay("50"),
+        delay("90"),
+        delay("99"),
+        delay("100"),
+    ]);
     lines.push(render(&delays));
     let reaches = spread.reach_mean.iter().filter(|(_, secs)| secs.is_finite());
-    let mut reaches: Vec<(u32, f64)> = reaches.filter_map(|(share, secs)| Some((share.parse().ok()?, *secs))).collect();
+    let mut reaches: Vec<(u32, f64)> =
+        reaches.filter_map(|(share, secs)| Some((share.parse().ok()?, *secs))).collect();
     reaches.sort_by_key(|(share, _)| *share);
     if !reaches.is_empty() {
         let reaches = reaches.iter().map(|(share, secs)| format!("{share} % after {secs:.3}"));
-        lines.push(format!("average time for a block to reach peers: {}", reaches.collect::<Vec<_>>().join(", ")));
+        lines.push(format!(
+            "average time for a block to reach peers: {}",
+            reaches.collect::<Vec<_>>().join(", ")
+        ));
     }
     lines.push(String::new());
     lines.extend(stakes_table(shell, outcome));
     let mut messages = shell.table(&["MESSAGE", "#SENT", "#BYTES", "#PER BLOCK AND PEER"]);
     for kind in &outcome.messages {
         let (sent, bytes) = (format_count(kind.messages as f64), format_count(kind.bytes as f64));
-        messages.add_row([kind.kind.to_owned(), sent, bytes, format_figure(kind.per_node_block, three_decimals)]);
+        messages.add_row([
+            kind.kind.to_owned(),
+            sent,
+            bytes,
+            format_figure(kind.per_node_block, three_decimals),
+        ]);
     }
     lines.extend([render(&messages), String::new()]);
-    let rate = |count: u64, per_second: f64| format!("{} ({}/s)", format_count(count as f64), format_count(per_second));
-    let memory = cost.memory_peak_bytes.map_or_else(|| "unknown".to_owned(), |bytes| format!("{} MiB", bytes >> 20));
+    let rate = |count: u64, per_second: f64| {
+        format!("{} ({}/s)", format_count(count as f64), format_count(per_second))
+    };
+    let memory = cost
+        .memory_peak_bytes
+        .map_or_else(|| "unknown".to_owned(), |bytes| format!("{} MiB", bytes >> 20));
     lines.extend([
         format!("took       {:.2} s, peak memory {memory}", cost.wall_seconds),
         format!("events     {}", rate(cost.events, cost.events_per_second)),
         format!("delivered  {}", rate(cost.delivered, cost.delivered_per_second)),
-        format!("blocks     {} processed by all peers", rate(cost.node_blocks, cost.node_blocks_per_second)),
+        format!(
+            "blocks     {} processed by all peers",
+            rate(cost.node_blocks, cost.node_blocks_per_second)
+        ),
     ]);
     lines.join("\n")
 }
@@ -160,8 +206,14 @@ fn stakes_table(shell: Shell, outcome: &Outcome) -> Vec<String> {
     if outcome.stakes.is_empty() {
         return Vec::new();
     }
-    let mut table =
-        shell.table(&["WALLET OF PEER", "#STAKE", "#MAIN CHAIN BLOCKS", "#SHARE", "#BLOCKS MADE", "SLASHED"]);
+    let mut table = shell.table(&[
+        "WALLET OF PEER",
+        "#STAKE",
+        "#MAIN CHAIN BLOCKS",
+        "#SHARE",
+        "#BLOCKS MADE",
+        "SLASHED",
+    ]);
     for wallet in &outcome.stakes {
         let slashed = wallet.lost_at.map_or("-".to_owned(), |height| format!("at height {height}"));
         let (stake, share) = (percent(wallet.stake_share), percent(wallet.block_share));
@@ -179,8 +231,18 @@ fn stakes_table(shell: Shell, outcome: &Outcome) -> Vec<String> {
 
 /// Formats several runs as a table with averages.
 fn runs_table(shell: Shell, runs: &[RunReport]) -> String {
-    let header =
-        ["#SEED", "TRACE", "#HEIGHT", "#STALE", "#P50 (s)", "#P90 (s)", "#PAYMENTS", "#TOOK (s)", "#BLOCKS/S", "ENDED"];
+    let header = [
+        "#SEED",
+        "TRACE",
+        "#HEIGHT",
+        "#STALE",
+        "#P50 (s)",
+        "#P90 (s)",
+        "#PAYMENTS",
+        "#TOOK (s)",
+        "#BLOCKS/S",
+        "ENDED",
+    ];
     let mut table = shell.table(&header);
     for run in runs {
         let Some(outcome) = &run.outcome else {
@@ -218,13 +280,17 @@ fn runs_table(shell: Shell, runs: &[RunReport]) -> String {
 
 /// The mean of the figures that exist.
 fn mean(values: impl Iterator<Item = f64>) -> f64 {
-    let (count, sum) =
-        values.filter(|value| !value.is_nan()).fold((0_u32, 0.0), |(count, sum), value| (count + 1, sum + value));
+    let (count, sum) = values
+        .filter(|value| !value.is_nan())
+        .fold((0_u32, 0.0), |(count, sum), value| (count + 1, sum + value));
     if count == 0 { f64::NAN } else { sum / f64::from(count) }
 }
 
 fn format_delay(spread: &Spread, percentile: &str) -> String {
-    spread.delay_percentiles.get(percentile).map_or_else(String::new, |secs| format_figure(*secs, three_decimals))
+    spread
+        .delay_percentiles
+        .get(percentile)
+        .map_or_else(String::new, |secs| format_figure(*secs, three_decimals))
 }
 
 fn three_decimals(value: f64) -> String {
@@ -243,5 +309,9 @@ fn format_counts<T: ToString>(counts: &BTreeMap<T, u64>, none: &str) -> String {
     if counts.is_empty() {
         return none.to_owned();
     }
-    counts.iter().map(|(name, count)| format!("{} ({count} times)", name.to_string())).collect::<Vec<_>>().join(", ")
+    counts
+        .iter()
+        .map(|(name, count)| format!("{} ({count} times)", name.to_string()))
+        .collect::<Vec<_>>()
+        .join(", ")
 }

@@ -54,10 +54,12 @@ pub(in crate::cli) struct RunArgs {
     /// Write the files that the scenario's `outputs` section selects to this folder
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Also run the scenario with real peers on this machine, and compare the messages that they send
+    /// Also run the scenario with real peers on this machine, and compare the messages that they
+    /// send
     #[arg(long, conflicts_with_all = ["seeds", "jobs", "out", "trace"])]
     real: bool,
-    /// Show the run as a live page in the browser while it is computed, with buttons for faults, payments and attacks
+    /// Show the run as a live page in the browser while it is computed, with buttons for faults,
+    /// payments and attacks
     #[arg(long, conflicts_with_all = ["seeds", "jobs", "out", "trace", "real"])]
     view: bool,
     /// Write a recording of the run, which `synod view FILE` plays
@@ -105,7 +107,8 @@ pub(super) async fn run_viewed(shell: Shell, args: &RunArgs) -> Result<Exit, Com
     let plan = file.plan(args.seed.unwrap_or(file.scenario.seed))?;
     let recorder = Recorder::new(&file.scenario, &plan)?;
     let record = args.record.as_deref().map(|path| (path, recorder.feed()));
-    let run = LiveRun::start(plan, file.scenario.checks.contains(&Check::Oracles), recorder.clone());
+    let run =
+        LiveRun::start(plan, file.scenario.checks.contains(&Check::Oracles), recorder.clone());
     view::show(shell, Source::Simulation(run), &args.page, record).await?;
     Ok(Exit::Ok)
 }
@@ -124,7 +127,9 @@ pub(super) fn run(shell: Shell, args: &RunArgs, stop: &AtomicBool) -> Result<Exi
         });
     }
     if args.page.is_given() {
-        return Err(CommandError::Usage { message: "`--port` and `--no-open` need `--view`".to_owned() });
+        return Err(CommandError::Usage {
+            message: "`--port` and `--no-open` need `--view`".to_owned(),
+        });
     }
     args.record.iter().chain(&args.spread).try_for_each(|path| view::check_writable(path))?;
     if let Some(folder) = &args.out {
@@ -132,7 +137,8 @@ pub(super) fn run(shell: Shell, args: &RunArgs, stop: &AtomicBool) -> Result<Exi
     }
     // Plan the first run early, to report errors in the scenario before any run starts.
     let first_plan = file.plan(*seeds.start())?;
-    let recorder = args.record.is_some().then(|| Recorder::new(&file.scenario, &first_plan)).transpose()?;
+    let recorder =
+        args.record.is_some().then(|| Recorder::new(&file.scenario, &first_plan)).transpose()?;
     let bar = progress_bar(shell, (seeds.end() - seeds.start()).saturating_add(1));
     let record = filter.map(|filter| TraceOptions { filter, from_step: 0 });
     let options = RunOptions { checks: file.scenario.checks.clone(), record, steps_max: None };
@@ -212,17 +218,25 @@ fn write_files(
     if let Some(folder) = &args.out {
         let outputs = file.scenario.outputs;
         let stem = format!("{}-{}", file.scenario.name, report.seed);
-        let write_text = |path: &Path, text: &str| fs::write(path, text).map_err(|error| CommandError::io(path, error));
+        let write_text = |path: &Path, text: &str| {
+            fs::write(path, text).map_err(|error| CommandError::io(path, error))
+        };
         if outputs.outcome {
             write_text(&folder.join(format!("{stem}.json")), &report.json())?;
         }
         if outputs.blocks {
-            write_text(&folder.join(format!("{stem}.blocks.csv")), &blocks_csv(world.experiment().observed()))?;
+            write_text(
+                &folder.join(format!("{stem}.blocks.csv")),
+                &blocks_csv(world.experiment().observed()),
+            )?;
         }
     }
     if let Some(path) = &args.spread {
-        let no_block =
-            || CommandError::usage("`--spread`: no block has reached half of the peers; let the run last longer");
+        let no_block = || {
+            CommandError::usage(
+                "`--spread`: no block has reached half of the peers; let the run last longer",
+            )
+        };
         let plot = super::spread::plot(world).ok_or_else(no_block)?;
         fs::write(path, plot.for_file(path)).map_err(|error| CommandError::io(path, error))?;
     }
@@ -237,7 +251,8 @@ fn jobs(args: &RunArgs) -> usize {
     args.jobs.map_or_else(cores, usize::from)
 }
 
-/// Creates the progress bar. It shows the progress of a single run, or else the number of finished runs.
+/// Creates the progress bar. It shows the progress of a single run, or else the number of finished
+/// runs.
 fn progress_bar(shell: Shell, runs: u64) -> ProgressBar {
     if runs > 1 {
         return shell.bar(runs);

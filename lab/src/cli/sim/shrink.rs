@@ -26,7 +26,8 @@ Example:
   synod sim shrink failing.toml --seed 7 --out smaller.toml
   synod sim shrink --swarm pow --seed 7
 
-Peers, actions and settings are removed as long as the run still fails in the same way. The result is deterministic.")]
+Peers, actions and settings are removed as long as the run still fails in the same way. The result \
+                        is deterministic.")]
 pub(in crate::cli) struct ShrinkArgs {
     #[command(flatten)]
     scenario: SeededScenario,
@@ -56,7 +57,11 @@ struct ShrinkReport {
     replay: String,
 }
 
-pub(super) fn run(shell: Shell, args: &ShrinkArgs, stop: &AtomicBool) -> Result<Exit, CommandError> {
+pub(super) fn run(
+    shell: Shell,
+    args: &ShrinkArgs,
+    stop: &AtomicBool,
+) -> Result<Exit, CommandError> {
     let seed = args.scenario.seed;
     let file = args.scenario.read()?;
     let Some(reason) = failure_reason(&file, seed, stop)? else {
@@ -71,14 +76,21 @@ pub(super) fn run(shell: Shell, args: &ShrinkArgs, stop: &AtomicBool) -> Result<
     let mut tries = 0_u32;
     let shrunk = shrink(&file.scenario, args.tries, |scenario| {
         tries += 1;
-        spinner.set_message(format!("try {tries}: {} peers, {} actions", scenario.peers, scenario.actions.len()));
+        spinner.set_message(format!(
+            "try {tries}: {} peers, {} actions",
+            scenario.peers,
+            scenario.actions.len()
+        ));
         let candidate = ScenarioFile { scenario: scenario.clone(), ..file.clone() };
-        // An invalid candidate does not count as the same failure. After a signal no further candidate is run.
+        // An invalid candidate does not count as the same failure. After a signal no further
+        // candidate is run.
         !stop.load(Ordering::Relaxed)
-            && reason_if_valid(&candidate, seed, stop).is_some_and(|reason| failure_kind(&reason) == original_kind)
+            && reason_if_valid(&candidate, seed, stop)
+                .is_some_and(|reason| failure_kind(&reason) == original_kind)
     });
     spinner.finish_and_clear();
-    let path = args.out.clone().unwrap_or_else(|| default_output(args.scenario.file.as_deref(), seed));
+    let path =
+        args.out.clone().unwrap_or_else(|| default_output(args.scenario.file.as_deref(), seed));
     let mut scenario = shrunk.scenario;
     let folder = |path: &Path| path.parent().unwrap_or(Path::new("")).to_path_buf();
     if folder(&path) != folder(&file.path) {
@@ -91,8 +103,8 @@ pub(super) fn run(shell: Shell, args: &ShrinkArgs, stop: &AtomicBool) -> Result<
     Ok(if stop.load(Ordering::Relaxed) { Exit::Interrupted } else { Exit::Ok })
 }
 
-/// Makes the paths of the scenario's data files absolute, so that a scenario in another folder finds them. `folder` is
-/// where they are relative to.
+/// Makes the paths of the scenario's data files absolute, so that a scenario in another folder
+/// finds them. `folder` is where they are relative to.
 fn name_files_from_anywhere(scenario: &mut Scenario, folder: &Path) {
     let absolute = |name: &mut String| {
         // A path that has no absolute form in UTF-8 stays as it is.
@@ -104,7 +116,9 @@ fn name_files_from_anywhere(scenario: &mut Scenario, folder: &Path) {
     if let Topology::File { path } = &mut scenario.topology {
         absolute(path);
     }
-    if let Some(regions) = scenario.links.regions.as_mut().filter(|name| Regions::builtin(name).is_none()) {
+    if let Some(regions) =
+        scenario.links.regions.as_mut().filter(|name| Regions::builtin(name).is_none())
+    {
         absolute(regions);
     }
 }
@@ -114,7 +128,11 @@ fn reason_if_valid(file: &ScenarioFile, seed: u64, stop: &AtomicBool) -> Option<
     failure_reason(file, seed, stop).ok().flatten()
 }
 
-fn failure_reason(file: &ScenarioFile, seed: u64, stop: &AtomicBool) -> Result<Option<String>, CommandError> {
+fn failure_reason(
+    file: &ScenarioFile,
+    seed: u64,
+    stop: &AtomicBool,
+) -> Result<Option<String>, CommandError> {
     let plan = file.plan(seed)?;
     let options = RunOptions { checks: file.scenario.checks.clone(), ..RunOptions::default() };
     let watch = |_| if stop.load(Ordering::Relaxed) { Watch::Stop } else { Watch::GoOn };
@@ -122,25 +140,33 @@ fn failure_reason(file: &ScenarioFile, seed: u64, stop: &AtomicBool) -> Result<O
     Ok(broken.unwrap_or_else(Some).map(|broken| broken.reason))
 }
 
-/// The kind of a failure, by which two failures are compared: the reason without its details and digits.
+/// The kind of a failure, by which two failures are compared: the reason without its details and
+/// digits.
 fn failure_kind(reason: &str) -> String {
     let line = reason.lines().next().unwrap_or_default();
-    // A failed check starts with one of these kinds, and details follow after a colon. Other reasons are messages of
-    // broken invariants, which are compared as a whole.
+    // A failed check starts with one of these kinds, and details follow after a colon. Other
+    // reasons are messages of broken invariants, which are compared as a whole.
     let kinds = ["diverged", "no agreement", "no progress", "over bounds", "unsafe ("];
     let has_kind = kinds.iter().any(|kind| line.starts_with(kind));
     let part = if has_kind { line.split(": ").next().unwrap_or(line) } else { line };
     part.chars().filter(|c| !c.is_ascii_digit()).collect()
 }
 
-/// The default path of the smaller scenario: beside the original file, or in the current folder if there is none.
+/// The default path of the smaller scenario: beside the original file, or in the current folder if
+/// there is none.
 fn default_output(file: Option<&Path>, seed: u64) -> PathBuf {
     let Some(file) = file else { return PathBuf::from(format!("swarm-{seed}-shrunk.toml")) };
     let stem = file.file_stem().unwrap_or_default().to_string_lossy();
     file.with_file_name(format!("{stem}-shrunk.toml"))
 }
 
-fn shrink_report(original: &Scenario, smaller: &ScenarioFile, seed: u64, tries: usize, reason: String) -> ShrinkReport {
+fn shrink_report(
+    original: &Scenario,
+    smaller: &ScenarioFile,
+    seed: u64,
+    tries: usize,
+    reason: String,
+) -> ShrinkReport {
     let scenario = &smaller.scenario;
     ShrinkReport {
         file: smaller.path.clone(),
@@ -155,7 +181,8 @@ fn shrink_report(original: &Scenario, smaller: &ScenarioFile, seed: u64, tries: 
 fn text(report: &ShrinkReport) -> String {
     let ShrinkReport { file, tries, peers, actions, reason, replay } = report;
     format!(
-        "reduced to {} of {} peers and {} of {} actions after {tries} tries: {}\nfailure: {reason}\nreplay: {replay}",
+        "reduced to {} of {} peers and {} of {} actions after {tries} tries: {}\nfailure: \
+         {reason}\nreplay: {replay}",
         peers[1],
         peers[0],
         actions[1],
@@ -176,7 +203,10 @@ mod tests {
         );
         assert_eq!(failure_kind("unsafe (coins): peer 3 has 7"), "unsafe (coins)");
         assert_ne!(failure_kind("unsafe (coins): peer 3"), failure_kind("unsafe (block): peer 3"));
-        assert_eq!(failure_kind("height 3 is above 2\n left: 3"), failure_kind("height 30 is above 7\n left: 30"));
+        assert_eq!(
+            failure_kind("height 3 is above 2\n left: 3"),
+            failure_kind("height 30 is above 7\n left: 30")
+        );
         assert_ne!(failure_kind("a lock is kept"), failure_kind("a lock is lost"));
     }
 

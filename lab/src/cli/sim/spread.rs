@@ -6,8 +6,9 @@ use synod_experiment::plot::{Plot, Series};
 use synod_scenario::{Found, Trial};
 use synod_sim::World;
 
-/// The share of the peers that have a typical block over time, for each region. The typical block is the one with the
-/// median of the mean delays. `None` if the chain has no block that reached half of the peers.
+/// The share of the peers that have a typical block over time, for each region. The typical block
+/// is the one with the median of the mean delays. `None` if the chain has no block that reached
+/// half of the peers.
 pub(super) fn plot(world: &World<Trial>) -> Option<Plot> {
     let (net, trial) = (world.net(), world.experiment());
     let mut blocks: Vec<&Found> = trial.observed().main_chain().into_iter().skip(1).collect();
@@ -15,7 +16,8 @@ pub(super) fn plot(world: &World<Trial>) -> Option<Plot> {
     blocks.sort_by_key(|block| block.waited / block.reached);
     let block = *blocks.get(blocks.len() / 2)?;
     let regions = trial.plan().links.regions();
-    let name_of = |peer| regions.map(|regions| regions.regions[usize::from(net.region(peer))].name.clone());
+    let name_of =
+        |peer| regions.map(|regions| regions.regions[usize::from(net.region(peer))].name.clone());
     let mut delays: BTreeMap<String, Vec<Option<f64>>> = BTreeMap::new();
     for peer in net.peers() {
         let delay = block.arrival(peer).map(|at| at.since(block.at).as_secs_f64());
@@ -23,7 +25,12 @@ pub(super) fn plot(world: &World<Trial>) -> Option<Plot> {
     }
     let origin = name_of(block.by).map(|region| format!(" in {region}")).unwrap_or_default();
     Some(Plot {
-        title: format!("How block {} spread from peer {}{origin} to {} peers", block.height.0, block.by.0, net.len()),
+        title: format!(
+            "How block {} spread from peer {}{origin} to {} peers",
+            block.height.0,
+            block.by.0,
+            net.len()
+        ),
         x: "time since it was made [s]".to_owned(),
         y: "peers that have it [%]".to_owned(),
         series: delays

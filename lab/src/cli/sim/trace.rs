@@ -15,7 +15,8 @@ use crate::error::CommandError;
 /// The options for recording a trace.
 #[derive(Clone, Debug, Default, Args)]
 pub(super) struct TraceArgs {
-    /// Write a trace of all events to this file: NAME.json for Perfetto or Chrome, NAME.shiviz for ShiViz
+    /// Write a trace of all events to this file: NAME.json for Perfetto or Chrome, NAME.shiviz for
+    /// ShiViz
     #[arg(id = "trace", long = "trace", value_name = "FILE", value_parser = trace_file)]
     file: Option<PathBuf>,
     /// Record only these peers, such as 0,3,10-19; required with more than 64 peers
@@ -41,7 +42,8 @@ impl TraceArgs {
 
     /// Creates the filter for a network with `peers` peers.
     pub(super) fn filter(&self, peers: u32) -> Result<TraceFilter, CommandError> {
-        let selected = self.peers.iter().flat_map(|&(first, last)| first..=last).map(PeerId).collect();
+        let selected =
+            self.peers.iter().flat_map(|&(first, last)| first..=last).map(PeerId).collect();
         let filter = TraceFilter {
             peers: selected,
             kinds: self.kinds.clone(),
@@ -49,7 +51,8 @@ impl TraceArgs {
             until: self.until.map_or(Time::MAX, |until| Time(until.nanos())),
             ..TraceFilter::default()
         };
-        // The error names a field, such as `trace.peers`, but the user set an option, such as `--trace-peers`.
+        // The error names a field, such as `trace.peers`, but the user set an option, such as
+        // `--trace-peers`.
         let to_error = |error: synod_sim::model::ModelError| CommandError::Usage {
             message: error.to_string().replacen("trace.", "--trace-", 1),
         };

@@ -1,4 +1,5 @@
-//! `synod swarm --overlay`: simulates many small overlay networks with random faults, and checks lookups and searches.
+//! `synod swarm --overlay`: simulates many small overlay networks with random faults, and checks
+//! lookups and searches.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -52,7 +53,10 @@ struct OverlayFailure {
 impl OverlayFailure {
     fn text(&self, overlay: Overlay) -> String {
         let Self { seed, reason, replay } = self;
-        format!("FAILED scenario=swarm/{overlay} seed={seed} commit={COMMIT}: {reason}\nreplay: {replay}")
+        format!(
+            "FAILED scenario=swarm/{overlay} seed={seed} commit={COMMIT}: {reason}\nreplay: \
+             {replay}"
+        )
     }
 }
 
@@ -71,7 +75,9 @@ pub(super) fn run(shell: Shell, args: &SwarmArgs, overlay: Overlay, stop: &Atomi
                 report.add(&OverlayRun { overlay, seed, failed, wall: Duration::ZERO });
             }
         }
-        if let Some(failure) = report.failures.last().filter(|failure| failure.seed == seed && !shell.json) {
+        if let Some(failure) =
+            report.failures.last().filter(|failure| failure.seed == seed && !shell.json)
+        {
             bar.suspend(|| shell.print(&failure.text(overlay)));
         }
         bar.inc(1);
@@ -124,5 +130,8 @@ fn text(shell: Shell, report: &OverlaySwarmReport) -> String {
     let took = format_duration(Duration::from_secs_f64(report.wall_seconds));
     let slowest = format_duration(Duration::from_secs_f64(report.slowest.1));
     let (runs, rate, seed) = (report.runs, report.seeds_per_second, report.slowest.0);
-    format!("{}\n\n{runs} seeds in {took}, {rate:.1} per second, the slowest ({seed}) in {slowest}", render(&table))
+    format!(
+        "{}\n\n{runs} seeds in {took}, {rate:.1} per second, the slowest ({seed}) in {slowest}",
+        render(&table)
+    )
 }

@@ -1,4 +1,5 @@
-//! Tests of stakes in the state: eligibility, unbonding, slashing, and random blocks compared with a simple model.
+//! Tests of stakes in the state: eligibility, unbonding, slashing, and random blocks compared with
+//! a simple model.
 
 use alloc::collections::BTreeMap;
 use alloc::vec;
@@ -9,10 +10,12 @@ use synod_machine::{Bytes, Reject, Time};
 use super::super::snapshot::tests::Node;
 use super::super::*;
 use crate::testing::{
-    address, coin, created_coin, evidence, key, output, pay, payment, stake_block, stake_genesis, stake_header,
+    address, coin, created_coin, evidence, key, output, pay, payment, stake_block, stake_genesis,
+    stake_header,
 };
 use crate::{
-    ChainId, Coinbase, Engine, Evidence, EvidenceError, Header, PosParams, Seal, Signature, Tx, TxError, check_payment,
+    ChainId, Coinbase, Engine, Evidence, EvidenceError, Header, PosParams, Seal, Signature, Tx,
+    TxError, check_payment,
 };
 
 fn chain() -> (Rules, State) {
@@ -41,7 +44,9 @@ fn error_of(rules: &Rules, state: &State, block: &Block) -> BlockError {
 
 /// Connects `count` empty blocks by user 1.
 fn connect_empty(rules: &Rules, state: &State, count: usize) -> State {
-    (0..count).fold(state.clone(), |state, _| connect(rules, &state, &stake_block(rules, &state, 1, 0, vec![], vec![])))
+    (0..count).fold(state.clone(), |state, _| {
+        connect(rules, &state, &stake_block(rules, &state, 1, 0, vec![], vec![]))
+    })
 }
 
 /// Connects a block by user 1 with these payments.
@@ -84,9 +89,19 @@ fn stake_and_eligible(state: &State, user: u8) -> (u64, u64) {
 #[test]
 fn stakes_in_the_genesis_are_eligible_at_once() {
     let (_, state) = chain();
-    assert_eq!([1, 2, 3, 4].map(|user| stake_and_eligible(&state, user)), [(400, 400), (400, 400), (400, 400), (0, 0)]);
-    assert_eq!((state.supply(), state.audit(), state.stake_total()), (Amount(4_000), Amount(4_000), Amount(1_200)));
-    assert_eq!(state.coin_count(), 43, "four users must have ten plain coins each, and three of them one staked coin");
+    assert_eq!(
+        [1, 2, 3, 4].map(|user| stake_and_eligible(&state, user)),
+        [(400, 400), (400, 400), (400, 400), (0, 0)]
+    );
+    assert_eq!(
+        (state.supply(), state.audit(), state.stake_total()),
+        (Amount(4_000), Amount(4_000), Amount(1_200))
+    );
+    assert_eq!(
+        state.coin_count(),
+        43,
+        "four users must have ten plain coins each, and three of them one staked coin"
+    );
     assert_eq!(state.stakes().len(), 3);
     assert_eq!(state.last_slashed_at(&address(1)), None);
 }
@@ -100,11 +115,15 @@ fn only_a_winning_stake_can_produce_a_block() {
     assert_eq!(error_of(&rules, &state, &unstaked), error);
     assert_eq!(error.reason(), Reject::BlockStake);
     let proof_of_work = crate::testing::block(&rules, &state, 1, 50, vec![]);
-    assert_eq!(error_of(&rules, &state, &proof_of_work), BlockError::Stake { difficulty: 0, got: Amount::ZERO });
+    assert_eq!(
+        error_of(&rules, &state, &proof_of_work),
+        BlockError::Stake { difficulty: 0, got: Amount::ZERO }
+    );
     // At this difficulty, a stake of 400 wins about every fourth second.
     let coinbase = Coinbase { chain: rules.chain, height: Height(1), extra: 0, outputs: vec![] };
     let wins = |second| {
-        let seal = Seal::Stake { key: key(1).public(), difficulty: 1_600, signature: Signature::NONE };
+        let seal =
+            Seal::Stake { key: key(1).public(), difficulty: 1_600, signature: Signature::NONE };
         let (time, root) = (Time::from_secs(second), Block::root_of(&coinbase, &[]));
         let header = Header { time, root, seal, ..stake_header(&rules, &state, 1) }.signed(&key(1));
         let kernel = crate::stake_draw(&state.tip().0, &address(1), second);
@@ -126,7 +145,11 @@ fn stake_becomes_eligible_after_the_stake_depth_and_remains_so_until_it_is_unloc
     let next = connect_empty(&rules, &locked, 1);
     assert_eq!(stake_and_eligible(&next, 4), (60, 0));
     let deep = connect_empty(&rules, &next, 1);
-    assert_eq!(stake_and_eligible(&deep, 4), (60, 60), "stake locked two blocks before the tip must be eligible");
+    assert_eq!(
+        stake_and_eligible(&deep, 4),
+        (60, 60),
+        "stake locked two blocks before the tip must be eligible"
+    );
     connect(&rules, &deep, &stake_block(&rules, &deep, 4, 0, vec![], vec![]));
     let unlock = payment(&rules, 4, &[stake_coin(&deep, 4)], &[unbonding(4, 60)]);
     let unlocked = connect_payments(&rules, &deep, vec![unlock]);
@@ -144,7 +167,8 @@ fn a_state_knows_upper_bounds_of_eligible_stakes_for_nearby_blocks_only() {
     let unlock = payment(&rules, 4, &[stake_coin(&later, 4)], &[unbonding(4, 45), stake(4, 15)]);
     let unlocked = connect_payments(&rules, &later, vec![unlock]);
     let last = connect_empty(&rules, &connect_empty(&rules, &unlocked, 1), 1);
-    // Collects the states at the heights 6 to 0. After the reversal, `states[height]` is the state at that height.
+    // Collects the states at the heights 6 to 0. After the reversal, `states[height]` is the state
+    // at that height.
     let mut states = vec![last];
     for _ in 0..6 {
         let earlier = [
@@ -160,17 +184,29 @@ fn a_state_knows_upper_bounds_of_eligible_stakes_for_nearby_blocks_only() {
     }
     states.reverse();
     let bound = |height: usize, shared: usize, parent: usize| {
-        let bound = states[height].eligible_stake_max(&address(4), Height(shared as u64), Height(parent as u64));
+        let bound = states[height].eligible_stake_max(
+            &address(4),
+            Height(shared as u64),
+            Height(parent as u64),
+        );
         bound.map(|amount| amount.0)
     };
     for height in 0..states.len() {
         let eligible = |parent: usize| states[parent].eligible_stake(&address(4)).0;
-        assert_eq!(bound(height, height, height), Some(eligible(height)), "the bound for the next block must be exact");
+        assert_eq!(
+            bound(height, height, height),
+            Some(eligible(height)),
+            "the bound for the next block must be exact"
+        );
         for parent in 0..states.len() {
             let shared = parent.min(height);
             match bound(height, shared, parent) {
-                Some(max) => assert!(max >= eligible(parent), "state {height}: {max} is too low for parent {parent}"),
-                // Eligibility depends on the parent and the two blocks before it, and a state has tables for as many.
+                Some(max) => assert!(
+                    max >= eligible(parent),
+                    "state {height}: {max} is too low for parent {parent}"
+                ),
+                // Eligibility depends on the parent and the two blocks before it, and a state has
+                // tables for as many.
                 None => assert!(
                     parent > height + 2 || parent + 2 < height,
                     "state {height} must have a bound for parent {parent}"
@@ -179,9 +215,17 @@ fn a_state_knows_upper_bounds_of_eligible_stakes_for_nearby_blocks_only() {
         }
     }
     assert_eq!(bound(3, 3, 5), Some(60), "the stake after the last shared block must be a bound");
-    assert_eq!(bound(6, 2, 5), None, "there must be no bound for a branch that forked before the oldest table");
+    assert_eq!(
+        bound(6, 2, 5),
+        None,
+        "there must be no bound for a branch that forked before the oldest table"
+    );
     let without_stake = states[3].eligible_stake_max(&address(9), Height(3), Height(4));
-    assert_eq!(without_stake, Some(Amount::ZERO), "the bound for an address without stake must be zero");
+    assert_eq!(
+        without_stake,
+        Some(Amount::ZERO),
+        "the bound for an address without stake must be zero"
+    );
     let proof_of_work = crate::testing::chain().1;
     assert_eq!(proof_of_work.eligible_stake_max(&address(1), Height(0), Height(0)), None);
 }
@@ -196,7 +240,8 @@ fn unlocked_stake_can_be_spent_after_the_unbonding_period() {
     // The stake was unlocked at height 1, so it is spendable at height 5.
     for height in 2..5 {
         let early = connect_empty(&rules, &state, height - 2);
-        let error = TxError::Immature { coin: outpoint, expected: Height(5), got: Height(height as u64) };
+        let error =
+            TxError::Immature { coin: outpoint, expected: Height(5), got: Height(height as u64) };
         assert_eq!(check_payment(&early, &rules, &spend, Height(height as u64)), Err(error));
     }
     let mature = connect_empty(&rules, &state, 3);
@@ -209,20 +254,33 @@ fn each_invalid_payment_with_stake_is_rejected_with_its_own_error() {
     let (rules, state) = chain();
     let (locked, plain) = (stake_coin(&state, 1), plain_coin(&state, 1));
     let pay = |inputs: &[OutPoint], outputs: &[Output]| payment(&rules, 1, inputs, outputs);
-    let mut shared = (*pay(&[locked, plain_coin(&state, 2)], &[unbonding(1, 400), output(1, 90)])).clone();
+    let mut shared =
+        (*pay(&[locked, plain_coin(&state, 2)], &[unbonding(1, 400), output(1, 90)])).clone();
     shared.inputs[1].key = key(2).public();
     let id = shared.digest();
     shared.inputs[0].signature = key(1).sign(id.0.as_slice());
     shared.inputs[1].signature = key(2).sign(id.0.as_slice());
     let table: Vec<(Tx, TxError)> = vec![
-        (pay(&[locked], &[output(1, 400)]), TxError::StakeSpent { expected: Amount(400), got: Amount(0) }),
-        (pay(&[locked], &[unbonding(1, 399)]), TxError::StakeSpent { expected: Amount(400), got: Amount(399) }),
+        (
+            pay(&[locked], &[output(1, 400)]),
+            TxError::StakeSpent { expected: Amount(400), got: Amount(0) },
+        ),
+        (
+            pay(&[locked], &[unbonding(1, 399)]),
+            TxError::StakeSpent { expected: Amount(400), got: Amount(399) },
+        ),
         (
             pay(&[locked, plain], &[unbonding(1, 200), stake(1, 199), output(1, 100)]),
             TxError::StakeSpent { expected: Amount(400), got: Amount(399) },
         ),
-        (pay(&[plain], &[unbonding(1, 1)]), TxError::StakeUnlock { expected: Amount(0), got: Amount(1) }),
-        (pay(&[locked, plain], &[unbonding(1, 401)]), TxError::StakeUnlock { expected: Amount(400), got: Amount(401) }),
+        (
+            pay(&[plain], &[unbonding(1, 1)]),
+            TxError::StakeUnlock { expected: Amount(0), got: Amount(1) },
+        ),
+        (
+            pay(&[locked, plain], &[unbonding(1, 401)]),
+            TxError::StakeUnlock { expected: Amount(400), got: Amount(401) },
+        ),
         (pay(&[plain], &[output(2, 1), stake(2, 50)]), TxError::StakeForeign { output: 1 }),
         (pay(&[locked], &[unbonding(2, 400)]), TxError::StakeForeign { output: 0 }),
         (Tx::from(shared), TxError::StakeShared { input: 1 }),
@@ -258,8 +316,12 @@ fn a_proof_of_work_chain_rejects_stake_and_evidence() {
 #[test]
 fn a_coinbase_cannot_create_stake() {
     let (rules, state) = chain();
-    let coinbase =
-        Coinbase { chain: rules.chain, height: Height(1), extra: 0, outputs: vec![output(1, 1), stake(1, 1)] };
+    let coinbase = Coinbase {
+        chain: rules.chain,
+        height: Height(1),
+        extra: 0,
+        outputs: vec![output(1, 1), stake(1, 1)],
+    };
     let header = Header { root: Block::root_of(&coinbase, &[]), ..stake_header(&rules, &state, 1) };
     let error = BlockError::CoinbaseStake { output: 1 };
     assert_eq!(error_of(&rules, &state, &Block::new(header, coinbase, vec![])), error);
@@ -279,7 +341,8 @@ fn evidence_slashes_all_stake_of_the_owner_rewards_the_producer_and_burns_the_re
     let greedy = stake_block(&rules, &state, 1, 151, vec![], vec![proof.clone()]);
     let error = BlockError::Subsidy { expected: Amount(150), got: Amount(151) };
     assert_eq!(error_of(&rules, &state, &greedy), error);
-    let slashed = connect(&rules, &state, &stake_block(&rules, &state, 1, 150, vec![], vec![proof.clone()]));
+    let slashed =
+        connect(&rules, &state, &stake_block(&rules, &state, 1, 150, vec![], vec![proof.clone()]));
     assert_eq!(slashed.supply(), Amount(4_000 - 400 + 150));
     assert_eq!(stake_and_eligible(&slashed, 2), (0, 0));
     // Only the staked and the unbonding coin are gone.
@@ -330,7 +393,8 @@ fn each_kind_of_invalid_evidence_is_rejected_with_its_own_error() {
     let (rules, state) = chain();
     let state = connect_empty(&rules, &state, 3);
     let valid = |user, salt| evidence(&rules, &state, user, 4, salt);
-    let error_with = |evidence| error_of(&rules, &state, &stake_block(&rules, &state, 1, 0, vec![], evidence));
+    let error_with =
+        |evidence| error_of(&rules, &state, &stake_block(&rules, &state, 1, 0, vec![], evidence));
     let at_height = |height| evidence(&rules, &state, 2, height, 0);
     let mut unsigned = valid(2, 0);
     if let Seal::Stake { signature, .. } = &mut unsigned.second.seal {
@@ -369,7 +433,10 @@ fn evidence_is_rejected_if_slashing_is_off() {
     assert_eq!(state.check_evidence(&rules, &proof), Err(EvidenceError::Off));
     assert_eq!(state.usable_evidence(&rules, [&proof]), (vec![], Amount::ZERO));
     let error = BlockError::Evidence { index: 0, error: EvidenceError::Off };
-    assert_eq!(error_of(&rules, &state, &stake_block(&rules, &state, 1, 0, vec![], vec![proof])), error);
+    assert_eq!(
+        error_of(&rules, &state, &stake_block(&rules, &state, 1, 0, vec![], vec![proof])),
+        error
+    );
     assert_eq!(error.reason(), Reject::BlockEvidenceOff);
 }
 
@@ -386,15 +453,21 @@ fn old_evidence_does_not_slash_new_stake_and_new_evidence_does_not_restore_slash
     let state = connect_payments(&rules, &state, vec![new_stake]);
     assert_eq!(stake_and_eligible(&state, 2), (60, 0));
     for proof in [&old, &other] {
-        assert_eq!(state.check_evidence(&rules, proof), Err(EvidenceError::Used { got: Height(2) }));
+        assert_eq!(
+            state.check_evidence(&rules, proof),
+            Err(EvidenceError::Used { got: Height(2) })
+        );
     }
-    // The second slashing is so late that the unbonding coin of the first would have been spendable by then.
+    // The second slashing is so late that the unbonding coin of the first would have been spendable
+    // by then.
     let state = connect_empty(&rules, &state, 3);
     let new = evidence(&rules, &state, 2, 7, 0);
     assert_eq!(state.check_evidence(&rules, &new), Ok(Amount(60)));
     let state = connect_evidence(&rules, &state, vec![new]);
     assert_eq!(state.supply(), Amount(3_540));
-    assert!(state.coins_of(&address(2)).iter().all(|(_, coin)| coin.output.kind == OutputKind::Plain));
+    assert!(
+        state.coins_of(&address(2)).iter().all(|(_, coin)| coin.output.kind == OutputKind::Plain)
+    );
 }
 
 #[test]
@@ -410,7 +483,8 @@ fn evidence_is_part_of_the_merkle_root_and_of_the_encoding() {
     assert_ne!(stripped.fingerprint(), block.fingerprint());
 }
 
-/// A simple model of the ledger: a map of coins, from which the stakes after every block are added up.
+/// A simple model of the ledger: a map of coins, from which the stakes after every block are added
+/// up.
 #[derive(Clone, Debug)]
 struct Model {
     coins: BTreeMap<OutPoint, Coin>,
@@ -431,7 +505,8 @@ const MATURITY: u64 = 3;
 impl Model {
     fn of(state: &State) -> Self {
         let coins = state.coins().into_iter().collect();
-        let mut model = Self { coins, height: 0, supply: 4_000, staked: vec![], slashed_at: BTreeMap::new() };
+        let mut model =
+            Self { coins, height: 0, supply: 4_000, staked: vec![], slashed_at: BTreeMap::new() };
         model.staked.push(model.stakes());
         model
     }
@@ -467,17 +542,29 @@ impl Model {
                 return None;
             }
             paid_in += coin.output.amount.0;
-            stake_in += if coin.output.kind == OutputKind::Stake { coin.output.amount.0 } else { 0 };
+            stake_in +=
+                if coin.output.kind == OutputKind::Stake { coin.output.amount.0 } else { 0 };
         }
         let sum_of = |kind| -> u64 {
-            tx.outputs.iter().filter(|output| output.kind == kind).map(|output| output.amount.0).sum()
+            tx.outputs
+                .iter()
+                .filter(|output| output.kind == kind)
+                .map(|output| output.amount.0)
+                .sum()
         };
         let (stake_out, unbonding_out) = (sum_of(OutputKind::Stake), sum_of(OutputKind::Unbonding));
         if stake_in + stake_out + unbonding_out > 0 {
             let owner = tx.inputs[0].key.address();
             let has_one_owner = tx.inputs.iter().all(|input| input.key.address() == owner);
-            let keeps_owner = tx.outputs.iter().all(|output| output.kind == OutputKind::Plain || output.to == owner);
-            if !has_one_owner || !keeps_owner || unbonding_out > stake_in || stake_out + unbonding_out < stake_in {
+            let keeps_owner = tx
+                .outputs
+                .iter()
+                .all(|output| output.kind == OutputKind::Plain || output.to == owner);
+            if !has_one_owner
+                || !keeps_owner
+                || unbonding_out > stake_in
+                || stake_out + unbonding_out < stake_in
+            {
                 return None;
             }
         }
@@ -490,8 +577,8 @@ impl Model {
         Some(fee)
     }
 
-    /// Slashes `owner` for double signing at the height `at`, if that is still possible, and returns the slashed
-    /// amount.
+    /// Slashes `owner` for double signing at the height `at`, if that is still possible, and
+    /// returns the slashed amount.
     fn slash(&mut self, owner: Address, at: u64) -> Option<u64> {
         let was_slashed = self.slashed_at.get(&owner).is_some_and(|slashed_at| *slashed_at >= at);
         if at > self.height || self.height > at + UNBONDING || was_slashed {
@@ -506,27 +593,37 @@ impl Model {
             };
             coin.output.to == owner && is_locked
         };
-        let lost: u64 = self.coins.values().filter(|coin| is_slashed(coin)).map(|coin| coin.output.amount.0).sum();
+        let lost: u64 = self
+            .coins
+            .values()
+            .filter(|coin| is_slashed(coin))
+            .map(|coin| coin.output.amount.0)
+            .sum();
         self.coins.retain(|_, coin| !is_slashed(coin));
         self.slashed_at.insert(owner, now);
         (lost > 0).then_some(lost)
     }
 }
 
-/// The random numbers for a payment: what it does, which coin it spends, and how it divides the amount.
+/// The random numbers for a payment: what it does, which coin it spends, and how it divides the
+/// amount.
 type PaymentChoice = (u8, u16, u8);
 
-/// Creates a payment, which need not be valid. Returns `None` if there is no coin of the right kind or nothing to pay.
+/// Creates a payment, which need not be valid. Returns `None` if there is no coin of the right kind
+/// or nothing to pay.
 fn chosen_payment(rules: &Rules, model: &Model, (action, pick, part): PaymentChoice) -> Option<Tx> {
     let outpoints: Vec<OutPoint> = model.coins.keys().copied().collect();
     let mut outpoint = *outpoints.get(usize::from(pick) % outpoints.len())?;
     if action % 4 == 0 {
         // Few coins are staked or unbonding, so every fourth payment chooses among those.
-        let is_locked = |outpoint: &&OutPoint| model.coins[outpoint].output.kind != OutputKind::Plain;
+        let is_locked =
+            |outpoint: &&OutPoint| model.coins[outpoint].output.kind != OutputKind::Plain;
         outpoint = *outpoints.iter().filter(is_locked).nth(usize::from(pick) % 5)?;
     }
     let Coin { output: spent, .. } = model.coins[&outpoint];
-    let user = (1..=6).find(|&user| address(user) == spent.to).expect("the coin belongs to one of six users");
+    let user = (1..=6)
+        .find(|&user| address(user) == spent.to)
+        .expect("the coin belongs to one of six users");
     let (all, some) = (spent.amount.0, spent.amount.0 * u64::from(part) / 256);
     let outputs = match action {
         0..8 => vec![unbonding(user, some), stake(user, all - some)],
@@ -536,7 +633,8 @@ fn chosen_payment(rules: &Rules, model: &Model, (action, pick, part): PaymentCho
         23 => vec![stake(1 + user % 6, all)],
         _ => vec![unbonding(user, some + 1), stake(user, (all - some).saturating_sub(2))],
     };
-    let outputs: Vec<Output> = outputs.into_iter().filter(|output| output.amount > Amount::ZERO).collect();
+    let outputs: Vec<Output> =
+        outputs.into_iter().filter(|output| output.amount > Amount::ZERO).collect();
     (!outputs.is_empty()).then(|| payment(rules, user, &[outpoint], &outputs))
 }
 
@@ -643,8 +741,12 @@ proptest! {
 fn payments_that_spend_slashed_stake_leave_the_mempool() {
     let (rules, state) = chain();
     let mut pool = crate::Mempool::new(crate::MempoolLimits::default());
-    let unlock =
-        payment(&rules, 2, &[stake_coin(&state, 2), plain_coin(&state, 2)], &[unbonding(2, 400), output(2, 50)]);
+    let unlock = payment(
+        &rules,
+        2,
+        &[stake_coin(&state, 2), plain_coin(&state, 2)],
+        &[unbonding(2, 400), output(2, 50)],
+    );
     let child = payment(&rules, 2, &[created_coin(&unlock, 1, 1).0], &[output(3, 40)]);
     let lock = payment(&rules, 2, &[coin(&state, 2, 5).0], &[stake(2, 40), output(2, 10)]);
     let unrelated = pay(&rules, 3, coin(&state, 3, 5), 4, 10, 1);

@@ -24,9 +24,12 @@ pub struct ConflictingPayments {
 }
 
 impl AttackedNetwork {
-    /// Creates two payments that spend the same confirmed coins, which no other payment spends. If the wallet has enough
-    /// coins, but they wait for a block, waits up to `limit`.
-    pub async fn conflicting_payments(&self, limit: Duration) -> Result<ConflictingPayments, LocalnetError> {
+    /// Creates two payments that spend the same confirmed coins, which no other payment spends. If
+    /// the wallet has enough coins, but they wait for a block, waits up to `limit`.
+    pub async fn conflicting_payments(
+        &self,
+        limit: Duration,
+    ) -> Result<ConflictingPayments, LocalnetError> {
         let chain = self.status(self.merchant_peer).await?.chain;
         let reservations = Reservations::of(self.network.dir());
         let wallet = &self.roles.attacker;
@@ -34,10 +37,16 @@ impl AttackedNetwork {
         let expected = PRICE.checked_add(chain.fee_min).unwrap_or(Amount::MAX);
         let started_at = Instant::now();
         loop {
-            let info = self.client(self.merchant_peer).address(owner, AddressQuery { coins: Some(COINS_MAX) }).await;
-            let listed = info.map_err(|error| LocalnetError::api(self.name(self.merchant_peer), error))?.coins;
+            let info = self
+                .client(self.merchant_peer)
+                .address(owner, AddressQuery { coins: Some(COINS_MAX) })
+                .await;
+            let listed = info
+                .map_err(|error| LocalnetError::api(self.name(self.merchant_peer), error))?
+                .coins;
             let choose = |reserved: &Reserved| {
-                let free = listed.iter().filter(|coin| is_usable(coin) && reserved.is_free(&owner, coin));
+                let free =
+                    listed.iter().filter(|coin| is_usable(coin) && reserved.is_free(&owner, coin));
                 let coins = take_until(free, expected).map_err(|got| {
                     let wallet = wallet.name.clone();
                     LocalnetError::Funds { wallet, expected, got }
@@ -48,7 +57,8 @@ impl AttackedNetwork {
                         builder.spend(outpoint(coin), to_coin(coin, owner), &wallet.secret)
                     })
                 };
-                // The conflicting payment has one output, so that attacks combine coins rather than divide them.
+                // The conflicting payment has one output, so that attacks combine coins rather than
+                // divide them.
                 let pair = ConflictingPayments {
                     payment: spend().pay(self.roles.merchant, PRICE).build(owner)?,
                     rival: spend().build(owner)?,

@@ -1,4 +1,5 @@
-//! Checks before an attack: that it stays on this machine, and that the network meets its preconditions.
+//! Checks before an attack: that it stays on this machine, and that the network meets its
+//! preconditions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -14,7 +15,8 @@ const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl AttackedNetwork {
-    /// Refuses a network in which a peer listens on or bootstraps from an address that is not loopback.
+    /// Refuses a network in which a peer listens on or bootstraps from an address that is not
+    /// loopback.
     pub(super) fn check_loopback(&self) -> Result<(), LocalnetError> {
         for index in 0..self.network.peers().len() {
             let config = Config::load(&self.network.config_path(index))?;
@@ -27,24 +29,37 @@ impl AttackedNetwork {
         Ok(())
     }
 
-    /// Refuses a peer that is connected to a node outside this network or this machine, so that the attack cannot
-    /// spread.
+    /// Refuses a peer that is connected to a node outside this network or this machine, so that the
+    /// attack cannot spread.
     pub(super) async fn check_links(&self, index: usize) -> Result<(), LocalnetError> {
         let peer = self.name(index);
         let started_at = Instant::now();
         loop {
-            let links = self.client(index).peers().await.map_err(|error| LocalnetError::api(peer, error))?;
-            if let Some(link) = links.iter().find(|link| !link.address.parse().is_ok_and(|at| is_loopback(&at))) {
-                return Err(LocalnetError::NotLoopback { peer: peer.to_owned(), address: link.address.clone() });
+            let links = self
+                .client(index)
+                .peers()
+                .await
+                .map_err(|error| LocalnetError::api(peer, error))?;
+            if let Some(link) =
+                links.iter().find(|link| !link.address.parse().is_ok_and(|at| is_loopback(&at)))
+            {
+                return Err(LocalnetError::NotLoopback {
+                    peer: peer.to_owned(),
+                    address: link.address.clone(),
+                });
             }
-            let is_known = |id: &String| self.network.peers().iter().any(|entry| entry.peer_id == *id);
-            let Some(unknown_peer) = links.iter().map(|link| &link.peer_id).find(|id| !is_known(id)) else {
+            let is_known =
+                |id: &String| self.network.peers().iter().any(|entry| entry.peer_id == *id);
+            let Some(unknown_peer) =
+                links.iter().map(|link| &link.peer_id).find(|id| !is_known(id))
+            else {
                 return Ok(());
             };
             // The attacker's node of a previous attack may still be listed although it has ended.
             if started_at.elapsed() > DISCONNECT_TIMEOUT {
                 let message = format!(
-                    "{peer} is connected to {unknown_peer}, which is not part of this network; stop that node first"
+                    "{peer} is connected to {unknown_peer}, which is not part of this network; \
+                     stop that node first"
                 );
                 return Err(LocalnetError::InvalidRequest { message });
             }
@@ -54,24 +69,28 @@ impl AttackedNetwork {
 
     /// Refuses a network with dishonest peers: their behaviour would distort the results.
     pub fn check_honest(&self) -> Result<(), LocalnetError> {
-        let Some((peer, behaviour)) = self.network.manifest().settings.adversaries.first_key_value() else {
+        let Some((peer, behaviour)) =
+            self.network.manifest().settings.adversaries.first_key_value()
+        else {
             return Ok(());
         };
         let message = format!(
-            "{peer} of this network is already dishonest ({behaviour}); attack a network with honest peers only"
+            "{peer} of this network is already dishonest ({behaviour}); attack a network with \
+             honest peers only"
         );
         Err(LocalnetError::InvalidRequest { message })
     }
 
-    /// Checks that these peers are still connected to each other when all other peers are cut off. Waits for
-    /// connections that are still being made.
+    /// Checks that these peers are still connected to each other when all other peers are cut off.
+    /// Waits for connections that are still being made.
     pub async fn check_connected(&self, indices: &[usize]) -> Result<(), LocalnetError> {
         let started_at = Instant::now();
         while !self.are_connected(indices).await? {
             if started_at.elapsed() > CONNECT_TIMEOUT {
                 let names: Vec<&str> = indices.iter().map(|&index| self.name(index)).collect();
                 let message = format!(
-                    "{} are connected to each other only through other peers; attack a smaller network",
+                    "{} are connected to each other only through other peers; attack a smaller \
+                     network",
                     names.join(", ")
                 );
                 return Err(LocalnetError::InvalidRequest { message });
@@ -84,14 +103,23 @@ impl AttackedNetwork {
     async fn are_connected(&self, indices: &[usize]) -> Result<bool, LocalnetError> {
         let mut links = BTreeMap::new();
         for &index in indices {
-            let peers =
-                self.client(index).peers().await.map_err(|error| LocalnetError::api(self.name(index), error))?;
-            links.insert(self.peer_id(index), peers.into_iter().map(|peer| peer.peer_id).collect::<Vec<String>>());
+            let peers = self
+                .client(index)
+                .peers()
+                .await
+                .map_err(|error| LocalnetError::api(self.name(index), error))?;
+            links.insert(
+                self.peer_id(index),
+                peers.into_iter().map(|peer| peer.peer_id).collect::<Vec<String>>(),
+            );
         }
         let mut reached: BTreeSet<&String> = links.keys().take(1).collect();
         let mut queue: Vec<&String> = reached.iter().copied().collect();
         while let Some(peer) = queue.pop() {
-            let neighbours = links[peer].iter().filter_map(|other| links.get_key_value(other)).map(|(other, _)| other);
+            let neighbours = links[peer]
+                .iter()
+                .filter_map(|other| links.get_key_value(other))
+                .map(|(other, _)| other);
             queue.extend(neighbours.filter(|other| reached.insert(other)));
         }
         Ok(reached.len() == links.len())
@@ -124,7 +152,11 @@ mod tests {
             ("/dns4/localhost/tcp/4001", false),
         ];
         for (text, expected) in table {
-            assert_eq!(is_loopback(&text.parse().expect("the table contains valid addresses")), expected, "{text}");
+            assert_eq!(
+                is_loopback(&text.parse().expect("the table contains valid addresses")),
+                expected,
+                "{text}"
+            );
         }
     }
 }

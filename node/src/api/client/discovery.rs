@@ -5,7 +5,8 @@ use synod_machine::Bytes;
 
 use super::{Client, ClientError, Payload, parse};
 use crate::api::types::{
-    FetchRequest, FindAnswer, FindRequest, ItemInfo, LookupAnswer, LookupRequest, NewItem, OverlaysInfo,
+    FetchRequest, FindAnswer, FindRequest, ItemInfo, LookupAnswer, LookupRequest, NewItem,
+    OverlaysInfo,
 };
 
 impl Client {
@@ -24,9 +25,11 @@ impl Client {
         self.write(Method::POST, "/v1/lookup", request).await
     }
 
-    /// `POST /v1/fetch`: the content, which the node has checked against its hash, and the ID of the peer that sent it.
+    /// `POST /v1/fetch`: the content, which the node has checked against its hash, and the ID of
+    /// the peer that sent it.
     pub async fn fetch(&self, request: &FetchRequest) -> Result<(Vec<u8>, String), ClientError> {
-        let (headers, content) = self.call(Method::POST, &self.url("/v1/fetch"), Payload::json(request)).await?;
+        let (headers, content) =
+            self.call(Method::POST, &self.url("/v1/fetch"), Payload::json(request)).await?;
         let holder = headers.get("synod-holder").and_then(|holder| holder.to_str().ok());
         Ok((content, holder.unwrap_or_default().to_owned()))
     }

@@ -26,7 +26,8 @@ impl<T: DeserializeOwned> Events<T> {
         Self { url, response, buffer: Vec::new(), data: String::new(), event: PhantomData }
     }
 
-    /// Waits for the next event. Returns `Ok(None)` after the node has ended the stream, which it does when it stops.
+    /// Waits for the next event. Returns `Ok(None)` after the node has ended the stream, which it
+    /// does when it stops.
     pub async fn next(&mut self) -> Result<Option<T>, ClientError> {
         loop {
             while let Some(line) = self.take_line() {
@@ -34,8 +35,11 @@ impl<T: DeserializeOwned> Events<T> {
                     return Ok(Some(event));
                 }
             }
-            let bytes =
-                self.response.chunk(Instant::now() + SILENCE_TIMEOUT).await.map_err(|error| error.at(&self.url))?;
+            let bytes = self
+                .response
+                .chunk(Instant::now() + SILENCE_TIMEOUT)
+                .await
+                .map_err(|error| error.at(&self.url))?;
             let Some(bytes) = bytes else { return Ok(None) };
             if self.buffer.len() + self.data.len() + bytes.len() > EVENT_BYTES_MAX {
                 return Err(self.protocol_error("an event is longer than 1 MiB"));
@@ -50,8 +54,8 @@ impl<T: DeserializeOwned> Events<T> {
         Some(String::from_utf8_lossy(&line).trim_end_matches(['\r', '\n']).to_owned())
     }
 
-    /// An empty line ends an event. Comments, which the node sends to keep the connection alive, and the
-    /// field `event`, whose value the data repeats, are ignored.
+    /// An empty line ends an event. Comments, which the node sends to keep the connection alive,
+    /// and the field `event`, whose value the data repeats, are ignored.
     fn on_line(&mut self, line: &str) -> Result<Option<T>, ClientError> {
         if let Some(data) = line.strip_prefix("data:") {
             self.data.push_str(data.strip_prefix(' ').unwrap_or(data));
@@ -61,7 +65,9 @@ impl<T: DeserializeOwned> Events<T> {
             return Ok(None);
         }
         let data = std::mem::take(&mut self.data);
-        serde_json::from_str(&data).map(Some).map_err(|error| self.protocol_error(&error.to_string()))
+        serde_json::from_str(&data)
+            .map(Some)
+            .map_err(|error| self.protocol_error(&error.to_string()))
     }
 
     fn protocol_error(&self, reason: &str) -> ClientError {
@@ -69,7 +75,8 @@ impl<T: DeserializeOwned> Events<T> {
     }
 }
 
-/// The stream has failed if nothing arrives for this long, because the node sends a comment every ten seconds.
+/// The stream has failed if nothing arrives for this long, because the node sends a comment every
+/// ten seconds.
 const SILENCE_TIMEOUT: Duration = Duration::from_secs(35);
 
 /// The maximum size of an event. Every event of the API is much smaller.

@@ -1,6 +1,7 @@
 //! HTTP/1.1 over TCP, with a pool of open connections.
 //!
-//! The API listens on loopback or in a local network, so this client has no TLS, proxies, redirects or cookies.
+//! The API listens on loopback or in a local network, so this client has no TLS, proxies, redirects
+//! or cookies.
 
 use std::error::Error;
 use std::future::poll_fn;
@@ -47,13 +48,23 @@ pub(super) struct Response {
 }
 
 impl ConnectionPool {
-    /// Sends `request`, whose URI is absolute, and waits until `deadline` for the response's headers.
-    pub(super) async fn send(&self, mut request: Request<Body>, deadline: Instant) -> Result<Response, HttpError> {
+    /// Sends `request`, whose URI is absolute, and waits until `deadline` for the response's
+    /// headers.
+    pub(super) async fn send(
+        &self,
+        mut request: Request<Body>,
+        deadline: Instant,
+    ) -> Result<Response, HttpError> {
         let uri = std::mem::take(request.uri_mut());
         let host = uri.authority().map(|authority| authority.as_str()).unwrap_or_default();
-        let host = host.parse().map_err(|_| HttpError::Unreachable(format!("`{host}` is not a host name")))?;
+        let host = host
+            .parse()
+            .map_err(|_| HttpError::Unreachable(format!("`{host}` is not a host name")))?;
         request.headers_mut().insert(header::HOST, host);
-        let path = uri.path_and_query().cloned().ok_or_else(|| HttpError::Unreachable("the URL has no path".into()))?;
+        let path = uri
+            .path_and_query()
+            .cloned()
+            .ok_or_else(|| HttpError::Unreachable("the URL has no path".into()))?;
         *request.uri_mut() = path.into();
         loop {
             let (mut connection, is_new) = match self.take_idle().await {
@@ -79,7 +90,8 @@ impl ConnectionPool {
 
     async fn take_idle(&self) -> Option<SendRequest<Body>> {
         loop {
-            let (idle_since, mut connection) = self.idle.lock().unwrap_or_else(PoisonError::into_inner).pop()?;
+            let (idle_since, mut connection) =
+                self.idle.lock().unwrap_or_else(PoisonError::into_inner).pop()?;
             if idle_since.elapsed() < IDLE_TIME_MAX && connection.ready().await.is_ok() {
                 return Some(connection);
             }
@@ -127,12 +139,12 @@ impl Response {
 /// The maximum number of idle connections. Any others are closed after their response.
 const IDLE_MAX: usize = 256;
 
-/// The time after which an idle connection is not used again: well before the server closes it. A request that meets the
-/// server's close would have an unknown result.
+/// The time after which an idle connection is not used again: well before the server closes it. A
+/// request that meets the server's close would have an unknown result.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(HEADER_TIME_MAX.as_secs() / 3);
 
-/// The time limit for opening a connection. On loopback or in a local network this takes milliseconds, unless the host
-/// drops packets.
+/// The time limit for opening a connection. On loopback or in a local network this takes
+/// milliseconds, unless the host drops packets.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 const TIMED_OUT: &str = "timed out";
@@ -149,18 +161,22 @@ async fn connect(uri: &Uri, deadline: Instant) -> Result<SendRequest<Body>, Http
         stream.set_nodelay(true)?;
         Ok(stream)
     };
-    let stream = match timeout_at(deadline.min(Instant::now() + CONNECT_TIMEOUT), connecting).await {
-        Ok(connected) => connected.map_err(|error: std::io::Error| HttpError::Unreachable(error.to_string()))?,
-        Err(_) => return Err(HttpError::Unreachable(TIMED_OUT.to_owned())),
-    };
+    let stream =
+        match timeout_at(deadline.min(Instant::now() + CONNECT_TIMEOUT), connecting).await {
+            Ok(connected) => connected
+                .map_err(|error: std::io::Error| HttpError::Unreachable(error.to_string()))?,
+            Err(_) => return Err(HttpError::Unreachable(TIMED_OUT.to_owned())),
+        };
     let ready = handshake(TokioIo::new(stream)).await;
     let (connection, driver) = ready.map_err(|error| HttpError::Unreachable(root_cause(&error)))?;
-    // The task ends with the connection. Its error can be ignored, because the interrupted request fails with it too.
+    // The task ends with the connection. Its error can be ignored, because the interrupted request
+    // fails with it too.
     tokio::spawn(driver);
     Ok(connection)
 }
 
-/// The innermost error, which says what happened ("Connection refused"). The outer errors only name the layers above.
+/// The innermost error, which says what happened ("Connection refused"). The outer errors only name
+/// the layers above.
 fn root_cause(error: &hyper::Error) -> String {
     let mut cause: &dyn Error = error;
     while let Some(inner) = cause.source() {

@@ -7,12 +7,14 @@ use synod_ledger::Height;
 use crate::api::error::Failure;
 use crate::api::extract::{PathParam, QueryParams};
 use crate::api::lookup::BlockPosition;
-use crate::api::types::{BlockInfo, BlockRef, BlockSummary, ChainQuery, ErrorBody, TreeNode, TreeQuery};
+use crate::api::types::{
+    BlockInfo, BlockRef, BlockSummary, ChainQuery, ErrorBody, TreeNode, TreeQuery,
+};
 use crate::api::{Api, remote, views};
 use crate::handle::{ChainView, View};
 
-/// Lists blocks of the main chain, newest first. For the next page, set `before` to the height of the last block in
-/// the list.
+/// Lists blocks of the main chain, newest first. For the next page, set `before` to the height of
+/// the last block in the list.
 #[utoipa::path(
     get,
     path = "/v1/chain",
@@ -33,14 +35,17 @@ pub(in crate::api) async fn chain(
     let before = query.before.map(Height);
     let read_view = move |view: &View<'_>| match view.chain_view {
         ChainView::Full(_) => Ok((BlockPosition::newest(view, before, limit), view.chain.clone())),
-        ChainView::Light(_) => Err(Failure::light("the contents of blocks")
-            .hint("ask a full peer; here /v1/tree lists headers, and /v1/blocks/ID fetches one block from others")),
+        ChainView::Light(_) => Err(Failure::light("the contents of blocks").hint(
+            "ask a full peer; here /v1/tree lists headers, and /v1/blocks/ID fetches one block \
+             from others",
+        )),
     };
     let (blocks, chain) = api.handle.query(read_view).await??;
     let archive = api.handle.archive();
     let summaries = api.scan(move || {
         let summary = |position: &BlockPosition| -> Result<BlockSummary, Failure> {
-            let block = position.body(&*archive)?.ok_or_else(|| position.missing(Failure::unsettled))?;
+            let block =
+                position.body(&*archive)?.ok_or_else(|| position.missing(Failure::unsettled))?;
             Ok(views::block_summary(chain.genesis(), &block))
         };
         let mut summaries = Vec::with_capacity(blocks.len());
@@ -96,7 +101,11 @@ pub(in crate::api) async fn block(
     PathParam(block_ref): PathParam<BlockRef>,
 ) -> Result<Json<BlockInfo>, Failure> {
     let read_view = move |view: &View<'_>| {
-        (BlockPosition::find(view, block_ref), view.chain.clone(), matches!(view.chain_view, ChainView::Light(_)))
+        (
+            BlockPosition::find(view, block_ref),
+            view.chain.clone(),
+            matches!(view.chain_view, ChainView::Light(_)),
+        )
     };
     let (position, chain, is_light) = api.handle.query(read_view).await?;
     let unknown = move || Failure::unknown_block(block_ref);
@@ -120,5 +129,6 @@ const CHAIN_DEFAULT: u32 = 20;
 const CHAIN_MAX: u32 = 200;
 /// The default number of heights in the tree, which fill one screen.
 const TREE_DEFAULT: u32 = 20;
-/// The maximum number of heights in the tree. The engine thread iterates over them, at a microsecond each.
+/// The maximum number of heights in the tree. The engine thread iterates over them, at a
+/// microsecond each.
 const TREE_MAX: u32 = 1_000;

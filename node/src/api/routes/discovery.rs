@@ -16,8 +16,8 @@ use tokio::time::timeout;
 use crate::api::error::{BODY_TOO_LARGE, Failure};
 use crate::api::extract::{Body, PathParam, QueryParams, RawBody};
 use crate::api::types::{
-    CostInfo, ErrorBody, FetchRequest, FindAnswer, FindMode, FindQuestion, FindRequest, HitInfo, ItemInfo,
-    LookupAnswer, LookupRequest, NewItem, OverlaysInfo,
+    CostInfo, ErrorBody, FetchRequest, FindAnswer, FindMode, FindQuestion, FindRequest, HitInfo,
+    ItemInfo, LookupAnswer, LookupRequest, NewItem, OverlaysInfo,
 };
 use crate::api::{Api, views};
 use crate::content_requests::{ContentRequest, FindHit, SearchBackend};
@@ -40,7 +40,9 @@ const HOLDER: HeaderName = HeaderName::from_static("synod-holder");
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn overlays(State(api): State<Api>) -> Result<Json<OverlaysInfo>, Failure> {
+pub(in crate::api) async fn overlays(
+    State(api): State<Api>,
+) -> Result<Json<OverlaysInfo>, Failure> {
     api.handle.query(views::overlays).await?.map(Json).ok_or_else(no_overlay)
 }
 
@@ -67,7 +69,12 @@ pub(in crate::api) async fn find(
     let question = question(&request.question)?;
     let wanted = request.wanted.unwrap_or(1);
     let started_at = Instant::now();
-    let found = api.handle.request_content(|reply| ContentRequest::Find { backend, question, wanted, reply });
+    let found = api.handle.request_content(|reply| ContentRequest::Find {
+        backend,
+        question,
+        wanted,
+        reply,
+    });
     let found = timeout(SEARCH_TIMEOUT, found).await.map_err(|_| timed_out())??;
     let latency_us = micros(started_at.elapsed());
     let cost = cost(found.cost);
@@ -106,7 +113,11 @@ pub(in crate::api) async fn lookup(
         }
     };
     let started_at = Instant::now();
-    let found = api.handle.request_content(|reply| ContentRequest::Lookup { table, key: request.key.into(), reply });
+    let found = api.handle.request_content(|reply| ContentRequest::Lookup {
+        table,
+        key: request.key.into(),
+        reply,
+    });
     let found = timeout(SEARCH_TIMEOUT, found).await.map_err(|_| timed_out())??;
     let latency_us = micros(started_at.elapsed());
     let (peers, failure) = match found.result {
@@ -116,7 +127,8 @@ pub(in crate::api) async fn lookup(
     Ok(Json(LookupAnswer { peers, failure, cost: cost(found.cost), latency_us }))
 }
 
-/// Fetches an item and checks it against its hash. The header `synod-holder` names the peer that sent it.
+/// Fetches an item and checks it against its hash. The header `synod-holder` names the peer that
+/// sent it.
 #[utoipa::path(
     post,
     path = "/v1/fetch",
@@ -141,11 +153,18 @@ pub(in crate::api) async fn fetch(
         return Ok(([(header::CONTENT_TYPE, OCTET_STREAM.to_owned()), (HOLDER, own_id)], content));
     }
     let holders = request.holders.iter().map(|text| text.parse::<PeerId>());
-    let holders = holders.collect::<Result<Vec<_>, _>>().map_err(|error| invalid(format!("not a peer id: {error}")))?;
-    let fetched = api.handle.request_content(|reply| ContentRequest::Fetch { item, holders, reply }).await?;
+    let holders = holders
+        .collect::<Result<Vec<_>, _>>()
+        .map_err(|error| invalid(format!("not a peer id: {error}")))?;
+    let fetched =
+        api.handle.request_content(|reply| ContentRequest::Fetch { item, holders, reply }).await?;
     let (content, holder) = fetched.result.map_err(|failure| {
-        Failure::new(StatusCode::NOT_FOUND, "unfetched", format!("no holder has sent the item: {failure}"))
-            .hint("search again, because other peers may have it")
+        Failure::new(
+            StatusCode::NOT_FOUND,
+            "unfetched",
+            format!("no holder has sent the item: {failure}"),
+        )
+        .hint("search again, because other peers may have it")
     })?;
     Ok(([(header::CONTENT_TYPE, OCTET_STREAM.to_owned()), (HOLDER, holder.to_string())], content))
 }
@@ -244,7 +263,8 @@ pub(in crate::api) async fn remove_item(
     State(api): State<Api>,
     PathParam(hash): PathParam<Bytes<32>>,
 ) -> Result<StatusCode, Failure> {
-    let was_shared = api.handle.request_content(|reply| ContentRequest::Remove { hash, reply }).await?;
+    let was_shared =
+        api.handle.request_content(|reply| ContentRequest::Remove { hash, reply }).await?;
     if was_shared { Ok(StatusCode::NO_CONTENT) } else { Err(unknown_item(&hash)) }
 }
 
@@ -252,7 +272,10 @@ const OCTET_STREAM: &str = "application/octet-stream";
 
 /// Reads the content of an item that this peer shares.
 async fn read_own_item(api: &Api, hash: Bytes<32>) -> Result<Option<Vec<u8>>, Failure> {
-    let sources = api.handle.query(move |view| view.overlays.as_ref()?.machine.content().sources(&hash)).await?;
+    let sources = api
+        .handle
+        .query(move |view| view.overlays.as_ref()?.machine.content().sources(&hash))
+        .await?;
     let Some(sources) = sources else { return Ok(None) };
     let archive = api.handle.archive();
     api.read(move || {
@@ -273,10 +296,13 @@ async fn require_overlay(api: &Api) -> Result<(), Failure> {
 
 fn search_backend(request: &FindRequest) -> Result<SearchBackend, Failure> {
     let replicas = request.replicas.unwrap_or(content_routing::QUORUM.replicas());
-    // If one replica's answer is enough, Kademlia's search ends at the first records that it finds, as libp2p's does,
-    // instead of continuing to the closest nodes.
-    let default_read =
-        if request.mode == FindMode::KademliaLab { 1 } else { content_routing::QUORUM.needed().min(replicas) };
+    // If one replica's answer is enough, Kademlia's search ends at the first records that it finds,
+    // as libp2p's does, instead of continuing to the closest nodes.
+    let default_read = if request.mode == FindMode::KademliaLab {
+        1
+    } else {
+        content_routing::QUORUM.needed().min(replicas)
+    };
     let read = request.read.unwrap_or(default_read);
     let quorum = Quorum::new(read, replicas).map_err(|error| invalid(error.to_string()))?;
     let ttl = request.ttl;
@@ -308,7 +334,12 @@ fn hit(hit: FindHit) -> HitInfo {
 }
 
 const fn cost(cost: Cost) -> CostInfo {
-    CostInfo { hops: cost.hops, messages: cost.messages, asked: cost.asked, timeouts: cost.timeouts }
+    CostInfo {
+        hops: cost.hops,
+        messages: cost.messages,
+        asked: cost.asked,
+        timeouts: cost.timeouts,
+    }
 }
 
 fn micros(time: Duration) -> u64 {

@@ -44,8 +44,10 @@ pub(in crate::api) async fn set_faults(
     State(api): State<Api>,
     Body(requested): Body<Faults>,
 ) -> Result<Json<Faults>, Failure> {
-    let listens_on_tcp = |view: &View<'_>| view.node.listen.iter().any(|address| address.contains("/tcp/"));
-    let (allowed, has_tcp) = api.handle.query(move |view| (view.node.faults_allowed, listens_on_tcp(view))).await?;
+    let listens_on_tcp =
+        |view: &View<'_>| view.node.listen.iter().any(|address| address.contains("/tcp/"));
+    let (allowed, has_tcp) =
+        api.handle.query(move |view| (view.node.faults_allowed, listens_on_tcp(view))).await?;
     if !allowed {
         return Err(Failure::new(
             StatusCode::FORBIDDEN,
@@ -75,8 +77,11 @@ fn has_link_shaping(faults: &net::Faults) -> bool {
 
 fn parse(requested: &Faults) -> Result<net::Faults, Failure> {
     let cut: Result<BTreeSet<_>, _> = requested.cut.iter().map(|text| peer_id(text)).collect();
-    let links: Result<BTreeMap<_, _>, Failure> =
-        requested.links.iter().map(|(text, shape)| Ok((peer_id(text)?, parse_shape(shape)?))).collect();
+    let links: Result<BTreeMap<_, _>, Failure> = requested
+        .links
+        .iter()
+        .map(|(text, shape)| Ok((peer_id(text)?, parse_shape(shape)?)))
+        .collect();
     Ok(net::Faults { cut: cut?, default: parse_shape(&requested.default)?, links: links? })
 }
 
@@ -104,7 +109,11 @@ fn to_api(faults: &net::Faults, mining_paused: bool) -> Faults {
     Faults {
         cut: faults.cut.iter().map(ToString::to_string).collect(),
         default: to_api_shape(faults.default),
-        links: faults.links.iter().map(|(peer, &shape)| (peer.to_string(), to_api_shape(shape))).collect(),
+        links: faults
+            .links
+            .iter()
+            .map(|(peer, &shape)| (peer.to_string(), to_api_shape(shape)))
+            .collect(),
         resting: mining_paused,
     }
 }

@@ -32,12 +32,15 @@ pub(in crate::api) async fn ids(
     let (first, last) = beginning.range();
     let archive = api.handle.archive();
     // Read before memory: a block that is written in between is found in memory.
-    let stored = api.read(move || Ok(archive.tx_ids(&TxId(first), &TxId(last), MATCHES_MAX)?)).await?;
+    let stored =
+        api.read(move || Ok(archive.tx_ids(&TxId(first), &TxId(last), MATCHES_MAX)?)).await?;
     let is_match = move |id: &Bytes<32>| (first..=last).contains(id);
     let matches = api.handle.query(move |view: &View<'_>| MatchingIds {
         blocks: lowest(view.tree.iter().map(BlockNode::id).filter(|id| is_match(&id.0))),
         items: lowest(shared_items(view).filter(is_match)),
-        transactions: lowest(stored.into_iter().chain(transactions(view).filter(|id| is_match(&id.0)))),
+        transactions: lowest(
+            stored.into_iter().chain(transactions(view).filter(|id| is_match(&id.0))),
+        ),
     });
     Ok(Json(matches.await?))
 }
@@ -47,17 +50,21 @@ fn shared_items(view: &View<'_>) -> impl Iterator<Item = Bytes<32>> {
     items.into_iter().flatten().map(|item| item.hash)
 }
 
-/// The transactions in memory: pending ones, those that conflict with them, and those of recent blocks.
+/// The transactions in memory: pending ones, those that conflict with them, and those of recent
+/// blocks.
 fn transactions(view: &View<'_>) -> impl Iterator<Item = TxId> {
     let mempool = match &view.chain_view {
         ChainView::Full(full) => Some(full.mempool),
         ChainView::Light(_) => None,
     };
     let pending = mempool.into_iter().flat_map(|mempool| {
-        mempool.ids().chain(mempool.conflicts().flat_map(|conflict| [conflict.kept, conflict.seen.id()]))
+        mempool
+            .ids()
+            .chain(mempool.conflicts().flat_map(|conflict| [conflict.kept, conflict.seen.id()]))
     });
     // The index does not have the genesis.
-    let recent = views::ancestors_from(view, view.tip()).take(RECENT_BLOCKS).chain([view.chain.id()]);
+    let recent =
+        views::ancestors_from(view, view.tip()).take(RECENT_BLOCKS).chain([view.chain.id()]);
     let blocks = recent.filter_map(move |id| view.recent_block(&id));
     let confirmed = blocks.flat_map(|block| {
         let payments: Vec<TxId> = block.payments().iter().map(Tx::id).collect();
@@ -78,7 +85,8 @@ fn lowest<T: Ord>(ids: impl Iterator<Item = T>) -> Vec<T> {
     lowest.into_iter().collect()
 }
 
-/// The maximum number of ids of each kind in an answer. Two already show that a beginning is ambiguous.
+/// The maximum number of ids of each kind in an answer. Two already show that a beginning is
+/// ambiguous.
 const MATCHES_MAX: usize = 10;
 /// The number of blocks by which the index of transactions on disk can lag behind, as in `lookup`.
 const RECENT_BLOCKS: usize = 64;

@@ -49,11 +49,14 @@ pub(in crate::api) async fn status(State(api): State<Api>) -> Result<Json<Status
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn peers(State(api): State<Api>) -> Result<Json<Vec<ConnectedPeer>>, Failure> {
+pub(in crate::api) async fn peers(
+    State(api): State<Api>,
+) -> Result<Json<Vec<ConnectedPeer>>, Failure> {
     Ok(Json(api.handle.query(views::peers).await?))
 }
 
-/// Returns the node's metrics as OpenMetrics text, or in the text format of Prometheus if `Accept` prefers `text/plain`.
+/// Returns the node's metrics as OpenMetrics text, or in the text format of Prometheus if `Accept`
+/// prefers `text/plain`.
 #[utoipa::path(
     get,
     path = "/metrics",
@@ -68,14 +71,19 @@ pub(in crate::api) async fn peers(State(api): State<Api>) -> Result<Json<Vec<Con
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
-pub(in crate::api) async fn metrics(State(api): State<Api>, headers: HeaderMap) -> Result<impl IntoResponse, Failure> {
+pub(in crate::api) async fn metrics(
+    State(api): State<Api>,
+    headers: HeaderMap,
+) -> Result<impl IntoResponse, Failure> {
     let format = metrics::Format::accepted(
         headers.get(header::ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default(),
     );
     let snapshot = api.handle.query(Snapshot::take).await?;
     let archive = api.handle.archive();
     let sizes = api.read(move || Ok(archive.sizes()?)).await?;
-    let page = metrics::encode_as(format, &api.registry, &api.submits, snapshot, sizes)
-        .map_err(|_| Failure::new(StatusCode::INTERNAL_SERVER_ERROR, "metrics", "cannot encode the metrics"))?;
+    let page =
+        metrics::encode_as(format, &api.registry, &api.submits, snapshot, sizes).map_err(|_| {
+            Failure::new(StatusCode::INTERNAL_SERVER_ERROR, "metrics", "cannot encode the metrics")
+        })?;
     Ok(([(header::CONTENT_TYPE, format.content_type())], page))
 }

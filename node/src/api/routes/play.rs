@@ -16,8 +16,8 @@ use crate::api::types::{ChainTime, ErrorBody, MineRequest, Mined, MinedBlock};
 use crate::handle::{ChainView, View};
 use crate::play::{MineError, MineOrder, PlayRequest};
 
-/// Makes blocks at once, on a network to play with. The answer comes when they are on this peer's disk and its chain has
-/// followed them.
+/// Makes blocks at once, on a network to play with. The answer comes when they are on this peer's
+/// disk and its chain has followed them.
 #[utoipa::path(
     post,
     path = "/v1/mine",
@@ -40,11 +40,18 @@ pub(in crate::api) async fn mine(
         let message = format!("expected 1 to {BLOCKS_MAX} blocks, got {blocks}");
         return Err(Failure::new(StatusCode::UNPROCESSABLE_ENTITY, "block_count", message));
     }
-    let payments = request.payments.map(|payments| payments.iter().map(|text| decode(text)).collect());
-    let order = MineOrder { blocks, to: request.to, parent: request.parent, payments: payments.transpose()? };
+    let payments =
+        request.payments.map(|payments| payments.iter().map(|text| decode(text)).collect());
+    let order = MineOrder {
+        blocks,
+        to: request.to,
+        parent: request.parent,
+        payments: payments.transpose()?,
+    };
     let mining = api.handle.play(|reply| PlayRequest::Mine { order, reply });
     let Ok(mined) = tokio::time::timeout(DECISION_TIME_MAX, mining).await else {
-        let message = "the validators have not decided the payments yet; they will be in a block once they have";
+        let message = "the validators have not decided the payments yet; they will be in a block \
+                       once they have";
         return Err(Failure::new(StatusCode::SERVICE_UNAVAILABLE, "undecided", message)
             .hint("`waiting` in `GET /v1/status` tells what the validators wait for"));
     };
@@ -104,7 +111,9 @@ pub(in crate::api) async fn set_time(
     State(api): State<Api>,
     Body(ChainTime { time_unix_ms }): Body<ChainTime>,
 ) -> Result<Json<ChainTime>, Failure> {
-    let genesis = api.handle.query(|view| (view.chain.genesis().is_play(), view.chain.genesis().time_unix_ms));
+    let genesis = api
+        .handle
+        .query(|view| (view.chain.genesis().is_play(), view.chain.genesis().time_unix_ms));
     let (true, genesis) = genesis.await? else { return Err(DraftError::NoPlay.into()) };
     let time = time_unix_ms.checked_sub(genesis).map(Time::from_millis).ok_or(MineError::Past)?;
     api.handle.play(|reply| PlayRequest::SetTime { time, reply }).await??;
@@ -114,34 +123,48 @@ pub(in crate::api) async fn set_time(
 impl From<MineError> for Failure {
     fn from(error: MineError) -> Self {
         let (status, code, hint) = match error {
-            MineError::Draft(DraftError::NoPlay) => {
-                (StatusCode::CONFLICT, "no_play", "create such a network with `synod up --mine on-demand`")
-            }
+            MineError::Draft(DraftError::NoPlay) => (
+                StatusCode::CONFLICT,
+                "no_play",
+                "create such a network with `synod up --mine on-demand`",
+            ),
             MineError::Draft(DraftError::Signed { .. }) => {
                 (StatusCode::CONFLICT, "already_signed", "ask another peer for this block")
             }
-            MineError::Draft(DraftError::Stake) => (StatusCode::CONFLICT, "no_stake", "ask a peer with a stake"),
+            MineError::Draft(DraftError::Stake) => {
+                (StatusCode::CONFLICT, "no_stake", "ask a peer with a stake")
+            }
             MineError::Draft(DraftError::Votes) => {
                 (StatusCode::CONFLICT, "votes", "ask for one block, without other fields")
             }
-            MineError::Draft(DraftError::Parent) => {
-                (StatusCode::UNPROCESSABLE_ENTITY, "unknown_block", "it may not have reached this peer yet")
-            }
-            MineError::Draft(DraftError::Work) => {
-                (StatusCode::CONFLICT, "target", "create the network with `synod up --mine on-demand`")
-            }
+            MineError::Draft(DraftError::Parent) => (
+                StatusCode::UNPROCESSABLE_ENTITY,
+                "unknown_block",
+                "it may not have reached this peer yet",
+            ),
+            MineError::Draft(DraftError::Work) => (
+                StatusCode::CONFLICT,
+                "target",
+                "create the network with `synod up --mine on-demand`",
+            ),
             MineError::Invalid { .. } | MineError::Draft(DraftError::Invalid { .. }) => (
                 StatusCode::UNPROCESSABLE_ENTITY,
                 "block_invalid",
                 "`POST /v1/transactions/check` tells what is wrong with a payment",
             ),
-            MineError::Future => (StatusCode::UNPROCESSABLE_ENTITY, "time_future", "choose an earlier time"),
+            MineError::Future => {
+                (StatusCode::UNPROCESSABLE_ENTITY, "time_future", "choose an earlier time")
+            }
             MineError::Light => return Self::light("the coins that a block needs"),
             MineError::Loading => return Self::unsettled(),
-            MineError::NoPayments => (StatusCode::CONFLICT, "no_payments", "submit a payment to this peer first"),
-            MineError::Past => {
-                (StatusCode::UNPROCESSABLE_ENTITY, "time_past", "`GET /v1/time` has the earliest possible time")
+            MineError::NoPayments => {
+                (StatusCode::CONFLICT, "no_payments", "submit a payment to this peer first")
             }
+            MineError::Past => (
+                StatusCode::UNPROCESSABLE_ENTITY,
+                "time_past",
+                "`GET /v1/time` has the earliest possible time",
+            ),
         };
         Self::new(status, code, error.to_string()).hint(hint)
     }
@@ -157,6 +180,7 @@ impl From<DraftError> for Failure {
 const BLOCKS_MAX: u32 = 1_000;
 /// How long validators may take to decide the payments. Clients wait for 30 seconds.
 const DECISION_TIME_MAX: Duration = Duration::from_secs(20);
-/// How often, and at which interval, the node is asked whether it has followed a new branch: about five seconds in all.
+/// How often, and at which interval, the node is asked whether it has followed a new branch: about
+/// five seconds in all.
 const ATTEMPTS_MAX: usize = 500;
 const RETRY_INTERVAL: Duration = Duration::from_millis(10);

@@ -13,14 +13,15 @@ use crate::api::error::Failure;
 use crate::api::extract::{Body, PathParam, QueryParams};
 use crate::api::history::{self, TxPlace};
 use crate::api::types::{
-    AddressInfo, BatchOutcome, BatchRequest, CheckedPayment, CoinPage, ErrorBody, HistoryEntry, HistoryPage,
-    HistoryQuery, MempoolInfo, MempoolQuery, RawTransaction, SubmitRequest, Submitted, TransactionInfo,
+    AddressInfo, BatchOutcome, BatchRequest, CheckedPayment, CoinPage, ErrorBody, HistoryEntry,
+    HistoryPage, HistoryQuery, MempoolInfo, MempoolQuery, RawTransaction, SubmitRequest, Submitted,
+    TransactionInfo,
 };
 use crate::api::{Api, balance, hex, lookup, views};
 use crate::handle::{Acknowledged, ChainView, SubmitError, View};
 
-/// Submits a payment. The answer is 202 once the payment is on this peer's disk, even if it was submitted before;
-/// `known` tells which.
+/// Submits a payment. The answer is 202 once the payment is on this peer's disk, even if it was
+/// submitted before; `known` tells which.
 #[utoipa::path(
     post,
     path = "/v1/transactions",
@@ -52,7 +53,8 @@ pub(in crate::api) async fn submit(
     Ok((StatusCode::ACCEPTED, Json(result?)))
 }
 
-/// Submits several payments in order. The answer has `{"id", "known"}` or `{"error"}` for each payment.
+/// Submits several payments in order. The answer has `{"id", "known"}` or `{"error"}` for each
+/// payment.
 #[utoipa::path(
     post,
     path = "/v1/transactions/batch",
@@ -75,13 +77,15 @@ pub(in crate::api) async fn submit_batch(
         let message = format!("expected up to {BATCH_MAX} payments, got {got}");
         return Err(Failure::new(StatusCode::UNPROCESSABLE_ENTITY, "batch_too_large", message));
     }
-    let decoded = api.read(move || Ok(request.transactions.iter().map(|text| decode(text)).collect::<Vec<_>>()));
+    let decoded = api
+        .read(move || Ok(request.transactions.iter().map(|text| decode(text)).collect::<Vec<_>>()));
     let decoded = decoded.await?;
     let txs = decoded.iter().filter_map(|tx| tx.as_ref().ok()).cloned().collect();
     let mut results = api.handle.submit_all(txs).await.into_iter();
     // At once, because each look-up takes up to a second while the node reorganises.
     let outcomes = join_all(decoded.into_iter().map(|tx| {
-        let submitted = tx.map(|tx| (tx.id(), results.next().expect("each payment has one result")));
+        let submitted =
+            tx.map(|tx| (tx.id(), results.next().expect("each payment has one result")));
         async {
             let result = match submitted {
                 Ok((id, result)) => accept_if_confirmed(&api, id, result).await,
@@ -117,13 +121,17 @@ pub(in crate::api) async fn transaction(
 ) -> Result<Json<TransactionInfo>, Failure> {
     let info = lookup::transaction(&api, id).await?;
     info.map(Json).ok_or_else(|| {
-        Failure::new(StatusCode::NOT_FOUND, "unknown_transaction", format!("this peer has no transaction {id}"))
-            .hint("it may not have reached this peer yet")
+        Failure::new(
+            StatusCode::NOT_FOUND,
+            "unknown_transaction",
+            format!("this peer has no transaction {id}"),
+        )
+        .hint("it may not have reached this peer yet")
     })
 }
 
-/// Returns the balance and coins of an address, after the last block of the main chain. Any valid address has a balance, which
-/// may be 0.
+/// Returns the balance and coins of an address, after the last block of the main chain. Any valid
+/// address has a balance, which may be 0.
 #[utoipa::path(
     get,
     path = "/v1/addresses/{address}",
@@ -142,11 +150,15 @@ pub(in crate::api) async fn address(
     QueryParams(page): QueryParams<CoinPage>,
 ) -> Result<Json<AddressInfo>, Failure> {
     let first = usize::try_from(page.skip.unwrap_or_default()).unwrap_or(usize::MAX);
-    let page = first..first.saturating_add(page.coins.unwrap_or(LIST_DEFAULT).min(LIST_MAX) as usize);
-    // Only a settled peer has coins, pending payments and a snapshot on disk that belong together. The coins are read on another
-    // thread, with a clone that shares memory with the original. They are read again if the replica replaces them meanwhile.
+    let page =
+        first..first.saturating_add(page.coins.unwrap_or(LIST_DEFAULT).min(LIST_MAX) as usize);
+    // Only a settled peer has coins, pending payments and a snapshot on disk that belong together.
+    // The coins are read on another thread, with a clone that shares memory with the original. They
+    // are read again if the replica replaces them meanwhile.
     let read_view = |view: &View<'_>| {
-        let ChainView::Full(full) = &view.chain_view else { return Err(Failure::light("balances")) };
+        let ChainView::Full(full) = &view.chain_view else {
+            return Err(Failure::light("balances"));
+        };
         let pending = || full.mempool.iter().cloned().collect::<Vec<Tx>>();
         Ok(view.settled.then(|| (full.state.clone(), view.chain.clone(), pending())))
     };
@@ -155,7 +167,9 @@ pub(in crate::api) async fn address(
             let (archive, page) = (api.handle.archive(), page.clone());
             let info = api.scan(move || {
                 let coins = balance::coins_of(&*archive, &state, &address)?;
-                Ok(coins.map(|coins| views::address(&state, chain.rules(), &coins, &pending, address, page)))
+                Ok(coins.map(|coins| {
+                    views::address(&state, chain.rules(), &coins, &pending, address, page)
+                }))
             });
             if let Some(info) = info.await? {
                 return Ok(Json(info));
@@ -224,10 +238,14 @@ pub(in crate::api) async fn check(
                     if state.is_loaded(&input.coin) {
                         continue;
                     }
-                    let Some(coins) = balance::coins_of(&*archive, &state, &input.key.address())? else {
+                    let Some(coins) = balance::coins_of(&*archive, &state, &input.key.address())?
+                    else {
                         return Ok(None);
                     };
-                    let coin = coins.iter().find(|(outpoint, _)| *outpoint == input.coin).map(|(_, coin)| *coin);
+                    let coin = coins
+                        .iter()
+                        .find(|(outpoint, _)| *outpoint == input.coin)
+                        .map(|(_, coin)| *coin);
                     state.load([(input.coin, coin)]);
                 }
                 Ok(Some(state))
@@ -235,7 +253,9 @@ pub(in crate::api) async fn check(
             if let Some(state) = loaded.await? {
                 let payment = tx.clone();
                 let examine = move |view: &View<'_>| match &view.chain_view {
-                    ChainView::Full(full) => full.mempool.examine(&state, view.chain.rules(), &payment),
+                    ChainView::Full(full) => {
+                        full.mempool.examine(&state, view.chain.rules(), &payment)
+                    }
                     ChainView::Light(_) => unreachable!("a peer does not become light"),
                 };
                 let fee_min = api.handle.query(|view| view.chain.rules().params.fee_min).await?;
@@ -244,11 +264,21 @@ pub(in crate::api) async fn check(
                     // The payment itself has spent the coins.
                     Err(_) if lookup::is_confirmed(&api, id).await? => (None, None),
                     Err(error) => {
-                        let fee = if let TxError::FeeTooLow { got, .. } = &error { Some(*got) } else { None };
+                        let fee = if let TxError::FeeTooLow { got, .. } = &error {
+                            Some(*got)
+                        } else {
+                            None
+                        };
                         (fee, Some(Failure::from(error).into_body().error))
                     }
                 };
-                return Ok(Json(CheckedPayment { id, accepted: reason.is_none(), fee, fee_min, reason }));
+                return Ok(Json(CheckedPayment {
+                    id,
+                    accepted: reason.is_none(),
+                    fee,
+                    fee_min,
+                    reason,
+                }));
             }
         }
         tokio::time::sleep(RETRY_INTERVAL).await;
@@ -283,10 +313,11 @@ pub(in crate::api) async fn raw(
     Ok(Json(RawTransaction { transaction: hex::encode(&bytes) }))
 }
 
-/// Lists the payments and rewards of an address, newest first, with the amount, the height and the other side of each.
+/// Lists the payments and rewards of an address, newest first, with the amount, the height and the
+/// other side of each.
 ///
-/// The first request after a long time reads the blocks since then, which can take a while: then the answer is 503
-/// `indexing`, and the same request goes on.
+/// The first request after a long time reads the blocks since then, which can take a while: then
+/// the answer is 503 `indexing`, and the same request goes on.
 #[utoipa::path(
     get,
     path = "/v1/addresses/{address}/transactions",
@@ -304,16 +335,23 @@ pub(in crate::api) async fn history(
     PathParam(address): PathParam<Address>,
     QueryParams(query): QueryParams<HistoryQuery>,
 ) -> Result<Json<HistoryPage>, Failure> {
-    let before: Option<TxPlace> = query.before.map(|text| text.parse()).transpose().map_err(|()| {
-        Failure::new(StatusCode::BAD_REQUEST, "bad_request", "`before` is not the `next` of an earlier page")
-    })?;
+    let before: Option<TxPlace> =
+        query.before.map(|text| text.parse()).transpose().map_err(|()| {
+            Failure::new(
+                StatusCode::BAD_REQUEST,
+                "bad_request",
+                "`before` is not the `next` of an earlier page",
+            )
+        })?;
     let limit = query.limit.unwrap_or(LIST_DEFAULT).clamp(1, HISTORY_MAX) as usize;
     let deadline = Instant::now() + INDEXING_TIME_MAX;
-    // The pending payments and the blocks must be of one moment, or a payment between them would be missing.
+    // The pending payments and the blocks must be of one moment, or a payment between them would be
+    // missing.
     let (height, tip, mut transactions, confirmed, next) = loop {
         if Instant::now() > deadline {
             let message = "the node is still reading old blocks for this list";
-            return Err(Failure::new(StatusCode::SERVICE_UNAVAILABLE, "indexing", message).hint("ask again"));
+            return Err(Failure::new(StatusCode::SERVICE_UNAVAILABLE, "indexing", message)
+                .hint("ask again"));
         }
         let Some(last) = history::extend(&api).await? else {
             tokio::time::sleep(Duration::from_millis(1)).await;
@@ -326,10 +364,16 @@ pub(in crate::api) async fn history(
                 views::history_entry(address, tx, &amounts)
             };
             let is_current = view.settled && view.tip() == last;
-            is_current.then(|| (view.height(), full.mempool.iter().filter_map(entry).collect::<Vec<HistoryEntry>>()))
+            is_current.then(|| {
+                (
+                    view.height(),
+                    full.mempool.iter().filter_map(entry).collect::<Vec<HistoryEntry>>(),
+                )
+            })
         };
         if let Some((height, pending)) = api.handle.query(read_view).await?
-            && let Some((confirmed, next)) = history::page(&api, last, address, before, limit).await?
+            && let Some((confirmed, next)) =
+                history::page(&api, last, address, before, limit).await?
         {
             break (height, last, pending, confirmed, next);
         }
@@ -339,19 +383,29 @@ pub(in crate::api) async fn history(
         transactions.clear(); // They are on the first page.
     }
     transactions.extend(confirmed);
-    Ok(Json(HistoryPage { address, height, tip, transactions, next: next.map(|place| place.to_string()) }))
+    Ok(Json(HistoryPage {
+        address,
+        height,
+        tip,
+        transactions,
+        next: next.map(|place| place.to_string()),
+    }))
 }
 
 pub(super) fn decode(text: &str) -> Result<Tx, Failure> {
     let bytes = hex::decode(text).ok_or_else(|| {
         let message = "`transaction` is not valid hexadecimal";
-        Failure::new(StatusCode::UNPROCESSABLE_ENTITY, synod_machine::Reject::Malformed.name(), message)
+        Failure::new(
+            StatusCode::UNPROCESSABLE_ENTITY,
+            synod_machine::Reject::Malformed.name(),
+            message,
+        )
     })?;
     Ok(synod_peer::codec::decode_payment(&bytes)?)
 }
 
-/// Turns the refusal of a payment that is already confirmed into success. The mempool refuses such a payment because
-/// its coins are spent, but the payment itself has spent them.
+/// Turns the refusal of a payment that is already confirmed into success. The mempool refuses such
+/// a payment because its coins are spent, but the payment itself has spent them.
 async fn accept_if_confirmed(
     api: &Api,
     id: TxId,
@@ -359,7 +413,12 @@ async fn accept_if_confirmed(
 ) -> Result<Submitted, Failure> {
     let coin_is_spent = |error: &SubmitError| {
         use synod_consensus::SubmitError as Refusal;
-        matches!(error, SubmitError::Refused(Refusal::Tx(TxError::Conflict { .. } | TxError::MissingCoin { .. })))
+        matches!(
+            error,
+            SubmitError::Refused(Refusal::Tx(
+                TxError::Conflict { .. } | TxError::MissingCoin { .. }
+            ))
+        )
     };
     match result {
         Err(error) if coin_is_spent(&error) => {
@@ -379,14 +438,15 @@ fn count_result(api: &Api, result: &Result<Submitted, Failure>) {
     api.submits.get_or_create(&[("result", result.to_owned())]).inc();
 }
 
-/// The maximum number of transactions on a page of an address's history. Each may take a block to be read.
+/// The maximum number of transactions on a page of an address's history. Each may take a block to
+/// be read.
 const HISTORY_MAX: u32 = 1_000;
 /// How long a request for the history reads old blocks.
 const INDEXING_TIME_MAX: Duration = Duration::from_secs(5);
 /// The maximum number of payments in a batch.
 const BATCH_MAX: usize = 1_000;
-/// How often, and at which interval, a balance is requested until the node is settled: about five seconds in all, which is
-/// longer than a restart.
+/// How often, and at which interval, a balance is requested until the node is settled: about five
+/// seconds in all, which is longer than a restart.
 const ATTEMPTS_MAX: usize = if cfg!(test) { 50 } else { 500 };
 const RETRY_INTERVAL: Duration = Duration::from_millis(10);
 /// The default number of coins or payments in a list, which fill one or two screens.

@@ -20,7 +20,8 @@ const PAGE: (&str, &str) = ("origin", "http://localhost:3000");
 const STRANGE_PAGE: (&str, &str) = ("origin", "http://attacker.example");
 
 /// The client's address, the method, the headers, and the error's code.
-type Case = (&'static str, &'static str, &'static [(&'static str, &'static str)], Option<&'static str>);
+type Case =
+    (&'static str, &'static str, &'static [(&'static str, &'static str)], Option<&'static str>);
 
 fn access() -> Access {
     Access::new(&["node.example".into()], &["http://localhost:3000".into()], Some("secret"))
@@ -59,7 +60,12 @@ fn programs_on_this_machine_need_nothing_and_all_others_a_token() {
         (here, "GET", &[LOCAL, STRANGE_PAGE], Some("origin_forbidden")),
         (here, "POST", &[LOCAL, STRANGE_PAGE, TOKEN], Some("origin_forbidden")),
         (here, "POST", &[LOCAL, ("origin", "null")], Some("origin_forbidden")),
-        (here, "OPTIONS", &[LOCAL, STRANGE_PAGE, ("access-control-request-method", "POST")], Some("origin_forbidden")),
+        (
+            here,
+            "OPTIONS",
+            &[LOCAL, STRANGE_PAGE, ("access-control-request-method", "POST")],
+            Some("origin_forbidden"),
+        ),
         // Other machines need the token for everything.
         (there, "GET", &[("host", "node.example")], Some("token_required")),
         (there, "GET", &[("host", "10.0.0.5:8001")], Some("token_required")),
@@ -70,17 +76,22 @@ fn programs_on_this_machine_need_nothing_and_all_others_a_token() {
     for (remote, method, headers, expected) in cases {
         let remote: IpAddr = remote.parse().expect("an address");
         let local = if remote.to_canonical().is_loopback() { remote } else { [10, 0, 0, 5].into() };
-        let request = headers
-            .iter()
-            .fold(Request::builder().method(*method), |request, (name, value)| request.header(*name, *value));
+        let request =
+            headers.iter().fold(Request::builder().method(*method), |request, (name, value)| {
+                request.header(*name, *value)
+            });
         let result = access().check(Ends { local, remote }, &request.body(()).expect("a request"));
         let got = result.as_ref().err().map(|failure| failure.code());
         assert_eq!(got, *expected, "{method} from {remote} with {headers:?}");
     }
     let without_token = Access::new(&[], &["http://localhost:3000".into()], None);
-    let request = Request::post("/").header(PAGE.0, PAGE.1).header("authorization", "Bearer ").body(());
+    let request =
+        Request::post("/").header(PAGE.0, PAGE.1).header("authorization", "Bearer ").body(());
     let ends = Ends { local: [127, 0, 0, 1].into(), remote: [127, 0, 0, 1].into() };
-    assert!(without_token.check(ends, &request.expect("a request")).is_err(), "no token is never the right one");
+    assert!(
+        without_token.check(ends, &request.expect("a request")).is_err(),
+        "no token is never the right one"
+    );
 }
 
 #[test]
@@ -89,7 +100,9 @@ fn a_token_is_made_once_and_only_if_something_needs_it() {
     let path = folder.path().join("api.token");
     let load = |settings: &str| {
         let text = format!("name = \"a\"\ngenesis = \"g\"\ndata = \".\"\n{settings}");
-        Access::load(&Config::parse(&text, &folder.path().join("node.toml")).expect("a configuration"))
+        Access::load(
+            &Config::parse(&text, &folder.path().join("node.toml")).expect("a configuration"),
+        )
     };
     load("").expect("the default needs no token");
     assert!(!path.exists());
@@ -100,7 +113,10 @@ fn a_token_is_made_once_and_only_if_something_needs_it() {
     assert_eq!(std::fs::read_to_string(&path).expect("a token"), token);
     std::fs::write(&path, "\n").expect("written");
     let error = load("api = \"0.0.0.0:0\"").expect_err("an empty token would let everybody in");
-    assert!(error.to_string().ends_with("api.token is empty; remove it to get a new token"), "{error}");
+    assert!(
+        error.to_string().ends_with("api.token is empty; remove it to get a new token"),
+        "{error}"
+    );
 }
 
 /// Starts a server on loopback. It stops when the sender is dropped.
@@ -112,11 +128,19 @@ async fn serve(node: &Node, header_time_max: Duration) -> (SocketAddr, oneshot::
         let _ = stopped.await;
     };
     let handle = node.handle.clone();
-    tokio::spawn(serve_with_limit(listener, handle, Registry::default(), access(), stop_signal, header_time_max));
+    tokio::spawn(serve_with_limit(
+        listener,
+        handle,
+        Registry::default(),
+        access(),
+        stop_signal,
+        header_time_max,
+    ));
     (address, stop)
 }
 
-/// Sends bytes and reads until the server closes the connection. Returns the head and the body of the answer.
+/// Sends bytes and reads until the server closes the connection. Returns the head and the body of
+/// the answer.
 async fn exchange(address: SocketAddr, request: &str) -> (String, String) {
     let mut stream = TcpStream::connect(address).await.expect("connected");
     stream.write_all(request.as_bytes()).await.expect("sent");
@@ -141,7 +165,8 @@ async fn requests_on_a_socket_are_checked_and_all_errors_have_the_common_format(
         (format!("GET / HTTP/1.1\r\n{}host: localhost", "x: y\r\n".repeat(200)), "431", "headers_too_large"),
     ];
     for (request, status, expected) in cases {
-        let (head, body) = exchange(address, &format!("{request}\r\nconnection: close\r\n\r\n")).await;
+        let (head, body) =
+            exchange(address, &format!("{request}\r\nconnection: close\r\n\r\n")).await;
         let line = request.lines().next().unwrap_or_default().chars().take(60).collect::<String>();
         assert_eq!(head.split(' ').nth(1), Some(status), "{line}: {head}");
         assert_eq!(code(&serde_json::from_str(&body).expect("JSON")), expected, "{line}");
@@ -157,11 +182,21 @@ async fn pages_of_allowed_origins_can_read_answers_and_ask_for_permission() {
     let allowed = "\r\naccess-control-allow-origin: http://localhost:3000\r\n";
     let (head, _) = exchange(address, &format!("GET /health HTTP/1.1\r\n{page}\r\n\r\n")).await;
     assert!(head.starts_with("HTTP/1.1 200 ") && head.contains(allowed), "{head}");
-    let request = format!("OPTIONS /v1/transactions HTTP/1.1\r\n{page}\r\naccess-control-request-method: POST\r\n\r\n");
+    let request = format!(
+        "OPTIONS /v1/transactions HTTP/1.1\r\n{page}\r\naccess-control-request-method: \
+         POST\r\n\r\n"
+    );
     let (head, _) = exchange(address, &request).await;
     assert!(head.starts_with("HTTP/1.1 204 ") && head.contains(allowed), "{head}");
-    assert!(head.contains("\r\naccess-control-allow-headers: authorization, content-type, last-event-id"), "{head}");
-    let (head, _) = exchange(address, "GET /health HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n").await;
+    assert!(
+        head.contains(
+            "\r\naccess-control-allow-headers: authorization, content-type, last-event-id"
+        ),
+        "{head}"
+    );
+    let (head, _) =
+        exchange(address, "GET /health HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n")
+            .await;
     assert!(head.starts_with("HTTP/1.1 200 ") && !head.contains("access-control"), "{head}");
 }
 
@@ -172,7 +207,8 @@ async fn a_connection_without_complete_headers_is_closed() {
     let answer = exchange(address, "GET /health HTTP/1.1\r\nhost: localhost\r\n").await;
     assert_eq!(answer, (String::new(), String::new()));
     // The limit is for headers only: a client that has sent them may wait for events.
-    let mut events = Client::new(&address.to_string()).with_token("secret").events().await.expect("a stream");
+    let mut events =
+        Client::new(&address.to_string()).with_token("secret").events().await.expect("a stream");
     exchange(address, "GET /health HTTP/1.1\r\n").await;
     node.mine().await;
     assert!(events.next().await.is_ok_and(|event| event.is_some()));

@@ -13,7 +13,8 @@ use crate::api::Access;
 use crate::api::client::{Client, ClientError};
 use crate::api::testing::{ALICE, BOB, NEIGHBOUR, Node, address, chain, coin, pay};
 use crate::api::types::{
-    AddressQuery, ApiEvent, BlockRef, ChainQuery, Faults, MempoolQuery, Shape, TransactionStatus, TreeQuery,
+    AddressQuery, ApiEvent, BlockRef, ChainQuery, Faults, MempoolQuery, Shape, TransactionStatus,
+    TreeQuery,
 };
 use synod_ledger::{Amount, Height};
 
@@ -33,7 +34,8 @@ async fn serve() -> TestServer {
         let _ = stopped.await;
     };
     let (handle, access) = (node.handle.clone(), Access::default());
-    let server = tokio::spawn(crate::api::serve(listener, handle, Registry::default(), access, stop_signal));
+    let server =
+        tokio::spawn(crate::api::serve(listener, handle, Registry::default(), access, stop_signal));
     TestServer { node, client, stop, server }
 }
 
@@ -44,12 +46,18 @@ async fn the_client_reads_the_answers_of_all_routes_that_need_no_overlay() {
     let txs: Vec<_> = (0..3).map(|index| pay(ALICE, coin(ALICE, index), 10)).collect();
     assert_eq!(client.submit(&txs[0]).await.map(|submitted| submitted.id), Ok(txs[0].id()));
     let conflicting = pay(ALICE, coin(ALICE, 0), 11);
-    let results = client.submit_batch(&[txs[1].clone(), conflicting, txs[2].clone()]).await.expect("an answer");
+    let results = client
+        .submit_batch(&[txs[1].clone(), conflicting, txs[2].clone()])
+        .await
+        .expect("an answer");
     assert_eq!((results[0].as_ref(), results[2].as_ref()), (Ok(&txs[1].id()), Ok(&txs[2].id())));
     assert_eq!(results[1].as_ref().map_err(|error| error.code.as_str()), Err("tx_conflict"));
     assert_eq!(events.next().await, Ok(Some(ApiEvent::Transaction { id: txs[0].id() })));
 
-    assert_eq!(client.mempool(MempoolQuery::default()).await.map(|mempool| mempool.payments), Ok(3));
+    assert_eq!(
+        client.mempool(MempoolQuery::default()).await.map(|mempool| mempool.payments),
+        Ok(3)
+    );
     let tip = node.mine().await;
     assert!(client.health().await.is_ok_and(|health| health.settled));
     assert_eq!(client.status().await.map(|status| status.tip), Ok(tip));
@@ -62,7 +70,8 @@ async fn the_client_reads_the_answers_of_all_routes_that_need_no_overlay() {
     assert_eq!(client.block(BlockRef::Id(tip)).await, Ok(block));
     let info = client.transaction(txs[0].id()).await.expect("a transaction");
     assert_eq!(info.status, TransactionStatus::Confirmed);
-    let bob = client.address(address(BOB), AddressQuery { coins: Some(0) }).await.expect("an address");
+    let bob =
+        client.address(address(BOB), AddressQuery { coins: Some(0) }).await.expect("an address");
     assert_eq!((bob.balance, bob.coins.len()), (Amount(1_030), 0));
     let shape = Shape { delay_ms: 5, ..Shape::default() };
     let faults = Faults { links: [(NEIGHBOUR.to_owned(), shape)].into(), ..Faults::default() };
@@ -72,18 +81,26 @@ async fn the_client_reads_the_answers_of_all_routes_that_need_no_overlay() {
     assert!(client.openapi().await.is_ok_and(|document| document["paths"].is_object()));
 
     let unknown = client.transaction(synod_ledger::TxId(chain().id().0)).await;
-    let Err(ClientError::Api(error)) = unknown else { panic!("expected an API error, got {unknown:?}") };
-    assert_eq!((error.status, error.code.as_str(), error.hint.is_some()), (404, "unknown_transaction", true));
+    let Err(ClientError::Api(error)) = unknown else {
+        panic!("expected an API error, got {unknown:?}")
+    };
+    assert_eq!(
+        (error.status, error.code.as_str(), error.hint.is_some()),
+        (404, "unknown_transaction", true)
+    );
 
     // The open event stream must not delay the shutdown.
     stop.send(()).expect("the server runs");
-    let ended = tokio::time::timeout(Duration::from_secs(20), server).await.expect("the server ends in time");
+    let ended = tokio::time::timeout(Duration::from_secs(20), server)
+        .await
+        .expect("the server ends in time");
     ended.expect("the server does not panic");
     while events.next().await.expect("a clean end").is_some() {}
     assert!(matches!(client.status().await, Err(ClientError::Unreachable { .. })));
 }
 
-/// A server that reads one request, sends `answer`, which may be invalid, and closes the connection.
+/// A server that reads one request, sends `answer`, which may be invalid, and closes the
+/// connection.
 async fn serve_once(answer: &'static str) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let address = listener.local_addr().expect("bound");
@@ -101,26 +118,37 @@ async fn serve_once(answer: &'static str) -> SocketAddr {
 async fn the_client_distinguishes_refused_unsent_and_unanswered_requests() {
     let tx = pay(ALICE, coin(ALICE, 0), 10);
     // Bound and dropped, so that the port is closed.
-    let closed = TcpListener::bind("127.0.0.1:0").await.and_then(|listener| listener.local_addr()).expect("a port");
+    let closed = TcpListener::bind("127.0.0.1:0")
+        .await
+        .and_then(|listener| listener.local_addr())
+        .expect("a port");
     let error = Client::new(&closed.to_string()).submit(&tx).await.expect_err("the port is closed");
     assert!(matches!(error, ClientError::Unreachable { .. }), "{error:?}");
     assert!(!error.leaves_result_unknown());
 
     let truncated = serve_once("HTTP/1.1 202 Accepted\r\ncontent-length: 100\r\n\r\n{").await;
-    let error = Client::new(&truncated.to_string()).submit(&tx).await.expect_err("the answer is incomplete");
+    let error = Client::new(&truncated.to_string())
+        .submit(&tx)
+        .await
+        .expect_err("the answer is incomplete");
     assert!(matches!(error, ClientError::Unanswered { .. }), "{error:?}");
     assert!(error.leaves_result_unknown());
 
     let unanswered = serve_once("").await;
-    let error = Client::new(&unanswered.to_string()).submit(&tx).await.expect_err("there is no answer");
+    let error =
+        Client::new(&unanswered.to_string()).submit(&tx).await.expect_err("there is no answer");
     assert!(matches!(error, ClientError::Unanswered { .. }), "{error:?}");
 
     let foreign = serve_once("HTTP/1.1 404 Not Found\r\ncontent-length: 2\r\n\r\nno").await;
-    let error = Client::new(&format!("http://{foreign}/")).submit(&tx).await.expect_err("the answer is not synod's");
+    let error = Client::new(&format!("http://{foreign}/"))
+        .submit(&tx)
+        .await
+        .expect_err("the answer is not synod's");
     assert!(matches!(error, ClientError::Protocol { .. }), "{error:?}");
 
     let body = "{\"error\":{\"code\":\"unknown_result\",\"message\":\"stopped\"}}";
-    let answer = format!("HTTP/1.1 503 Service Unavailable\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+    let answer =
+        format!("HTTP/1.1 503 Service Unavailable\r\ncontent-length: {}\r\n\r\n{body}", body.len());
     let stopped = serve_once(answer.leak()).await;
     let error = Client::new(&stopped.to_string()).submit(&tx).await.expect_err("the node stopped");
     assert!(matches!(&error, ClientError::Api(error) if error.status == 503), "{error:?}");
@@ -142,7 +170,8 @@ async fn the_client_parses_valid_events_and_refuses_invalid_ones() {
     let head = "HTTP/1.1 200 OK\r\ncontent-type: text/event-stream\r\n\r\n";
     let cases = [
         (
-            ": keep-alive\n\nevent: peer\r\ndata: {\"event\":\"peer\",\r\ndata: \"peer_id\":\"p\",\"up\":false}\r\n\r\n",
+            ": keep-alive\n\nevent: peer\r\ndata: {\"event\":\"peer\",\r\ndata: \
+             \"peer_id\":\"p\",\"up\":false}\r\n\r\n",
             true,
         ),
         ("data: {\"event\":\"tip\"}\n\n", false),

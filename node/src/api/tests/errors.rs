@@ -24,7 +24,14 @@ async fn errors_from_routing_and_parsing_have_the_common_format() {
         ("POST", "/v1/transactions", "{}", None, 415, "unsupported_media_type"),
         ("POST", "/v1/transactions", "{", Some(JSON), 400, "bad_request"),
         ("POST", "/v1/transactions", "{}", Some(JSON), 422, "invalid_body"),
-        ("POST", "/v1/transactions", r#"{"transaction":"00","to":"x"}"#, Some(JSON), 422, "invalid_body"),
+        (
+            "POST",
+            "/v1/transactions",
+            r#"{"transaction":"00","to":"x"}"#,
+            Some(JSON),
+            422,
+            "invalid_body",
+        ),
         ("PUT", "/v1/faults", r#"{"cuts":[]}"#, Some(JSON), 422, "invalid_body"),
     ];
     for (method, path, body, header, status, expected) in cases {
@@ -36,7 +43,9 @@ async fn errors_from_routing_and_parsing_have_the_common_format() {
 #[tokio::test]
 async fn a_body_longer_than_the_limit_is_refused() {
     let node = Node::start();
-    for (path, limit) in [("/v1/transactions", BODY_BYTES_MAX), ("/v1/transactions/batch", BATCH_BYTES_MAX)] {
+    for (path, limit) in
+        [("/v1/transactions", BODY_BYTES_MAX), ("/v1/transactions/batch", BATCH_BYTES_MAX)]
+    {
         let short = r#"{"transaction":7}"#;
         let body = |len: usize| short.to_owned() + &" ".repeat(len - short.len());
         // A body of exactly the maximum length is parsed, and then refused for its content.
@@ -76,7 +85,8 @@ async fn every_route_reports_a_stopped_node() {
 #[tokio::test]
 async fn a_submission_without_an_answer_has_an_unknown_result() {
     let disk = std::sync::Arc::new(Disk::default());
-    // The request is accepted but never answered, as if the engine stopped after writing the payment to disk.
+    // The request is accepted but never answered, as if the engine stopped after writing the
+    // payment to disk.
     let handle = crate::handle::NodeHandle::new(|_| Ok(()), disk);
     let (app, _stop) = app(handle);
     let body = submit_body(&pay(ALICE, coin(ALICE, 0), 10)).to_string();

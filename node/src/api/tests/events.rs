@@ -13,9 +13,12 @@ use crate::api::types::{ApiEvent, ChainEvent};
 use crate::handle::{EVENTS_MAX, NodeHandle};
 
 /// The next event's text, without the empty line that ends it, or `None` at the end of the stream.
-async fn next(stream: &mut (impl StreamExt<Item = Result<axum::body::Bytes, axum::Error>> + Unpin)) -> Option<String> {
+async fn next(
+    stream: &mut (impl StreamExt<Item = Result<axum::body::Bytes, axum::Error>> + Unpin),
+) -> Option<String> {
     let wait = tokio::time::timeout(Duration::from_secs(20), stream.next());
-    let bytes = wait.await.expect("the next event must arrive in time")?.expect("the stream must not fail");
+    let bytes =
+        wait.await.expect("the next event must arrive in time")?.expect("the stream must not fail");
     Some(String::from_utf8(bytes.to_vec()).expect("events are UTF-8").trim_end().to_owned())
 }
 
@@ -34,10 +37,14 @@ async fn events_have_a_name_and_json_data() {
     let expected = [
         format!("event: transaction\ndata: {{\"event\":\"transaction\",\"id\":\"{id}\"}}"),
         format!(
-            "event: conflict\ndata: {{\"event\":\"conflict\",\"coin\":{{\"tx\":\"{coin_tx}\",\"index\":{coin_index}}},\
-             \"kept\":\"{id}\",\"seen\":\"{conflicting_id}\"}}"
+            "event: conflict\ndata: \
+             {{\"event\":\"conflict\",\"coin\":{{\"tx\":\"{coin_tx}\",\"index\":{coin_index}}},\"\
+             kept\":\"{id}\",\"seen\":\"{conflicting_id}\"}}"
         ),
-        format!("event: tip\ndata: {{\"event\":\"tip\",\"id\":\"{tip}\",\"height\":1,\"reorg_depth\":0}}"),
+        format!(
+            "event: tip\ndata: \
+             {{\"event\":\"tip\",\"id\":\"{tip}\",\"height\":1,\"reorg_depth\":0}}"
+        ),
     ];
     for expected in expected {
         assert_eq!(next(&mut stream).await, Some(expected));
@@ -49,7 +56,9 @@ async fn next_change(
     stream: &mut (impl StreamExt<Item = Result<axum::body::Bytes, axum::Error>> + Unpin),
 ) -> ChainEvent {
     let text = next(stream).await.expect("the stream goes on");
-    let field = |name: &str| text.lines().find_map(|line| line.strip_prefix(name)).expect("each event has this field");
+    let field = |name: &str| {
+        text.lines().find_map(|line| line.strip_prefix(name)).expect("each event has this field")
+    };
     let event: ChainEvent = serde_json::from_str(field("data: ")).expect("the data is JSON");
     let tip = match &event {
         ChainEvent::Connected(block) => block.id,
@@ -67,7 +76,9 @@ async fn a_reader_goes_on_from_any_block_without_a_gap_or_a_repetition() {
     node.submit(&other).await;
     let ours = node.mine().await;
     let mut stream = node.response("/v1/events?after=0").await.into_body().into_data_stream();
-    let ChainEvent::Connected(block) = next_change(&mut stream).await else { panic!("the first block was connected") };
+    let ChainEvent::Connected(block) = next_change(&mut stream).await else {
+        panic!("the first block was connected")
+    };
     assert_eq!((block.id, block.height, block.transactions.len()), (ours, Height(1), 3));
     let first = block_by_bob(chain().id(), 1, Vec::new());
     let second = block_by_bob(first.id(), 2, Vec::new());
@@ -92,12 +103,16 @@ async fn a_reader_goes_on_from_any_block_without_a_gap_or_a_repetition() {
     let header = [("last-event-id", second.id().to_string())];
     let headers = header.each_ref().map(|(name, id)| (*name, id.as_str()));
     let mut stream = node.response_with(&path, &headers).await.into_body().into_data_stream();
-    let ChainEvent::Connected(block) = next_change(&mut stream).await else { panic!("the third block was connected") };
+    let ChainEvent::Connected(block) = next_change(&mut stream).await else {
+        panic!("the third block was connected")
+    };
     assert_eq!((block.id, block.transactions), (third, vec![paid.id()]));
 
-    for (query, status, expected) in
-        [("after=9", 404, "unknown_block"), ("after=x", 400, "bad_request"), ("since=0", 400, "bad_request")]
-    {
+    for (query, status, expected) in [
+        ("after=9", 404, "unknown_block"),
+        ("after=x", 400, "bad_request"),
+        ("since=0", 400, "bad_request"),
+    ] {
         let (got, body) = node.get(&format!("/v1/events?{query}")).await;
         assert_eq!((got.as_u16(), code(&body)), (status, expected), "{query}");
     }
@@ -111,7 +126,10 @@ async fn a_slow_reader_learns_how_many_events_it_missed() {
     for number in 0..EVENTS_MAX + 3 {
         node.handle.publish(peer(number));
     }
-    assert_eq!(next(&mut stream).await.as_deref(), Some("event: lagged\ndata: {\"event\":\"lagged\",\"missed\":3}"));
+    assert_eq!(
+        next(&mut stream).await.as_deref(),
+        Some("event: lagged\ndata: {\"event\":\"lagged\",\"missed\":3}")
+    );
     let oldest_kept = "event: peer\ndata: {\"event\":\"peer\",\"peer_id\":\"3\",\"up\":true}";
     assert_eq!(next(&mut stream).await.as_deref(), Some(oldest_kept));
 }
@@ -122,10 +140,12 @@ async fn a_stream_of_events_ends_when_the_node_stops() {
     let (stop, stopped) = watch::channel(false);
     let handle: NodeHandle = node.handle.clone();
     let app = crate::api::router(handle, prometheus_client::registry::Registry::default(), stopped);
-    let reading = tokio::spawn(async move { call(&app, "GET", "/v1/events", Body::empty(), &[]).await });
+    let reading =
+        tokio::spawn(async move { call(&app, "GET", "/v1/events", Body::empty(), &[]).await });
     stop.send_replace(true);
     let ended = tokio::time::timeout(Duration::from_secs(20), reading).await;
-    let (status, _, _) = ended.expect("the stream must end in time").expect("the reader does not panic");
+    let (status, _, _) =
+        ended.expect("the stream must end in time").expect("the reader does not panic");
     assert_eq!(status.as_u16(), 200);
 }
 
@@ -164,5 +184,8 @@ async fn metrics_describe_the_node_without_peer_or_transaction_ids() {
     }
     assert!(text.ends_with("# EOF\n"));
     assert!(!text.contains(NEIGHBOUR), "metrics must not contain a peer id:\n{text}");
-    assert!(!text.contains(&tx.id().to_string()), "metrics must not contain a transaction id:\n{text}");
+    assert!(
+        !text.contains(&tx.id().to_string()),
+        "metrics must not contain a transaction id:\n{text}"
+    );
 }

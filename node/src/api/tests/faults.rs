@@ -52,7 +52,10 @@ async fn a_node_that_forbids_faults_names_the_setting_that_allows_them() {
     let node = Node::start_as(NodeInfo { faults_allowed: false, ..node_info() });
     let (status, body) = node.send("PUT", "/v1/faults", &json!({})).await;
     assert_eq!((status.as_u16(), code(&body)), (403, "faults_forbidden"));
-    assert!(body["error"]["hint"].as_str().is_some_and(|hint| hint.contains("faults = true")), "{body}");
+    assert!(
+        body["error"]["hint"].as_str().is_some_and(|hint| hint.contains("faults = true")),
+        "{body}"
+    );
     assert_eq!(node.get("/v1/faults").await.0.as_u16(), 200);
 }
 
@@ -60,9 +63,15 @@ async fn a_node_that_forbids_faults_names_the_setting_that_allows_them() {
 async fn a_node_without_tcp_supports_cuts_but_no_other_link_faults() {
     let listen = vec![format!("/ip4/127.0.0.1/udp/4001/quic-v1/p2p/{NEIGHBOUR}")];
     let node = Node::start_as(NodeInfo { listen, ..node_info() });
-    for shaped in [json!({ "default": { "delay_ms": 1 } }), json!({ "links": { NEIGHBOUR: { "loss": 0.1 } } })] {
+    for shaped in [
+        json!({ "default": { "delay_ms": 1 } }),
+        json!({ "links": { NEIGHBOUR: { "loss": 0.1 } } }),
+    ] {
         let (status, body) = node.send("PUT", "/v1/faults", &shaped).await;
         assert_eq!((status.as_u16(), code(&body)), (422, "faults_need_tcp"), "{shaped}");
     }
-    assert_eq!(node.send("PUT", "/v1/faults", &json!({ "cut": [NEIGHBOUR] })).await.0.as_u16(), 200);
+    assert_eq!(
+        node.send("PUT", "/v1/faults", &json!({ "cut": [NEIGHBOUR] })).await.0.as_u16(),
+        200
+    );
 }

@@ -1,4 +1,5 @@
-//! The handle of the engine thread: its limit on waiting requests, the order of a batch, and its errors.
+//! The handle of the engine thread: its limit on waiting requests, the order of a batch, and its
+//! errors.
 
 use std::pin::pin;
 use std::sync::{Arc, Mutex};
@@ -32,7 +33,10 @@ fn the_number_of_waiting_requests_is_bounded() {
     for query in &mut queries {
         let _ = query.as_mut().poll(&mut context);
     }
-    assert_eq!(list.lock().expect("no test panics while it holds the lock").len(), REQUESTS_MAX + 1);
+    assert_eq!(
+        list.lock().expect("no test panics while it holds the lock").len(),
+        REQUESTS_MAX + 1
+    );
 }
 
 #[test]
@@ -43,14 +47,17 @@ fn a_batch_is_sent_in_order_before_the_first_answer() {
     let mut results = pin!(handle.submit_all(txs));
     let mut context = Context::from_waker(Waker::noop());
     assert!(results.as_mut().poll(&mut context).is_pending());
-    let taken: Vec<_> = list.lock().expect("no test panics while it holds the lock").drain(..).collect();
+    let taken: Vec<_> =
+        list.lock().expect("no test panics while it holds the lock").drain(..).collect();
     let mut sent_ids = Vec::new();
     for (index, request) in taken.into_iter().enumerate() {
         let EngineRequest::Submit { tx, reply } = request else { panic!("only submits were sent") };
         sent_ids.push(tx.id());
         // Leave the last request without an answer, as an engine does when it stops.
         if index < 2 {
-            reply.send(Ok(Acknowledged { id: tx.id(), is_known: false })).expect("the caller waits");
+            reply
+                .send(Ok(Acknowledged { id: tx.id(), is_known: false }))
+                .expect("the caller waits");
         }
     }
     assert_eq!(sent_ids, ids);
@@ -64,5 +71,8 @@ async fn a_handle_reports_that_the_engine_has_ended() {
     let handle = NodeHandle::new(|_| Err(Stopped), Arc::new(Disk::default()));
     assert_eq!(handle.query(|_| ()).await, Err(Stopped));
     assert_eq!(handle.set_faults(crate::net::Faults::default(), false).await, Err(Stopped));
-    assert_eq!(handle.submit(pay(ALICE, coin(ALICE, 0), 10)).await, Err(SubmitError::Stopped(Stopped)));
+    assert_eq!(
+        handle.submit(pay(ALICE, coin(ALICE, 0), 10)).await,
+        Err(SubmitError::Stopped(Stopped))
+    );
 }

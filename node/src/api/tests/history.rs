@@ -6,15 +6,17 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use axum::body::Body;
 use synod_consensus::{AcceptedReply, TxStatus};
 use synod_ledger::{
-    Block, BlockId, BlockTree, Coinbase, CompactTarget, Header, Height, Mempool, MempoolLimits, Output, Seal, Tx, TxId,
-    U256,
+    Block, BlockId, BlockTree, Coinbase, CompactTarget, Header, Height, Mempool, MempoolLimits,
+    Output, Seal, Tx, TxId, U256,
 };
 use synod_machine::{Bytes, Counters, Time};
 
-use crate::api::testing::{ALICE, BOB, Disk, MINER, Node, address, app, call, chain, code, coin, node_info, pay};
+use crate::api::testing::{
+    ALICE, BOB, Disk, MINER, Node, address, app, call, chain, code, coin, node_info, pay,
+};
 use crate::api::types::{
-    AbandonedBlock, ApiEvent, BlockInfo, BlockSummary, MatchingIds, NodeStatus, SealKind, Status, TransactionInfo,
-    TransactionStatus, TreeNode,
+    AbandonedBlock, ApiEvent, BlockInfo, BlockSummary, MatchingIds, NodeStatus, SealKind, Status,
+    TransactionInfo, TransactionStatus, TreeNode,
 };
 use crate::handle::{ChainView, EngineRequest, FullChainView, NodeHandle, RecentBlocks, View};
 
@@ -49,11 +51,20 @@ async fn the_chain_is_listed_newest_first_in_pages() {
     assert!(newest.seal.nonce_text.is_some());
     assert!(newest.time_unix_ms > 1_700_000_000_000);
     let genesis = &all[5];
-    assert_eq!((genesis.miner, genesis.seal.kind, genesis.seal.nonce), (None, SealKind::Genesis, None));
+    assert_eq!(
+        (genesis.miner, genesis.seal.kind, genesis.seal.nonce),
+        (None, SealKind::Genesis, None)
+    );
 
     let page: Vec<BlockSummary> = node.read("/v1/chain?before=4&limit=2").await;
     assert_eq!(page.iter().map(|block| block.height.0).collect::<Vec<_>>(), [3, 2]);
-    for (query, len) in [("before=0", 0), ("limit=0", 0), ("before=99", 6), ("limit=4294967295", 6), ("before=1", 1)] {
+    for (query, len) in [
+        ("before=0", 0),
+        ("limit=0", 0),
+        ("before=99", 6),
+        ("limit=4294967295", 6),
+        ("before=1", 1),
+    ] {
         let page: Vec<BlockSummary> = node.read(&format!("/v1/chain?{query}")).await;
         assert_eq!(page.len(), len, "{query}");
     }
@@ -67,7 +78,10 @@ async fn a_block_is_found_by_id_and_by_height_in_memory_and_on_disk() {
     }
     for (height, confirmations) in [(0, 6), (1, 5), (5, 1)] {
         let block: BlockInfo = node.read(&format!("/v1/blocks/{height}")).await;
-        assert_eq!((block.summary.height.0, block.confirmations, block.active), (height, confirmations, true));
+        assert_eq!(
+            (block.summary.height.0, block.confirmations, block.active),
+            (height, confirmations, true)
+        );
         let same: BlockInfo = node.read(&format!("/v1/blocks/{}", block.summary.id)).await;
         assert_eq!(same, block);
     }
@@ -84,7 +98,9 @@ async fn ids_are_found_by_their_first_digits() {
     node.submit(&confirmed).await;
     let block = node.mine().await;
     node.submit(&pending).await;
-    for (id, kind) in [(block.0, "blocks"), (confirmed.id().0, "transactions"), (pending.id().0, "transactions")] {
+    for (id, kind) in
+        [(block.0, "blocks"), (confirmed.id().0, "transactions"), (pending.id().0, "transactions")]
+    {
         let digits = id.to_string();
         for beginning in [&digits[..12], &digits.to_uppercase()] {
             let matches: serde_json::Value = node.read(&format!("/v1/ids/{beginning}")).await;
@@ -115,7 +131,12 @@ async fn the_genesis_transaction_is_found_in_a_long_chain() {
 #[tokio::test]
 async fn unknown_parameters_are_refused() {
     let node = Node::start();
-    for path in ["/v1/chain?after=5", "/v1/tree?limit=5", "/v1/mempool?after=5", "/v1/addresses/syn1?limit=5"] {
+    for path in [
+        "/v1/chain?after=5",
+        "/v1/tree?limit=5",
+        "/v1/mempool?after=5",
+        "/v1/addresses/syn1?limit=5",
+    ] {
         let path = path.replace("syn1", &address(ALICE).to_string());
         let (status, body) = node.get(&path).await;
         assert_eq!((status.as_u16(), code(&body)), (400, "bad_request"), "{path}");
@@ -159,12 +180,16 @@ async fn a_reorganisation_moves_payments_and_shows_both_branches() {
     assert_eq!((info.status, info.confirmations), (TransactionStatus::Pending, 0));
     assert_eq!(info.taken_back, [AbandonedBlock { height: Height(1), block: ours }]);
     let info: TransactionInfo = node.read(&path(&lost)).await;
-    assert_eq!((info.status, info.confirmations, info.proof), (TransactionStatus::Conflicted, 0, None));
+    assert_eq!(
+        (info.status, info.confirmations, info.proof),
+        (TransactionStatus::Conflicted, 0, None)
+    );
     assert_eq!(info.taken_back, [AbandonedBlock { height: Height(1), block: ours }]);
 
     let tree: Vec<TreeNode> = node.read("/v1/tree").await;
     let shown: Vec<_> = tree.iter().map(|node| (node.id, node.height.0, node.active)).collect();
-    let expected = [(second.id(), 2, true), (first.id(), 1, true), (ours, 1, false), (chain().id(), 0, true)];
+    let expected =
+        [(second.id(), 2, true), (first.id(), 1, true), (ours, 1, false), (chain().id(), 0, true)];
     assert_eq!(shown, expected);
     assert!(tree.iter().all(|node| node.status == NodeStatus::Valid), "{tree:?}");
     let short: Vec<TreeNode> = node.read("/v1/tree?depth=1").await;
@@ -193,7 +218,10 @@ async fn the_status_has_height_tip_and_peers() {
     assert_eq!((status.name.as_str(), status.height, status.tip), ("peer1", Height(1), tip));
     assert_eq!((status.settled, status.syncing, status.peers), (true, Height(1), 1));
     assert_eq!(status.chain.genesis, chain().genesis().digest());
-    assert_eq!((status.chain.id, status.chain.genesis_block), (chain().rules().chain, chain().id()));
+    assert_eq!(
+        (status.chain.id, status.chain.genesis_block),
+        (chain().rules().chain, chain().id())
+    );
     assert_eq!((status.block_time_ms, status.hashes_total), (2_000, 99));
     let node_of_tip: Vec<TreeNode> = node.read("/v1/tree?depth=1").await;
     assert_eq!(status.work, node_of_tip[0].weight);
@@ -219,10 +247,12 @@ impl RecentBlocks for NoRecentBlocks {
     }
 }
 
-/// A handle whose engine is settled from the `first_settled`-th query on, and the number of queries so far.
+/// A handle whose engine is settled from the `first_settled`-th query on, and the number of queries
+/// so far.
 fn unsettled_until(first_settled: usize) -> (NodeHandle, Arc<AtomicUsize>) {
     let chain = chain();
-    let (state, tree) = (chain.state().clone(), BlockTree::new(chain.block().header().clone(), U256::from(1)));
+    let (state, tree) =
+        (chain.state().clone(), BlockTree::new(chain.block().header().clone(), U256::from(1)));
     let mempool = Mempool::new(MempoolLimits::default());
     let queries = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&queries);
@@ -257,7 +287,11 @@ async fn a_transaction_is_reported_as_unknown_only_by_a_settled_node() {
     let (router, _stop) = app(handle);
     let (status, _, body) = call(&router, "GET", &path, Body::empty(), &[]).await;
     assert_eq!((status.as_u16(), code(&body)), (404, "unknown_transaction"));
-    assert_eq!(queries.load(Ordering::Relaxed), 3, "the lookup must repeat its query until the node has settled");
+    assert_eq!(
+        queries.load(Ordering::Relaxed),
+        3,
+        "the lookup must repeat its query until the node has settled"
+    );
 
     let (handle, _) = unsettled_until(usize::MAX);
     let (router, _stop) = app(handle);

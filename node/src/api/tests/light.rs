@@ -44,10 +44,15 @@ impl PeerNames for NoPeers {
 /// A light peer that knows the headers of `blocks`.
 fn light(blocks: &[Block]) -> Host<Light> {
     let params = Params::new(chain(), Limits::default()).expect("the chain uses proof of work");
-    let mut host = Host::start(Light::restore(params, std::iter::empty()), Time::from_secs(100), |_| {});
+    let mut host =
+        Host::start(Light::restore(params, std::iter::empty()), Time::from_secs(100), |_| {});
     host.step(Time::from_secs(100), Input::PeerUp(Handle(1)), |_| {});
     for block in blocks {
-        let command = Command::Gossip { id: block.id().0, from: Handle(1), item: Gossiped::Block(block.clone()) };
+        let command = Command::Gossip {
+            id: block.id().0,
+            from: Handle(1),
+            item: Gossiped::Block(block.clone()),
+        };
         host.step(Time::from_secs(100), Input::Command(command), |_| {});
     }
     host
@@ -76,7 +81,8 @@ struct Shared {
 }
 
 impl Shared {
-    /// Shares `content` under the name and keywords of `item`, even if it is not that item's content.
+    /// Shares `content` under the name and keywords of `item`, even if it is not that item's
+    /// content.
     fn add_as(&mut self, item: Option<Item>, content: Vec<u8>) {
         let item = item.expect("the name and keywords are valid");
         let named = Item { hash: hash_of(&content), bytes: content.len() as u64, ..item };
@@ -85,7 +91,8 @@ impl Shared {
     }
 }
 
-/// A handle of a light peer that finds the items of `shared`, or has no overlay if `shared` is `None`.
+/// A handle of a light peer that finds the items of `shared`, or has no overlay if `shared` is
+/// `None`.
 fn handle(blocks: &[Block], shared: Option<Shared>) -> NodeHandle {
     let (light, machine) = (light(blocks), overlays());
     let send = move |request| {
@@ -105,14 +112,18 @@ fn handle(blocks: &[Block], shared: Option<Shared>) -> NodeHandle {
                 let shared = shared.as_ref().expect("a peer without overlays does not search");
                 let peer: PeerId = NEIGHBOUR.parse().expect("a peer id");
                 let hits = shared.items.iter().filter(|item| question.is_answered_by(item));
-                let hits: Vec<FindHit> = hits.map(|item| FindHit { item: item.clone(), peer }).collect();
+                let hits: Vec<FindHit> =
+                    hits.map(|item| FindHit { item: item.clone(), peer }).collect();
                 let result = if hits.is_empty() { Err(Failure::NotFound) } else { Ok(hits) };
                 reply.send(FindResult { result, cost: Cost::default() }).expect("the caller waits");
             }
             EngineRequest::Discovery(ContentRequest::Fetch { item, holders, reply }) => {
                 let content = shared.as_ref().and_then(|shared| shared.contents.get(&item.hash));
-                let result = content.map(|content| (content.clone(), holders[0])).ok_or(Failure::NotFound);
-                reply.send(FetchResult { result, cost: Cost::default() }).expect("the caller waits");
+                let result =
+                    content.map(|content| (content.clone(), holders[0])).ok_or(Failure::NotFound);
+                reply
+                    .send(FetchResult { result, cost: Cost::default() })
+                    .expect("the caller waits");
             }
             other => panic!("unexpected request {other:?}"),
         }
@@ -127,7 +138,8 @@ async fn get(handle: NodeHandle, path: &str) -> (u16, Value) {
     (status.as_u16(), body)
 }
 
-/// Two blocks of the chain, the first with a payment, and a competing first block that spends the same coin.
+/// Two blocks of the chain, the first with a payment, and a competing first block that spends the
+/// same coin.
 fn blocks() -> [Block; 3] {
     let first = block_by_bob(chain().id(), 1, vec![pay(ALICE, coin(ALICE, 0), 20)]);
     let second = block_by_bob(first.id(), 2, Vec::new());
@@ -144,7 +156,8 @@ async fn a_light_peer_fetches_blocks_and_ignores_false_ones() {
         shared.add_as(block_item(&first), content);
     }
     // A block with the right header and other payments.
-    let swapped = Block::new(first.header().clone(), first.coinbase().clone(), competing.payments().to_vec());
+    let swapped =
+        Block::new(first.header().clone(), first.coinbase().clone(), competing.payments().to_vec());
     shared.add_as(block_item(&first), wire::encode(&swapped));
     let false_hashes = shared.contents.keys().copied().collect::<BTreeSet<_>>();
     let valid = wire::encode(&first);
@@ -152,7 +165,10 @@ async fn a_light_peer_fetches_blocks_and_ignores_false_ones() {
     assert_eq!((false_hashes.len(), false_hashes.contains(&hash_of(&valid))), (4, false));
     let chain = [first.clone(), second];
     for path in [format!("/v1/blocks/{}", first.id()), "/v1/blocks/1".to_owned()] {
-        let light = handle(&chain, Some(Shared { items: shared.items.clone(), contents: shared.contents.clone() }));
+        let light = handle(
+            &chain,
+            Some(Shared { items: shared.items.clone(), contents: shared.contents.clone() }),
+        );
         let (status, body) = get(light, &path).await;
         assert_eq!((status, &body["confirmations"]), (200, &Value::from(2)), "{body}");
         assert_eq!(body["transactions"][0]["id"], first.payments()[0].id().to_string());
@@ -180,19 +196,29 @@ async fn a_light_peer_accepts_only_payments_with_a_valid_proof() {
         Some(shared)
     };
     let (status, body) = get(handle(&chain, share(&proven)), &path).await;
-    assert_eq!((status, &body["status"], &body["confirmations"]), (200, &"confirmed".into(), &2.into()), "{body}");
+    assert_eq!(
+        (status, &body["status"], &body["confirmations"]),
+        (200, &"confirmed".into(), &2.into()),
+        "{body}"
+    );
     assert_eq!((&body["block"], &body["index"]), (&first.id().to_string().into(), &1.into()));
 
     let other = SharedPayment::of(&competing, 0).expect("the block has a payment");
     let false_contents = [
         (other.clone(), " instead"),
         (SharedPayment { block: competing.id(), ..proven.clone() }, "is not known"),
-        (SharedPayment { proof: other.proof, block: chain[1].id(), ..proven.clone() }, "does not lead to"),
+        (
+            SharedPayment { proof: other.proof, block: chain[1].id(), ..proven.clone() },
+            "does not lead to",
+        ),
     ];
     for (content, part) in false_contents {
         let (status, body) = get(handle(&chain, share(&content)), &path).await;
         assert_eq!((status, code(&body)), (404, "unread"));
-        assert!(body["error"]["message"].as_str().is_some_and(|message| message.contains(part)), "{body}");
+        assert!(
+            body["error"]["message"].as_str().is_some_and(|message| message.contains(part)),
+            "{body}"
+        );
     }
 }
 

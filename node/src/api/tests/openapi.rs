@@ -50,7 +50,10 @@ fn every_reference_in_the_document_resolves_to_a_schema() {
     let document = document();
     let mut references = BTreeSet::new();
     visit(&document, &mut references);
-    assert!(references.len() > 20, "the document must describe the types, but refers only to {references:?}");
+    assert!(
+        references.len() > 20,
+        "the document must describe the types, but refers only to {references:?}"
+    );
     for reference in references {
         let pointer = reference.strip_prefix('#').expect("a reference within the document");
         assert!(document.pointer(pointer).is_some(), "the document has no {reference}");

@@ -6,20 +6,28 @@ use synod_ledger::{Amount, ChainId, OutPoint, Payment, PaymentBuilder, Tx};
 use synod_machine::Bytes;
 
 use crate::api::hex;
-use crate::api::testing::{ALICE, BOB, MINER, Node, address, chain, code, coin, key, pay, submit_body};
-use crate::api::types::{AddressInfo, BlockInfo, MempoolInfo, Status, TransactionInfo, TransactionStatus};
+use crate::api::testing::{
+    ALICE, BOB, MINER, Node, address, chain, code, coin, key, pay, submit_body,
+};
+use crate::api::types::{
+    AddressInfo, BlockInfo, MempoolInfo, Status, TransactionInfo, TransactionStatus,
+};
 
 #[tokio::test]
 async fn a_payment_is_accepted_then_pending_then_confirmed_and_can_be_submitted_again() {
     let node = Node::start();
     let tx = pay(ALICE, coin(ALICE, 0), 30);
     let path = format!("/v1/transactions/{}", tx.id());
-    let accepted = |known: bool| (StatusCode::ACCEPTED, json!({ "id": tx.id().to_string(), "known": known }));
+    let accepted =
+        |known: bool| (StatusCode::ACCEPTED, json!({ "id": tx.id().to_string(), "known": known }));
     assert_eq!(node.get(&path).await.0, StatusCode::NOT_FOUND);
     assert_eq!(node.submit(&tx).await, accepted(false));
     assert_eq!(node.submit(&tx).await, accepted(true));
     let info: TransactionInfo = node.read(&path).await;
-    assert_eq!((info.status, info.confirmations, info.fee), (TransactionStatus::Pending, 0, Some(Amount(5))));
+    assert_eq!(
+        (info.status, info.confirmations, info.fee),
+        (TransactionStatus::Pending, 0, Some(Amount(5)))
+    );
     assert_eq!((info.block, info.proof), (None, None));
 
     let first = node.mine().await;
@@ -29,8 +37,14 @@ async fn a_payment_is_accepted_then_pending_then_confirmed_and_can_be_submitted_
         node.mine().await;
     }
     let info: TransactionInfo = node.read(&path).await;
-    assert_eq!((info.status, info.confirmations, info.fee), (TransactionStatus::Confirmed, 5, Some(Amount(5))));
-    assert_eq!((info.block, info.height.map(|height| height.0), info.index), (Some(first), Some(1), Some(1)));
+    assert_eq!(
+        (info.status, info.confirmations, info.fee),
+        (TransactionStatus::Confirmed, 5, Some(Amount(5)))
+    );
+    assert_eq!(
+        (info.block, info.height.map(|height| height.0), info.index),
+        (Some(first), Some(1), Some(1))
+    );
     let payment = info.payment.expect("it is a payment");
     let spent = (payment.inputs[0].address, payment.inputs[0].amount);
     assert_eq!(spent, (Some(address(ALICE)), Some(coin(ALICE, 0).1.output.amount)));
@@ -68,7 +82,9 @@ async fn each_refusal_has_its_own_code() {
     assert_eq!(node.submit(&pay(ALICE, (spent, alices_coin), 30)).await.0, StatusCode::ACCEPTED);
     let alice = key(ALICE);
     let build = |chain, outpoint, fee| {
-        let payment = PaymentBuilder::new(chain).spend(outpoint, alices_coin, &alice).pay(address(BOB), Amount(10));
+        let payment = PaymentBuilder::new(chain)
+            .spend(outpoint, alices_coin, &alice)
+            .pay(address(BOB), Amount(10));
         payment.fee(Amount(fee)).build(alice.address()).expect("the coin covers it")
     };
     let unspent = coin(ALICE, 1).0;
@@ -96,13 +112,15 @@ async fn each_refusal_has_its_own_code() {
         ("00".repeat(synod_ledger::TX_BYTES_MAX + 1), 413, "oversized"),
     ];
     for (text, status, expected) in texts {
-        let (got, body) = node.send("POST", "/v1/transactions", &json!({ "transaction": text })).await;
+        let (got, body) =
+            node.send("POST", "/v1/transactions", &json!({ "transaction": text })).await;
         assert_eq!((got.as_u16(), code(&body)), (status, expected), "{body}");
     }
     let (status, body) = node.get("/metrics").await;
     let metrics = body.as_str().expect("text").to_owned();
     assert_eq!(status, StatusCode::OK);
-    for (result, count) in [("accepted", 1), ("tx_conflict", 1), ("malformed", 5), ("oversized", 1)] {
+    for (result, count) in [("accepted", 1), ("tx_conflict", 1), ("malformed", 5), ("oversized", 1)]
+    {
         let line = format!("synod_submits_total{{result=\"{result}\"}} {count}\n");
         assert!(metrics.contains(&line), "{line}{metrics}");
     }
@@ -113,10 +131,12 @@ async fn a_batch_has_one_answer_per_payment_and_accepts_children_after_their_par
     let node = Node::start();
     let parent = pay(ALICE, coin(ALICE, 0), 30);
     let (outpoint, output) = parent.created_outputs().next().expect("the payment has an output");
-    let coin_of_bob = synod_ledger::Coin { output, height: synod_ledger::Height(1), coinbase: false };
+    let coin_of_bob =
+        synod_ledger::Coin { output, height: synod_ledger::Height(1), coinbase: false };
     let child = pay(BOB, (outpoint, coin_of_bob), 20);
     let conflicting = pay(ALICE, coin(ALICE, 0), 31);
-    let texts: Vec<_> = [&parent, &child, &conflicting].map(|tx| submit_body(tx)["transaction"].clone()).to_vec();
+    let texts: Vec<_> =
+        [&parent, &child, &conflicting].map(|tx| submit_body(tx)["transaction"].clone()).to_vec();
     let batch = json!({ "transactions": [texts[0], texts[1], "zz", texts[2]] });
     let (status, body) = node.send("POST", "/v1/transactions/batch", &batch).await;
     assert_eq!(status, StatusCode::OK);
@@ -127,7 +147,11 @@ async fn a_batch_has_one_answer_per_payment_and_accepts_children_after_their_par
 
     for (count, status) in [(1_000, 200), (1_001, 422)] {
         let batch = json!({ "transactions": vec!["zz"; count] });
-        assert_eq!(node.send("POST", "/v1/transactions/batch", &batch).await.0.as_u16(), status, "{count}");
+        assert_eq!(
+            node.send("POST", "/v1/transactions/batch", &batch).await.0.as_u16(),
+            status,
+            "{count}"
+        );
     }
 }
 
@@ -139,12 +163,16 @@ async fn an_address_shows_confirmed_pending_and_immature_coins() {
     node.submit(&tx).await;
     let alice: AddressInfo = node.read(&format!("/v1/addresses/{}", address(ALICE))).await;
     assert_eq!((alice.balance, alice.spendable), (Amount(1_000), Amount(900)));
-    assert_eq!((alice.pending_in, alice.pending_out, alice.immature), (Amount(65), Amount(100), Amount(0)));
+    assert_eq!(
+        (alice.pending_in, alice.pending_out, alice.immature),
+        (Amount(65), Amount(100), Amount(0))
+    );
     assert_eq!((alice.coins_total, alice.coins.len()), (11, 11));
     let bob: AddressInfo = node.read(&format!("/v1/addresses/{}?coins=2", address(BOB))).await;
     assert_eq!((bob.balance, bob.pending_in, bob.coins_total), (Amount(1_000), Amount(30), 11));
     let all: AddressInfo = node.read(&format!("/v1/addresses/{}", address(BOB))).await;
-    let last: AddressInfo = node.read(&format!("/v1/addresses/{}?coins=5&skip=8", address(BOB))).await;
+    let last: AddressInfo =
+        node.read(&format!("/v1/addresses/{}?coins=5&skip=8", address(BOB))).await;
     assert_eq!((last.coins, last.coins_total), (all.coins[8..].to_vec(), 11));
     let status: Status = node.read("/v1/status").await;
     assert_eq!((all.height, all.tip), (status.height, status.tip));
@@ -153,7 +181,8 @@ async fn an_address_shows_confirmed_pending_and_immature_coins() {
     node.mine().await;
     let alice: AddressInfo = node.read(&format!("/v1/addresses/{}", address(ALICE))).await;
     assert_eq!((alice.balance, alice.spendable), (Amount(965), Amount(965)));
-    // The miner earned 55 units in block 1. Block 4 is the first that can spend them, and block 3 its parent.
+    // The miner earned 55 units in block 1. Block 4 is the first that can spend them, and block 3
+    // its parent.
     for (mined, spendable) in [(1, 0), (2, 0), (3, 55)] {
         let miner: AddressInfo = node.read(&format!("/v1/addresses/{}", address(MINER))).await;
         assert_eq!(miner.balance.0, 55 + 50 * (mined - 1), "after {mined}");
@@ -173,18 +202,25 @@ async fn the_mempool_lists_payments_by_fee_rate_and_double_spends() {
     let (low_fee, conflicting) = (pay(ALICE, coin(ALICE, 0), 30), pay(ALICE, coin(ALICE, 0), 31));
     let alice = key(ALICE);
     let (outpoint, alices_coin) = coin(ALICE, 1);
-    let high_fee = PaymentBuilder::new(chain().rules().chain).spend(outpoint, alices_coin, &alice).fee(Amount(40));
-    let high_fee = high_fee.pay(address(BOB), Amount(60)).build(alice.address()).expect("the coin covers it");
+    let high_fee = PaymentBuilder::new(chain().rules().chain)
+        .spend(outpoint, alices_coin, &alice)
+        .fee(Amount(40));
+    let high_fee =
+        high_fee.pay(address(BOB), Amount(60)).build(alice.address()).expect("the coin covers it");
     for tx in [&low_fee, &high_fee, &conflicting] {
         node.submit(tx).await;
     }
     let mempool: MempoolInfo = node.read("/v1/mempool").await;
     assert_eq!((mempool.payments, mempool.fee_min), (2, Amount(2)));
     assert_eq!(mempool.bytes, (low_fee.len() + high_fee.len()) as u64);
-    let entries: Vec<_> = mempool.entries.iter().map(|entry| (entry.id, entry.fee.0, entry.pinned)).collect();
+    let entries: Vec<_> =
+        mempool.entries.iter().map(|entry| (entry.id, entry.fee.0, entry.pinned)).collect();
     assert_eq!(entries, [(high_fee.id(), 40, true), (low_fee.id(), 5, true)]);
     let conflict = mempool.conflicts[0];
-    assert_eq!((conflict.kept, conflict.seen, conflict.coin.tx), (low_fee.id(), conflicting.id(), coin(ALICE, 0).0.tx));
+    assert_eq!(
+        (conflict.kept, conflict.seen, conflict.coin.tx),
+        (low_fee.id(), conflicting.id(), coin(ALICE, 0).0.tx)
+    );
     assert_eq!(mempool.conflicts_total, 1);
     let short: MempoolInfo = node.read("/v1/mempool?limit=1").await;
     assert_eq!((short.payments, short.entries.len()), (2, 1));

@@ -72,7 +72,8 @@ pub enum SealKind {
 pub struct SealInfo {
     /// The kind.
     pub kind: SealKind,
-    /// The target as 64 hexadecimal digits. With a real proof of work, the block's id must not exceed it.
+    /// The target as 64 hexadecimal digits. With a real proof of work, the block's id must not
+    /// exceed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target: Option<String>,
     /// The nonce, or the random draw of a simulated proof of work.
@@ -88,16 +89,17 @@ pub struct SealInfo {
 #[into_params(parameter_in = Query)]
 #[serde(deny_unknown_fields)]
 pub struct EventsQuery {
-    /// Send the blocks that have joined or left the main chain since this one was its last: an id, or a height of the main
-    /// chain. The header `Last-Event-ID` takes precedence.
+    /// Send the blocks that have joined or left the main chain since this one was its last: an id,
+    /// or a height of the main chain. The header `Last-Event-ID` takes precedence.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub after: Option<String>,
-    /// Send such blocks, from the present one on unless `after` is given, and list only the transactions of this address.
+    /// Send such blocks, from the present one on unless `after` is given, and list only the
+    /// transactions of this address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[param(value_type = Option<String>)]
     pub address: Option<Address>,
-    /// Send observations of these kinds instead, separated by commas, or `all`: block, connection, fault, message, payment,
-    /// timer, tip, vote.
+    /// Send observations of these kinds instead, separated by commas, or `all`: block, connection,
+    /// fault, message, payment, timer, tip, vote.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kinds: Option<String>,
 }
@@ -183,8 +185,8 @@ pub struct TreeNode {
     pub weight: String,
 }
 
-/// A reference to a block by id or by height on the main chain. In text, 64 hexadecimal digits are an id, and
-/// fewer decimal digits a height.
+/// A reference to a block by id or by height on the main chain. In text, 64 hexadecimal digits are
+/// an id, and fewer decimal digits a height.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BlockRef {
     /// The main chain's block at this height.
@@ -230,7 +232,8 @@ pub struct BlockInfo {
     /// The Merkle root over the coinbase and the payments.
     #[schema(value_type = String)]
     pub root: Bytes<32>,
-    /// The number of blocks from this one to the tip, both included, or 0 if this one is not on the main chain.
+    /// The number of blocks from this one to the tip, both included, or 0 if this one is not on the
+    /// main chain.
     pub confirmations: u64,
     /// Whether it is on the main chain.
     pub active: bool,
@@ -311,6 +314,11 @@ pub struct BlockTransaction {
 impl CoinbaseInfo {
     /// Converts it to a coinbase, so that clients can compute its id and leaf themselves.
     pub fn to_coinbase(&self, chain: ChainId) -> Coinbase {
-        Coinbase { chain, height: self.height, extra: self.extra, outputs: to_outputs(&self.outputs) }
+        Coinbase {
+            chain,
+            height: self.height,
+            extra: self.extra,
+            outputs: to_outputs(&self.outputs),
+        }
     }
 }

@@ -35,7 +35,10 @@ impl FindMode {
 
     /// Those of this program: the built-in ones, and then the added ones.
     pub fn all() -> Vec<Self> {
-        Self::ALL.into_iter().chain(added::all().map(|overlay| Self::Other(overlay.about().name))).collect()
+        Self::ALL
+            .into_iter()
+            .chain(added::all().map(|overlay| Self::Other(overlay.about().name)))
+            .collect()
     }
 
     /// The name in JSON and on the command line.
@@ -104,7 +107,8 @@ pub struct FindRequest {
 pub struct CostInfo {
     /// Hops to the answer; 0 for libp2p's Kademlia, which does not count them.
     pub hops: u32,
-    /// The number of messages that this peer sent, and of those that other peers are known to have sent.
+    /// The number of messages that this peer sent, and of those that other peers are known to have
+    /// sent.
     pub messages: u32,
     /// The number of different peers that were queried.
     pub asked: u32,
@@ -206,7 +210,8 @@ pub struct NodeRef {
     pub peer_id: String,
 }
 
-/// The answer of `GET /v1/overlays`: this peer's routing tables. Overlays that it does not take part in are left out.
+/// The answer of `GET /v1/overlays`: this peer's routing tables. Overlays that it does not take
+/// part in are left out.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct OverlaysInfo {
     /// This peer.
@@ -217,8 +222,8 @@ pub struct OverlaysInfo {
     pub unpublished: u64,
     /// The overlay messages that this peer sent, by kind.
     pub traffic: BTreeMap<String, TrafficInfo>,
-    /// The steps of the lookups in Chord for this peer's searches, and their answers. In `traffic`, they cannot be told
-    /// from maintenance.
+    /// The steps of the lookups in Chord for this peer's searches, and their answers. In `traffic`,
+    /// they cannot be told from maintenance.
     #[serde(default)]
     pub chord_search_steps: TrafficInfo,
     /// The names of the added overlays that it takes part in.

@@ -26,7 +26,8 @@ impl IdBeginning {
     /// The lowest and the highest id that begin so.
     pub fn range(&self) -> (Bytes<32>, Bytes<32>) {
         let padded = |digit: char| {
-            let text: String = self.0.chars().chain(std::iter::repeat(digit)).take(DIGITS).collect();
+            let text: String =
+                self.0.chars().chain(std::iter::repeat(digit)).take(DIGITS).collect();
             text.parse().expect("64 hexadecimal digits are an id")
         };
         (padded('0'), padded('f'))
@@ -45,13 +46,14 @@ impl FromStr for IdBeginning {
     fn from_str(text: &str) -> Result<Self, ParseIdBeginningError> {
         // Texts show that digits are missing.
         let text = text.trim_end_matches(['.', '…']);
-        let is_valid = (1..=DIGITS).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let is_valid =
+            (1..=DIGITS).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_hexdigit());
         is_valid.then(|| Self(text.to_ascii_lowercase())).ok_or(ParseIdBeginningError)
     }
 }
 
-/// The answer of `GET /v1/ids/{beginning}`: the ids that this peer knows and that begin so. Each list has the lowest
-/// ten.
+/// The answer of `GET /v1/ids/{beginning}`: the ids that this peer knows and that begin so. Each
+/// list has the lowest ten.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct MatchingIds {
     /// Blocks of any branch.

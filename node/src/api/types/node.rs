@@ -48,7 +48,8 @@ pub struct Status {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<u64>)]
     pub supply: Option<Amount>,
-    /// The supply of the genesis plus all subsidies up to `height`, in base units. `supply` never exceeds this sum.
+    /// The supply of the genesis plus all subsidies up to `height`, in base units. `supply` never
+    /// exceeds this sum.
     #[schema(value_type = u64)]
     pub supply_scheduled: Amount,
     /// The recent hash rate, in hashes per second.
@@ -71,7 +72,8 @@ pub struct Status {
     /// Whether it is a light peer.
     #[serde(default)]
     pub light: bool,
-    /// Left out unless the newest block lies so far ahead of this node's clock that no block can follow it yet.
+    /// Left out unless the newest block lies so far ahead of this node's clock that no block can
+    /// follow it yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_wait: Option<ClockWait>,
     /// Two certified blocks of one height, if the node has stopped because of them.
@@ -88,7 +90,8 @@ pub struct WaitingInfo {
     /// The reason.
     #[serde(rename = "for")]
     pub reason: WaitingFor,
-    /// The reason, as text for users. If `until_unix_ms` is present, the text ends with what happens then.
+    /// The reason, as text for users. If `until_unix_ms` is present, the text ends with what
+    /// happens then.
     pub message: String,
     /// When that changes by itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -130,8 +133,8 @@ pub enum WaitingFor {
     Unknown,
 }
 
-/// Why a chain waits for the clock: its newest block has a later time. A clock that was ahead for some time leaves such
-/// blocks.
+/// Why a chain waits for the clock: its newest block has a later time. A clock that was ahead for
+/// some time leaves such blocks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ClockWait {
     /// How far the newest block is ahead of the node's clock.

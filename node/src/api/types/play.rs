@@ -22,7 +22,8 @@ pub struct MineRequest {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub parent: Option<BlockId>,
-    /// The first block's payments, as hexadecimal. By default those that wait, and none on another branch.
+    /// The first block's payments, as hexadecimal. By default those that wait, and none on another
+    /// branch.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub payments: Option<Vec<String>>,
 }

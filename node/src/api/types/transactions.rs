@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 use synod_ledger::{
-    Address, Amount, BlockId, ChainId, Height, OutPoint, Output, OutputKind, Payment, PublicKey, Signature, Tx, TxId,
-    TxInput, merkle,
+    Address, Amount, BlockId, ChainId, Height, OutPoint, Output, OutputKind, Payment, PublicKey,
+    Signature, Tx, TxId, TxInput, merkle,
 };
 use synod_machine::Bytes;
 use utoipa::{IntoParams, ToSchema};
@@ -34,7 +34,10 @@ impl PaymentInfo {
 }
 
 pub(super) fn to_outputs(outputs: &[OutputInfo]) -> Vec<Output> {
-    outputs.iter().map(|output| Output { amount: output.amount, to: output.to, kind: output.kind }).collect()
+    outputs
+        .iter()
+        .map(|output| Output { amount: output.amount, to: output.to, kind: output.kind })
+        .collect()
 }
 
 /// A reference to a coin, which is an output of a transaction.
@@ -77,7 +80,8 @@ pub struct OutputInfo {
     /// The receiver.
     #[schema(value_type = String)]
     pub to: Address,
-    /// `stake` for locked stake, `unbonding` while it is being unlocked. Left out for ordinary coins.
+    /// `stake` for locked stake, `unbonding` while it is being unlocked. Left out for ordinary
+    /// coins.
     #[serde(default, skip_serializing_if = "is_plain")]
     #[schema(value_type = Option<String>)]
     pub kind: OutputKind,
@@ -109,12 +113,14 @@ pub struct TransactionInfo {
     pub id: TxId,
     /// Its status.
     pub status: TransactionStatus,
-    /// The number of blocks from the transaction's block to the tip, both included, or 0 if it is not confirmed.
+    /// The number of blocks from the transaction's block to the tip, both included, or 0 if it is
+    /// not confirmed.
     pub confirmations: u64,
     /// Whether its block is certified by validators and therefore final.
     #[serde(default)]
     pub is_final: bool,
-    /// Matching replies of f + 1 validators, if this peer submitted the payment. Its block may arrive later.
+    /// Matching replies of f + 1 validators, if this peer submitted the payment. Its block may
+    /// arrive later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replies: Option<RepliesInfo>,
     /// The block that confirms it.
@@ -159,7 +165,8 @@ pub struct AbandonedBlock {
     pub block: BlockId,
 }
 
-/// Matching replies of f + 1 validators that they have executed a payment. At least one of them is honest.
+/// Matching replies of f + 1 validators that they have executed a payment. At least one of them is
+/// honest.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct RepliesInfo {
     /// The block that contains the payment.
@@ -190,7 +197,11 @@ pub struct ProofInfo {
 impl ProofInfo {
     /// Whether the proof leads from the leaf to `root`.
     pub fn proves(&self, root: &Bytes<32>) -> bool {
-        let proof = merkle::Proof { index: self.index, leaves: self.leaves, siblings: self.siblings.clone() };
+        let proof = merkle::Proof {
+            index: self.index,
+            leaves: self.leaves,
+            siblings: self.siblings.clone(),
+        };
         proof.verify(&self.leaf, root)
     }
 }
@@ -211,8 +222,8 @@ pub struct CoinPage {
     /// The number of coins to list (default 100, at most 10,000).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub coins: Option<u32>,
-    /// The number of larger coins to leave out, which were on earlier pages. Pages with the same `tip` fit together, apart
-    /// from pending payments.
+    /// The number of larger coins to leave out, which were on earlier pages. Pages with the same
+    /// `tip` fit together, apart from pending payments.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub skip: Option<u64>,
 }
@@ -238,8 +249,9 @@ pub struct AddressInfo {
     /// The part of `balance` that is not yet mature.
     #[schema(value_type = u64)]
     pub immature: Amount,
-    /// The sum of the unspent outputs that pending payments pay to this address, including change. When all
-    /// pending payments are confirmed, the balance is `balance - pending_out + pending_in`.
+    /// The sum of the unspent outputs that pending payments pay to this address, including change.
+    /// When all pending payments are confirmed, the balance is
+    /// `balance - pending_out + pending_in`.
     #[schema(value_type = u64)]
     pub pending_in: Amount,
     /// The part of `balance` that pending payments spend.
@@ -302,7 +314,8 @@ pub struct CoinInfo {
     pub coinbase: bool,
     /// Whether the next block may contain a payment that spends it. Never true for stake.
     pub mature: bool,
-    /// `stake` for locked stake, `unbonding` while it is being unlocked. Left out for ordinary coins.
+    /// `stake` for locked stake, `unbonding` while it is being unlocked. Left out for ordinary
+    /// coins.
     #[serde(default, skip_serializing_if = "is_plain")]
     #[schema(value_type = Option<String>)]
     pub kind: OutputKind,
@@ -386,8 +399,8 @@ pub struct Submitted {
     /// The payment's id.
     #[schema(value_type = String)]
     pub id: TxId,
-    /// Whether this peer had the payment already. A caller that has just made a payment and reads `true` has made the
-    /// same one as another caller, and nothing more will be paid.
+    /// Whether this peer had the payment already. A caller that has just made a payment and reads
+    /// `true` has made the same one as another caller, and nothing more will be paid.
     #[serde(default)]
     pub known: bool,
 }
@@ -444,7 +457,8 @@ pub struct HistoryPage {
     /// Its last block.
     #[schema(value_type = String)]
     pub tip: BlockId,
-    /// The transactions, newest first. The first page begins with all pending ones, whatever its limit is.
+    /// The transactions, newest first. The first page begins with all pending ones, whatever its
+    /// limit is.
     pub transactions: Vec<HistoryEntry>,
     /// Where the next page begins, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -459,7 +473,8 @@ pub struct HistoryEntry {
     pub id: TxId,
     /// What the address received, less what it spent, in base units. Negative if it paid.
     pub amount: i64,
-    /// The other side: who was paid, or who paid. Empty for a block's reward, and if the address paid itself.
+    /// The other side: who was paid, or who paid. Empty for a block's reward, and if the address
+    /// paid itself.
     #[schema(value_type = Vec<String>)]
     pub others: Vec<Address>,
     /// Whether it is the reward of a block.

@@ -5,7 +5,8 @@ use synod_dht::{Chord, Kademlia, Node};
 use synod_machine::MessageCount;
 
 use crate::api::types::{
-    BucketInfo, ChordInfo, IndexInfo, ItemInfo, KademliaInfo, NodeRef, OverlaysInfo, SuperpeerInfo, TrafficInfo,
+    BucketInfo, ChordInfo, IndexInfo, ItemInfo, KademliaInfo, NodeRef, OverlaysInfo, SuperpeerInfo,
+    TrafficInfo,
 };
 use crate::handle::{PeerNames, View};
 
@@ -18,11 +19,18 @@ pub(crate) fn overlays(view: &View<'_>) -> Option<OverlaysInfo> {
         own: node_ref(names, names.own())?,
         items: machine.content().items().count() as u64,
         unpublished: machine.unpublished() as u64,
-        traffic: overlays.traffic.sent.iter().map(|(kind, count)| ((*kind).to_owned(), traffic(*count))).collect(),
+        traffic: overlays
+            .traffic
+            .sent
+            .iter()
+            .map(|(kind, count)| ((*kind).to_owned(), traffic(*count)))
+            .collect(),
         chord_search_steps: traffic(overlays.traffic.chord_search_steps),
         added: machine.added().map(str::to_owned).collect(),
         chord: machine.chord().map(|chord| chord_info(names, chord)),
-        flood: flood.map(|peers| peers.into_iter().filter_map(|peer| node_ref(names, names.node(peer)?)).collect()),
+        flood: flood.map(|peers| {
+            peers.into_iter().filter_map(|peer| node_ref(names, names.node(peer)?)).collect()
+        }),
         index: machine.index().map(index_info),
         kademlia: overlays.libp2p,
         kademlia_lab: machine.kademlia().map(|kademlia| kademlia_info(names, kademlia)),
@@ -71,11 +79,16 @@ fn kademlia_info(names: &dyn PeerNames, kademlia: &Kademlia) -> KademliaInfo {
 }
 
 fn index_info(index: &Index) -> IndexInfo {
-    IndexInfo { server: index.is_server(), registrations: index.registrations() as u64, items: index.items() as u64 }
+    IndexInfo {
+        server: index.is_server(),
+        registrations: index.registrations() as u64,
+        items: index.items() as u64,
+    }
 }
 
 fn superpeer_info(names: &dyn PeerNames, superpeer: &Superpeer) -> SuperpeerInfo {
-    let leaves = superpeer.leaves().into_iter().filter_map(|peer| node_ref(names, names.node(peer)?));
+    let leaves =
+        superpeer.leaves().into_iter().filter_map(|peer| node_ref(names, names.node(peer)?));
     SuperpeerInfo {
         superpeer: superpeer.is_superpeer(),
         superpeers: node_refs(names, &superpeer.superpeers()),

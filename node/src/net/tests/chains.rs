@@ -12,7 +12,8 @@ use super::*;
 async fn nodes_of_different_chains_refuse_each_other_with_a_reason() {
     let other = "ffeeddccbbaa99887766554433221100ffeeddccbbaa99887766554433221100";
     let mut first = Node::new(&[]).await;
-    let second_config = NetConfig { genesis: other.into(), chain: "fedcba9876543210".into(), ..config(&[&first]) };
+    let second_config =
+        NetConfig { genesis: other.into(), chain: "fedcba9876543210".into(), ..config(&[&first]) };
     let mut second = Node::with(second_config).await;
     second.dial(&first).await;
     for (node, ours, theirs) in [(&mut first, GENESIS, other), (&mut second, other, GENESIS)] {
@@ -23,7 +24,11 @@ async fn nodes_of_different_chains_refuse_each_other_with_a_reason() {
                 _ => None,
             })
             .await;
-        let expected = format!("it is on another chain: its genesis is {}, ours is {}", &theirs[..12], &ours[..12]);
+        let expected = format!(
+            "it is on another chain: its genesis is {}, ours is {}",
+            &theirs[..12],
+            &ours[..12]
+        );
         assert_eq!(reason, expected);
     }
 }
@@ -34,11 +39,15 @@ async fn nodes_with_different_gossip_protocols_refuse_each_other_with_a_reason()
     let second_config = NetConfig { gossip: GossipKind::Mesh, ..config(&[&first]) };
     let mut second = Node::with(second_config).await;
     second.dial(&first).await;
-    for (node, ours, theirs) in [(&mut first, "gossipsub", "mesh"), (&mut second, "mesh", "gossipsub")] {
+    for (node, ours, theirs) in
+        [(&mut first, "gossipsub", "mesh"), (&mut second, "mesh", "gossipsub")]
+    {
         let reason = node
             .wait("a refusal", |event| match event {
                 NetEvent::Refused { reason, .. } => Some(reason),
-                NetEvent::Up { .. } => panic!("nodes with different gossip protocols must not connect"),
+                NetEvent::Up { .. } => {
+                    panic!("nodes with different gossip protocols must not connect")
+                }
                 _ => None,
             })
             .await;
@@ -63,7 +72,10 @@ fn stranger() -> Swarm<StrangerBehaviour> {
             let peer = key.public().to_peer_id();
             let authenticity = MessageAuthenticity::Signed(key.clone());
             StrangerBehaviour {
-                identify: identify::Behaviour::new(identify::Config::new("/ipfs/0.1.0".into(), key.public())),
+                identify: identify::Behaviour::new(identify::Config::new(
+                    "/ipfs/0.1.0".into(),
+                    key.public(),
+                )),
                 kad: kad::Behaviour::new(peer, MemoryStore::new(peer)),
                 gossipsub: gossipsub::Behaviour::new(authenticity, gossipsub::Config::default())
                     .expect("the default configuration is valid"),
@@ -84,10 +96,16 @@ struct ObservedEvents {
 }
 
 impl ObservedEvents {
-    fn record(&mut self, event: SwarmEvent<StrangerBehaviourEvent>, stranger: &mut Swarm<StrangerBehaviour>) {
+    fn record(
+        &mut self,
+        event: SwarmEvent<StrangerBehaviourEvent>,
+        stranger: &mut Swarm<StrangerBehaviour>,
+    ) {
         let SwarmEvent::Behaviour(event) = event else { return };
         match event {
-            StrangerBehaviourEvent::Identify(identify::Event::Received { peer_id, info, .. }) => {
+            StrangerBehaviourEvent::Identify(identify::Event::Received {
+                peer_id, info, ..
+            }) => {
                 self.version = Some(info.protocol_version);
                 for address in info.listen_addrs {
                     stranger.behaviour_mut().kad.add_address(&peer_id, address);
@@ -101,7 +119,9 @@ impl ObservedEvents {
             StrangerBehaviourEvent::Gossipsub(gossipsub::Event::Message { message, .. }) => {
                 self.received_messages.push(message.data)
             }
-            StrangerBehaviourEvent::Gossipsub(gossipsub::Event::Subscribed { .. }) => self.has_subscriber = true,
+            StrangerBehaviourEvent::Gossipsub(gossipsub::Event::Subscribed { .. }) => {
+                self.has_subscriber = true
+            }
             StrangerBehaviourEvent::Identify(_)
             | StrangerBehaviourEvent::Kad(_)
             | StrangerBehaviourEvent::Gossipsub(_) => {}
@@ -114,7 +134,11 @@ async fn a_stranger_is_served_but_is_not_a_peer() {
     let (mut first, mut second) = pair().await;
     let mut stranger = stranger();
     let topic = IdentTopic::new("/synod/0123456789abcdef/tx");
-    stranger.behaviour_mut().gossipsub.subscribe(&topic).expect("the default filter allows all topics");
+    stranger
+        .behaviour_mut()
+        .gossipsub
+        .subscribe(&topic)
+        .expect("the default filter allows all topics");
     stranger.dial(first.address()).expect("the address is valid");
     let mut observed = ObservedEvents::default();
     let mut is_published = false;
@@ -123,7 +147,12 @@ async fn a_stranger_is_served_but_is_not_a_peer() {
             let event = stranger.select_next_some().await;
             observed.record(event, &mut stranger);
             if observed.has_subscriber && !is_published {
-                first.command(NetCommand::Publish { topic: Topic::Transactions, bytes: b"news".to_vec() }).await;
+                first
+                    .command(NetCommand::Publish {
+                        topic: Topic::Transactions,
+                        bytes: b"news".to_vec(),
+                    })
+                    .await;
                 is_published = true;
             }
         }
@@ -134,7 +163,11 @@ async fn a_stranger_is_served_but_is_not_a_peer() {
     assert_eq!(observed.received_messages, [b"news"]);
 
     // The node also receives the stranger's messages.
-    stranger.behaviour_mut().gossipsub.publish(topic, b"hello".to_vec()).expect("the node has subscribed to the topic");
+    stranger
+        .behaviour_mut()
+        .gossipsub
+        .publish(topic, b"hello".to_vec())
+        .expect("the node has subscribed to the topic");
     let stranger_task = tokio::spawn(async move {
         loop {
             stranger.select_next_some().await;
@@ -160,8 +193,9 @@ async fn the_public_dht_can_be_switched_off() {
     stranger.dial(node.address()).expect("the address is valid");
     let protocols = async {
         loop {
-            if let SwarmEvent::Behaviour(StrangerBehaviourEvent::Identify(identify::Event::Received { info, .. })) =
-                stranger.select_next_some().await
+            if let SwarmEvent::Behaviour(StrangerBehaviourEvent::Identify(
+                identify::Event::Received { info, .. },
+            )) = stranger.select_next_some().await
             {
                 return info.protocols;
             }

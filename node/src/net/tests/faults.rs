@@ -23,10 +23,15 @@ async fn peers_disconnected_by_a_long_cut_reconnect_after_it() {
             _ => None,
         }
     };
-    tokio::join!(first.wait("a disconnection", down("first")), second.wait("a disconnection", down("second")));
+    tokio::join!(
+        first.wait("a disconnection", down("first")),
+        second.wait("a disconnection", down("second"))
+    );
 
     second.dial(&first).await;
-    second.wait("a failed dial", |event| matches!(event, NetEvent::DialFailed { .. }).then_some(())).await;
+    second
+        .wait("a failed dial", |event| matches!(event, NetEvent::DialFailed { .. }).then_some(()))
+        .await;
     first.dial(&second).await;
     let error = first
         .wait("a failed dial", |event| match event {
@@ -89,7 +94,10 @@ async fn a_link_with_all_faults_delivers_everything_in_order_and_with_the_expect
         assert_eq!(second.wait_frame().await, [number; 10_000]);
     }
     let elapsed = started_at.elapsed();
-    assert!(elapsed >= Duration::from_millis(490), "200 kB at 400 kB/s must take about 500 ms, not {elapsed:?}");
+    assert!(
+        elapsed >= Duration::from_millis(490),
+        "200 kB at 400 kB/s must take about 500 ms, not {elapsed:?}"
+    );
 }
 
 #[tokio::test]
@@ -100,7 +108,8 @@ async fn tcp_replaces_quic_on_links_with_faults() {
             .into(),
         ..config(&[])
     };
-    let (mut first, mut second) = (Node::with(tcp_and_quic()).await, Node::with(tcp_and_quic()).await);
+    let (mut first, mut second) =
+        (Node::with(tcp_and_quic()).await, Node::with(tcp_and_quic()).await);
     let quic_address = first.network.listen().iter().find(|address| shape::is_quic(address));
     let quic_address = quic_address.expect("the node listens by QUIC").clone();
     second.command(NetCommand::Dial { peer: first.peer(), addresses: vec![quic_address] }).await;
@@ -108,7 +117,9 @@ async fn tcp_replaces_quic_on_links_with_faults() {
     assert!(shape::is_quic(&second.network.peers()[0].address));
 
     second.command(NetCommand::Shape(everywhere(Shape { delay_ms: 1, ..Shape::default() }))).await;
-    second.wait("a disconnection", |event| matches!(event, NetEvent::Down { .. }).then_some(())).await;
+    second
+        .wait("a disconnection", |event| matches!(event, NetEvent::Down { .. }).then_some(()))
+        .await;
     let address = second
         .wait("a new connection", |event| match event {
             NetEvent::Up { address, .. } => Some(address),

@@ -2,7 +2,8 @@
 
 use super::*;
 
-/// Three nodes in a line. The outer nodes ban each other, because lookups would connect them otherwise.
+/// Three nodes in a line. The outer nodes ban each other, because lookups would connect them
+/// otherwise.
 async fn line(is_signed: bool) -> [Node; 3] {
     let config = |bootstrap: &[&Node]| NetConfig { gossip_signed: is_signed, ..config(bootstrap) };
     let left = Node::with(config(&[])).await;
@@ -18,7 +19,8 @@ async fn line(is_signed: bool) -> [Node; 3] {
 async fn gossip_waits_for_the_verdict(is_signed: bool) {
     let [left, mut middle, mut right] = line(is_signed).await;
     for bytes in [&b"first"[..], b"second", b"third"] {
-        left.command(NetCommand::Publish { topic: Topic::Transactions, bytes: bytes.to_vec() }).await;
+        left.command(NetCommand::Publish { topic: Topic::Transactions, bytes: bytes.to_vec() })
+            .await;
     }
     let mut messages = BTreeMap::new();
     for _ in 0..3 {
@@ -74,7 +76,8 @@ async fn a_message_published_without_subscribers_reaches_the_first_subscriber() 
 
 #[tokio::test]
 async fn nodes_that_dial_each_other_at_the_same_time_exchange_gossip() {
-    // In some pairs, the connection that closes is the first, and has the announcement of the subscriptions on its way.
+    // In some pairs, the connection that closes is the first, and has the announcement of the
+    // subscriptions on its way.
     let pairs = (0..CROSSED_PAIRS).map(|number| async move {
         let (mut first, mut second) = tokio::join!(Node::new(&[]), Node::new(&[]));
         let slow = Shape { delay_ms: 20, ..Shape::default() };
@@ -87,7 +90,9 @@ async fn nodes_that_dial_each_other_at_the_same_time_exchange_gossip() {
         both_up(&mut first, &mut second).await;
         let publish = |node: &Node| {
             let bytes = node.peer().to_bytes();
-            node.network.commands().try_send(NetCommand::Publish { topic: Topic::Transactions, bytes })
+            node.network
+                .commands()
+                .try_send(NetCommand::Publish { topic: Topic::Transactions, bytes })
         };
         publish(&first).and(publish(&second)).expect("the command queue has room");
         assert_eq!(first.wait_gossip().await.2, second.peer().to_bytes());

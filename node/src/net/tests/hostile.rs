@@ -53,9 +53,16 @@ async fn peer_with_gossip(node: &Node) -> (libp2p_stream::Control, libp2p_stream
 }
 
 /// Opens a stream, writes these bytes and closes it.
-async fn send_bytes(control: &mut libp2p_stream::Control, peer: PeerId, protocol: StreamProtocol, bytes: &[u8]) {
+async fn send_bytes(
+    control: &mut libp2p_stream::Control,
+    peer: PeerId,
+    protocol: StreamProtocol,
+    bytes: &[u8],
+) {
     // The node may have stopped supporting the protocol for this peer.
-    let opened = timeout(TIMEOUT, control.open_stream(peer, protocol)).await.expect("the node answers in time");
+    let opened = timeout(TIMEOUT, control.open_stream(peer, protocol))
+        .await
+        .expect("the node answers in time");
     let Ok(mut stream) = opened else { return };
     // The node may drop the stream before all bytes are written.
     let _ = stream.write_all(bytes).await;
@@ -66,7 +73,9 @@ async fn send_bytes(control: &mut libp2p_stream::Control, peer: PeerId, protocol
 async fn refusal(node: &mut Node) -> FrameRefusal {
     node.wait("a refusal", |event| match event {
         NetEvent::FrameRefused { reason, .. } => Some(reason),
-        NetEvent::Frame { bytes, .. } => panic!("the node accepted a frame of {} bytes", bytes.len()),
+        NetEvent::Frame { bytes, .. } => {
+            panic!("the node accepted a frame of {} bytes", bytes.len())
+        }
         _ => None,
     })
     .await
@@ -138,7 +147,9 @@ async fn random_bytes_on_any_protocol_do_no_harm() {
     other.send(&node, b"all is well").await;
     let frame = node.wait("a frame", |event| match event {
         NetEvent::Frame { peer, bytes } => (peer == other.peer()).then_some(bytes),
-        NetEvent::Down { peer } if peer == other.peer() => panic!("the node disconnected an honest peer"),
+        NetEvent::Down { peer } if peer == other.peer() => {
+            panic!("the node disconnected an honest peer")
+        }
         _ => None,
     });
     assert_eq!(frame.await, b"all is well");
@@ -159,7 +170,8 @@ async fn an_ihave_with_as_many_ids_as_other_programs_send_is_answered() {
     let (mut control, mut gossip) = peer_with_gossip(&node).await;
     let answer = async {
         let mut from_node = gossip.next().await.expect("the node opens a stream").1;
-        let mut to_node = control.open_stream(node.peer(), GOSSIPSUB).await.expect("the node gossips");
+        let mut to_node =
+            control.open_stream(node.peer(), GOSSIPSUB).await.expect("the node gossips");
         to_node.write_all(&sized(&field(3, &field(1, &ihave)))).await.expect("the node reads it");
         to_node.flush().await.expect("the node reads it");
         let (mut received, mut buffer) = (Vec::<u8>::new(), [0; 1_024]);

@@ -16,7 +16,8 @@ async fn without_discovery_nodes_learn_only_of_their_own_peers() {
     tokio::time::sleep(Duration::from_millis(500)).await;
     first.finish_commands().await;
     third.finish_commands().await;
-    let connected_peers = |node: &Node| node.network.peers().into_iter().map(|info| info.peer).collect::<Vec<_>>();
+    let connected_peers =
+        |node: &Node| node.network.peers().into_iter().map(|info| info.peer).collect::<Vec<_>>();
     assert_eq!(connected_peers(&first), [second.peer()]);
     assert_eq!(connected_peers(&third), [second.peer()]);
     while let Ok(event) = first.events.try_recv() {
@@ -42,7 +43,9 @@ async fn five_nodes_find_each_other_from_one_address() {
             node.wait(missing.clone(), |event| {
                 match event {
                     NetEvent::Discovered { peer, addresses, .. } => {
-                        commands.try_send(NetCommand::Dial { peer, addresses }).expect("the command queue has room");
+                        commands
+                            .try_send(NetCommand::Dial { peer, addresses })
+                            .expect("the command queue has room");
                     }
                     NetEvent::Up { peer, agent, .. } => {
                         assert_eq!(agent, "synod/test");
@@ -121,7 +124,8 @@ async fn failed_dials_and_disconnections_are_reported() {
     let (mut first, second) = pair().await;
     let (peer, address) = (second.peer(), second.address());
     second.network.stop().await;
-    let is_down = |event| matches!(event, NetEvent::Down { peer: gone } if gone == peer).then_some(());
+    let is_down =
+        |event| matches!(event, NetEvent::Down { peer: gone } if gone == peer).then_some(());
     first.wait("a disconnection", is_down).await;
     assert!(first.network.peers().is_empty());
     first.command(NetCommand::Dial { peer, addresses: vec![address] }).await;
@@ -137,7 +141,9 @@ async fn a_banned_peer_stays_disconnected_until_it_is_unbanned() {
     let (mut first, mut second) = pair().await;
     let peer = second.peer();
     first.command(NetCommand::Ban { peer }).await;
-    first.wait("a disconnection", |event| matches!(event, NetEvent::Down { .. }).then_some(())).await;
+    first
+        .wait("a disconnection", |event| matches!(event, NetEvent::Down { .. }).then_some(()))
+        .await;
     first.dial(&second).await;
     first.wait("a failed dial", failed_dial(peer)).await;
     first.command(NetCommand::Unban { peer }).await;
@@ -151,16 +157,21 @@ async fn ports_in_use_and_invalid_addresses_are_reported() {
     let first = Node::new(&[]).await;
     let (used_address, _) = shape::split_peer_id(&first.address());
     let second_config = NetConfig { listen: vec![used_address.clone()], ..config(&[]) };
-    let begin = |config| async { start(config, mpsc::channel(1).0, &mut Registry::default()).await };
+    let begin =
+        |config| async { start(config, mpsc::channel(1).0, &mut Registry::default()).await };
     let error = begin(second_config.clone()).await.expect_err("listening at a used port must fail");
-    assert!(matches!(&error, NetError::PortInUse { address } if *address == used_address), "{error}");
+    assert!(
+        matches!(&error, NetError::PortInUse { address } if *address == used_address),
+        "{error}"
+    );
     first.network.stop().await;
     begin(second_config).await.expect("a stopped network frees its port");
 
     for invalid_address in ["/ip4/127.0.0.1/tcp/0/ws", "/ip4/192.0.2.1/tcp/0"] {
         let invalid_address = invalid_address.parse().expect("the syntax is valid");
         let invalid_config = NetConfig { listen: vec![invalid_address], ..config(&[]) };
-        let error = begin(invalid_config).await.expect_err("listening at an invalid address must fail");
+        let error =
+            begin(invalid_config).await.expect_err("listening at an invalid address must fail");
         assert!(matches!(error, NetError::Address { .. }), "{error}");
     }
 }
@@ -170,11 +181,14 @@ async fn a_busy_engine_delays_only_frames() {
     let mut first = Node::new(&[]).await;
     let second = Node::with_room_for(config(&[&first]), 1).await;
     first.wait_up(second.peer()).await;
-    // The second engine reads nothing from here on, although far more arrives than fits into its queue.
+    // The second engine reads nothing from here on, although far more arrives than fits into its
+    // queue.
     for number in 0_u32..2_000 {
         first.send(&second, &[&number.to_le_bytes()[..], &[0; 10_000]].concat()).await;
     }
-    second.command(NetCommand::Publish { topic: Topic::Transactions, bytes: b"still here".to_vec() }).await;
+    second
+        .command(NetCommand::Publish { topic: Topic::Transactions, bytes: b"still here".to_vec() })
+        .await;
     assert_eq!(first.wait_gossip().await.2, b"still here");
     first.finish_commands().await;
     let [info] = &first.network.peers()[..] else { panic!("expected exactly one peer") };

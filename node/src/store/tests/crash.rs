@@ -17,15 +17,17 @@ const UNDO: u8 = 0x81;
 /// The records and the index entries of a store.
 type Content = (BTreeMap<Key, Vec<u8>>, BTreeMap<(Bytes<32>, Bytes<32>), u32>);
 
-/// The commits of a replica, and the expected contents of its store: `contents[n]` after `n` commits.
+/// The commits of a replica, and the expected contents of its store: `contents[n]` after `n`
+/// commits.
 struct Workload {
     commits: Vec<Vec<Write>>,
     contents: Vec<Content>,
 }
 
 impl Workload {
-    /// Three of four commits add pending payments. The fourth adds a block, which confirms some of them and deletes
-    /// their records. Every commit also writes its number under the key of the tip.
+    /// Three of four commits add pending payments. The fourth adds a block, which confirms some of
+    /// them and deletes their records. Every commit also writes its number under the key of the
+    /// tip.
     fn new(seed: u64, commit_count: usize) -> Self {
         let mut rng = rng(seed);
         let mut pending: Vec<Bytes<32>> = Vec::new();
@@ -35,22 +37,34 @@ impl Workload {
             id
         };
         let mut size_rng = super::rng(seed + 1);
-        let mut size_below = move |bound: u64| usize::try_from(size_rng.below(bound)).expect("the bound is small");
+        let mut size_below =
+            move |bound: u64| usize::try_from(size_rng.below(bound)).expect("the bound is small");
         let mut commits = Vec::new();
         for number in 1..=commit_count {
-            let mut writes = vec![Write::Put { key: key(TIP, 0), bytes: number.to_le_bytes().to_vec() }];
+            let mut writes =
+                vec![Write::Put { key: key(TIP, 0), bytes: number.to_le_bytes().to_vec() }];
             if number % 4 != 0 {
                 for _ in 0..=size_below(4) {
                     let id = random_id();
                     pending.push(id);
-                    writes.push(Write::Put { key: Key::new(PENDING, id), bytes: vec![2; 150 + size_below(100)] });
+                    writes.push(Write::Put {
+                        key: Key::new(PENDING, id),
+                        bytes: vec![2; 150 + size_below(100)],
+                    });
                 }
             } else {
                 let block = random_id();
                 // Some blocks are large, so that the file grows.
-                let body_bytes = if number % 20 == 0 { 1_500_000 } else { 200 + size_below(20_000) };
-                writes.push(Write::Put { key: Key::new(BLOCK, block), bytes: vec![number as u8; body_bytes] });
-                writes.push(Write::Put { key: Key::new(UNDO, block), bytes: vec![3; size_below(3000)] });
+                let body_bytes =
+                    if number % 20 == 0 { 1_500_000 } else { 200 + size_below(20_000) };
+                writes.push(Write::Put {
+                    key: Key::new(BLOCK, block),
+                    bytes: vec![number as u8; body_bytes],
+                });
+                writes.push(Write::Put {
+                    key: Key::new(UNDO, block),
+                    bytes: vec![3; size_below(3000)],
+                });
                 let confirmed = pending.split_off(pending.len() / 3);
                 for (position, tx) in confirmed.into_iter().enumerate() {
                     // Position 0 is that of the coinbase.
@@ -70,9 +84,16 @@ impl Workload {
         Self { commits, contents }
     }
 
-    /// Opens the disk that a crash left, and checks its contents. It must have the first `acknowledged_count` commits.
-    /// It may also have the next commit if `is_next_begun`. It must accept a new commit.
-    fn check(&self, image: Image, acknowledged_count: usize, is_next_begun: bool, context: &dyn std::fmt::Debug) {
+    /// Opens the disk that a crash left, and checks its contents. It must have the first
+    /// `acknowledged_count` commits. It may also have the next commit if `is_next_begun`. It must
+    /// accept a new commit.
+    fn check(
+        &self,
+        image: Image,
+        acknowledged_count: usize,
+        is_next_begun: bool,
+        context: &dyn std::fmt::Debug,
+    ) {
         let disk = Disk::new(image);
         let store = match Store::open_with_backend(disk, &identity()) {
             Ok(store) => store,
@@ -84,7 +105,8 @@ impl Workload {
             .map_or(0, |bytes| usize::from_le_bytes(bytes.try_into().expect("a commit's number")));
         assert!(
             acknowledged_count <= last,
-            "{context:?}: commit {acknowledged_count} was acknowledged, but the last one on disk is {last}"
+            "{context:?}: commit {acknowledged_count} was acknowledged, but the last one on disk \
+             is {last}"
         );
         assert!(
             last <= acknowledged_count + usize::from(is_next_begun),
@@ -92,7 +114,11 @@ impl Workload {
         );
         let (records, index) = &self.contents[last];
         for (key, bytes) in records {
-            assert_eq!(store.get(key).expect("read").as_ref(), Some(bytes), "{context:?}: {key:?} at commit {last}");
+            assert_eq!(
+                store.get(key).expect("read").as_ref(),
+                Some(bytes),
+                "{context:?}: {key:?} at commit {last}"
+            );
         }
         for ((tx, block), position) in index {
             let blocks = store.tx_blocks(tx).expect("read");
@@ -102,7 +128,9 @@ impl Workload {
         assert_eq!(sizes.records, records.len() as u64, "{context:?}: records at commit {last}");
         assert_eq!(sizes.index_entries, index.len() as u64, "{context:?}: index at commit {last}");
         let next = Write::Put { key: key(0x03, 1), bytes: vec![4; 5000] };
-        store.commit(&[next]).unwrap_or_else(|error| panic!("{context:?}: the store accepts no new commit: {error}"));
+        store.commit(&[next]).unwrap_or_else(|error| {
+            panic!("{context:?}: the store accepts no new commit: {error}")
+        });
     }
 }
 
@@ -123,12 +151,15 @@ fn apply((records, index): &mut Content, write: &Write) {
 /// The contents of a disk with an empty store.
 fn new_image() -> Image {
     let disk = Disk::new(Image::default());
-    drop(Store::open_with_backend(disk.clone(), &identity()).expect("an empty disk becomes a store"));
+    drop(
+        Store::open_with_backend(disk.clone(), &identity()).expect("an empty disk becomes a store"),
+    );
     disk.image()
 }
 
-/// Runs a workload. Returns its disk operations, from opening the store to closing it, and two numbers for each commit:
-/// how many operations there had been when the commit began, and when it returned.
+/// Runs a workload. Returns its disk operations, from opening the store to closing it, and two
+/// numbers for each commit: how many operations there had been when the commit began, and when it
+/// returned.
 fn record_ops(workload: &Workload) -> (Vec<Op>, Vec<(usize, usize)>) {
     let disk = Disk::new(new_image());
     let store = Store::open_with_backend(disk.clone(), &identity()).expect("a new store opens");
@@ -149,8 +180,10 @@ fn a_crash_after_any_operation_loses_no_acknowledged_commit_and_leaves_no_partia
     let mut crashes = Crashes::new(new_image());
     let mut crash_count = 0;
     for ops_done in 0..=ops.len() {
-        let acknowledged_count = spans.iter().filter(|(_, ops_after)| *ops_after <= ops_done).count();
-        let is_next_begun = spans.get(acknowledged_count).is_some_and(|(ops_before, _)| *ops_before <= ops_done);
+        let acknowledged_count =
+            spans.iter().filter(|(_, ops_after)| *ops_after <= ops_done).count();
+        let is_next_begun =
+            spans.get(acknowledged_count).is_some_and(|(ops_before, _)| *ops_before <= ops_done);
         let mut cases = vec![Surviving::Nothing];
         if crashes.unsynced_count() > 0 {
             cases.push(Surviving::All);
@@ -166,7 +199,8 @@ fn a_crash_after_any_operation_loses_no_acknowledged_commit_and_leaves_no_partia
             crashes.advance(op);
         }
     }
-    // Each of the 60 commits writes and syncs at least twice, so each must cause more than eight crashes.
+    // Each of the 60 commits writes and syncs at least twice, so each must cause more than eight
+    // crashes.
     assert!(crash_count > 60 * 8, "only {crash_count} crashes were tested");
 }
 
@@ -177,26 +211,46 @@ fn a_crash_during_recovery_loses_nothing() {
     let mut crashes = Crashes::new(new_image());
     for (index, op) in ops.iter().enumerate() {
         crashes.advance(op);
-        // Test every 17th operation only. 17 is a prime number, so that crashes fall into all phases of a commit.
+        // Test every 17th operation only. 17 is a prime number, so that crashes fall into all
+        // phases of a commit.
         if index % 17 != 0 {
             continue;
         }
         let ops_done = index + 1;
-        let acknowledged_count = spans.iter().filter(|(_, ops_after)| *ops_after <= ops_done).count();
-        let is_next_begun = spans.get(acknowledged_count).is_some_and(|(ops_before, _)| *ops_before <= ops_done);
-        for surviving in [Surviving::Nothing, Surviving::All, Surviving::Some { seed: index as u64, torn: true }] {
+        let acknowledged_count =
+            spans.iter().filter(|(_, ops_after)| *ops_after <= ops_done).count();
+        let is_next_begun =
+            spans.get(acknowledged_count).is_some_and(|(ops_before, _)| *ops_before <= ops_done);
+        for surviving in
+            [Surviving::Nothing, Surviving::All, Surviving::Some { seed: index as u64, torn: true }]
+        {
             let image = crashes.image(surviving);
             let disk = Disk::new(image.clone());
-            drop(Store::open_with_backend(disk.clone(), &identity()).expect("the store opens after a crash"));
+            drop(
+                Store::open_with_backend(disk.clone(), &identity())
+                    .expect("the store opens after a crash"),
+            );
             let recovery_ops = disk.take_ops();
             let mut second_crash = Crashes::new(image);
             for (step, op) in recovery_ops.iter().enumerate() {
                 second_crash.advance(op);
-                let random_subset = Surviving::Some { seed: (index * 31 + step) as u64, torn: true };
+                let random_subset =
+                    Surviving::Some { seed: (index * 31 + step) as u64, torn: true };
                 for surviving_again in [Surviving::Nothing, random_subset] {
-                    let context =
-                        ("after operation", ops_done, surviving, "and recovery operation", step + 1, surviving_again);
-                    workload.check(second_crash.image(surviving_again), acknowledged_count, is_next_begun, &context);
+                    let context = (
+                        "after operation",
+                        ops_done,
+                        surviving,
+                        "and recovery operation",
+                        step + 1,
+                        surviving_again,
+                    );
+                    workload.check(
+                        second_crash.image(surviving_again),
+                        acknowledged_count,
+                        is_next_begun,
+                        &context,
+                    );
                 }
             }
         }
@@ -220,7 +274,9 @@ fn a_disk_error_is_reported_and_acknowledged_commits_are_kept() {
                     is_next_begun = true;
                     if let Err(error) = store.commit(writes) {
                         assert_reported(&error, failure);
-                        let refusal = store.commit(writes).expect_err("the store must refuse commits after a failure");
+                        let refusal = store
+                            .commit(writes)
+                            .expect_err("the store must refuse commits after a failure");
                         assert!(matches!(refusal, StoreError::Failed), "{failure:?}: {refusal:?}");
                         break;
                     }
@@ -233,7 +289,12 @@ fn a_disk_error_is_reported_and_acknowledged_commits_are_kept() {
         let mut crashes = Crashes::new(new_image());
         ops.iter().for_each(|op| crashes.advance(op));
         for surviving in [Surviving::All, Surviving::Nothing] {
-            workload.check(crashes.image(surviving), acknowledged_count, is_next_begun, &(failure, surviving));
+            workload.check(
+                crashes.image(surviving),
+                acknowledged_count,
+                is_next_begun,
+                &(failure, surviving),
+            );
         }
     }
 }

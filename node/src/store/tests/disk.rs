@@ -1,8 +1,9 @@
 //! A disk in memory that logs every operation, and can fail or lose power at any of them.
 //!
-//! Power loss is modelled on a journalling file system. A sync makes all earlier operations durable. Of the later
-//! writes, any subset may have reached the disk, some of them partially; overlapping writes are applied in order. The
-//! file system journals changes of the length, so if one of them is lost, all later ones are lost, too.
+//! Power loss is modelled on a journalling file system. A sync makes all earlier operations
+//! durable. Of the later writes, any subset may have reached the disk, some of them partially;
+//! overlapping writes are applied in order. The file system journals changes of the length, so if
+//! one of them is lost, all later ones are lost, too.
 
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -103,7 +104,12 @@ pub(super) struct Disk(Arc<Mutex<State>>);
 
 impl Disk {
     pub(super) fn new(image: Image) -> Self {
-        Self(Arc::new(Mutex::new(State { failure: None, image, ops: Vec::new(), attempt_count: 0 })))
+        Self(Arc::new(Mutex::new(State {
+            failure: None,
+            image,
+            ops: Vec::new(),
+            attempt_count: 0,
+        })))
     }
 
     pub(super) fn failing(image: Image, failure: Failure) -> Self {
@@ -144,7 +150,10 @@ impl Disk {
             Op::SetLen(len) => state.image.set_len(*len),
             Op::Sync => {}
             Op::Write { offset, bytes } => {
-                assert!(offset + bytes.len() <= state.image.len, "redb must write within the length that it has set");
+                assert!(
+                    offset + bytes.len() <= state.image.len,
+                    "redb must write within the length that it has set"
+                );
                 state.image.write(*offset, bytes);
             }
         }
@@ -221,14 +230,17 @@ impl<'a> Crashes<'a> {
         match surviving {
             Surviving::All => self.unsynced.iter().for_each(|op| apply(&mut image, op)),
             Surviving::Nothing => {}
-            Surviving::Some { seed, torn } => self.apply_some(&mut image, &mut super::rng(seed), torn),
+            Surviving::Some { seed, torn } => {
+                self.apply_some(&mut image, &mut super::rng(seed), torn)
+            }
         }
         image
     }
 
     fn apply_some(&self, image: &mut Image, rng: &mut Rng, torn: bool) {
-        // The probability, in quarters, that an operation survives unless it is torn. Each crash has its own: with one
-        // half for all, nearly every crash would lose about half of a long log.
+        // The probability, in quarters, that an operation survives unless it is torn. Each crash
+        // has its own: with one half for all, nearly every crash would lose about half of a long
+        // log.
         let survival_quarters = rng.below(5);
         let mut lengths_survive = true;
         for op in &self.unsynced {

@@ -1,4 +1,5 @@
-//! One run of selfish mining: the pool's replica, the two honest replicas, and the order in which they receive blocks.
+//! One run of selfish mining: the pool's replica, the two honest replicas, and the order in which
+//! they receive blocks.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -25,7 +26,8 @@ pub(super) struct Power {
     pub(super) gamma: u64,
 }
 
-/// The numbers of blocks in a run. The fields are those of [`SelfishMiningCell`](super::SelfishMiningCell).
+/// The numbers of blocks in a run. The fields are those of
+/// [`SelfishMiningCell`](super::SelfishMiningCell).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Mined {
     pub(super) pool_found: u64,
@@ -83,7 +85,10 @@ impl Run {
 
     /// Mines and delivers the next block.
     fn tick(&mut self) {
-        assert!(self.pool.height() < BLOCKS_MAX as u64, "the branch exceeds the maximum chain length");
+        assert!(
+            self.pool.height() < BLOCKS_MAX as u64,
+            "the branch exceeds the maximum chain length"
+        );
         self.now = self.now + self.race.wait();
         let nonce = self.race.draw_nonce();
         match self.race.winner() {
@@ -127,7 +132,10 @@ impl Run {
     fn release(&mut self, action: SelfishAction) -> Vec<Block> {
         match action {
             SelfishAction::Adopt => {
-                assert!(self.withheld.is_empty(), "the pool must publish its branch before it gives up");
+                assert!(
+                    self.withheld.is_empty(),
+                    "the pool must publish its branch before it gives up"
+                );
                 Vec::new()
             }
             SelfishAction::Hold => Vec::new(),
@@ -139,15 +147,39 @@ impl Run {
     /// Checks that the replicas' chains agree with the state of the pool's algorithm.
     fn check(&self) {
         let lead = self.pool.height() - self.far.height();
-        assert_eq!(lead, self.selfish.lead(), "the pool's chain must have the lead that its algorithm assumes");
-        assert_eq!(self.near.height(), self.far.height(), "both honest replicas must have all public blocks");
+        assert_eq!(
+            lead,
+            self.selfish.lead(),
+            "the pool's chain must have the lead that its algorithm assumes"
+        );
+        assert_eq!(
+            self.near.height(),
+            self.far.height(),
+            "both honest replicas must have all public blocks"
+        );
         if self.selfish.has_no_branch() {
-            assert_eq!(self.pool.tip(), self.far.tip(), "the pool must adopt the public chain if it has no branch");
-            assert_eq!(self.near.tip(), self.far.tip(), "honest replicas must agree if the pool has no branch");
+            assert_eq!(
+                self.pool.tip(),
+                self.far.tip(),
+                "the pool must adopt the public chain if it has no branch"
+            );
+            assert_eq!(
+                self.near.tip(),
+                self.far.tip(),
+                "honest replicas must agree if the pool has no branch"
+            );
         }
         if self.selfish.is_tie() {
-            assert_eq!(self.near.tip(), self.pool.tip(), "`near` must have received the pool's block first");
-            assert_ne!(self.far.tip(), self.pool.tip(), "`far` must have received the honest block first");
+            assert_eq!(
+                self.near.tip(),
+                self.pool.tip(),
+                "`near` must have received the pool's block first"
+            );
+            assert_ne!(
+                self.far.tip(),
+                self.pool.tip(),
+                "`far` must have received the honest block first"
+            );
         }
     }
 

@@ -4,7 +4,13 @@ use super::*;
 use crate::stats::probability;
 
 fn small() -> SelfishMiningGrid {
-    SelfishMiningGrid { alphas: vec![0.0, 0.3, 0.45], gammas: vec![0.0, 0.7, 1.0], runs: 3, blocks: 300, seed: 1 }
+    SelfishMiningGrid {
+        alphas: vec![0.0, 0.3, 0.45],
+        gammas: vec![0.0, 0.7, 1.0],
+        runs: 3,
+        blocks: 300,
+        seed: 1,
+    }
 }
 
 fn run(grid: &SelfishMiningGrid, threads: usize) -> SelfishMiningGridReport {
@@ -19,7 +25,10 @@ fn the_report_depends_on_the_seed_but_not_on_the_number_of_threads() {
     // A cell does not depend on the rest of the grid.
     let alone = run(&SelfishMiningGrid { alphas: vec![0.3], gammas: vec![0.7], ..small() }, 2);
     let (alone, in_grid) = (&alone.cells[0], &report.cells[4]);
-    assert_eq!((alone.interval, alone.ties, alone.pool_main), (in_grid.interval, in_grid.ties, in_grid.pool_main));
+    assert_eq!(
+        (alone.interval, alone.ties, alone.pool_main),
+        (in_grid.interval, in_grid.ties, in_grid.pool_main)
+    );
 }
 
 #[test]
@@ -48,7 +57,10 @@ fn only_found_blocks_are_paid_and_none_are_stale_without_a_pool() {
             assert_eq!((cell.pool_found, cell.others_main), (0, cell.others_found));
             assert_eq!((cell.revenue, cell.interval), (0.0, Interval { low: 0.0, high: 0.0 }));
         } else {
-            assert!(cell.others_main < cell.others_found, "selfish mining must make honest blocks stale: {cell:?}");
+            assert!(
+                cell.others_main < cell.others_found,
+                "selfish mining must make honest blocks stale: {cell:?}"
+            );
             // If all honest miners follow the pool in ties, no block of the pool becomes stale.
             assert_eq!(cell.pool_main == cell.pool_found, cell.gamma == 1.0, "{cell:?}");
         }
@@ -66,7 +78,9 @@ fn a_gain_is_reported_only_if_the_whole_interval_lies_on_one_side_of_alpha() {
 #[test]
 fn the_json_field_names_of_a_report_are_stable() {
     let report = serde_json::to_value(run(&small(), 2)).expect("a report can be serialised");
-    let names = |value: &serde_json::Value| value.as_object().expect("an object").keys().cloned().collect::<Vec<_>>();
+    let names = |value: &serde_json::Value| {
+        value.as_object().expect("an object").keys().cloned().collect::<Vec<_>>()
+    };
     assert_eq!(names(&report), ["cells", "grid", "is_as_expected", "is_complete"]);
     assert_eq!(names(&report["grid"]), ["alphas", "blocks", "gammas", "runs", "seed"]);
     let cell = &report["cells"][7];
@@ -95,7 +109,8 @@ fn the_json_field_names_of_a_report_are_stable() {
 
 #[test]
 fn an_early_stop_returns_the_first_runs() {
-    let stop = |progress: GridProgress| if progress.runs_done == 4 { Watch::Stop } else { Watch::GoOn };
+    let stop =
+        |progress: GridProgress| if progress.runs_done == 4 { Watch::Stop } else { Watch::GoOn };
     let stopped = small().run(2, stop).expect("the grid is valid");
     let runs: Vec<u64> = stopped.cells.iter().map(|cell| cell.runs).collect();
     assert_eq!(runs, [3, 1, 0, 0, 0, 0, 0, 0, 0]);
@@ -106,7 +121,9 @@ fn an_early_stop_returns_the_first_runs() {
 
 #[test]
 fn an_invalid_grid_is_rejected_with_the_reason() {
-    let refused = |grid: SelfishMiningGrid| grid.run(1, |_| Watch::Stop).expect_err("the grid is invalid").to_string();
+    let refused = |grid: SelfishMiningGrid| {
+        grid.run(1, |_| Watch::Stop).expect_err("the grid is invalid").to_string()
+    };
     for got in [-0.1, 0.5] {
         assert_eq!(
             refused(SelfishMiningGrid { alphas: vec![got], ..small() }),
@@ -120,7 +137,10 @@ fn an_invalid_grid_is_rejected_with_the_reason() {
             SelfishMiningGridError::Gamma { got }.to_string()
         );
     }
-    for grid in [SelfishMiningGrid { alphas: vec![], ..small() }, SelfishMiningGrid { gammas: vec![], ..small() }] {
+    for grid in [
+        SelfishMiningGrid { alphas: vec![], ..small() },
+        SelfishMiningGrid { gammas: vec![], ..small() },
+    ] {
         assert_eq!(refused(grid), SelfishMiningGridError::Empty.to_string());
     }
     for got in [1, RUNS_MAX + 1] {

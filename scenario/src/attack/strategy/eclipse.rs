@@ -1,12 +1,12 @@
-//! An eclipse attack: for a while, the attacker controls all of the merchant's connections (Heilman, Kendler, Zohar and
-//! Goldberg 2015, "Eclipse attacks on Bitcoin's peer-to-peer network", section 1.1, double spends with zero and with n
-//! confirmations).
+//! An eclipse attack: for a while, the attacker controls all of the merchant's connections
+//! (Heilman, Kendler, Zohar and Goldberg 2015, "Eclipse attacks on Bitcoin's peer-to-peer network",
+//! section 1.1, double spends with zero and with n confirmations).
 //!
-//! The merchant, the attacker and the honest miners that are isolated with the merchant know only the payment and mine
-//! a branch with it. All others know only the conflicting payment. The attacker stops mining when the merchant has
-//! delivered, because every further block would make this branch harder to revert. When the eclipse ends, the
-//! merchant's replica and that of the other miners exchange their chains, and the branch with more work wins. A tie is
-//! not a success.
+//! The merchant, the attacker and the honest miners that are isolated with the merchant know only
+//! the payment and mine a branch with it. All others know only the conflicting payment. The
+//! attacker stops mining when the merchant has delivered, because every further block would make
+//! this branch harder to revert. When the eclipse ends, the merchant's replica and that of the
+//! other miners exchange their chains, and the branch with more work wins. A tie is not a success.
 
 use synod_machine::{PeerId, Time};
 
@@ -31,9 +31,11 @@ pub(super) fn run(setup: &DuelSetup, seed: u64, params: &AttackParams) -> Attack
     let mut attacker_blocks = 0;
     loop {
         let next_block_at = now + race.wait();
-        // The result is certain once only the other miners still mine and their branch is the longer one.
-        let is_decided =
-            params.merchant == 0 && merchant.height() >= params.confirmations && others.height() > merchant.height();
+        // The result is certain once only the other miners still mine and their branch is the
+        // longer one.
+        let is_decided = params.merchant == 0
+            && merchant.height() >= params.confirmations
+            && others.height() > merchant.height();
         if next_block_at > end || is_decided {
             break;
         }
@@ -76,15 +78,24 @@ mod tests {
     fn a_long_eclipse_reverts_the_payment() {
         let params = AttackParams::new(0.3, 0.0, 3, 100.0, 0.0);
         let outcome = run(&DuelSetup::new(), 1, &params);
-        assert_eq!(outcome, AttackOutcome { is_delivered: true, is_undone: true, depth: 3, attacker_blocks: 3 });
+        assert_eq!(
+            outcome,
+            AttackOutcome { is_delivered: true, is_undone: true, depth: 3, attacker_blocks: 3 }
+        );
     }
 
     #[test]
     fn without_hash_power_an_eclipse_succeeds_only_with_zero_confirmations() {
         let one_confirmation = AttackParams::new(0.0, 0.0, 1, 50.0, 0.0);
-        assert_eq!(count(&one_confirmation, |outcome| outcome.is_delivered || outcome.attacker_blocks > 0), 0);
+        assert_eq!(
+            count(&one_confirmation, |outcome| outcome.is_delivered || outcome.attacker_blocks > 0),
+            0
+        );
         let zero_confirmations = AttackParams::new(0.0, 0.0, 0, 50.0, 0.0);
-        assert_eq!(count(&zero_confirmations, |outcome| outcome.is_delivered && outcome.is_undone), 50);
+        assert_eq!(
+            count(&zero_confirmations, |outcome| outcome.is_delivered && outcome.is_undone),
+            50
+        );
     }
 
     #[test]
@@ -100,7 +111,8 @@ mod tests {
     fn a_longer_eclipse_never_prevents_delivery() {
         let setup = DuelSetup::new();
         for seed in 0..50 {
-            let [short, long] = [5.0, 10.0].map(|span| run(&setup, seed, &AttackParams::new(0.2, 0.0, 2, span, 0.0)));
+            let [short, long] = [5.0, 10.0]
+                .map(|span| run(&setup, seed, &AttackParams::new(0.2, 0.0, 2, span, 0.0)));
             assert!(long.is_delivered >= short.is_delivered, "seed {seed}");
             assert!(long.attacker_blocks >= short.attacker_blocks, "seed {seed}");
         }

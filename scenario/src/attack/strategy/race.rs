@@ -1,12 +1,14 @@
-//! A race of two conflicting payments (Karame, Androulaki and Capkun 2012, "Double-spending fast payments in Bitcoin",
-//! section 3). The merchant's peer receives the payment and, at the same time, all others receive the conflicting one.
+//! A race of two conflicting payments (Karame, Androulaki and Capkun 2012, "Double-spending fast
+//! payments in Bitcoin", section 3). The merchant's peer receives the payment and, at the same
+//! time, all others receive the conflicting one.
 //!
-//! There is no secret mining: the attacker mines on the public chain and includes the conflicting payment. Each peer
-//! receives the others' blocks after the delay and, of two branches with equal work, follows the one that it received
-//! first. Once all peers are on one branch and no block is in transit, the outcome is final. The run ends then or, if
-//! that branch has the payment, when the merchant has delivered. Without a delay, there is only one branch, and a
-//! merchant that waits for a confirmation cannot be deceived. With a delay, a confirmed payment is reverted if the
-//! other peers' branch happens to overtake the merchant's.
+//! There is no secret mining: the attacker mines on the public chain and includes the conflicting
+//! payment. Each peer receives the others' blocks after the delay and, of two branches with equal
+//! work, follows the one that it received first. Once all peers are on one branch and no block is
+//! in transit, the outcome is final. The run ends then or, if that branch has the payment, when the
+//! merchant has delivered. Without a delay, there is only one branch, and a merchant that waits for
+//! a confirmation cannot be deceived. With a delay, a confirmed payment is reverted if the other
+//! peers' branch happens to overtake the merchant's.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -21,8 +23,8 @@ use crate::race::Race;
 
 /// The index of the merchant's peer.
 const MERCHANT: usize = 0;
-/// The number of other honest peers, which have equal hash power. With the merchant's peer, there are five honest
-/// peers, as many as `synod up` starts.
+/// The number of other honest peers, which have equal hash power. With the merchant's peer, there
+/// are five honest peers, as many as `synod up` starts.
 const OTHERS: u64 = 4;
 /// The index of the attacker's peer.
 const ATTACKER: usize = 1 + OTHERS as usize;
@@ -41,7 +43,12 @@ pub(super) fn run(setup: &DuelSetup, seed: u64, params: &AttackParams) -> Attack
             let is_undone = merchant.has_confirmed(&setup.conflicting_payment);
             assert!(is_undone != has_payment, "exactly one of the two payments must be confirmed");
             let attacker_blocks = mesh.attacker_blocks;
-            return AttackOutcome { is_delivered, is_undone, depth: merchant.depth, attacker_blocks };
+            return AttackOutcome {
+                is_delivered,
+                is_undone,
+                depth: merchant.depth,
+                attacker_blocks,
+            };
         }
     }
 }
@@ -54,7 +61,8 @@ struct Mesh {
     now: Time,
     /// The time at which the next block is found.
     tick: Time,
-    /// Blocks that the other peers have not received yet: arrival time, index of the peer that found it, and block.
+    /// Blocks that the other peers have not received yet: arrival time, index of the peer that
+    /// found it, and block.
     in_transit: VecDeque<(Time, usize, Block)>,
     /// The number of blocks that the attacker found.
     attacker_blocks: u64,
@@ -64,13 +72,18 @@ impl Mesh {
     fn new(setup: &DuelSetup, seed: u64, params: &AttackParams) -> Self {
         let each = params.others / OTHERS;
         let rest = params.others - each * (OTHERS - 1);
-        let mut race = race(&setup.chain, seed, &[params.merchant, rest, each, each, each, params.attacker]);
+        let mut race =
+            race(&setup.chain, seed, &[params.merchant, rest, each, each, each, params.attacker]);
         let now = Time::ZERO;
         let tick = now + race.wait();
-        let mut peers: Vec<DirectReplica> =
-            (0..=ATTACKER).map(|index| DirectReplica::new(&setup.chain, PeerId(index as u32))).collect();
+        let mut peers: Vec<DirectReplica> = (0..=ATTACKER)
+            .map(|index| DirectReplica::new(&setup.chain, PeerId(index as u32)))
+            .collect();
         for (index, peer) in peers.iter_mut().enumerate() {
-            peer.submit(now, if index == MERCHANT { &setup.payment } else { &setup.conflicting_payment });
+            peer.submit(
+                now,
+                if index == MERCHANT { &setup.payment } else { &setup.conflicting_payment },
+            );
         }
         let delay = BLOCK_TIME.mul_f64(params.delay);
         Self { peers, race, delay, now, tick, in_transit: VecDeque::new(), attacker_blocks: 0 }
@@ -94,7 +107,10 @@ impl Mesh {
         let finder = self.race.winner().0 as usize;
         self.attacker_blocks += u64::from(finder == ATTACKER);
         let block = self.peers[finder].mine(self.now, nonce);
-        assert!(block.height().0 < BLOCKS_MAX as u64, "the race exceeded the maximum length of a branch");
+        assert!(
+            block.height().0 < BLOCKS_MAX as u64,
+            "the race exceeded the maximum length of a branch"
+        );
         self.in_transit.push_back((self.now + self.delay, finder, block));
     }
 
@@ -111,11 +127,14 @@ impl Mesh {
 mod tests {
     use super::*;
 
-    /// Simulates a number of attacks. Returns in how many the merchant delivered, and how many succeeded.
+    /// Simulates a number of attacks. Returns in how many the merchant delivered, and how many
+    /// succeeded.
     fn count(params: &AttackParams, attacks: u64) -> (usize, usize) {
         let setup = DuelSetup::new();
-        let outcomes: Vec<AttackOutcome> = (0..attacks).map(|seed| run(&setup, seed, params)).collect();
-        let successes = outcomes.iter().filter(|outcome| outcome.is_delivered && outcome.is_undone).count();
+        let outcomes: Vec<AttackOutcome> =
+            (0..attacks).map(|seed| run(&setup, seed, params)).collect();
+        let successes =
+            outcomes.iter().filter(|outcome| outcome.is_delivered && outcome.is_undone).count();
         (outcomes.iter().filter(|outcome| outcome.is_delivered).count(), successes)
     }
 

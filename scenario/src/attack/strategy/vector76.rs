@@ -1,14 +1,16 @@
-//! The Vector76 attack: blocks are shown to the merchant alone (vector76 on bitcointalk.org, 2011, "Fake bitcoins?").
-//! It combines a race with a Finney attack and works against merchants that wait for confirmations.
+//! The Vector76 attack: blocks are shown to the merchant alone (vector76 on bitcointalk.org, 2011,
+//! "Fake bitcoins?"). It combines a race with a Finney attack and works against merchants that wait
+//! for confirmations.
 //!
-//! The attacker secretly mines as many blocks as the merchant waits for, the first with the payment, and stops. All
-//! other miners, including the merchant's peer, mine a public branch with the conflicting payment. When the public
-//! branch is as long as the attacker's, the attacker sends its blocks to the merchant's peer, before the last public
-//! block arrives there. The merchant delivers. Its peer forwards the attacker's blocks, but the other miners stay on
-//! the public branch, which they received first. The merchant's peer now mines on the attacker's branch, and the
-//! attacker mines on the public one with the other miners. The next block decides. If the attacker does not have its
-//! blocks in time, or the merchant's peer itself finds the last public block, the attacker publishes nothing and loses
-//! only its blocks.
+//! The attacker secretly mines as many blocks as the merchant waits for, the first with the
+//! payment, and stops. All other miners, including the merchant's peer, mine a public branch with
+//! the conflicting payment. When the public branch is as long as the attacker's, the attacker sends
+//! its blocks to the merchant's peer, before the last public block arrives there. The merchant
+//! delivers. Its peer forwards the attacker's blocks, but the other miners stay on the public
+//! branch, which they received first. The merchant's peer now mines on the attacker's branch, and
+//! the attacker mines on the public one with the other miners. The next block decides. If the
+//! attacker does not have its blocks in time, or the merchant's peer itself finds the last public
+//! block, the attacker publishes nothing and loses only its blocks.
 
 use synod_machine::{PeerId, Time};
 
@@ -31,7 +33,8 @@ pub(super) fn run(setup: &DuelSetup, seed: u64, params: &AttackParams) -> Attack
     let mut race = race(&setup.chain, seed, &[params.merchant, params.others, params.attacker]);
     let confirmations = params.confirmations;
     let mut secret_blocks = Vec::new();
-    // The last public block, which the merchant's peer has not received yet. `None` if the merchant's peer found it.
+    // The last public block, which the merchant's peer has not received yet. `None` if the
+    // merchant's peer found it.
     let last = loop {
         now = now + race.wait();
         let nonce = race.draw_nonce();
@@ -50,7 +53,9 @@ pub(super) fn run(setup: &DuelSetup, seed: u64, params: &AttackParams) -> Attack
                 }
                 merchant.receive_block(now, OTHERS, &block);
             }
-            _ if (secret_blocks.len() as u64) < confirmations => secret_blocks.push(attacker.mine(now, nonce)),
+            _ if (secret_blocks.len() as u64) < confirmations => {
+                secret_blocks.push(attacker.mine(now, nonce))
+            }
             _ => {}
         }
     };
@@ -68,7 +73,11 @@ pub(super) fn run(setup: &DuelSetup, seed: u64, params: &AttackParams) -> Attack
         is_delivered && merchant.height() == confirmations,
         "of two equal branches, a replica must follow the one that it received first"
     );
-    assert_eq!(others.tip(), last.id(), "of two equal branches, a replica must follow the one that it received first");
+    assert_eq!(
+        others.tip(),
+        last.id(),
+        "of two equal branches, a replica must follow the one that it received first"
+    );
     now = now + race.wait();
     let nonce = race.draw_nonce();
     if race.winner() == MERCHANT {
@@ -98,7 +107,8 @@ mod tests {
     fn every_delivery_is_reverted_if_the_merchants_peer_does_not_mine() {
         for confirmations in [1, 2] {
             let outcomes = outcomes(&AttackParams::new(0.4, 0.0, confirmations, 0.0, 0.0));
-            let delivered: Vec<&AttackOutcome> = outcomes.iter().filter(|outcome| outcome.is_delivered).collect();
+            let delivered: Vec<&AttackOutcome> =
+                outcomes.iter().filter(|outcome| outcome.is_delivered).collect();
             assert!(!delivered.is_empty() && delivered.len() < outcomes.len(), "{delivered:?}");
             for outcome in delivered {
                 let expected = AttackOutcome {

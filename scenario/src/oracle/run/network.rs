@@ -11,9 +11,9 @@ use crate::{FaultAction, Trial};
 
 /// The time from which all peers can take part again after their clocks were corrected.
 ///
-/// If a clock was fast, the peer's time stands still until the true time has caught up. Until then its timers wait, and
-/// its blocks are too far in the future for other peers. Chains may contain such blocks from a group of fast clocks, and
-/// other peers refuse these chains until then.
+/// If a clock was fast, the peer's time stands still until the true time has caught up. Until then
+/// its timers wait, and its blocks are too far in the future for other peers. Chains may contain
+/// such blocks from a group of fast clocks, and other peers refuse these chains until then.
 pub(super) fn clocks_agree_at(world: &World<Trial>) -> Time {
     let net = world.net();
     let clocks = net.peers().filter_map(|peer| net.host(peer)).map(Host::now);
@@ -28,7 +28,11 @@ pub(super) fn clocks_agree_at(world: &World<Trial>) -> Time {
 /// The highest view of any validator, including views that it is changing to.
 pub(super) fn highest_view(world: &World<Trial>) -> u64 {
     let hosts = honest(world).filter_map(|peer| world.net().protocol(peer));
-    hosts.filter_map(|host| host.replica().agreement()).map(|agreement| agreement.view().0).max().unwrap_or(0)
+    hosts
+        .filter_map(|host| host.replica().agreement())
+        .map(|agreement| agreement.view().0)
+        .max()
+        .unwrap_or(0)
 }
 
 /// The number of payments in the mempools of validators.
@@ -36,14 +40,17 @@ pub(super) fn pending_payments(world: &World<Trial>) -> usize {
     validators(world).map(|replica| replica.mempool().len()).sum()
 }
 
-/// The honest validators that are online. One of an added engine that has lost its disk is no validator any more.
+/// The honest validators that are online. One of an added engine that has lost its disk is no
+/// validator any more.
 pub(super) fn validators(world: &World<Trial>) -> impl Iterator<Item = &Replica> {
     // A validator has the same number as its peer.
     let count = world.experiment().chain().genesis().engine.validators().len();
     let is_added = world.experiment().chain().other().is_some();
-    let is_retired =
-        move |peer: PeerId| is_added && world.net().disk(peer).get(&Record::disk_loss_marker().0).is_some();
-    let validators = honest(world).filter(move |peer| (peer.0 as usize) < count && !is_retired(*peer));
+    let is_retired = move |peer: PeerId| {
+        is_added && world.net().disk(peer).get(&Record::disk_loss_marker().0).is_some()
+    };
+    let validators =
+        honest(world).filter(move |peer| (peer.0 as usize) < count && !is_retired(*peer));
     validators.filter_map(|peer| world.net().protocol(peer)).map(Peer::replica)
 }
 
@@ -64,24 +71,32 @@ pub(super) fn is_agreed(world: &World<Trial>) -> bool {
     first.is_some() && tips.all(|tip| tip == first)
 }
 
-/// Whether no peer can make a block any more, after most stakes were slashed or all wallets were dishonest. The oracles
-/// check that the slashed ones deserved it.
+/// Whether no peer can make a block any more, after most stakes were slashed or all wallets were
+/// dishonest. The oracles check that the slashed ones deserved it.
 ///
-/// A peer without stake on the chain that it follows cannot make a block, although it may have stake on another peer's.
-/// Neither can one that signed the next height on a branch that lost, because it would be slashed. Usually others make
-/// that block, but here there may be no others.
+/// A peer without stake on the chain that it follows cannot make a block, although it may have
+/// stake on another peer's. Neither can one that signed the next height on a branch that lost,
+/// because it would be slashed. Usually others make that block, but here there may be no others.
 pub(super) fn has_no_minter(world: &World<Trial>) -> bool {
     let minters = || {
-        let replicas = honest(world).filter_map(|peer| Some((peer, world.net().protocol(peer)?.replica())));
-        replicas.filter(|(peer, replica)| replica.state().stake_of(&signer(*peer).address()) > Amount::ZERO)
+        let replicas =
+            honest(world).filter_map(|peer| Some((peer, world.net().protocol(peer)?.replica())));
+        replicas.filter(|(peer, replica)| {
+            replica.state().stake_of(&signer(*peer).address()) > Amount::ZERO
+        })
     };
     let can_mint = |replica: &Replica| {
-        replica.last_signed().is_some_and(|last_signed| replica.state().height() >= last_signed.height)
+        replica
+            .last_signed()
+            .is_some_and(|last_signed| replica.state().height() >= last_signed.height)
     };
-    let has_slashed = |replica: &Replica| replica.state().stake_total() < replica.chain().state().stake_total();
+    let has_slashed =
+        |replica: &Replica| replica.state().stake_total() < replica.chain().state().stake_total();
     let was_dishonest = |peer: PeerId| {
         let mut deeds = world.experiment().plan().deeds.iter();
-        deeds.any(|(_, deed)| matches!(deed, FaultAction::Turn { peers, .. } if peers.contains(&peer)))
+        deeds.any(
+            |(_, deed)| matches!(deed, FaultAction::Turn { peers, .. } if peers.contains(&peer)),
+        )
     };
     !minters().any(|(_, replica)| can_mint(replica))
         && minters().all(|(peer, replica)| has_slashed(replica) || was_dishonest(peer))
@@ -92,8 +107,9 @@ pub(super) fn last_common_block(world: &World<Trial>) -> Option<Time> {
     let replicas = honest(world).map(|peer| world.net().protocol(peer).map(Peer::replica));
     let replicas: Vec<&Replica> = replicas.collect::<Option<_>>()?;
     let (first, others) = replicas.split_first()?;
-    let is_shared =
-        |header: &&SharedHeader| others.iter().all(|other| other.tree().is_on_chain(&header.id(), &other.tip()));
+    let is_shared = |header: &&SharedHeader| {
+        others.iter().all(|other| other.tree().is_on_chain(&header.id(), &other.tip()))
+    };
     first.tree().ancestry(&first.tip()).find(is_shared).map(|header| header.time)
 }
 
@@ -102,7 +118,11 @@ pub(super) fn is_tied(world: &World<Trial>) -> bool {
     let net = world.net();
     let weight = |peer: PeerId| {
         let replica = net.protocol(peer)?.replica();
-        replica.tree().get(&replica.tip()).filter(|_| replica.is_settled()).map(synod_ledger::BlockNode::weight)
+        replica
+            .tree()
+            .get(&replica.tip())
+            .filter(|_| replica.is_settled())
+            .map(synod_ledger::BlockNode::weight)
     };
     let mut weights = net.peers().map(weight);
     let first = weights.next().flatten();

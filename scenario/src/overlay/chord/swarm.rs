@@ -1,6 +1,6 @@
-//! Swarm tests of Chord. Each seed generates a small ring with faults: crashes, partitions, message loss, leaving
-//! nodes, and in some rings churn. After all faults have ended, the nodes must form one consistent ring that still has
-//! every entry whose storage it acknowledged.
+//! Swarm tests of Chord. Each seed generates a small ring with faults: crashes, partitions, message
+//! loss, leaving nodes, and in some rings churn. After all faults have ended, the nodes must form
+//! one consistent ring that still has every entry whose storage it acknowledged.
 
 use std::panic::catch_unwind;
 use std::time::Duration;
@@ -33,8 +33,9 @@ struct SeedRun {
     left: Vec<PeerId>,
 }
 
-/// The number of rounds within which a ring must recover. Peers join again within one round. After a split, a node
-/// contacts one lost node every fourth round, and it may need several attempts to reach the other ring.
+/// The number of rounds within which a ring must recover. Peers join again within one round. After
+/// a split, a node contacts one lost node every fourth round, and it may need several attempts to
+/// reach the other ring.
 const RECOVERY_ROUNDS: u32 = 80;
 const ROUND: Duration = Duration::from_secs(5);
 /// The duration of churn, which is twenty rounds.
@@ -57,9 +58,12 @@ impl SeedRun {
         config.params.replicas = REPLICAS;
         let (delay_min, delay_max) = (1 + rng.below(20), 21 + rng.below(80));
         // Delays are bounded, so that no request times out without faults.
-        config.links.jitter = Some(Distribution::Uniform { least: Span::ZERO, most: Span::from_millis(delay_min) });
-        config.links.delay =
-            Some(Distribution::Uniform { least: Span::from_millis(delay_min), most: Span::from_millis(delay_max) });
+        config.links.jitter =
+            Some(Distribution::Uniform { least: Span::ZERO, most: Span::from_millis(delay_min) });
+        config.links.delay = Some(Distribution::Uniform {
+            least: Span::from_millis(delay_min),
+            most: Span::from_millis(delay_max),
+        });
         config.links.duplicate = rng.below(3) as f64 * 0.01;
         config.links.reorder = rng.below(3) as f64 * 0.1;
         let ring = Ring::build(config, ROUND * RECOVERY_ROUNDS);
@@ -90,8 +94,10 @@ impl SeedRun {
     fn write(&mut self, count: u64) {
         for _ in 0..count {
             let key = Id::random(&mut self.rng);
-            let entry = Entry { publisher: Id::random(&mut self.rng), version: 1, value: vec![7; 20] };
-            let quorum = Quorum::new(1 + self.rng.below(2) as u8, REPLICAS).expect("1 and 2 of 3 are valid quorums");
+            let entry =
+                Entry { publisher: Id::random(&mut self.rng), version: 1, value: vec![7; 20] };
+            let quorum = Quorum::new(1 + self.rng.below(2) as u8, REPLICAS)
+                .expect("1 and 2 of 3 are valid quorums");
             if let Some(number) = self.ring.put(key, entry.clone(), quorum) {
                 self.written.push((key, entry, number));
             }
@@ -107,7 +113,8 @@ impl SeedRun {
                 self.ring.leave(peer);
             }
             1 => {
-                let group: Vec<PeerId> = (0..self.peers).map(PeerId).filter(|_| self.rng.below(2) == 0).collect();
+                let group: Vec<PeerId> =
+                    (0..self.peers).map(PeerId).filter(|_| self.rng.below(2) == 0).collect();
                 self.ring.net_mut().cut(&group, Direction::Both, None);
             }
             2 => self.ring.net_mut().heal_all(),
@@ -127,10 +134,13 @@ impl SeedRun {
         }
     }
 
-    /// Crashes and restarts peers for a while, and stores entries meanwhile. The peers keep their disks.
+    /// Crashes and restarts peers for a while, and stores entries meanwhile. The peers keep their
+    /// disks.
     fn run_churn(&mut self) {
         let mut now = Duration::ZERO;
-        for (index, (at, peer, event)) in churn_events(self.seed, self.peers, CHURN_TIME).into_iter().enumerate() {
+        for (index, (at, peer, event)) in
+            churn_events(self.seed, self.peers, CHURN_TIME).into_iter().enumerate()
+        {
             self.ring.run_for(at - now);
             now = at;
             match event {
@@ -155,8 +165,8 @@ impl SeedRun {
                 self.ring.start(peer, Duration::from_millis(self.rng.below(1_000)));
             }
         }
-        // A peer that restarted during a partition knows only its own side. A host would know more addresses, so each
-        // peer joins again through random members.
+        // A peer that restarted during a partition knows only its own side. A host would know more
+        // addresses, so each peer joins again through random members.
         self.ring.run_for(ROUND * 2);
         for peer in (0..self.peers).map(PeerId) {
             self.ring.introduce(peer);
@@ -170,11 +180,14 @@ impl SeedRun {
         let live = self.ring.live();
         for index in 0..LOOKUPS_PER_CHECK {
             let key = Id::random(&mut self.rng);
-            let style = if index % 2 == 0 { LookupStyle::Iterative } else { LookupStyle::Recursive };
+            let style =
+                if index % 2 == 0 { LookupStyle::Iterative } else { LookupStyle::Recursive };
             let number = self.ring.lookup(key, style).expect("at least one node is online");
             self.ring.run_for(ROUND);
             let Some(answer) = self.ring.answer(number) else {
-                return Err(OverlayVerdict::NoProgress(format!("{when}: a lookup of {key:?} did not complete")));
+                return Err(OverlayVerdict::NoProgress(format!(
+                    "{when}: a lookup of {key:?} did not complete"
+                )));
             };
             let expected = RequestResult::Owner(Ok(owner(&live, key)));
             if answer.what != expected {
@@ -191,8 +204,10 @@ impl SeedRun {
     fn read_back(&mut self) -> Result<(), OverlayVerdict> {
         for (key, entry, number) in std::mem::take(&mut self.written) {
             // The peer that executed the write may have crashed before the write completed.
-            let was_stored =
-                self.ring.answer(number).is_some_and(|answer| matches!(answer.what, RequestResult::Taken(Ok(_))));
+            let was_stored = self
+                .ring
+                .answer(number)
+                .is_some_and(|answer| matches!(answer.what, RequestResult::Taken(Ok(_))));
             if !was_stored {
                 continue;
             }
@@ -200,7 +215,9 @@ impl SeedRun {
             let number = self.ring.get(key, quorum).expect("at least one node is online");
             self.ring.run_for(ROUND);
             let Some(answer) = self.ring.answer(number) else {
-                return Err(OverlayVerdict::NoProgress(format!("a read of {key:?} did not complete")));
+                return Err(OverlayVerdict::NoProgress(format!(
+                    "a read of {key:?} did not complete"
+                )));
             };
             if answer.what != RequestResult::Entries(Ok(vec![entry])) {
                 return Err(OverlayVerdict::Unsafe(format!(

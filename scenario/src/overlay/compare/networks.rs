@@ -14,7 +14,8 @@ use super::super::chord::{RequestResult as ChordResult, Ring, RingConfig};
 use super::super::kademlia::{Network, NetworkConfig, RequestResult, compile_links};
 use super::super::purpose::{QUERY_KIND, Tagged};
 use super::super::search::{
-    self, SEARCH_MESSAGE_KINDS, SearchAction, SearchProtocol, SearchWorld, default_links, settled_at,
+    self, SEARCH_MESSAGE_KINDS, SearchAction, SearchProtocol, SearchWorld, default_links,
+    settled_at,
 };
 use super::rewiring::Rewiring;
 use super::script::{Query, Script, ScriptEvent};
@@ -35,7 +36,8 @@ pub(super) struct ReportedHolder {
     /// When the querying peer received the report.
     pub(super) at: Time,
     pub(super) holder: PeerId,
-    /// The hops of the query, as [`ComparisonFigures::hops`](super::ComparisonFigures::hops) counts them.
+    /// The hops of the query, as [`ComparisonFigures::hops`](super::ComparisonFigures::hops) counts
+    /// them.
     pub(super) hops: u32,
 }
 
@@ -61,8 +63,13 @@ pub(super) trait ComparedNetwork {
     /// The messages of these kinds that were sent so far.
     fn sent(&self, kinds: &[&str]) -> MessageCount {
         let mut sum = MessageCount::default();
-        let traffic =
-            self.net().counters().traffic.by_kind().into_iter().filter(|traffic| kinds.contains(&traffic.kind));
+        let traffic = self
+            .net()
+            .counters()
+            .traffic
+            .by_kind()
+            .into_iter()
+            .filter(|traffic| kinds.contains(&traffic.kind));
         traffic.for_each(|traffic| sum.add(traffic.sent.messages, traffic.sent.bytes));
         sum
     }
@@ -87,7 +94,12 @@ fn peers_by_id(peers: u32, node: impl Fn(PeerId) -> Node) -> BTreeMap<Id, PeerId
     (0..peers).map(PeerId).map(|peer| (node(peer).id, peer)).collect()
 }
 
-fn entry_holders(at: Time, entries: &[Entry], hops: u32, peers: &BTreeMap<Id, PeerId>) -> Vec<ReportedHolder> {
+fn entry_holders(
+    at: Time,
+    entries: &[Entry],
+    hops: u32,
+    peers: &BTreeMap<Id, PeerId>,
+) -> Vec<ReportedHolder> {
     entries
         .iter()
         .filter_map(|entry| peers.get(&entry.publisher))
@@ -149,16 +161,28 @@ impl<M: SearchProtocol> ComparedNetwork for SearchNetwork<M> {
         self.world.net_mut().alarm(at, action);
         self.world.run(at, u64::MAX);
         match (&mut self.rewiring, event) {
-            (Some(rewiring), ScriptEvent::Online(peer)) => rewiring.fill(self.world.net_mut(), peer),
-            (Some(rewiring), ScriptEvent::Offline(peer)) => rewiring.on_offline(self.world.net_mut(), peer),
+            (Some(rewiring), ScriptEvent::Online(peer)) => {
+                rewiring.fill(self.world.net_mut(), peer)
+            }
+            (Some(rewiring), ScriptEvent::Offline(peer)) => {
+                rewiring.on_offline(self.world.net_mut(), peer)
+            }
             (None, _) | (_, ScriptEvent::Query(_)) => {}
         }
     }
 
     fn reported_holders(&mut self) -> Vec<Vec<ReportedHolder>> {
-        let reported =
-            |hit: &search::ReceivedHit| ReportedHolder { at: hit.at, holder: hit.holder, hops: hit.hops.into() };
-        self.world.experiment().searches().iter().map(|search| search.hits.iter().map(reported).collect()).collect()
+        let reported = |hit: &search::ReceivedHit| ReportedHolder {
+            at: hit.at,
+            holder: hit.holder,
+            hops: hit.hops.into(),
+        };
+        self.world
+            .experiment()
+            .searches()
+            .iter()
+            .map(|search| search.hits.iter().map(reported).collect())
+            .collect()
     }
 }
 
@@ -170,13 +194,14 @@ pub(super) struct ChordNetwork {
     peers_by_id: BTreeMap<Id, PeerId>,
 }
 
-/// The time in which a node repairs all its fingers. It checks one finger every half minute, and has at most 32: one
-/// for each doubling of the ring.
+/// The time in which a node repairs all its fingers. It checks one finger every half minute, and
+/// has at most 32: one for each doubling of the ring.
 const FINGER_REPAIR_TIME: Duration = Duration::from_secs(32 * 30);
 
 impl ChordNetwork {
     pub(super) fn build(config: &ComparisonConfig, settings: ComparisonSettings) -> Self {
-        let mut config = RingConfig { links: default_links(), ..RingConfig::new(config.seed, config.peers) };
+        let mut config =
+            RingConfig { links: default_links(), ..RingConfig::new(config.seed, config.peers) };
         (config.params.time_out, config.params.replicas) = (settings.timeout, settings.replicas);
         let peers_by_id = peers_by_id(config.peers, |peer| config.node(peer));
         let ring = Ring::build_with_protocol(config, FINGER_REPAIR_TIME);
@@ -202,7 +227,8 @@ impl ComparedNetwork for ChordNetwork {
     fn apply(&mut self, at: Time, event: ScriptEvent, script: &Script) {
         match event {
             ScriptEvent::Query(Query { peer, item, .. }) => {
-                let number = self.ring.get_from(peer, key(script, item), script.settings.read_quorum());
+                let number =
+                    self.ring.get_from(peer, key(script, item), script.settings.read_quorum());
                 self.requests.push((at, number));
             }
             ScriptEvent::Online(peer) => self.ring.start(peer, Duration::ZERO),
@@ -252,13 +278,19 @@ impl ComparedNetwork for KademliaNetwork {
     }
 
     fn store(&mut self, StoredCopy { holder, item }: StoredCopy, script: &Script) {
-        self.network.put(holder, key(script, item), value(script, item), script.settings.write_quorum());
+        self.network.put(
+            holder,
+            key(script, item),
+            value(script, item),
+            script.settings.write_quorum(),
+        );
     }
 
     fn apply(&mut self, _: Time, event: ScriptEvent, script: &Script) {
         match event {
             ScriptEvent::Query(Query { peer, item, .. }) => {
-                let request = self.network.get(peer, key(script, item), script.settings.read_quorum());
+                let request =
+                    self.network.get(peer, key(script, item), script.settings.read_quorum());
                 self.requests.push(request);
             }
             ScriptEvent::Online(peer) => {
@@ -270,8 +302,12 @@ impl ComparedNetwork for KademliaNetwork {
     }
 
     fn reported_holders(&mut self) -> Vec<Vec<ReportedHolder>> {
-        let completed: BTreeMap<QueryId, _> =
-            self.network.take_completed().into_iter().map(|request| (request.query, request)).collect();
+        let completed: BTreeMap<QueryId, _> = self
+            .network
+            .take_completed()
+            .into_iter()
+            .map(|request| (request.query, request))
+            .collect();
         let holders = |id: &QueryId| {
             let Some(request) = completed.get(id) else { return Vec::new() };
             let RequestResult::Got(Ok(entries)) = &request.answer else { return Vec::new() };
@@ -295,7 +331,11 @@ mod tests {
             network.run(network.net().now() + Duration::from_millis(100));
         }
         network.run(network.net().now() + Duration::from_secs(60));
-        assert_eq!(network.sent(&[QUERY_KIND]), MessageCount::default(), "no message may count as a query yet");
+        assert_eq!(
+            network.sent(&[QUERY_KIND]),
+            MessageCount::default(),
+            "no message may count as a query yet"
+        );
         assert!(network.sent(&[STORE_KIND]).messages > 0, "storing entries must send messages");
         for query in &script.queries {
             let now = network.net().now();
@@ -305,11 +345,13 @@ mod tests {
         (network, script.queries.len() as u64)
     }
 
-    /// Without timeouts, each request has one response, and Chord itself reports the number of its requests.
+    /// Without timeouts, each request has one response, and Chord itself reports the number of its
+    /// requests.
     #[test]
     fn messages_tagged_as_queries_match_the_cost_that_chord_reports() {
         let config = ComparisonConfig::new(Mode::Chord, 64, 100, 1);
-        let (network, query_count) = run_workload(ChordNetwork::build(&config, ComparisonSettings::default()), &config);
+        let (network, query_count) =
+            run_workload(ChordNetwork::build(&config, ComparisonSettings::default()), &config);
         let (mut reported, mut timeouts) = (0, 0);
         for (_, number) in &network.requests {
             let cost = network.ring.answer(*number).expect("every query completes").cost;
@@ -320,11 +362,14 @@ mod tests {
         assert_eq!(network.sent(&[QUERY_KIND]).messages, 2 * reported);
     }
 
-    /// The same for Kademlia, where a reader may also store a copy of each entry at one node on the path. These copies
-    /// count as messages of the query, but not in the cost.
+    /// The same for Kademlia, where a reader may also store a copy of each entry at one node on the
+    /// path. These copies count as messages of the query, but not in the cost.
     #[test]
     fn messages_tagged_as_queries_match_the_cost_that_kademlia_reports_plus_cached_copies() {
-        let config = ComparisonConfig { popularity: 0.0, ..ComparisonConfig::new(Mode::Kademlia, 64, 100, 1) };
+        let config = ComparisonConfig {
+            popularity: 0.0,
+            ..ComparisonConfig::new(Mode::Kademlia, 64, 100, 1)
+        };
         let (mut network, query_count) =
             run_workload(KademliaNetwork::build(&config, ComparisonSettings::default()), &config);
         let (mut reported, mut entry_count, mut timeouts) = (0, 0, 0);

@@ -1,5 +1,6 @@
-//! Replaces the neighbours that peers lose to churn, as a host cache does for Gnutella's peers. Each online peer keeps
-//! about as many links as it began with. Like the connections of all overlays, new ones cost no messages.
+//! Replaces the neighbours that peers lose to churn, as a host cache does for Gnutella's peers.
+//! Each online peer keeps about as many links as it began with. Like the connections of all
+//! overlays, new ones cost no messages.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +19,8 @@ pub(super) struct Rewiring {
 
 impl Rewiring {
     pub(super) fn new<P: Protocol, A>(net: &Net<P, A>, seed: u64) -> Self {
-        let neighbours: Vec<BTreeSet<PeerId>> = net.peers().map(|peer| net.neighbours(peer).collect()).collect();
+        let neighbours: Vec<BTreeSet<PeerId>> =
+            net.peers().map(|peer| net.neighbours(peer).collect()).collect();
         let degrees = neighbours.iter().map(BTreeSet::len).collect();
         Self { neighbours, degrees, wanting: BTreeSet::new(), rng: Rng::new(seed, 0, "rewiring") }
     }
@@ -31,7 +33,8 @@ impl Rewiring {
         orphans.into_iter().for_each(|orphan| self.fill(net, orphan));
     }
 
-    /// Gives a peer the links that it lacks: to peers that lack some as well, or else in place of a link between two.
+    /// Gives a peer the links that it lacks: to peers that lack some as well, or else in place of a
+    /// link between two.
     pub(super) fn fill<P: Protocol, A>(&mut self, net: &mut Net<P, A>, peer: PeerId) {
         for _ in 0..TRIES_MAX {
             let own = &self.neighbours[peer.0 as usize];
@@ -44,8 +47,11 @@ impl Rewiring {
                 return;
             } else {
                 let one = PeerId(self.rng.below(self.neighbours.len() as u64) as u32);
-                let others: Vec<PeerId> = self.neighbours[one.0 as usize].iter().copied().filter(is_stranger).collect();
-                let Some(&other) = self.rng.pick(&others).filter(|_| is_stranger(&one)) else { continue };
+                let others: Vec<PeerId> =
+                    self.neighbours[one.0 as usize].iter().copied().filter(is_stranger).collect();
+                let Some(&other) = self.rng.pick(&others).filter(|_| is_stranger(&one)) else {
+                    continue;
+                };
                 self.set_link(net, one, other, false);
                 self.set_link(net, peer, one, true);
                 self.set_link(net, peer, other, true);
@@ -53,7 +59,13 @@ impl Rewiring {
         }
     }
 
-    fn set_link<P: Protocol, A>(&mut self, net: &mut Net<P, A>, one: PeerId, other: PeerId, is_linked: bool) {
+    fn set_link<P: Protocol, A>(
+        &mut self,
+        net: &mut Net<P, A>,
+        one: PeerId,
+        other: PeerId,
+        is_linked: bool,
+    ) {
         if is_linked {
             net.connect(one, other);
         } else {
@@ -68,5 +80,6 @@ impl Rewiring {
     }
 }
 
-/// The number of attempts to find links for a peer. Most succeed, unless nearly all peers are offline.
+/// The number of attempts to find links for a peer. Most succeed, unless nearly all peers are
+/// offline.
 const TRIES_MAX: usize = 64;

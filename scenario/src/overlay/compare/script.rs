@@ -1,5 +1,5 @@
-//! The workload of a comparison, which is the same for all protocols: content, churn and queries. This module also
-//! decides which results are valid.
+//! The workload of a comparison, which is the same for all protocols: content, churn and queries.
+//! This module also decides which results are valid.
 
 use std::iter::Peekable;
 use std::time::Duration;
@@ -36,8 +36,8 @@ pub(super) struct FirstHit {
     pub(super) took: Duration,
 }
 
-/// The content, the churn and the queries of a run. Times count from the start of the script, when all peers are
-/// online.
+/// The content, the churn and the queries of a run. Times count from the start of the script, when
+/// all peers are online.
 #[derive(Debug)]
 pub(super) struct Script {
     pub(super) settings: ComparisonSettings,
@@ -51,8 +51,9 @@ pub(super) struct Script {
     holders: Vec<Vec<PeerId>>,
 }
 
-/// If there is churn, the queries start this long after the script. The peers that are offline by then leave one after
-/// the other within this time, so that hash tables can repair themselves as usual.
+/// If there is churn, the queries start this long after the script. The peers that are offline by
+/// then leave one after the other within this time, so that hash tables can repair themselves as
+/// usual.
 const DEPARTURE_TIME: Duration = Duration::from_secs(900);
 /// The time that remains for results after the last query.
 const RESPONSE_TIME: Duration = Duration::from_secs(60);
@@ -71,7 +72,8 @@ impl Script {
         if settings.stable_servers {
             settings.servers().for_each(|server| churn[server.0 as usize].clear());
         }
-        let mut script = Self { settings, content, queries_start, queries: Vec::new(), churn, holders };
+        let mut script =
+            Self { settings, content, queries_start, queries: Vec::new(), churn, holders };
         script.draw_queries(config);
         script
     }
@@ -82,9 +84,11 @@ impl Script {
         let first_client = 1 + u32::from(self.settings.replicas);
         let interval = (SPAN - RESPONSE_TIME) / config.queries;
         for index in 0..config.queries {
-            let (at, item) = (self.queries_start + interval / 2 + interval * index, popularity.draw(&mut rng));
+            let (at, item) =
+                (self.queries_start + interval / 2 + interval * index, popularity.draw(&mut rng));
             let mut candidates = (0..DRAWS_MAX).filter_map(|_| {
-                let peer = PeerId(first_client + rng.below(u64::from(config.peers - first_client)) as u32);
+                let peer =
+                    PeerId(first_client + rng.below(u64::from(config.peers - first_client)) as u32);
                 (self.is_online(peer, at) && !self.holders[item].contains(&peer)).then_some(peer)
             });
             let Some(peer) = candidates.next() else { continue };
@@ -102,7 +106,10 @@ impl Script {
     /// All copies of all items.
     pub(super) fn copies(&self) -> impl Iterator<Item = StoredCopy> + '_ {
         let copy_of = |item| move |&holder: &PeerId| StoredCopy { holder, item };
-        self.holders.iter().enumerate().flat_map(move |(item, holders)| holders.iter().map(copy_of(item)))
+        self.holders
+            .iter()
+            .enumerate()
+            .flat_map(move |(item, holders)| holders.iter().map(copy_of(item)))
     }
 
     /// All events, ordered by time.
@@ -110,7 +117,8 @@ impl Script {
         let mut events: Vec<(Duration, ScriptEvent)> =
             self.queries.iter().map(|query| (query.at, ScriptEvent::Query(*query))).collect();
         for (peer, times) in (0..).map(PeerId).zip(&self.churn) {
-            let alternating = [ScriptEvent::Offline(peer), ScriptEvent::Online(peer)].into_iter().cycle();
+            let alternating =
+                [ScriptEvent::Offline(peer), ScriptEvent::Online(peer)].into_iter().cycle();
             events.extend(times.iter().copied().zip(alternating));
         }
         events.sort_by_key(|(at, _)| *at);
@@ -122,10 +130,12 @@ impl Script {
         let (queries_start, queries_end) = (self.queries_start, self.queries_start + SPAN);
         let online_time_of_peer = |times: &Vec<Duration>| {
             let ends = times.iter().copied().chain([queries_end]);
-            let (mut is_online, mut since, mut online_time) = (true, Duration::ZERO, Duration::ZERO);
+            let (mut is_online, mut since, mut online_time) =
+                (true, Duration::ZERO, Duration::ZERO);
             for at in ends {
                 if is_online {
-                    online_time += at.clamp(queries_start, queries_end) - since.clamp(queries_start, queries_end);
+                    online_time += at.clamp(queries_start, queries_end)
+                        - since.clamp(queries_start, queries_end);
                 }
                 (is_online, since) = (!is_online, at);
             }
@@ -134,10 +144,14 @@ impl Script {
         self.churn.iter().map(online_time_of_peer).sum()
     }
 
-    /// The first valid result of each successful query. A result is valid if it names a peer that has the item and is
-    /// online at that moment. `script_start` is when the script started, and `results` lists the reported holders by
-    /// query, in order of arrival.
-    pub(super) fn first_hits(&self, script_start: Time, results: &[Vec<ReportedHolder>]) -> Vec<FirstHit> {
+    /// The first valid result of each successful query. A result is valid if it names a peer that
+    /// has the item and is online at that moment. `script_start` is when the script started, and
+    /// `results` lists the reported holders by query, in order of arrival.
+    pub(super) fn first_hits(
+        &self,
+        script_start: Time,
+        results: &[Vec<ReportedHolder>],
+    ) -> Vec<FirstHit> {
         assert_eq!(results.len(), self.queries.len(), "every query must have been sent");
         let first_hit = |(query, results): (&Query, &Vec<ReportedHolder>)| {
             let is_valid = |result: &&ReportedHolder| {
@@ -160,11 +174,15 @@ fn churn_times(config: &ComparisonConfig, queries_start: Duration) -> Vec<Vec<Du
             return Vec::new();
         }
         let mut rng = Rng::new(config.seed, u64::from(peer), "parting");
-        let schedule = model.process(Time::ZERO + queries_start, Rng::new(config.seed, u64::from(peer), "churn"));
+        let schedule = model
+            .process(Time::ZERO + queries_start, Rng::new(config.seed, u64::from(peer), "churn"));
         let departure = Duration::from_nanos(rng.below(queries_start.as_nanos() as u64));
         let early_departure = (!schedule.starts_online()).then_some(departure);
         let times = schedule.map(|(at, _)| at.since(Time::ZERO));
-        early_departure.into_iter().chain(times.take_while(|at| *at < queries_start + SPAN)).collect()
+        early_departure
+            .into_iter()
+            .chain(times.take_while(|at| *at < queries_start + SPAN))
+            .collect()
     };
     (0..config.peers).map(times_of_peer).collect()
 }
@@ -185,13 +203,15 @@ mod tests {
     }
 
     fn config_with_churn(mode: Mode) -> ComparisonConfig {
-        let exponential = |mean_secs: u64| Distribution::Exponential { mean: Span::from_millis(mean_secs * 1_000) };
+        let exponential = |mean_secs: u64| Distribution::Exponential {
+            mean: Span::from_millis(mean_secs * 1_000),
+        };
         let churn = Some(Churn { sessions: exponential(1_800), gaps: exponential(600) });
         ComparisonConfig { churn, ..ComparisonConfig::new(mode, 100, 400, 3) }
     }
 
-    /// Peers 0 and 1 have the only item. Peer 1 is offline from second 1,000 to 1,060. Peer 2 sends two queries for the
-    /// item, and leaves at second 4,000.
+    /// Peers 0 and 1 have the only item. Peer 1 is offline from second 1,000 to 1,060. Peer 2 sends
+    /// two queries for the item, and leaves at second 4,000.
     fn script() -> Script {
         let query = |at| Query { at: secs(at), peer: PeerId(2), item: 0 };
         Script {
@@ -219,23 +239,34 @@ mod tests {
         let hit = |hops, millis| FirstHit { hops, took: Duration::from_millis(millis) };
         assert_eq!(first_hits(vec![], vec![]), []);
         assert_eq!(first_hits(vec![result(950_200, 1, 4)], vec![]), [hit(4, 200)]);
-        assert_eq!(first_hits(vec![result(950_200, 2, 4)], vec![]), [], "peer 2 does not have the item");
+        assert_eq!(
+            first_hits(vec![result(950_200, 2, 4)], vec![]),
+            [],
+            "peer 2 does not have the item"
+        );
         assert_eq!(first_hits(vec![], vec![result(1_010_200, 1, 4)]), [], "peer 1 is offline");
-        assert_eq!(first_hits(vec![], vec![result(1_060_000, 1, 4)]), [hit(4, 50_000)], "peer 1 has returned");
-        let results = vec![result(1_010_200, 1, 4), result(1_010_300, 0, 5), result(1_010_400, 0, 1)];
+        assert_eq!(
+            first_hits(vec![], vec![result(1_060_000, 1, 4)]),
+            [hit(4, 50_000)],
+            "peer 1 has returned"
+        );
+        let results =
+            vec![result(1_010_200, 1, 4), result(1_010_300, 0, 5), result(1_010_400, 0, 1)];
         assert_eq!(first_hits(vec![result(950_001, 0, 1)], results), [hit(1, 1), hit(5, 300)]);
     }
 
     #[test]
     fn online_time_is_counted_during_the_queries() {
-        // Queries last from second 900 to 4,500. Peer 0 is online all the time, peer 1 except for a minute, and peer 2
-        // for 3,100 s.
+        // Queries last from second 900 to 4,500. Peer 0 is online all the time, peer 1 except for a
+        // minute, and peer 2 for 3,100 s.
         assert_eq!(script().online_time(), secs(3_600 + 3_540 + 3_100));
     }
 
     #[test]
     fn events_are_ordered_and_peers_leave_and_return_alternately() {
-        let [first, second] = script().queries[..] else { panic!("the script must have two queries") };
+        let [first, second] = script().queries[..] else {
+            panic!("the script must have two queries")
+        };
         let events: Vec<_> = script().events().map(|(at, event)| (at.as_secs(), event)).collect();
         let expected = [
             (950, ScriptEvent::Query(first)),
@@ -258,7 +289,10 @@ mod tests {
             assert!(holders.iter().any(|holder| script.is_online(*holder, query.at)), "{query:?}");
         }
         assert!(script.churn[0].is_empty(), "peer 0 must stay online");
-        assert!(script.queries.iter().all(|query| query.peer > PeerId(3)), "servers must not send queries");
+        assert!(
+            script.queries.iter().all(|query| query.peer > PeerId(3)),
+            "servers must not send queries"
+        );
         for mode in Mode::ALL {
             let other = draw(&config_with_churn(mode));
             assert_eq!(
@@ -266,8 +300,8 @@ mod tests {
                 (&script.queries, &script.churn, &script.holders)
             );
         }
-        // Peers are online for three quarters of the time on average. The mean session is half as long as the run, so
-        // this fraction varies: five standard deviations are 0.2.
+        // Peers are online for three quarters of the time on average. The mean session is half as
+        // long as the run, so this fraction varies: five standard deviations are 0.2.
         let online_fraction = script.online_time().as_secs_f64() / (100.0 * SPAN.as_secs_f64());
         assert!((online_fraction - 0.75).abs() < 0.2, "{online_fraction}");
     }
@@ -276,10 +310,20 @@ mod tests {
     fn about_a_quarter_of_the_peers_are_offline_from_the_first_query_to_the_last() {
         let script = draw(&config_with_churn(Mode::Chord));
         let online_count = |at| (0..100).filter(|peer| script.is_online(PeerId(*peer), at)).count();
-        assert_eq!(online_count(Duration::ZERO), 100, "all peers must be online when the script starts");
+        assert_eq!(
+            online_count(Duration::ZERO),
+            100,
+            "all peers must be online when the script starts"
+        );
         // A quarter of the peers are offline. Five standard deviations of 100 draws are 22.
-        for at in [script.queries_start, script.queries_start + SPAN / 2, script.queries_start + SPAN] {
-            assert!((53..=97).contains(&online_count(at)), "{} peers are online at {at:?}", online_count(at));
+        for at in
+            [script.queries_start, script.queries_start + SPAN / 2, script.queries_start + SPAN]
+        {
+            assert!(
+                (53..=97).contains(&online_count(at)),
+                "{} peers are online at {at:?}",
+                online_count(at)
+            );
         }
     }
 
@@ -294,9 +338,9 @@ mod tests {
             };
             draw(&config).queries.iter().filter(|query| query.item == 0).count() as i64
         };
-        // Item 0 gets a tenth of the 2,000 queries if all ten items are equally popular. By Zipf's law it is the most
-        // popular item, and gets 1 / 2.929 of them (2.929 = 1 + 1/2 + … + 1/10). Five standard deviations are 67 and
-        // 106 queries.
+        // Item 0 gets a tenth of the 2,000 queries if all ten items are equally popular. By Zipf's
+        // law it is the most popular item, and gets 1 / 2.929 of them (2.929 = 1 + 1/2 + … + 1/10).
+        // Five standard deviations are 67 and 106 queries.
         let (uniform, zipf) = (queries_for_top_item(0.0), queries_for_top_item(1.0));
         assert!((uniform - 200).abs() < 67, "{uniform}");
         assert!((zipf - 683).abs() < 106, "{zipf}");
@@ -305,7 +349,8 @@ mod tests {
     #[test]
     fn each_copy_is_listed_once() {
         let script = script();
-        let copies: Vec<(PeerId, usize)> = script.copies().map(|copy| (copy.holder, copy.item)).collect();
+        let copies: Vec<(PeerId, usize)> =
+            script.copies().map(|copy| (copy.holder, copy.item)).collect();
         assert_eq!(copies, [(PeerId(0), 0), (PeerId(1), 0)]);
         let drawn = draw(&config_with_churn(Mode::Flood));
         let copy_count: usize = drawn.content.holdings.iter().map(Vec::len).sum();

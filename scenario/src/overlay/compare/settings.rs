@@ -1,4 +1,5 @@
-//! [`ComparisonSettings`]: what the papers of the overlays choose differently, and a fair comparison must not.
+//! [`ComparisonSettings`]: what the papers of the overlays choose differently, and a fair
+//! comparison must not.
 
 use std::time::Duration;
 
@@ -13,11 +14,13 @@ use synod_sim::model::ModelError;
 pub struct ComparisonSettings {
     /// How long a peer waits for the answer to a request. Floods allow half of it for each hop.
     pub timeout: Duration,
-    /// The number of peers that know who has an item: replicas in a hash table, a leaf's superpeers, or index servers.
+    /// The number of peers that know who has an item: replicas in a hash table, a leaf's
+    /// superpeers, or index servers.
     pub replicas: u8,
     /// The number of hops after which a flood ends, among all peers or among superpeers.
     pub ttl: u8,
-    /// Whether peers that flood replace the neighbours that they lose, as the other overlays repair their tables.
+    /// Whether peers that flood replace the neighbours that they lose, as the other overlays repair
+    /// their tables.
     pub replace_neighbours: bool,
     /// Whether the index servers stay online. Otherwise they leave and return like all peers.
     pub stable_servers: bool,
@@ -26,9 +29,10 @@ pub struct ComparisonSettings {
 impl Default for ComparisonSettings {
     fn default() -> Self {
         Self {
-            timeout: Duration::from_secs(1), // TCP's first timeout (RFC 6298), and five of the longest round trips.
-            replicas: 3,                     // The usual N in DeCandia et al. 2007, "Dynamo", section 6.
-            ttl: 7,                          // Gnutella's default (Ripeanu, Foster and Iamnitchi 2002).
+            // TCP's first timeout (RFC 6298), and five of the longest round trips.
+            timeout: Duration::from_secs(1),
+            replicas: 3, // The usual N in DeCandia et al. 2007, "Dynamo", section 6.
+            ttl: 7,      // Gnutella's default (Ripeanu, Foster and Iamnitchi 2002).
             replace_neighbours: true,
             stable_servers: false,
         }
@@ -42,7 +46,11 @@ impl ComparisonSettings {
             Err(ModelError::Value { field: field.to_owned(), expected, got })
         };
         if !(TIMEOUT_MIN..=TIMEOUT_MAX).contains(&self.timeout) {
-            return invalid("timeout", format!("{TIMEOUT_MIN:?} to {TIMEOUT_MAX:?}"), format!("{:?}", self.timeout));
+            return invalid(
+                "timeout",
+                format!("{TIMEOUT_MIN:?} to {TIMEOUT_MAX:?}"),
+                format!("{:?}", self.timeout),
+            );
         }
         // Peer 0 and the servers send no queries.
         let replicas_max = (index::SERVERS_MAX as u32).min(peers.saturating_sub(2));

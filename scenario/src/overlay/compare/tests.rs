@@ -8,7 +8,10 @@ fn figures(mode: Mode, peers: u32, queries: u32) -> ComparisonFigures {
     measure(&ComparisonConfig::new(mode, peers, queries, 1))
 }
 
-fn with(config: &ComparisonConfig, change: impl FnOnce(&mut ComparisonSettings)) -> ComparisonFigures {
+fn with(
+    config: &ComparisonConfig,
+    change: impl FnOnce(&mut ComparisonSettings),
+) -> ComparisonFigures {
     let mut settings = ComparisonSettings::default();
     change(&mut settings);
     measure_with(config, settings, || false).expect("nothing stops the comparison")
@@ -25,18 +28,25 @@ fn with_heavy_churn(mode: Mode, peers: u32) -> ComparisonConfig {
 fn the_timeout_bounds_the_wait_for_a_peer_that_has_left_in_every_table_and_index() {
     for mode in [Mode::Chord, Mode::Index, Mode::Kademlia] {
         let slowest = |secs| {
-            let figures = with(&with_heavy_churn(mode, 100), |settings| settings.timeout = Duration::from_secs(secs));
+            let figures = with(&with_heavy_churn(mode, 100), |settings| {
+                settings.timeout = Duration::from_secs(secs)
+            });
             figures.latency.expect("some queries succeed").p99_ms
         };
         let (short, long) = (slowest(1), slowest(8));
-        assert!((1_000.0..8_000.0).contains(&short) && long >= 8_000.0, "{mode}: {short} and {long} ms");
+        assert!(
+            (1_000.0..8_000.0).contains(&short) && long >= 8_000.0,
+            "{mode}: {short} and {long} ms"
+        );
     }
 }
 
 #[test]
 fn index_servers_fail_like_all_peers_unless_they_are_stable() {
     let success = |replicas, stable_servers| {
-        let change = |it: &mut ComparisonSettings| (it.replicas, it.stable_servers) = (replicas, stable_servers);
+        let change = |it: &mut ComparisonSettings| {
+            (it.replicas, it.stable_servers) = (replicas, stable_servers)
+        };
         with(&with_heavy_churn(Mode::Index, 100), change).success
     };
     let (one, three, stable) = (success(1, false), success(3, false), success(1, true));
@@ -46,7 +56,8 @@ fn index_servers_fail_like_all_peers_unless_they_are_stable() {
 #[test]
 fn floods_that_replace_lost_neighbours_keep_finding_items() {
     let config = with_heavy_churn(Mode::Flood, 200);
-    let (replacing, fixed) = (measure(&config), with(&config, |settings| settings.replace_neighbours = false));
+    let (replacing, fixed) =
+        (measure(&config), with(&config, |settings| settings.replace_neighbours = false));
     assert!(replacing.success > 0.97 && fixed.success < 0.9, "{replacing:?} and {fixed:?}");
     // About 100 peers are online, and each forwards a query to three neighbours.
     assert!((250.0..400.0).contains(&replacing.messages_per_question), "{replacing:?}");
@@ -55,9 +66,13 @@ fn floods_that_replace_lost_neighbours_keep_finding_items() {
 #[test]
 fn a_flood_with_enough_hops_reaches_every_peer() {
     let config = ComparisonConfig::new(Mode::Flood, 3_000, 20, 1);
-    let figures = with(&ComparisonConfig { copies: config.things, ..config }, |settings| settings.ttl = 32);
+    let figures =
+        with(&ComparisonConfig { copies: config.things, ..config }, |settings| settings.ttl = 32);
     // 2E − N + 1 queries, and the way back of one hit.
-    assert!((9_001.0..9_030.0).contains(&figures.messages_per_question) && figures.success == 1.0, "{figures:?}");
+    assert!(
+        (9_001.0..9_030.0).contains(&figures.messages_per_question) && figures.success == 1.0,
+        "{figures:?}"
+    );
 }
 
 #[test]
@@ -68,12 +83,13 @@ fn without_churn_almost_all_queries_succeed_in_a_small_network() {
         let expected_min = match mode {
             // All peers are online, so the index server and the owners of all keys respond.
             Mode::Chord | Mode::Index | Mode::Kademlia | Mode::Other(_) => 1.0,
-            // Three superpeers with up to 30 leaves each serve all 64 peers. A superpeer may have 8 neighbours, so each
-            // knows the other two, and a query needs only one of its seven hops.
+            // Three superpeers with up to 30 leaves each serve all 64 peers. A superpeer may have 8
+            // neighbours, so each knows the other two, and a query needs only one of its seven
+            // hops.
             Mode::Superpeer => 1.0,
-            // Three hops reach up to 4 + 12 + 36 peers, so five hops reach nearly all. But a peer forwards only the
-            // first copy of a query that it receives. If that copy took a detour, its seven hops may end before the
-            // most distant peers.
+            // Three hops reach up to 4 + 12 + 36 peers, so five hops reach nearly all. But a peer
+            // forwards only the first copy of a query that it receives. If that copy took a detour,
+            // its seven hops may end before the most distant peers.
             Mode::Flood => 0.98,
         };
         assert!(figures.success >= expected_min, "{mode}: {figures:?}");
@@ -81,7 +97,11 @@ fn without_churn_almost_all_queries_succeed_in_a_small_network() {
         let latency = figures.latency.expect("some queries succeed");
         assert!(latency.p50_ms <= latency.p95_ms, "{mode}: {latency:?}");
         assert!(latency.p95_ms <= latency.p99_ms, "{mode}: {latency:?}");
-        assert_eq!(figures.publish_messages_per_copy.is_some(), matches!(mode, Mode::Chord | Mode::Kademlia), "{mode}");
+        assert_eq!(
+            figures.publish_messages_per_copy.is_some(),
+            matches!(mode, Mode::Chord | Mode::Kademlia),
+            "{mode}"
+        );
     }
 }
 
@@ -96,23 +116,28 @@ fn two_runs_have_equal_results_only_if_their_seeds_are_equal() {
     }
 }
 
-/// A lookup among n nodes takes half of log2 n hops (SIGCOMM 2001, section 6.4). A node that knows its next 8
-/// successors can skip the last hops, which saves half of log2 8. Then three replicas are read, and each request has a
-/// response. Ten seeds gave 1.41 to 1.73 hops among 64 nodes, 2.49 to 2.67 among 256, and 3.51 to 3.72 among 1,024.
+/// A lookup among n nodes takes half of log2 n hops (SIGCOMM 2001, section 6.4). A node that knows
+/// its next 8 successors can skip the last hops, which saves half of log2 8. Then three replicas
+/// are read, and each request has a response. Ten seeds gave 1.41 to 1.73 hops among 64 nodes, 2.49
+/// to 2.67 among 256, and 3.51 to 3.72 among 1,024.
 #[test]
 fn chord_queries_take_the_expected_hops_and_two_messages_per_hop() {
     for (peers, expected) in [(64, 1.5), (256, 2.5), (1_024, 3.5)] {
         let figures = figures(Mode::Chord, peers, 1_000);
         let hops = figures.hops.expect("some queries succeed");
         assert!((hops - expected).abs() < 0.3, "{hops} hops among {peers} peers");
-        // A querying peer that is a replica itself sends fewer reads. Each key has three replicas among all peers.
+        // A querying peer that is a replica itself sends fewer reads. Each key has three replicas
+        // among all peers.
         let saved = 2.0 * (hops + 3.0) - figures.messages_per_question;
-        assert!((0.0..2.5 * 3.0 * 3.0 / f64::from(peers)).contains(&saved), "saved {saved} messages: {figures:?}");
+        assert!(
+            (0.0..2.5 * 3.0 * 3.0 / f64::from(peers)).contains(&saved),
+            "saved {saved} messages: {figures:?}"
+        );
         // To store an entry at three replicas takes as many messages as to read them.
         let publish_messages = figures.publish_messages_per_copy.expect("entries are stored");
         assert!((publish_messages - figures.messages_per_question).abs() < 0.6, "{figures:?}");
-        // Each hop and the read take a round trip, which is 100 ms on average. The first of three replicas responds a
-        // little sooner.
+        // Each hop and the read take a round trip, which is 100 ms on average. The first of three
+        // replicas responds a little sooner.
         let expected_ms = 100.0 * (hops + 1.0);
         let p50 = figures.latency.expect("some queries succeed").p50_ms;
         assert!((0.75 * expected_ms..1.1 * expected_ms).contains(&p50), "{p50} ms for {hops} hops");
@@ -121,32 +146,39 @@ fn chord_queries_take_the_expected_hops_and_two_messages_per_hop() {
 
 #[test]
 fn an_index_takes_two_messages_per_query_and_its_server_receives_half_of_all_messages() {
-    let figures = with(&ComparisonConfig::new(Mode::Index, 200, 1_000, 1), |settings| settings.replicas = 1);
-    assert_eq!((figures.messages_per_question, figures.hops, figures.success), (2.0, Some(1.0), 1.0));
-    // The server receives all queries and heartbeats: half of all messages, and so 100 times the mean of 200 peers. Its
-    // responses are spread over the 199 other peers.
+    let figures =
+        with(&ComparisonConfig::new(Mode::Index, 200, 1_000, 1), |settings| settings.replicas = 1);
+    assert_eq!(
+        (figures.messages_per_question, figures.hops, figures.success),
+        (2.0, Some(1.0), 1.0)
+    );
+    // The server receives all queries and heartbeats: half of all messages, and so 100 times the
+    // mean of 200 peers. Its responses are spread over the 199 other peers.
     assert!((figures.load.max_over_mean - 100.0).abs() < 1.0, "{:?}", figures.load);
     // The busiest 1 % are two peers.
     assert!((0.5..0.52).contains(&figures.load.top_share), "{:?}", figures.load);
     // 199 of 200 peers send a heartbeat every half minute and get a response.
     let expected = 2.0 / 30.0 * 199.0 / 200.0;
     assert!((figures.upkeep_messages_per_peer_s - expected).abs() < 0.01 * expected, "{figures:?}");
-    // A query takes a round trip over one of 199 links with delays of 10 to 90 ms. Five standard deviations of the
-    // median are 20 ms.
+    // A query takes a round trip over one of 199 links with delays of 10 to 90 ms. Five standard
+    // deviations of the median are 20 ms.
     let latency = figures.latency.expect("all queries succeed");
     assert!((latency.p50_ms - 100.0).abs() < 20.0, "{latency:?}");
     assert!((170.0..180.0).contains(&latency.p99_ms), "{latency:?}");
 }
 
-/// A query crosses each of the 128 links once, or twice if both ends send it at the same time. Each hit returns on the
-/// path of the query.
+/// A query crosses each of the 128 links once, or twice if both ends send it at the same time. Each
+/// hit returns on the path of the query.
 #[test]
 fn a_flood_crosses_all_links_and_needs_no_maintenance() {
     let figures = figures(Mode::Flood, 64, 200);
-    // Each peer forwards the query to all neighbours except its sender: 4 + 63 * 3 messages at most, and the hits of
-    // about 20 holders.
+    // Each peer forwards the query to all neighbours except its sender: 4 + 63 * 3 messages at
+    // most, and the hits of about 20 holders.
     let copies_max = 4.0 + 63.0 * 3.0;
-    assert!((0.9 * copies_max..copies_max + 20.0 * 4.0).contains(&figures.messages_per_question), "{figures:?}");
+    assert!(
+        (0.9 * copies_max..copies_max + 20.0 * 4.0).contains(&figures.messages_per_question),
+        "{figures:?}"
+    );
     assert_eq!(figures.upkeep_messages_per_peer_s, 0.0);
     // All peers have four neighbours, so their loads are similar.
     assert!(figures.load.max_over_mean < 2.0, "{:?}", figures.load);
@@ -160,8 +192,9 @@ fn a_flood_does_not_find_items_beyond_its_seven_hops() {
     };
     let (small, large) = (with_one_copy_per_item(64), with_one_copy_per_item(10_000));
     assert!(small.success > 0.9, "{small:?}");
-    // In the large network, a query has 4 + 4 * 3 + … + 4 * 3^6 = 4,372 paths, and several paths may end at one peer.
-    // They reach 1 - e^-0.44 = 0.35 of the 10,000 peers. The range allows for a sample of 100 queries.
+    // In the large network, a query has 4 + 4 * 3 + … + 4 * 3^6 = 4,372 paths, and several paths
+    // may end at one peer. They reach 1 - e^-0.44 = 0.35 of the 10,000 peers. The range allows for
+    // a sample of 100 queries.
     assert!((0.15..0.5).contains(&large.success), "{large:?}");
 }
 
@@ -180,7 +213,9 @@ fn maintenance_traffic_does_not_depend_on_the_number_of_queries() {
 
 #[test]
 fn under_churn_most_queries_succeed_and_hash_tables_send_more_maintenance() {
-    let exponential = |mean_minutes: u64| Distribution::Exponential { mean: Span::from_millis(mean_minutes * 60_000) };
+    let exponential = |mean_minutes: u64| Distribution::Exponential {
+        mean: Span::from_millis(mean_minutes * 60_000),
+    };
     for mode in Mode::ALL {
         let config = ComparisonConfig::new(mode, 100, 300, 1);
         let without_churn = measure(&config);
@@ -189,8 +224,12 @@ fn under_churn_most_queries_succeed_and_hash_tables_send_more_maintenance() {
         assert!(figures.asked > 250, "{mode}: {figures:?}");
         assert!(figures.success > 0.9, "{mode}: {figures:?}");
         if matches!(mode, Mode::Chord | Mode::Kademlia) {
-            let (with, without) = (figures.upkeep_messages_per_peer_s, without_churn.upkeep_messages_per_peer_s);
-            assert!(with > without, "{mode}: {with} maintenance messages with churn, {without} without");
+            let (with, without) =
+                (figures.upkeep_messages_per_peer_s, without_churn.upkeep_messages_per_peer_s);
+            assert!(
+                with > without,
+                "{mode}: {with} maintenance messages with churn, {without} without"
+            );
         }
     }
 }
@@ -204,7 +243,10 @@ fn latency_percentiles_use_the_nearest_rank_and_loads_include_all_peers() {
     let mut received = vec![1; 200];
     (received[3], received[7]) = (102, 100);
     // The 200 peers received 400 messages, 202 of them at the two busiest peers.
-    assert_eq!(MessageLoad::of(received), MessageLoad { mean: 2.0, max_over_mean: 51.0, top_share: 0.505 });
+    assert_eq!(
+        MessageLoad::of(received),
+        MessageLoad { mean: 2.0, max_over_mean: 51.0, top_share: 0.505 }
+    );
     assert_eq!(MessageLoad::of(vec![0; 8]), MessageLoad::default());
 }
 
@@ -214,18 +256,34 @@ fn invalid_parameters_are_reported_with_the_expected_values() {
     assert_eq!(config.check(), Ok(()));
     let error = |config: ComparisonConfig| config.check().map_err(|error| error.to_string());
     let says = |text: &str| Err(text.to_owned());
-    assert_eq!(error(ComparisonConfig { peers: 7, ..config.clone() }), says("peers: expected 8 or more, got 7"));
-    assert_eq!(error(ComparisonConfig { queries: 0, ..config.clone() }), says("queries: expected 1 or more, got 0"));
-    assert_eq!(error(ComparisonConfig { things: 0, ..config.clone() }), says("things: expected 1 or more, got 0"));
+    assert_eq!(
+        error(ComparisonConfig { peers: 7, ..config.clone() }),
+        says("peers: expected 8 or more, got 7")
+    );
+    assert_eq!(
+        error(ComparisonConfig { queries: 0, ..config.clone() }),
+        says("queries: expected 1 or more, got 0")
+    );
+    assert_eq!(
+        error(ComparisonConfig { things: 0, ..config.clone() }),
+        says("things: expected 1 or more, got 0")
+    );
     assert_eq!(
         error(ComparisonConfig { copies: 1, ..config.clone() }),
         says("copies: expected at least as many as things, got 1")
     );
     let free_riders = ComparisonConfig { free_riders: 1.0, ..config.clone() };
-    assert_eq!(error(free_riders), says("free_riders: expected a fraction from 0 to below 1, got 1"));
+    assert_eq!(
+        error(free_riders),
+        says("free_riders: expected a fraction from 0 to below 1, got 1")
+    );
     let popularity = ComparisonConfig { popularity: -1.0, ..config.clone() };
     assert_eq!(error(popularity), says("popularity: expected an exponent of 0 or more, got -1"));
-    let infinite_mean = Distribution::Pareto { scale: Span::from_millis(1), shape: 1.0, most: None };
+    let infinite_mean =
+        Distribution::Pareto { scale: Span::from_millis(1), shape: 1.0, most: None };
     let churn = Some(Churn { sessions: infinite_mean.clone(), gaps: infinite_mean });
-    assert!(error(ComparisonConfig { churn, ..config }).is_err(), "session lengths must have a finite mean");
+    assert!(
+        error(ComparisonConfig { churn, ..config }).is_err(),
+        "session lengths must have a finite mean"
+    );
 }

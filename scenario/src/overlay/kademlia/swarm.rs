@@ -1,14 +1,15 @@
-//! Swarm tests of Kademlia. Each seed generates a small network with faults. A checker that sees all peers compares
-//! the results of their requests with the truth.
+//! Swarm tests of Kademlia. Each seed generates a small network with faults. A checker that sees
+//! all peers compares the results of their requests with the truth.
 //!
-//! A run has three phases. Before the faults, every lookup must return exactly the k closest of all online nodes.
-//! During the faults (crashes, restarts, churn, message loss, a partition) requests may fail, but a peer that stays
-//! online must complete them in time. After the faults and a few refresh periods, lookups must be exact again, and
-//! reads must return the latest version of every entry that any online peer still stores.
+//! A run has three phases. Before the faults, every lookup must return exactly the k closest of all
+//! online nodes. During the faults (crashes, restarts, churn, message loss, a partition) requests
+//! may fail, but a peer that stays online must complete them in time. After the faults and a few
+//! refresh periods, lookups must be exact again, and reads must return the latest version of every
+//! entry that any online peer still stores.
 //!
-//! The Kademlia paper only promises that a lookup ends at the closest nodes that it has heard of. Exact results can be
-//! demanded here because a network has at most three times k peers: by refreshing buckets, all neighbours of a key
-//! learn of each other.
+//! The Kademlia paper only promises that a lookup ends at the closest nodes that it has heard of.
+//! Exact results can be demanded here because a network has at most three times k peers: by
+//! refreshing buckets, all neighbours of a key learn of each other.
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -83,10 +84,11 @@ pub struct KademliaReport {
 
 const REFRESH: Duration = Duration::from_secs(60);
 const REPUBLISH: Duration = Duration::from_secs(120);
-/// Lookups must be exact again at this time after the faults. Each bucket has been refreshed at least five times by
-/// then.
+/// Lookups must be exact again at this time after the faults. Each bucket has been refreshed at
+/// least five times by then.
 const RECOVERY_TIME: Duration = Duration::from_secs(330);
-/// Every request must complete within this time: no lookup here waits for more than a dozen timeouts in a row.
+/// Every request must complete within this time: no lookup here waits for more than a dozen
+/// timeouts in a row.
 const REQUEST_TIME_MAX: Duration = Duration::from_secs(60);
 /// The number of lookups in each check.
 const LOOKUPS: u32 = 12;
@@ -124,7 +126,8 @@ pub fn generate(seed: u64) -> RandomNetwork {
     };
     let duplicate = if one_in(rng, 3) { within(rng, 1, 30) as f64 / 100.0 } else { 0.0 };
     let jitter = one_in(rng, 2).then(|| Distribution::Exponential { mean: Span::from_millis(20) });
-    let links = Links { delay: Some(delay), jitter, duplicate, reorder: duplicate, ..Links::default() };
+    let links =
+        Links { delay: Some(delay), jitter, duplicate, reorder: duplicate, ..Links::default() };
     let omitted = if one_in(rng, 3) { within(rng, 1, 15) as f64 / 100.0 } else { 0.0 };
     let secs = within(rng, 60, 600);
     let mut actions = Vec::new();
@@ -146,8 +149,8 @@ pub fn generate(seed: u64) -> RandomNetwork {
         actions.push((at, NetworkAction::Cut(group(rng, peers, u64::from(peers) / 2))));
         actions.push((at + within(rng, 10, 200), NetworkAction::Heal));
     }
-    // Churn is not combined with a partition: if all peers of one side restarted during the partition, none of them
-    // would know the other side any more.
+    // Churn is not combined with a partition: if all peers of one side restarted during the
+    // partition, none of them would know the other side any more.
     if !actions.iter().any(|(_, action)| matches!(action, NetworkAction::Cut(_))) {
         for (at, peer, event) in churn_events(seed, peers, Duration::from_secs(secs)) {
             let action = if event == ChurnEvent::Up {
@@ -160,7 +163,16 @@ pub fn generate(seed: u64) -> RandomNetwork {
     }
     actions.sort_by_key(|(at, _)| *at);
     actions.retain(|(at, _)| *at < secs);
-    RandomNetwork { seed, peers, bounds, links, omitted, codec: one_in(rng, 4), deeds: actions, secs }
+    RandomNetwork {
+        seed,
+        peers,
+        bounds,
+        links,
+        omitted,
+        codec: one_in(rng, 4),
+        deeds: actions,
+        secs,
+    }
 }
 
 /// Runs the network of a seed and checks it.
@@ -181,8 +193,13 @@ pub fn run_checked(generated: RandomNetwork) -> KademliaReport {
     config.params.request_time = Duration::from_secs(2);
     let network = Network::new(config);
     let (seed, peers) = (generated.seed, generated.peers);
-    let mut checker =
-        Checker { generated, network, outstanding: BTreeMap::new(), published: Vec::new(), counts: BTreeMap::new() };
+    let mut checker = Checker {
+        generated,
+        network,
+        outstanding: BTreeMap::new(),
+        published: Vec::new(),
+        counts: BTreeMap::new(),
+    };
     let result = catch_unwind(AssertUnwindSafe(|| checker.run()));
     let verdict = match result {
         Ok(Ok(())) => Verdict::Pass,
@@ -198,7 +215,8 @@ pub fn run_checked(generated: RandomNetwork) -> KademliaReport {
 struct Checker {
     generated: RandomNetwork,
     network: Network,
-    /// The outstanding requests: the peer that executes each, and the time at which the request began.
+    /// The outstanding requests: the peer that executes each, and the time at which the request
+    /// began.
     outstanding: BTreeMap<QueryId, (PeerId, Time)>,
     /// The keys of all published entries.
     published: Vec<Id>,
@@ -238,7 +256,8 @@ impl Checker {
         match action {
             NetworkAction::Crash(peers) => {
                 for peer in peers {
-                    if self.network.protocols().filter(|node| node.is_joined()).count() > ONLINE_MIN {
+                    if self.network.protocols().filter(|node| node.is_joined()).count() > ONLINE_MIN
+                    {
                         self.network.crash(peer);
                         self.outstanding.retain(|_, (requester, _)| *requester != peer);
                     }
@@ -263,22 +282,25 @@ impl Checker {
         }
     }
 
-    /// Has a random peer publish an entry, usually under a new key and sometimes under the key of an earlier entry.
+    /// Has a random peer publish an entry, usually under a new key and sometimes under the key of
+    /// an earlier entry.
     fn put(&mut self) {
         let Some(peer) = self.network.random_peer() else { return };
         let new_key = self.network.random_key();
         let index = self.published.len();
         let reuses_key = index > 2 && index.is_multiple_of(3);
         let key = if reuses_key { self.published[index - 2] } else { new_key };
-        let value = vec![index as u8 + 1; if index.is_multiple_of(5) { ENTRY_BYTES_MAX } else { 8 }];
-        let quorum = Quorum::new(1 + (index % 3) as u8, 3).expect("one to three of three replicas are a quorum");
+        let value =
+            vec![index as u8 + 1; if index.is_multiple_of(5) { ENTRY_BYTES_MAX } else { 8 }];
+        let quorum = Quorum::new(1 + (index % 3) as u8, 3)
+            .expect("one to three of three replicas are a quorum");
         let query = self.network.put(peer, key, value, quorum);
         self.outstanding.insert(query, (peer, self.network.net().now()));
         self.published.push(key);
     }
 
-    /// Ends all faults, and waits until the network has recovered. If the seed is even, the peers that are down start
-    /// again.
+    /// Ends all faults, and waits until the network has recovered. If the seed is even, the peers
+    /// that are down start again.
     fn heal(&mut self) -> Result<(), Verdict> {
         self.network.net_mut().heal_all();
         let now = self.network.net().now();
@@ -304,15 +326,17 @@ impl Checker {
                 RequestResult::Found(Ok(_)) => "found",
                 RequestResult::Got(Ok(_)) => "got",
                 RequestResult::Stored(Ok(_)) => "stored",
-                RequestResult::Found(Err(_)) | RequestResult::Got(Err(_)) | RequestResult::Stored(Err(_)) => "failures",
+                RequestResult::Found(Err(_))
+                | RequestResult::Got(Err(_))
+                | RequestResult::Stored(Err(_)) => "failures",
             };
             *self.counts.entry(name).or_default() += 1;
         }
         let now = self.network.net().now();
         match self.outstanding.iter().find(|(_, (_, at))| now.since(*at) > REQUEST_TIME_MAX) {
-            Some((query, (peer, at))) => {
-                Err(Verdict::NoProgress(format!("{peer:?} has not completed {query:?}, which began at {at}")))
-            }
+            Some((query, (peer, at))) => Err(Verdict::NoProgress(format!(
+                "{peer:?} has not completed {query:?}, which began at {at}"
+            ))),
             None => Ok(()),
         }
     }
@@ -331,10 +355,14 @@ impl Checker {
             match completed.answer {
                 RequestResult::Found(Ok(found)) if found == expected => {}
                 RequestResult::Found(result) => {
-                    let reason = format!("{phase}: {peer:?} found {result:?} for {key:?}, expected {expected:?}");
+                    let reason = format!(
+                        "{phase}: {peer:?} found {result:?} for {key:?}, expected {expected:?}"
+                    );
                     return Err(Verdict::Diverged(reason));
                 }
-                RequestResult::Got(_) | RequestResult::Stored(_) => unreachable!("only lookups are outstanding"),
+                RequestResult::Got(_) | RequestResult::Stored(_) => {
+                    unreachable!("only lookups are outstanding")
+                }
             }
         }
         Ok(())
@@ -352,21 +380,29 @@ impl Checker {
             let replicas = self.network.live().count().min(3) as u8;
             for needed in [1, replicas.div_ceil(2).max(1) + u8::from(replicas == 2), replicas] {
                 let Some(peer) = self.network.random_peer() else { continue };
-                let quorum = Quorum::new(needed.min(replicas), replicas).expect("at least one peer is online");
+                let quorum = Quorum::new(needed.min(replicas), replicas)
+                    .expect("at least one peer is online");
                 self.network.get(peer, key, quorum);
                 self.network.run_for(Duration::from_secs(20));
                 let reads = self.network.take_completed();
                 let [completed] = &reads[..] else {
-                    return Err(Verdict::NoProgress(format!("{peer:?} did not complete a read of {key:?}")));
+                    return Err(Verdict::NoProgress(format!(
+                        "{peer:?} did not complete a read of {key:?}"
+                    )));
                 };
                 let RequestResult::Got(Ok(entries)) = &completed.answer else {
-                    let reason =
-                        format!("{peer:?} read {:?} under {key:?}, but {latest:?} is stored", completed.answer);
+                    let reason = format!(
+                        "{peer:?} read {:?} under {key:?}, but {latest:?} is stored",
+                        completed.answer
+                    );
                     return Err(Verdict::Unsafe(Oracle::Durability, reason));
                 };
-                // A single replica may have an older version. Only all replicas together must have the latest one.
+                // A single replica may have an older version. Only all replicas together must have
+                // the latest one.
                 if needed == replicas && *entries != latest {
-                    let reason = format!("{peer:?} read {entries:?} under {key:?}, but {latest:?} is stored");
+                    let reason = format!(
+                        "{peer:?} read {entries:?} under {key:?}, but {latest:?} is stored"
+                    );
                     return Err(Verdict::Unsafe(Oracle::Durability, reason));
                 }
                 *self.counts.entry("reads").or_default() += 1;

@@ -8,7 +8,8 @@ use synod_machine::{Input, Key, Out, PeerId, Protocol, Rng, Time};
 
 use super::{SearchProtocol, node};
 
-/// Tells the overlay who is at the other end of a new connection, as the transport of a real peer does.
+/// Tells the overlay who is at the other end of a new connection, as the transport of a real peer
+/// does.
 pub(in crate::overlay) struct SimulatedOverlay {
     search: AddedSearch,
     seed: u64,
@@ -16,12 +17,19 @@ pub(in crate::overlay) struct SimulatedOverlay {
 
 impl SimulatedOverlay {
     /// Returns what makes the parameters of each start of a peer.
-    pub(in crate::overlay) fn params(overlay: &'static OverlayType, seed: u64) -> impl FnMut(Node) -> (Params, u64) {
+    pub(in crate::overlay) fn params(
+        overlay: &'static OverlayType,
+        seed: u64,
+    ) -> impl FnMut(Node) -> (Params, u64) {
         let mut starts = Rng::new(seed, 0, "starts");
         move |own| (Params { overlay, own, rng: Rng::new(starts.next_u64(), 0, "overlay") }, seed)
     }
 
-    fn step(&mut self, out: &mut Out<Self>, act: impl FnOnce(&mut AddedSearch, &mut Out<AddedSearch>)) {
+    fn step(
+        &mut self,
+        out: &mut Out<Self>,
+        act: impl FnOnce(&mut AddedSearch, &mut Out<AddedSearch>),
+    ) {
         let mut effects = Out::new();
         act(&mut self.search, &mut effects);
         out.adopt(&mut effects, |event, out| out.emit(event));
@@ -37,7 +45,10 @@ impl Protocol for SimulatedOverlay {
     type Event = Event;
     type Record = gossip::Record;
 
-    fn restore((params, seed): Self::Params, disk: impl Iterator<Item = (Key, gossip::Record)>) -> Self {
+    fn restore(
+        (params, seed): Self::Params,
+        disk: impl Iterator<Item = (Key, gossip::Record)>,
+    ) -> Self {
         Self { search: AddedSearch::restore(params, disk), seed }
     }
 

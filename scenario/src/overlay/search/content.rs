@@ -1,5 +1,5 @@
-//! Distributes items among peers. The popularity of items follows Zipf's law: popular items have more copies and are
-//! searched for more often. Some peers, the free riders, share nothing.
+//! Distributes items among peers. The popularity of items follows Zipf's law: popular items have
+//! more copies and are searched for more often. Some peers, the free riders, share nothing.
 
 use synod_dht::search::Item;
 use synod_machine::{Bytes, Rng};
@@ -45,11 +45,19 @@ pub struct Content {
 }
 
 impl Content {
-    /// Distributes `copies` copies of `things` items. The fraction `free_riders` of the peers shares nothing; in
-    /// Gnutella it was 66 per cent (Adar and Huberman 2000, "Free riding on Gnutella"). After one copy of each item,
-    /// `popularity` determines which items are copied. Each copy goes to a random peer that is not a free rider, and is
-    /// dropped if that peer already has the item.
-    pub fn draw(rng: &mut Rng, peers: u32, things: usize, copies: usize, free_riders: f64, popularity: &Zipf) -> Self {
+    /// Distributes `copies` copies of `things` items. The fraction `free_riders` of the peers
+    /// shares nothing; in Gnutella it was 66 per cent (Adar and Huberman 2000, "Free riding on
+    /// Gnutella"). After one copy of each item, `popularity` determines which items are copied.
+    /// Each copy goes to a random peer that is not a free rider, and is dropped if that peer
+    /// already has the item.
+    pub fn draw(
+        rng: &mut Rng,
+        peers: u32,
+        things: usize,
+        copies: usize,
+        free_riders: f64,
+        popularity: &Zipf,
+    ) -> Self {
         let sharing_count = (f64::from(peers) * (1.0 - free_riders)).ceil() as u64;
         // The first `sharing_count` peers in this order share items.
         let mut shuffled: Vec<u32> = (0..peers).collect();
@@ -57,7 +65,8 @@ impl Content {
         let mut holdings = vec![Vec::new(); peers as usize];
         for copy in 0..copies {
             let rank = if copy < things { copy } else { popularity.draw(rng) } as u32;
-            let held: &mut Vec<u32> = &mut holdings[shuffled[rng.below(sharing_count.max(1)) as usize] as usize];
+            let held: &mut Vec<u32> =
+                &mut holdings[shuffled[rng.below(sharing_count.max(1)) as usize] as usize];
             if !held.contains(&rank) {
                 held.push(rank);
             }
@@ -71,12 +80,14 @@ impl Content {
     }
 }
 
-/// The item with this number. The first word of its name is unique, the second is shared by a tenth of all items, and
-/// all items have the keyword `any`.
+/// The item with this number. The first word of its name is unique, the second is shared by a tenth
+/// of all items, and all items have the keyword `any`.
 pub(super) fn item(number: u32) -> Item {
     let mut hash = Bytes::ZERO;
     // Multiplication by an odd number is a permutation, so all hashes differ.
-    hash.0[..8].copy_from_slice(&(u64::from(number) + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15).to_le_bytes());
+    hash.0[..8].copy_from_slice(
+        &(u64::from(number) + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15).to_le_bytes(),
+    );
     hash.0[8..12].copy_from_slice(&number.to_le_bytes());
     let name = format!("thing{number} kind{}", number % 10);
     Item::new(hash, &name, "any", 1_000).expect("the name is short enough")
@@ -95,7 +106,10 @@ mod tests {
         }
         // The expected shares are 12, 6, 4 and 3 of 25. Five standard deviations are at most 400.
         for (times, expected) in times.into_iter().zip([12_000_i64, 6_000, 4_000, 3_000]) {
-            assert!((i64::from(times) - expected).abs() < 400, "drawn {times} times, expected {expected}");
+            assert!(
+                (i64::from(times) - expected).abs() < 400,
+                "drawn {times} times, expected {expected}"
+            );
         }
     }
 

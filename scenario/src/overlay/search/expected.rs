@@ -1,5 +1,5 @@
-//! The results that a search must find. They are computed from the links and the shared items, independently of what
-//! the search protocol finds.
+//! The results that a search must find. They are computed from the links and the shared items,
+//! independently of what the search protocol finds.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -13,8 +13,8 @@ use super::{SearchExperiment, SearchProtocol, SearchRecord};
 /// A peer and the hash of an item that it shares.
 pub(super) type SharedItem = (PeerId, Bytes<32>);
 
-/// All peers within `hops` hops of a peer, without the peer itself. `neighbours` returns the peers to which a peer
-/// forwards queries.
+/// All peers within `hops` hops of a peer, without the peer itself. `neighbours` returns the peers
+/// to which a peer forwards queries.
 pub(super) fn reachable(
     from: PeerId,
     hops: u32,
@@ -41,8 +41,12 @@ pub(super) fn matching_items<M: SearchProtocol, F: FnMut(Node) -> M::Params>(
     peers: impl IntoIterator<Item = PeerId>,
     question: &Question,
 ) -> BTreeSet<SharedItem> {
-    let of =
-        |peer| experiment.shared(peer).filter(|item| question.is_answered_by(item)).map(move |item| (peer, item.hash));
+    let of = |peer| {
+        experiment
+            .shared(peer)
+            .filter(|item| question.is_answered_by(item))
+            .map(move |item| (peer, item.hash))
+    };
     peers.into_iter().flat_map(of).collect()
 }
 
@@ -51,8 +55,8 @@ pub(super) fn found_items(record: &SearchRecord) -> BTreeSet<SharedItem> {
     record.hits.iter().map(|hit| (hit.holder, hit.hash)).collect()
 }
 
-/// Checks that a search has ended exactly once, with the number of hits that it reported. A search whose peer has
-/// crashed need not end.
+/// Checks that a search has ended exactly once, with the number of hits that it reported. A search
+/// whose peer has crashed need not end.
 pub(super) fn check_ended<M: SearchProtocol, F: FnMut(Node) -> M::Params>(
     experiment: &SearchExperiment<M, F>,
     net: &NetOf<SearchExperiment<M, F>>,
@@ -67,12 +71,14 @@ pub(super) fn check_ended<M: SearchProtocol, F: FnMut(Node) -> M::Params>(
         return Err(format!("search {number} of {:?} reported a hit twice", record.peer));
     }
     match &record.ended {
-        Some((_, _, Ok(hits))) if usize::from(*hits) != reported => {
-            Err(format!("search {number} of {:?} ended with {hits} hits but reported {reported}", record.peer))
-        }
-        Some((_, _, Err(failure))) if reported > 0 => {
-            Err(format!("search {number} of {:?} reported {reported} hits but failed: {failure}", record.peer))
-        }
+        Some((_, _, Ok(hits))) if usize::from(*hits) != reported => Err(format!(
+            "search {number} of {:?} ended with {hits} hits but reported {reported}",
+            record.peer
+        )),
+        Some((_, _, Err(failure))) if reported > 0 => Err(format!(
+            "search {number} of {:?} reported {reported} hits but failed: {failure}",
+            record.peer
+        )),
         None if net.is_up(record.peer) && experiment.start_count(record.peer) == record.life => {
             Err(format!("search {number} of {:?} did not end", record.peer))
         }

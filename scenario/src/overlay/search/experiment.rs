@@ -1,5 +1,5 @@
-//! Hosts the peers of a simulated search network: shares their items, sends queries, injects faults and records
-//! results.
+//! Hosts the peers of a simulated search network: shares their items, sends queries, injects faults
+//! and records results.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -89,7 +89,8 @@ pub struct SearchRecord {
     pub question: Question,
     /// The time of the query.
     pub at: Time,
-    /// The number of times that the peer had started by then. If the peer crashes, the search never ends.
+    /// The number of times that the peer had started by then. If the peer crashes, the search never
+    /// ends.
     pub life: u32,
     /// The hits, in order of arrival.
     pub hits: Vec<ReceivedHit>,
@@ -106,8 +107,9 @@ pub enum SearchAction<O> {
     Ask(PeerId, Question, u16, O),
     /// A peer crashes and loses unsynced writes.
     Crash(PeerId),
-    /// A group of peers is disconnected from the others. If a duration is given, the connections between the two sides
-    /// close, and both ends learn of it after that time. Otherwise messages are lost silently.
+    /// A group of peers is disconnected from the others. If a duration is given, the connections
+    /// between the two sides close, and both ends learn of it after that time. Otherwise messages
+    /// are lost silently.
     Cut(Vec<PeerId>, Option<Duration>),
     /// All faults end, and peers that are down start.
     Heal,
@@ -142,12 +144,14 @@ pub fn node(seed: u64, peer: PeerId) -> Node {
     Node { id: Id::random(&mut Rng::new(seed, u64::from(peer.0), "node")), peer }
 }
 
-/// A function that creates a peer's parameters. It is boxed, so that the simulator is compiled once for each protocol.
+/// A function that creates a peer's parameters. It is boxed, so that the simulator is compiled once
+/// for each protocol.
 pub(in crate::overlay) type MakeParams<M> = Box<dyn FnMut(Node) -> <M as Protocol>::Params>;
 /// A simulated search network.
 pub(in crate::overlay) type SearchWorld<M> = World<SearchExperiment<M, MakeParams<M>>>;
 
-/// Creates a simulation in which all peers start at time zero. `shared` lists the items of each peer.
+/// Creates a simulation in which all peers start at time zero. `shared` lists the items of each
+/// peer.
 pub fn world<M: SearchProtocol, F: FnMut(Node) -> M::Params>(
     seed: u64,
     graph: Graph,
@@ -204,13 +208,28 @@ impl<M: SearchProtocol, F: FnMut(Node) -> M::Params> SearchExperiment<M, F> {
         self.start_counts[peer.0 as usize]
     }
 
-    fn search(&mut self, net: &mut NetOf<Self>, peer: PeerId, question: Question, hits_max: u16, options: M::Options) {
+    fn search(
+        &mut self,
+        net: &mut NetOf<Self>,
+        peer: PeerId,
+        question: Question,
+        hits_max: u16,
+        options: M::Options,
+    ) {
         if !net.is_up(peer) {
             return;
         }
         let query = QueryId(self.records.len() as u64);
         let (at, life) = (net.now(), self.start_count(peer));
-        let record = SearchRecord { peer, question: question.clone(), at, life, hits: vec![], ended: None, surplus: 0 };
+        let record = SearchRecord {
+            peer,
+            question: question.clone(),
+            at,
+            life,
+            hits: vec![],
+            ended: None,
+            surplus: 0,
+        };
         self.records.push(record);
         net.command(at, peer, Command::Find { query, question, wanted: hits_max, options });
     }
@@ -229,10 +248,15 @@ impl<M: SearchProtocol, F: FnMut(Node) -> M::Params> SearchExperiment<M, F> {
         let holder = hit.holder.peer;
         let hash = hit.item.hash;
         if self.ever_shared.get(holder.0 as usize).is_none_or(|hashes| !hashes.contains(&hash)) {
-            self.violations.push(format!("{peer:?} received a hit for {hash:?} at {holder:?}, which never shared it"));
+            self.violations.push(format!(
+                "{peer:?} received a hit for {hash:?} at {holder:?}, which never shared it"
+            ));
         }
         if hit.holder != node(self.seed, holder) {
-            self.violations.push(format!("{peer:?} received a hit whose holder has a wrong node id: {:?}", hit.holder));
+            self.violations.push(format!(
+                "{peer:?} received a hit whose holder has a wrong node id: {:?}",
+                hit.holder
+            ));
         }
         let record = &mut self.records[query.0 as usize];
         record.surplus += u32::from(record.ended.is_some());
@@ -251,9 +275,13 @@ impl<M: SearchProtocol, F: FnMut(Node) -> M::Params> Experiment for SearchExperi
     fn on_alarm(&mut self, net: &mut NetOf<Self>, action: SearchAction<M::Options>) {
         let now = net.now();
         match action {
-            SearchAction::Ask(peer, question, hits_max, options) => self.search(net, peer, question, hits_max, options),
+            SearchAction::Ask(peer, question, hits_max, options) => {
+                self.search(net, peer, question, hits_max, options)
+            }
             SearchAction::Crash(peer) => net.crash(peer, UnsyncedWrites::Lost),
-            SearchAction::Cut(group, notice) => self.cuts.push(net.cut(&group, Direction::Both, notice)),
+            SearchAction::Cut(group, notice) => {
+                self.cuts.push(net.cut(&group, Direction::Both, notice))
+            }
             SearchAction::Heal => self.heal(net),
             SearchAction::Omit(peer, share) => net.omit(peer, share, share),
             SearchAction::Share(peer, item) => {
@@ -283,7 +311,8 @@ impl<M: SearchProtocol, F: FnMut(Node) -> M::Params> Experiment for SearchExperi
     fn on_reject(&mut self, _: &mut NetOf<Self>, peer: PeerId, by: PeerId, reason: Reject) {
         *self.rejects.entry(reason).or_default() += 1;
         if reason.is_fault() {
-            self.violations.push(format!("{peer:?} rejected a message of the honest {by:?}: {reason}"));
+            self.violations
+                .push(format!("{peer:?} rejected a message of the honest {by:?}: {reason}"));
         }
     }
 

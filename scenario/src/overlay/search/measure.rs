@@ -42,7 +42,8 @@ pub struct SearchConfig {
 /// The results of a measurement.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct SearchFigures {
-    /// The number of queries that were sent. If a peer is offline at the time of its query, the query is not sent.
+    /// The number of queries that were sent. If a peer is offline at the time of its query, the
+    /// query is not sent.
     pub asked: u64,
     /// Queries with at least one hit.
     pub found: u64,
@@ -69,8 +70,9 @@ pub struct SearchFigures {
 }
 
 impl SearchConfig {
-    /// A network like Gnutella: two thirds of the peers are free riders (Adar and Huberman 2000), and the popularity of
-    /// items follows Zipf's law with an exponent near 1 (Sripanidkulchai 2001, "The popularity of Gnutella queries").
+    /// A network like Gnutella: two thirds of the peers are free riders (Adar and Huberman 2000),
+    /// and the popularity of items follows Zipf's law with an exponent near 1 (Sripanidkulchai
+    /// 2001, "The popularity of Gnutella queries").
     pub fn new(kind: SearchKind, peers: u32, queries: u32, seed: u64) -> Self {
         Self {
             copies: 2 * peers as usize,
@@ -88,7 +90,8 @@ impl SearchConfig {
     }
 
     fn graph(&self) -> Graph {
-        let (mut rng, no_files) = (Rng::new(self.seed, 0, "topology"), |_: &str| unreachable!("no model has a file"));
+        let (mut rng, no_files) =
+            (Rng::new(self.seed, 0, "topology"), |_: &str| unreachable!("no model has a file"));
         self.topology.build(self.peers, &mut rng, no_files).expect("the topology is valid")
     }
 
@@ -99,7 +102,14 @@ impl SearchConfig {
     /// The distribution of items.
     pub(in crate::overlay) fn content(&self) -> Content {
         let mut rng = Rng::new(self.seed, 0, "content");
-        Content::draw(&mut rng, self.peers, self.things, self.copies, self.free_riders, &self.popularity())
+        Content::draw(
+            &mut rng,
+            self.peers,
+            self.things,
+            self.copies,
+            self.free_riders,
+            &self.popularity(),
+        )
     }
 
     pub(in crate::overlay) fn world<M: SearchProtocol>(
@@ -107,11 +117,20 @@ impl SearchConfig {
         content: &Content,
         make_params: impl FnMut(Node) -> M::Params + 'static,
     ) -> SearchWorld<M> {
-        let shared: Vec<Vec<Item>> = (0..self.peers).map(|peer| content.items_of(peer).cloned().collect()).collect();
-        world(self.seed, self.graph(), compile_links(&default_links(), self.seed), false, shared, Box::new(make_params))
+        let shared: Vec<Vec<Item>> =
+            (0..self.peers).map(|peer| content.items_of(peer).cloned().collect()).collect();
+        world(
+            self.seed,
+            self.graph(),
+            compile_links(&default_links(), self.seed),
+            false,
+            shared,
+            Box::new(make_params),
+        )
     }
 
-    /// A simulation of searches by flooding. `adjust` changes the default parameters, here and in the next two.
+    /// A simulation of searches by flooding. `adjust` changes the default parameters, here and in
+    /// the next two.
     pub(in crate::overlay) fn flood_world(
         &self,
         content: &Content,
@@ -129,7 +148,9 @@ impl SearchConfig {
     ) -> SearchWorld<Index> {
         let seed = self.seed;
         let servers = vec![node(seed, PeerId(0))];
-        self.world(content, move |own| adjust(index::Params::new(own, servers.clone(), search_rng(seed, own))))
+        self.world(content, move |own| {
+            adjust(index::Params::new(own, servers.clone(), search_rng(seed, own)))
+        })
     }
 
     /// A simulation of searches at superpeers, which are elected by capacity.
@@ -140,15 +161,20 @@ impl SearchConfig {
     ) -> SearchWorld<Superpeer> {
         let seed = self.seed;
         let make_params = move |own: Node| {
-            let election = Election::ByCapacity(ElectionRule { uptime_min: Duration::ZERO, ..ElectionRule::DEFAULT });
-            let params = superpeer::Params::new(own, capacity(seed, own.peer), search_rng(seed, own));
+            let election = Election::ByCapacity(ElectionRule {
+                uptime_min: Duration::ZERO,
+                ..ElectionRule::DEFAULT
+            });
+            let params =
+                superpeer::Params::new(own, capacity(seed, own.peer), search_rng(seed, own));
             adjust(superpeer::Params { election, redundancy: 1, ..params })
         };
         self.world(content, make_params)
     }
 }
 
-/// The default time to live of queries, in hops: that of Gnutella (Ripeanu, Foster and Iamnitchi 2002).
+/// The default time to live of queries, in hops: that of Gnutella (Ripeanu, Foster and Iamnitchi
+/// 2002).
 pub(super) const DEFAULT_TTL: u8 = 7;
 
 /// Links with a mean delay of 50 ms, as between peers on neighbouring continents.
@@ -165,18 +191,26 @@ fn search_rng(seed: u64, own: Node) -> Rng {
 pub fn run(config: &SearchConfig) -> SearchFigures {
     let content = config.content();
     match config.kind {
-        SearchKind::Flood => {
-            run_queries(config, &content, config.flood_world(&content, |params| params), &config.strategy)
+        SearchKind::Flood => run_queries(
+            config,
+            &content,
+            config.flood_world(&content, |params| params),
+            &config.strategy,
+        ),
+        SearchKind::Superpeer => run_queries(
+            config,
+            &content,
+            config.superpeer_world(&content, |params| params),
+            &DEFAULT_TTL,
+        ),
+        SearchKind::Index => {
+            run_queries(config, &content, config.index_world(&content, |params| params), &())
         }
-        SearchKind::Superpeer => {
-            run_queries(config, &content, config.superpeer_world(&content, |params| params), &DEFAULT_TTL)
-        }
-        SearchKind::Index => run_queries(config, &content, config.index_world(&content, |params| params), &()),
     }
 }
 
-/// A peer's capacity in kilobytes per second, from a modem to a campus network. The shares are roughly those that
-/// Saroiu et al. 2002 measured: 8, 17, 45 and 30 per cent.
+/// A peer's capacity in kilobytes per second, from a modem to a campus network. The shares are
+/// roughly those that Saroiu et al. 2002 measured: 8, 17, 45 and 30 per cent.
 pub(super) fn capacity(seed: u64, peer: PeerId) -> u32 {
     match Rng::new(seed, u64::from(peer.0), "capacity").below(100) {
         0..8 => 7,
@@ -203,7 +237,10 @@ fn run_queries<M: SearchProtocol>(
         let at = settled + QUERY_INTERVAL * index;
         let item = &content.things[popularity.draw(&mut rng)];
         let peer = PeerId(rng.below(u64::from(config.peers)) as u32);
-        world.net_mut().alarm(at, SearchAction::Ask(peer, Question::Name(item.name.clone()), 1, options.clone()));
+        world.net_mut().alarm(
+            at,
+            SearchAction::Ask(peer, Question::Name(item.name.clone()), 1, options.clone()),
+        );
     }
     let before = Totals::of(&world);
     let started_at = Instant::now();
@@ -224,7 +261,12 @@ pub(in crate::overlay) const fn settled_at(kind: SearchKind) -> Time {
     }
 }
 
-fn schedule_churn<M: SearchProtocol>(world: &mut SearchWorld<M>, churn: &Churn, config: &SearchConfig, settled: Time) {
+fn schedule_churn<M: SearchProtocol>(
+    world: &mut SearchWorld<M>,
+    churn: &Churn,
+    config: &SearchConfig,
+    settled: Time,
+) {
     let model = churn.compile().expect("the churn model is valid");
     let end = settled + QUERY_INTERVAL * config.queries;
     // Peer 0 may be the server of an index, so it stays online.
@@ -235,7 +277,11 @@ fn schedule_churn<M: SearchProtocol>(world: &mut SearchWorld<M>, churn: &Churn, 
             world.net_mut().alarm(settled - Duration::from_secs(1), SearchAction::Crash(peer));
         }
         for (at, event) in schedule.take_while(|(at, _)| *at < end) {
-            let action = if event == ChurnEvent::Up { SearchAction::Start(peer) } else { SearchAction::Crash(peer) };
+            let action = if event == ChurnEvent::Up {
+                SearchAction::Start(peer)
+            } else {
+                SearchAction::Crash(peer)
+            };
             world.net_mut().alarm(at, action);
         }
     }
@@ -266,17 +312,29 @@ pub(in crate::overlay) const SEARCH_MESSAGE_KINDS: [&str; 9] = [
 impl Totals {
     fn of<M: SearchProtocol>(world: &SearchWorld<M>) -> Self {
         let net = world.net();
-        let search_messages =
-            SEARCH_MESSAGE_KINDS.iter().map(|kind| net.counters().traffic.of(kind).received.messages).sum();
+        let search_messages = SEARCH_MESSAGE_KINDS
+            .iter()
+            .map(|kind| net.counters().traffic.of(kind).received.messages)
+            .sum();
         let received = net.peers().map(|peer| net.traffic(peer).received.messages).collect();
-        Self { delivered: net.stats().delivered, events: net.stats().events, search_messages, received }
+        Self {
+            delivered: net.stats().delivered,
+            events: net.stats().events,
+            search_messages,
+            received,
+        }
     }
 }
 
-fn figures<M: SearchProtocol>(world: &SearchWorld<M>, before: &Totals, wall: Duration) -> SearchFigures {
+fn figures<M: SearchProtocol>(
+    world: &SearchWorld<M>,
+    before: &Totals,
+    wall: Duration,
+) -> SearchFigures {
     let (net, searches, after) = (world.net(), world.experiment().searches(), Totals::of(world));
     let found: Vec<_> = searches.iter().filter(|record| !record.hits.is_empty()).collect();
-    let failed = searches.iter().filter(|record| matches!(record.ended, Some((_, _, Err(_))))).count();
+    let failed =
+        searches.iter().filter(|record| matches!(record.ended, Some((_, _, Err(_))))).count();
     let mean = |of: &dyn Fn(&super::SearchRecord) -> f64| {
         found.iter().map(|record| of(record)).sum::<f64>() / (found.len() as f64).max(1.0)
     };

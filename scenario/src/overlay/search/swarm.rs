@@ -1,5 +1,6 @@
-//! Swarm tests of searches. Each seed generates a small network with faults: crashes, churn, partitions, message loss,
-//! and items that are no longer shared. After all faults have ended, every search must find exactly what is available.
+//! Swarm tests of searches. Each seed generates a small network with faults: crashes, churn,
+//! partitions, message loss, and items that are no longer shared. After all faults have ended,
+//! every search must find exactly what is available.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -19,7 +20,10 @@ use super::super::kademlia::compile_links;
 use super::content::item;
 use super::expected::{check_ended, found_items, matching_items, reachable};
 use super::measure::{DEFAULT_TTL, capacity};
-use super::{Content, OverlayVerdict, SearchAction, SearchProtocol, SearchWorld, SimulatedOverlay, Zipf, node, world};
+use super::{
+    Content, OverlayVerdict, SearchAction, SearchProtocol, SearchWorld, SimulatedOverlay, Zipf,
+    node, world,
+};
 
 /// A search protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -87,7 +91,8 @@ pub struct SearchRun {
 pub fn failure(run: &SearchRun, commit: &str) -> String {
     let SearchRun { kind, seed, verdict, steps, at, .. } = run;
     format!(
-        "FAILED scenario=swarm/{kind} seed={seed} commit={commit} step={steps} time={at}: {verdict}\nreplay: synod swarm --overlay {kind} --from {seed} --seeds 1"
+        "FAILED scenario=swarm/{kind} seed={seed} commit={commit} step={steps} time={at}: \
+         {verdict}\nreplay: synod swarm --overlay {kind} --from {seed} --seeds 1"
     )
 }
 
@@ -115,7 +120,8 @@ struct RandomNetwork {
 const FAULTS_BEGIN_SECS: u64 = 60;
 /// The duration of the faults.
 const FAULTS_SECS: u64 = 120;
-/// The number of snapshots of all neighbours during a query, 50 ms apart. Together they take longer than any query.
+/// The number of snapshots of all neighbours during a query, 50 ms apart. Together they take longer
+/// than any query.
 const SNAPSHOTS: u32 = 60;
 /// The number of items.
 const ITEMS: usize = 12;
@@ -132,7 +138,12 @@ pub fn run_seed(kind: SearchKind, seed: u64) -> SearchRun {
         SearchKind::Flood => {
             let make_params = move |own: Node| {
                 let params = flood::Params::new(own, search_rng(own));
-                flood::Params { sampling: sampling.clone(), hop_wait: HOP_WAIT, ttl_max: TTL_MAX, ..params }
+                flood::Params {
+                    sampling: sampling.clone(),
+                    hop_wait: HOP_WAIT,
+                    ttl_max: TTL_MAX,
+                    ..params
+                }
             };
             network.run::<FloodSearch>(
                 make_params,
@@ -145,8 +156,10 @@ pub fn run_seed(kind: SearchKind, seed: u64) -> SearchRun {
             )
         }
         SearchKind::Index => {
-            let servers: Vec<Node> = (0..network.servers).map(|peer| node(seed, PeerId(peer))).collect();
-            let make_params = move |own: Node| index::Params::new(own, servers.clone(), search_rng(own));
+            let servers: Vec<Node> =
+                (0..network.servers).map(|peer| node(seed, PeerId(peer))).collect();
+            let make_params =
+                move |own: Node| index::Params::new(own, servers.clone(), search_rng(own));
             network.run::<Index>(make_params, |_| (), &())
         }
         SearchKind::Superpeer => {
@@ -170,15 +183,25 @@ pub fn run_seed(kind: SearchKind, seed: u64) -> SearchRun {
                     ..params
                 }
             };
-            network.run::<Superpeer>(make_params, |rng| 1 + rng.below(DEFAULT_TTL.into()) as u8, &DEFAULT_TTL)
+            network.run::<Superpeer>(
+                make_params,
+                |rng| 1 + rng.below(DEFAULT_TTL.into()) as u8,
+                &DEFAULT_TTL,
+            )
         }
     }
 }
 
-/// Runs the network of a seed with an added overlay. Like an index, it has 100 s to recover, and then reaches all peers.
-pub(in crate::overlay) fn run_added_seed(overlay: &'static OverlayType, seed: u64) -> OverlayVerdict {
-    let network =
-        RandomNetwork { is_exhaustive: overlay.about().is_exhaustive, ..RandomNetwork::draw(SearchKind::Index, seed) };
+/// Runs the network of a seed with an added overlay. Like an index, it has 100 s to recover, and
+/// then reaches all peers.
+pub(in crate::overlay) fn run_added_seed(
+    overlay: &'static OverlayType,
+    seed: u64,
+) -> OverlayVerdict {
+    let network = RandomNetwork {
+        is_exhaustive: overlay.about().is_exhaustive,
+        ..RandomNetwork::draw(SearchKind::Index, seed)
+    };
     network.run::<SimulatedOverlay>(SimulatedOverlay::params(overlay, seed), |_| (), &()).verdict
 }
 
@@ -195,7 +218,9 @@ impl RandomNetwork {
             _ => Topology::RandomRegular { degree: 3 + peers % 2 },
         };
         let no_files = |_: &str| unreachable!("no model refers to a file");
-        let graph = topology.build(peers, &mut Rng::new(seed, 0, "topology"), no_files).expect("the topology is valid");
+        let graph = topology
+            .build(peers, &mut Rng::new(seed, 0, "topology"), no_files)
+            .expect("the topology is valid");
         let popularity = Zipf::new(ITEMS, 1.0);
         let has_equal_delays = rng.below(2) == 0;
         let content = Content::draw(&mut rng, peers, ITEMS, 2 * peers as usize, 0.5, &popularity);
@@ -208,8 +233,9 @@ impl RandomNetwork {
             is_sampled: rng.below(2) == 0,
             has_equal_delays,
             is_exhaustive: true,
-            // If delays differ, a query can arrive by a longer path first and then reaches fewer peers, because later
-            // copies are dropped. Only with the maximum TTL does it always reach all peers that it should.
+            // If delays differ, a query can arrive by a longer path first and then reaches fewer
+            // peers, because later copies are dropped. Only with the maximum TTL does it always
+            // reach all peers that it should.
             ttl: if has_equal_delays { 1 + rng.below(DEFAULT_TTL.into()) as u8 } else { TTL_MAX },
             servers: 1 + rng.below(2) as u32,
             redundancy: 1 + rng.below(3) as usize,
@@ -219,8 +245,13 @@ impl RandomNetwork {
     }
 
     fn links(&self) -> LinkModel {
-        let uniform = Distribution::Uniform { least: Span::from_millis(5), most: Span::from_millis(80) };
-        let delay = if self.has_equal_delays { Distribution::constant(Span::from_millis(40)) } else { uniform };
+        let uniform =
+            Distribution::Uniform { least: Span::from_millis(5), most: Span::from_millis(80) };
+        let delay = if self.has_equal_delays {
+            Distribution::constant(Span::from_millis(40))
+        } else {
+            uniform
+        };
         compile_links(&Links { delay: Some(delay), ..Links::default() }, self.seed)
     }
 
@@ -234,33 +265,57 @@ impl RandomNetwork {
         let mut world: SearchWorld<M> =
             world(self.seed, self.graph.clone(), self.links(), true, shared, Box::new(make_params));
         for _ in 0..10 + self.rng.below(30) {
-            let at = Time::from_secs(FAULTS_BEGIN_SECS) + Duration::from_millis(self.rng.below(FAULTS_SECS * 1_000));
+            let at = Time::from_secs(FAULTS_BEGIN_SECS)
+                + Duration::from_millis(self.rng.below(FAULTS_SECS * 1_000));
             let action = self.random_action(|rng| options(rng));
             world.net_mut().alarm(at, action);
         }
-        for (at, peer, event) in churn_events(self.seed, self.peers, Duration::from_secs(FAULTS_SECS)) {
-            let action = if event == ChurnEvent::Up { SearchAction::Start(peer) } else { SearchAction::Crash(peer) };
+        for (at, peer, event) in
+            churn_events(self.seed, self.peers, Duration::from_secs(FAULTS_SECS))
+        {
+            let action = if event == ChurnEvent::Up {
+                SearchAction::Start(peer)
+            } else {
+                SearchAction::Crash(peer)
+            };
             world.net_mut().alarm(Time::from_secs(FAULTS_BEGIN_SECS) + at, action);
         }
         let healed = Time::from_secs(FAULTS_BEGIN_SECS + FAULTS_SECS);
         world.net_mut().alarm(healed, SearchAction::Heal);
-        let result = catch_unwind(AssertUnwindSafe(|| self.check_searches(&mut world, healed, final_options)));
+        let result = catch_unwind(AssertUnwindSafe(|| {
+            self.check_searches(&mut world, healed, final_options)
+        }));
         let (net, experiment) = (world.net(), world.experiment());
         let is_after_healing = |record: &&super::SearchRecord| record.at > healed;
-        let has_failed = |record: &&super::SearchRecord| matches!(record.ended, Some((_, _, Err(_))));
+        let has_failed =
+            |record: &&super::SearchRecord| matches!(record.ended, Some((_, _, Err(_))));
         SearchRun {
             kind: self.kind,
             seed: self.seed,
             peers: self.peers,
-            verdict: result.unwrap_or_else(|panic| OverlayVerdict::Broken(crate::run::reason_of(&*panic))),
+            verdict: result
+                .unwrap_or_else(|panic| OverlayVerdict::Broken(crate::run::reason_of(&*panic))),
             steps: net.stats().steps,
             at: net.now(),
             digest: net.digest(),
-            troubled: experiment.searches().iter().filter(|record| !is_after_healing(record)).count() as u64,
-            failed: experiment.searches().iter().filter(|record| !is_after_healing(record)).filter(has_failed).count()
-                as u64,
+            troubled: experiment
+                .searches()
+                .iter()
+                .filter(|record| !is_after_healing(record))
+                .count() as u64,
+            failed: experiment
+                .searches()
+                .iter()
+                .filter(|record| !is_after_healing(record))
+                .filter(has_failed)
+                .count() as u64,
             exams: experiment.searches().iter().filter(is_after_healing).count() as u64,
-            hits: experiment.searches().iter().filter(is_after_healing).map(|record| record.hits.len() as u64).sum(),
+            hits: experiment
+                .searches()
+                .iter()
+                .filter(is_after_healing)
+                .map(|record| record.hits.len() as u64)
+                .sum(),
             crashes: net.stats().crashes,
             lost: net.stats().lost,
         }
@@ -314,7 +369,9 @@ impl RandomNetwork {
         for _ in 0..6 {
             let (peer, question) = (self.peer(), self.question());
             let number = world.experiment().searches().len();
-            world.net_mut().alarm(now, SearchAction::Ask(peer, question.clone(), u16::MAX, options.clone()));
+            world
+                .net_mut()
+                .alarm(now, SearchAction::Ask(peer, question.clone(), u16::MAX, options.clone()));
             let next_hops = self.stable_next_hops(world, now);
             now = now + Duration::from_secs(15);
             world.run(now, u64::MAX);
@@ -330,12 +387,13 @@ impl RandomNetwork {
         if let Some(fault) = experiment.faults().first() {
             return OverlayVerdict::Unsafe(fault.clone());
         }
-        let ends = (0..experiment.searches().len()).try_for_each(|number| check_ended(experiment, net, number));
+        let ends = (0..experiment.searches().len())
+            .try_for_each(|number| check_ended(experiment, net, number));
         ends.map_or_else(OverlayVerdict::Unsafe, |()| OverlayVerdict::Pass)
     }
 
-    /// The time that a network needs to recover. By then, partial views are mixed, superpeers are elected and know the
-    /// items of their leaves, and an index server knows those of its clients.
+    /// The time that a network needs to recover. By then, partial views are mixed, superpeers are
+    /// elected and know the items of their leaves, and an index server knows those of its clients.
     const fn settling_time(&self) -> Duration {
         Duration::from_secs(match (self.kind, self.is_sampled) {
             (SearchKind::Flood, false) => 5,
@@ -345,8 +403,13 @@ impl RandomNetwork {
         })
     }
 
-    /// By peer: the neighbours that it keeps during the whole query. Peer sampling may replace the other neighbours.
-    fn stable_next_hops<M: SearchProtocol>(&self, world: &mut SearchWorld<M>, from: Time) -> Vec<Vec<PeerId>> {
+    /// By peer: the neighbours that it keeps during the whole query. Peer sampling may replace the
+    /// other neighbours.
+    fn stable_next_hops<M: SearchProtocol>(
+        &self,
+        world: &mut SearchWorld<M>,
+        from: Time,
+    ) -> Vec<Vec<PeerId>> {
         let mut stable = self.next_hops(world);
         for step in 1..=SNAPSHOTS {
             world.run(from + Duration::from_millis(50) * step, u64::MAX);
@@ -360,15 +423,20 @@ impl RandomNetwork {
     fn next_hops<M: SearchProtocol>(&self, world: &SearchWorld<M>) -> Vec<Vec<PeerId>> {
         let net = world.net();
         let of = |peer| match (self.kind, self.is_sampled) {
-            (SearchKind::Flood, true) => net.protocol(peer).map_or(Vec::new(), SearchProtocol::next_hops),
-            (SearchKind::Flood, false) => self.graph.neighbours(peer.0).iter().map(|&other| PeerId(other)).collect(),
+            (SearchKind::Flood, true) => {
+                net.protocol(peer).map_or(Vec::new(), SearchProtocol::next_hops)
+            }
+            (SearchKind::Flood, false) => {
+                self.graph.neighbours(peer.0).iter().map(|&other| PeerId(other)).collect()
+            }
             (SearchKind::Index | SearchKind::Superpeer, _) => Vec::new(),
         };
         net.peers().map(of).collect()
     }
 
-    /// Checks that a search found all items within its reach, and only items that are shared. With peer sampling, the
-    /// search reaches at least all peers that are connected by `stable` neighbours.
+    /// Checks that a search found all items within its reach, and only items that are shared. With
+    /// peer sampling, the search reaches at least all peers that are connected by `stable`
+    /// neighbours.
     fn compare<M: SearchProtocol>(
         &self,
         world: &SearchWorld<M>,
@@ -377,9 +445,12 @@ impl RandomNetwork {
     ) -> Option<OverlayVerdict> {
         let experiment = world.experiment();
         let record = &experiment.searches()[number];
-        let others: BTreeSet<PeerId> = world.net().peers().filter(|peer| *peer != record.peer).collect();
+        let others: BTreeSet<PeerId> =
+            world.net().peers().filter(|peer| *peer != record.peer).collect();
         let reached: BTreeSet<PeerId> = match self.kind {
-            SearchKind::Flood => reachable(record.peer, self.ttl.into(), |peer| stable[peer.0 as usize].clone()),
+            SearchKind::Flood => {
+                reachable(record.peer, self.ttl.into(), |peer| stable[peer.0 as usize].clone())
+            }
             SearchKind::Index | SearchKind::Superpeer => others.clone(),
         };
         let required = matching_items(experiment, reached, &record.question);
@@ -388,17 +459,28 @@ impl RandomNetwork {
         // An index server or superpeer sends at most `HITS_MAX` hits.
         let may_be_truncated = self.kind != SearchKind::Flood
             && matching_items(experiment, world.net().peers(), &record.question).len() > HITS_MAX;
-        let missing = required.difference(&found).next().filter(|_| self.is_exhaustive && !may_be_truncated);
+        let missing =
+            required.difference(&found).next().filter(|_| self.is_exhaustive && !may_be_truncated);
         if let Some(missing) = missing {
             let (ended, count) = (&record.ended, (found.len(), required.len()));
-            let reason = format!("search {number} of {:?} for {:?} missed {missing:?}", record.peer, record.question);
-            let (net, of) = (world.net(), |peer| world.net().protocol(peer).map(SearchProtocol::next_hops));
-            let servers: Vec<_> =
-                net.peers().filter(|peer| net.protocol(*peer).is_some_and(SearchProtocol::serves)).collect();
-            let next_hops: Vec<_> =
-                servers.into_iter().chain([record.peer, missing.0]).map(|peer| (peer, of(peer))).collect();
+            let reason = format!(
+                "search {number} of {:?} for {:?} missed {missing:?}",
+                record.peer, record.question
+            );
+            let (net, of) =
+                (world.net(), |peer| world.net().protocol(peer).map(SearchProtocol::next_hops));
+            let servers: Vec<_> = net
+                .peers()
+                .filter(|peer| net.protocol(*peer).is_some_and(SearchProtocol::serves))
+                .collect();
+            let next_hops: Vec<_> = servers
+                .into_iter()
+                .chain([record.peer, missing.0])
+                .map(|peer| (peer, of(peer)))
+                .collect();
             return Some(OverlayVerdict::NoProgress(format!(
-                "{reason}: (found, expected) is {count:?}, the end is {ended:?}, neighbours are {next_hops:?}"
+                "{reason}: (found, expected) is {count:?}, the end is {ended:?}, neighbours are \
+                 {next_hops:?}"
             )));
         }
         let is_exact = self.kind != SearchKind::Flood || !self.is_sampled;

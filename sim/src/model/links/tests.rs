@@ -13,7 +13,11 @@ fn compile(text: &str, seed: u64) -> LinkModel {
 }
 
 fn compile_error(text: &str) -> String {
-    links(text).compile(0, |_| Ok(THREE_REGIONS.to_owned())).map(|_| ()).expect_err(text).to_string()
+    links(text)
+        .compile(0, |_| Ok(THREE_REGIONS.to_owned()))
+        .map(|_| ())
+        .expect_err(text)
+        .to_string()
 }
 
 const fn end(peer: u32, region: u8) -> LinkEnd {
@@ -44,14 +48,18 @@ fn a_link_has_a_constant_latency_that_is_equal_in_both_directions() {
     assert_eq!(model.base_latency(end(2, 0), end(1, 0)), latency);
     assert_ne!(model.base_latency(end(1, 0), end(3, 0)), latency);
     assert_ne!(compile(text, 2).base_latency(end(1, 0), end(2, 0)), latency);
-    let below = (0..10_000).filter(|&peer| model.base_latency(end(peer, 0), end(10_000, 0)) < 50 * MILLI).count();
-    // Half of the 10,000 latencies are expected below the median. The tolerance is five standard deviations of 50 each.
+    let below = (0..10_000)
+        .filter(|&peer| model.base_latency(end(peer, 0), end(10_000, 0)) < 50 * MILLI)
+        .count();
+    // Half of the 10,000 latencies are expected below the median. The tolerance is five standard
+    // deviations of 50 each.
     assert!((4_750..5_250).contains(&below), "{below} of 10,000 latencies are below the median");
 }
 
 #[test]
 fn jitter_is_added_for_each_message() {
-    let model = compile("delay = '50 ms'\njitter = { kind = 'uniform', least = '0 s', most = '10 ms' }", 1);
+    let model =
+        compile("delay = '50 ms'\njitter = { kind = 'uniform', least = '0 s', most = '10 ms' }", 1);
     assert_eq!(model.base_latency(end(1, 0), end(2, 0)), 50 * MILLI);
     // The random number 2^63 selects the quantile 0.5, and 3 * 2^62 the quantile 0.75.
     assert_eq!(model.jitter(1 << 63), 5 * MILLI);
@@ -67,21 +75,27 @@ fn delays_between_regions_have_the_published_mean() {
     assert_eq!(model.base_latency(end(2, 1), end(1, 0)), 95 * MILLI);
     assert_eq!(model.base_latency(end(7, 2), end(9, 2)), 25 * MILLI + MILLI / 2);
     let count = 100_000;
-    let sum: u64 = (0..count).map(|n| model.latency(end(1, 0), end(2, 1), CounterRng::at(1, 2, n))).sum();
+    let sum: u64 =
+        (0..count).map(|n| model.latency(end(1, 0), end(2, 1), CounterRng::at(1, 2, n))).sum();
     let mean = sum as f64 / count as f64 / MILLI as f64;
     // Five standard deviations of the mean are 5 * 5 ms / sqrt(100,000) = 0.08 ms.
     assert!((99.9..100.1).contains(&mean), "{mean}");
     assert_eq!(model.upload(1), Some(500_000));
     assert_eq!(model.download(2), Some(2_500_000));
     assert_eq!(
-        model.assign_regions(10, &mut Rng::new(1, 0, "regions")).iter().filter(|&&region| region == 0).count(),
+        model
+            .assign_regions(10, &mut Rng::new(1, 0, "regions"))
+            .iter()
+            .filter(|&&region| region == 0)
+            .count(),
         5
     );
 }
 
 #[test]
 fn built_in_regions_need_no_file() {
-    let no_file = |_: &str| -> io::Result<String> { panic!("built-in regions must not read a file") };
+    let no_file =
+        |_: &str| -> io::Result<String> { panic!("built-in regions must not read a file") };
     let model = links("regions = 'bitcoin'").compile(1, no_file).expect("the links are valid");
     // Half of the round trip of 119.3 ms, minus a mean jitter of 0.5 ms.
     assert_eq!(model.base_latency(end(1, 0), end(2, 1)), 59_150_000);
@@ -129,16 +143,24 @@ fn probabilities_are_compiled() {
 fn invalid_and_contradictory_fields_are_rejected() {
     let mistakes = [
         ("", "delay: expected exactly one of `delay` and `regions`, got neither"),
-        ("delay = '1 s'\nregions = 'three.toml'", "delay: expected exactly one of `delay` and `regions`, got both"),
-        ("delay = { kind = 'exponential', mean = '0 s' }", "delay.mean: expected a duration above 0, got 0s"),
+        (
+            "delay = '1 s'\nregions = 'three.toml'",
+            "delay: expected exactly one of `delay` and `regions`, got both",
+        ),
+        (
+            "delay = { kind = 'exponential', mean = '0 s' }",
+            "delay.mean: expected a duration above 0, got 0s",
+        ),
         (
             "delay = '1 s'\nspread = 0.1",
-            "spread: expected no value without `regions` (to vary `delay`, use a distribution), got 0.1",
+            "spread: expected no value without `regions` (to vary `delay`, use a distribution), \
+             got 0.1",
         ),
         ("regions = 'three.toml'\nspread = 3.0", "spread: expected a number from 0 to 2, got 3"),
         (
             "regions = 'three.toml'\njitter = { kind = 'pareto', scale = '1 ms', shape = 1 }",
-            "jitter: expected a finite mean (a `shape` above 1, or a maximum in `most`), got an infinite one",
+            "jitter: expected a finite mean (a `shape` above 1, or a maximum in `most`), got an \
+             infinite one",
         ),
         ("delay = '1 s'\nloss = 1.5", "loss: expected a probability from 0 to 1, got 1.5"),
         ("delay = '1 s'\nreorder = nan", "reorder: expected a probability from 0 to 1, got NaN"),
@@ -146,10 +168,13 @@ fn invalid_and_contradictory_fields_are_rejected() {
     for (text, message) in mistakes {
         assert_eq!(compile_error(text), message);
     }
-    let missing = links("regions = 'x.toml'").compile(0, |_| Err(io::Error::other("no such file"))).map(|_| ());
+    let missing = links("regions = 'x.toml'")
+        .compile(0, |_| Err(io::Error::other("no such file")))
+        .map(|_| ());
     let message = "x.toml: no such file (built-in regions are `bitcoin`, `bitcoin-2015`)";
     assert_eq!(missing.map_err(|error| error.to_string()), Err(message.to_owned()));
-    let unknown = toml::from_str::<Links>("dealy = '1 s'").map_err(|error| error.message().to_owned());
+    let unknown =
+        toml::from_str::<Links>("dealy = '1 s'").map_err(|error| error.message().to_owned());
     assert!(unknown.is_err_and(|message| message.contains("unknown field `dealy`")));
 }
 

@@ -96,7 +96,11 @@ fn the_seed_determines_the_region_of_each_peer() {
 #[test]
 fn invalid_data_files_are_rejected_with_the_field() {
     let mistakes = [
-        ("share = 0.5", "share = 0.4", "share: expected shares that add up to 1 over all regions, got 0.9000"),
+        (
+            "share = 0.5",
+            "share = 0.4",
+            "share: expected shares that add up to 1 over all regions, got 0.9000",
+        ),
         ("share = 0.5", "share = 1.5", "north.share: expected a number from 0 to 1, got 1.5"),
         (
             "[[10, 100, 200]",
@@ -114,9 +118,13 @@ fn invalid_data_files_are_rejected_with_the_field() {
     ];
     for (valid, invalid, message) in mistakes {
         let text = THREE_REGIONS.replacen(valid, invalid, 1);
-        assert_eq!(Regions::parse(&text).map_err(|error| error.to_string()), Err(message.to_owned()));
+        assert_eq!(
+            Regions::parse(&text).map_err(|error| error.to_string()),
+            Err(message.to_owned())
+        );
     }
-    let unknown = Regions::parse(&THREE_REGIONS.replacen("source", "sauce", 1)).map_err(|error| error.to_string());
+    let unknown = Regions::parse(&THREE_REGIONS.replacen("source", "sauce", 1))
+        .map_err(|error| error.to_string());
     assert!(unknown.is_err_and(|message| message.contains("unknown field `sauce`")));
     let none = Regions { regions: vec![], latency_ms: vec![], ..three_regions() };
     let message = "regions: expected from 1 to 255 regions, got 0";
@@ -141,7 +149,8 @@ fn bitcoins_peers_have_the_published_distribution() {
     assert_eq!(names, ["europe", "north-america", "asia", "oceania", "south-america"]);
     let sum: f64 = bitcoin.regions.iter().map(|region| region.share).sum();
     assert!((sum - 1.0).abs() < 1e-9, "the shares must add up to 1, not {sum}");
-    // With the number of peers that Bitnodes counted, each region has the published number of peers.
+    // With the number of peers that Bitnodes counted, each region has the published number of
+    // peers.
     assert_eq!(counts(&bitcoin, 7_670, 1), [4_272, 2_544, 567, 156, 131]);
 }
 

@@ -1,11 +1,12 @@
-//! Random regular graphs by the pairing model (Bollobás 1980; Wormald 1999, "Models of random regular graphs", section
-//! 2).
+//! Random regular graphs by the pairing model (Bollobás 1980; Wormald 1999, "Models of random
+//! regular graphs", section 2).
 //!
-//! Each peer gets `degree` stubs, and random pairs of stubs become links. A few pairs would be loops or duplicate
-//! links. They are repaired by *switches*: two links exchange one end each. In small graphs the repairs distort the
-//! distribution, so many random switches follow, which make it uniform over all simple graphs (Cooper, Dyer and
-//! Greenhill 2007, "Sampling regular graphs and a peer-to-peer network"). If the graph is not connected, which is rare
-//! for degrees from 3 on, switches join its components.
+//! Each peer gets `degree` stubs, and random pairs of stubs become links. A few pairs would be
+//! loops or duplicate links. They are repaired by *switches*: two links exchange one end each. In
+//! small graphs the repairs distort the distribution, so many random switches follow, which make it
+//! uniform over all simple graphs (Cooper, Dyer and Greenhill 2007, "Sampling regular graphs and a
+//! peer-to-peer network"). If the graph is not connected, which is rare for degrees from 3 on,
+//! switches join its components.
 
 use std::collections::BTreeMap;
 
@@ -17,17 +18,26 @@ use super::super::graph::{Graph, check_links};
 /// Builds a random connected graph in which each peer has `degree` links.
 pub(super) fn build(peers: u32, degree: u32, rng: &mut Rng) -> Result<Graph, ModelError> {
     if degree >= peers {
-        return Err(ModelError::value("degree", format!("less than the number of peers, {peers}"), degree));
+        return Err(ModelError::value(
+            "degree",
+            format!("less than the number of peers, {peers}"),
+            degree,
+        ));
     }
     if degree % 2 == 1 && peers % 2 == 1 {
         let expected = format!("an even number, because the number of peers, {peers}, is odd");
         return Err(ModelError::value("degree", expected, degree));
     }
     if degree < 2 && degree + 1 < peers {
-        return Err(ModelError::value("degree", "at least 2, so that the graph is connected", degree));
+        return Err(ModelError::value(
+            "degree",
+            "at least 2, so that the graph is connected",
+            degree,
+        ));
     }
     check_links(u64::from(peers) * u64::from(degree) / 2, "degree")?;
-    // Dense graphs allow too few switches. Instead, their complement is built, which is a sparse random regular graph.
+    // Dense graphs allow too few switches. Instead, their complement is built, which is a sparse
+    // random regular graph.
     let complement_degree = peers - 1 - degree;
     if degree.min(complement_degree) > DEGREE_MAX {
         let expected = format!("at most {DEGREE_MAX}, or at least {}", peers - 1 - DEGREE_MAX);
@@ -65,9 +75,11 @@ fn mix(links: &mut Links, rng: &mut Rng) {
     }
 }
 
-/// Joins the components: chooses a random link in each component, and switches it with the one in the next component.
+/// Joins the components: chooses a random link in each component, and switches it with the one in
+/// the next component.
 fn join(links: &mut Links, components: &[u32], rng: &mut Rng) {
-    // A uniform choice among the links of each component (Vitter 1985, algorithm R with a sample of one).
+    // A uniform choice among the links of each component (Vitter 1985, algorithm R with a sample of
+    // one).
     let mut chosen: BTreeMap<u32, (u64, usize)> = BTreeMap::new();
     for (index, &(a, _)) in links.list.iter().enumerate() {
         let (count, choice) = chosen.entry(components[a as usize]).or_default();
@@ -117,7 +129,8 @@ impl Links {
     /// Makes two peers neighbours. Does not change `list`.
     fn add(&mut self, a: u32, b: u32) {
         for (peer, other) in [(a, b), (b, a)] {
-            self.neighbours[peer as usize * self.degree + self.counts[peer as usize] as usize] = other;
+            self.neighbours[peer as usize * self.degree + self.counts[peer as usize] as usize] =
+                other;
             self.counts[peer as usize] += 1;
         }
     }
@@ -126,16 +139,17 @@ impl Links {
     fn remove(&mut self, a: u32, b: u32) {
         for (peer, other) in [(a, b), (b, a)] {
             let start = peer as usize * self.degree;
-            let position = self.neighbours_of(peer).iter().position(|&neighbour| neighbour == other);
+            let position =
+                self.neighbours_of(peer).iter().position(|&neighbour| neighbour == other);
             let index = position.expect("the peers are linked");
             self.counts[peer as usize] -= 1;
             self.neighbours.swap(start + index, start + self.counts[peer as usize] as usize);
         }
     }
 
-    /// Replaces the links (a, b) at index `one` and (x, y) at index `other` by (a, x) and (b, y). If `is_swapped`, x
-    /// and y are exchanged first. Returns false and does nothing if a new link would be a loop or a duplicate, or if
-    /// both indices are equal.
+    /// Replaces the links (a, b) at index `one` and (x, y) at index `other` by (a, x) and (b, y).
+    /// If `is_swapped`, x and y are exchanged first. Returns false and does nothing if a new link
+    /// would be a loop or a duplicate, or if both indices are equal.
     fn switch(&mut self, one: usize, other: usize, is_swapped: bool) -> bool {
         let ((a, b), (x, y)) = (self.list[one], self.list[other]);
         let (x, y) = if is_swapped { (y, x) } else { (x, y) };
@@ -151,9 +165,9 @@ impl Links {
         true
     }
 
-    /// Replaces the link (x, y) at `index` by (a, x) and (b, y), for two stubs a and b that cannot be linked to each
-    /// other. If `is_swapped`, x and y are exchanged first. Returns false and does nothing if a new link would be a
-    /// loop or a duplicate.
+    /// Replaces the link (x, y) at `index` by (a, x) and (b, y), for two stubs a and b that cannot
+    /// be linked to each other. If `is_swapped`, x and y are exchanged first. Returns false and
+    /// does nothing if a new link would be a loop or a duplicate.
     fn insert(&mut self, a: u32, b: u32, index: usize, is_swapped: bool) -> bool {
         let (x, y) = self.list[index];
         let (x, y) = if is_swapped { (y, x) } else { (x, y) };
@@ -173,7 +187,8 @@ impl Links {
 fn pairing(peers: u32, degree: u32, rng: &mut Rng) -> Links {
     'attempt: for _ in 0..ATTEMPTS_MAX {
         let mut links = Links::new(peers, degree);
-        let mut stubs: Vec<u32> = (0..peers).flat_map(|peer| (0..degree).map(move |_| peer)).collect();
+        let mut stubs: Vec<u32> =
+            (0..peers).flat_map(|peer| (0..degree).map(move |_| peer)).collect();
         rng.shuffle(&mut stubs);
         let mut rejected = Vec::new();
         for pair in stubs.chunks_exact(2) {
@@ -202,7 +217,9 @@ fn pairing(peers: u32, degree: u32, rng: &mut Rng) -> Links {
         mix(&mut links, rng);
         return links;
     }
-    unreachable!("the graph has at most half of all possible links, so most pairs can be repaired quickly")
+    unreachable!(
+        "the graph has at most half of all possible links, so most pairs can be repaired quickly"
+    )
 }
 
 /// The graph that has exactly those links that are missing in `links`.
@@ -217,11 +234,11 @@ fn complement(peers: u32, links: &Links) -> Graph {
     Graph::new(peers, &list)
 }
 
-/// The maximum degree of a graph that is built from stubs. Neighbours are searched linearly, which is fastest for short
-/// lists. With the maximum degree, the search takes seconds.
+/// The maximum degree of a graph that is built from stubs. Neighbours are searched linearly, which
+/// is fastest for short lists. With the maximum degree, the search takes seconds.
 const DEGREE_MAX: u32 = 512;
-/// The number of random switches: ten per link in a graph with 1,000 links. In larger graphs the share of repaired
-/// pairs is too small to matter.
+/// The number of random switches: ten per link in a graph with 1,000 links. In larger graphs the
+/// share of repaired pairs is too small to matter.
 const SWITCHES: u32 = 10_000;
 /// The number of attempts before giving up. The first one almost always succeeds.
 const ATTEMPTS_MAX: u32 = 1_000;

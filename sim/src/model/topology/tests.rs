@@ -36,11 +36,22 @@ fn in_a_ring_the_nearest_peers_on_both_sides_are_linked() {
 
 #[test]
 fn random_regular_graphs_are_regular_and_connected() {
-    for (peers, degree) in
-        [(1, 0), (2, 1), (3, 2), (4, 2), (4, 3), (6, 3), (10, 4), (10, 7), (101, 2), (1_000, 3), (64, 60)]
-    {
+    for (peers, degree) in [
+        (1, 0),
+        (2, 1),
+        (3, 2),
+        (4, 2),
+        (4, 3),
+        (6, 3),
+        (10, 4),
+        (10, 7),
+        (101, 2),
+        (1_000, 3),
+        (64, 60),
+    ] {
         for seed in 0..20 {
-            let graph = build(&Topology::RandomRegular { degree }, peers, seed).expect("the graph exists");
+            let graph =
+                build(&Topology::RandomRegular { degree }, peers, seed).expect("the graph exists");
             let case = format!("{peers} peers, degree {degree}, seed {seed}");
             assert_eq!(degrees(&graph), BTreeSet::from([degree as usize]), "{case}");
             assert!(graph.is_connected(), "{case}");
@@ -50,27 +61,32 @@ fn random_regular_graphs_are_regular_and_connected() {
 
 #[test]
 fn all_cubic_graphs_of_six_peers_are_equally_likely() {
-    // There are 70 labelled graphs of six peers with three links each (OEIS A002829): 60 prisms, and 10 complete
-    // bipartite graphs with 3 + 3 peers. Only the prisms have triangles.
+    // There are 70 labelled graphs of six peers with three links each (OEIS A002829): 60 prisms,
+    // and 10 complete bipartite graphs with 3 + 3 peers. Only the prisms have triangles.
     let (mut prisms, mut seen) = (0, BTreeSet::new());
     for seed in 0..3_000 {
-        let graph = build(&Topology::RandomRegular { degree: 3 }, 6, seed).expect("the graph exists");
+        let graph =
+            build(&Topology::RandomRegular { degree: 3 }, 6, seed).expect("the graph exists");
         let links: Vec<_> = (0..6).map(|peer| graph.neighbours(peer).to_vec()).collect();
         let triangle = |peer: u32| {
-            graph.neighbours(peer).iter().any(|&a| graph.neighbours(peer).iter().any(|&b| graph.has_link(a, b)))
+            graph
+                .neighbours(peer)
+                .iter()
+                .any(|&a| graph.neighbours(peer).iter().any(|&b| graph.has_link(a, b)))
         };
         prisms += u32::from((0..6).any(triangle));
         seen.insert(links);
     }
     assert_eq!(seen.len(), 70);
-    // 6/7 of the 3,000 graphs are expected to be prisms, which is 2,571. The tolerance is five standard deviations of
-    // 19.2 each.
+    // 6/7 of the 3,000 graphs are expected to be prisms, which is 2,571. The tolerance is five
+    // standard deviations of 19.2 each.
     assert!((2_475..2_667).contains(&prisms), "{prisms} graphs are prisms");
 }
 
 #[test]
 fn a_regular_graph_of_100_000_peers_can_be_built() {
-    let graph = build(&Topology::RandomRegular { degree: 8 }, 100_000, 1).expect("the graph exists");
+    let graph =
+        build(&Topology::RandomRegular { degree: 8 }, 100_000, 1).expect("the graph exists");
     assert_eq!(graph.link_count(), 400_000);
     assert_eq!(degrees(&graph), BTreeSet::from([8]));
     assert!(graph.is_connected());
@@ -84,15 +100,19 @@ fn the_degrees_of_a_scale_free_graph_follow_a_power_law() {
     assert!(graph.is_connected());
     let degrees: Vec<_> = (0..graph.peer_count()).map(|peer| graph.degree(peer)).collect();
     assert_eq!(degrees.iter().min(), Some(&4));
-    // In the limit of many peers, the exponent is 3. It is estimated from the tail by maximum likelihood (Clauset,
-    // Shalizi and Newman 2009, equation 3.7).
+    // In the limit of many peers, the exponent is 3. It is estimated from the tail by maximum
+    // likelihood (Clauset, Shalizi and Newman 2009, equation 3.7).
     let tail_min = 20;
     let tail: Vec<_> = degrees.iter().filter(|&&degree| degree >= tail_min).collect();
-    let logs: f64 = tail.iter().map(|&&degree| (degree as f64 / (tail_min as f64 - 0.5)).ln()).sum();
+    let logs: f64 =
+        tail.iter().map(|&&degree| (degree as f64 / (tail_min as f64 - 0.5)).ln()).sum();
     let exponent = 1.0 + tail.len() as f64 / logs;
     assert!((2.8..3.2).contains(&exponent), "exponent {exponent}, from {} peers", tail.len());
     // The maximum degree grows with the square root of the number of peers: about 4 * 224 here.
-    assert!(degrees.iter().max().is_some_and(|&max| max > 300), "some peers must have very many links");
+    assert!(
+        degrees.iter().max().is_some_and(|&max| max > 300),
+        "some peers must have very many links"
+    );
 }
 
 #[test]
@@ -111,7 +131,9 @@ fn a_graph_is_read_from_the_named_file() {
         Ok("0 1\n1 2".to_owned())
     });
     assert_eq!(graph.map(|graph| graph.link_count()), Ok(2));
-    let invalid = topology.build(3, &mut rng(0), |_| Ok("0 1\n1 5".to_owned())).map_err(|error| error.to_string());
+    let invalid = topology
+        .build(3, &mut rng(0), |_| Ok("0 1\n1 5".to_owned()))
+        .map_err(|error| error.to_string());
     let message = "net.txt: line 2: expected numbers below 3, the number of peers, got `1 5`";
     assert_eq!(invalid, Err(message.to_owned()));
     let missing = topology.build(3, &mut rng(0), |_| Err(io::Error::other("no such file")));
@@ -121,13 +143,19 @@ fn a_graph_is_read_from_the_named_file() {
 #[test]
 fn the_error_for_an_impossible_graph_says_what_is_possible() {
     let links = 100_000_u64 * 99_999 / 2;
-    let too_many =
-        format!("peers: expected at most 67108864 links in total (use fewer peers or a sparser topology), got {links}");
+    let too_many = format!(
+        "peers: expected at most 67108864 links in total (use fewer peers or a sparser topology), \
+         got {links}"
+    );
     let mistakes = [
         (Topology::Complete {}, 0, "peers: expected at least 1, got 0"),
         (Topology::Complete {}, 100_000, too_many.as_str()),
         (Topology::Ring { neighbours: 1 }, 2, "peers: expected at least 3 in a ring, got 2"),
-        (Topology::ScaleFree { links: 1 }, 1, "peers: expected at least 2 in a scale-free graph, got 1"),
+        (
+            Topology::ScaleFree { links: 1 },
+            1,
+            "peers: expected at least 2 in a scale-free graph, got 1",
+        ),
         (
             Topology::Ring { neighbours: 0 },
             5,
@@ -138,7 +166,11 @@ fn the_error_for_an_impossible_graph_says_what_is_possible() {
             5,
             "neighbours: expected from 1 to 2 on each side, because there are 5 peers, got 3",
         ),
-        (Topology::RandomRegular { degree: 5 }, 5, "degree: expected less than the number of peers, 5, got 5"),
+        (
+            Topology::RandomRegular { degree: 5 },
+            5,
+            "degree: expected less than the number of peers, 5, got 5",
+        ),
         (
             Topology::RandomRegular { degree: 3 },
             5,
@@ -149,9 +181,21 @@ fn the_error_for_an_impossible_graph_says_what_is_possible() {
             4,
             "degree: expected at least 2, so that the graph is connected, got 1",
         ),
-        (Topology::RandomRegular { degree: 600 }, 2_000, "degree: expected at most 512, or at least 1487, got 600"),
-        (Topology::ScaleFree { links: 0 }, 5, "links: expected at least 1 and less than the number of peers, 5, got 0"),
-        (Topology::ScaleFree { links: 5 }, 5, "links: expected at least 1 and less than the number of peers, 5, got 5"),
+        (
+            Topology::RandomRegular { degree: 600 },
+            2_000,
+            "degree: expected at most 512, or at least 1487, got 600",
+        ),
+        (
+            Topology::ScaleFree { links: 0 },
+            5,
+            "links: expected at least 1 and less than the number of peers, 5, got 0",
+        ),
+        (
+            Topology::ScaleFree { links: 5 },
+            5,
+            "links: expected at least 1 and less than the number of peers, 5, got 5",
+        ),
     ];
     for (topology, peers, message) in mistakes {
         assert_eq!(build(&topology, peers, 0).map(|_| ()), Err(message.to_owned()), "{topology:?}");
@@ -165,12 +209,20 @@ fn topologies_are_read_from_toml() {
         topology: Topology,
     }
     let read = |text: &str| {
-        toml::from_str(text).map(|document: Document| document.topology).map_err(|e| e.message().to_owned())
+        toml::from_str(text)
+            .map(|document: Document| document.topology)
+            .map_err(|e| e.message().to_owned())
     };
     let forms = [
         ("topology = { kind = 'complete' }", Topology::Complete {}),
-        ("topology = { kind = 'file', path = 'net.txt' }", Topology::File { path: "net.txt".to_owned() }),
-        ("topology = { kind = 'random-regular', degree = 8 }", Topology::RandomRegular { degree: 8 }),
+        (
+            "topology = { kind = 'file', path = 'net.txt' }",
+            Topology::File { path: "net.txt".to_owned() },
+        ),
+        (
+            "topology = { kind = 'random-regular', degree = 8 }",
+            Topology::RandomRegular { degree: 8 },
+        ),
         ("topology = { kind = 'ring', neighbours = 2 }", Topology::Ring { neighbours: 2 }),
         ("topology = { kind = 'scale-free', links = 4 }", Topology::ScaleFree { links: 4 }),
     ];

@@ -4,12 +4,14 @@ use synod_machine::Rng;
 
 use super::*;
 
-/// A world with much traffic, crashes, pauses, and lost, duplicated and reordered messages. Even seeds have slow disks.
+/// A world with much traffic, crashes, pauses, and lost, duplicated and reordered messages. Even
+/// seeds have slow disks.
 fn chaotic_world(seed: u64, filter: TraceFilter) -> World<TestExperiment> {
     let links = "delay = '20 ms'\njitter = { kind = 'exponential', mean = '10 ms' }\n\
         loss = 0.1\nduplicate = 0.1\nreorder = 0.3";
     let disk_sync = if seed.is_multiple_of(2) { 5 * MILLI } else { Duration::ZERO };
-    let mut world = traced_world(Setup { disk_sync, ..setup(seed, complete_graph(5), links) }, filter);
+    let mut world =
+        traced_world(Setup { disk_sync, ..setup(seed, complete_graph(5), links) }, filter);
     let mut rng = Rng::new(seed, 0, "busy");
     for number in 0..40 {
         let peer = rng.below(5) as u32;
@@ -20,7 +22,12 @@ fn chaotic_world(seed: u64, filter: TraceFilter) -> World<TestExperiment> {
         command(
             &mut world,
             peer,
-            &[Request::Emit(0), persist, Request::Broadcast(others, message), Request::Set(1, delay)],
+            &[
+                Request::Emit(0),
+                persist,
+                Request::Broadcast(others, message),
+                Request::Set(1, delay),
+            ],
         );
         let now = world.net().now();
         let net = world.net_mut();
@@ -42,7 +49,9 @@ fn happened_before(events: &[TraceEvent]) -> Vec<Vec<bool>> {
     let mut before: Vec<Vec<bool>> = Vec::new();
     for (index, event) in events.iter().enumerate() {
         let previous = events[..index].iter().rposition(|earlier| earlier.peer == event.peer);
-        let index_of = |step| events.binary_search_by_key(&step, |event| event.step).expect("all events are recorded");
+        let index_of = |step| {
+            events.binary_search_by_key(&step, |event| event.step).expect("all events are recorded")
+        };
         let cause = event.cause.map(index_of);
         let mut before_this = vec![false; events.len()];
         for earlier in previous.into_iter().chain(cause) {
@@ -96,21 +105,30 @@ fn vector_clocks_order_two_events_exactly_if_one_happened_before_the_other() {
             let filtered = trace(&filtered);
             assert!(!filtered.events().is_empty(), "seed {seed}, filter {filter_index}: no events");
             let index_of = |event: &TraceEvent| {
-                all.binary_search_by_key(&event.step, |one| one.step).expect("the full trace has all events")
+                all.binary_search_by_key(&event.step, |one| one.step)
+                    .expect("the full trace has all events")
             };
             for one in filtered.events() {
-                let component = filtered.traced().binary_search(&one.peer).expect("the peer is traced");
+                let component =
+                    filtered.traced().binary_search(&one.peer).expect("the peer is traced");
                 let one_index = index_of(one);
                 for other in filtered.events() {
                     let is_before = before[index_of(other)][one_index];
-                    let is_lower = one.step != other.step && one.vector[component] <= other.vector[component];
-                    assert_eq!(is_lower, is_before, "seed {seed}, filter {filter_index}:\n{one:?}\n{other:?}");
+                    let is_lower =
+                        one.step != other.step && one.vector[component] <= other.vector[component];
+                    assert_eq!(
+                        is_lower, is_before,
+                        "seed {seed}, filter {filter_index}:\n{one:?}\n{other:?}"
+                    );
                     if is_before { before_count += 1 } else { not_before_count += 1 }
                 }
             }
         }
     }
-    assert!(before_count > 100_000, "too few pairs with one event before the other: {before_count}");
+    assert!(
+        before_count > 100_000,
+        "too few pairs with one event before the other: {before_count}"
+    );
     assert!(not_before_count > 100_000, "too few other pairs of events: {not_before_count}");
 }
 

@@ -8,10 +8,12 @@ use super::*;
 
 #[test]
 fn a_shiviz_log_has_hosts_clocks_and_events() {
-    let mut world = traced_world(setup(1, complete_graph(2), "delay = '50 ms'"), TraceFilter::default());
+    let mut world =
+        traced_world(setup(1, complete_graph(2), "delay = '50 ms'"), TraceFilter::default());
     command(&mut world, 0, &[Request::Send(1, Message { number: 1, hops: 1, size: 10 })]);
     advance(&mut world, SECOND);
-    let log = shiviz_log(trace(&world), |peer| ["the \"miner\"", "seller"][peer.0 as usize].to_owned());
+    let log =
+        shiviz_log(trace(&world), |peer| ["the \"miner\"", "seller"][peer.0 as usize].to_owned());
     let expected = r#"(?<host>\S*) (?<clock>{.*})\n(?<event>.*)
 
 the_"miner" {"the_\"miner\"":1}
@@ -39,8 +41,10 @@ the_"miner" {"the_\"miner\"":5, "seller":4}
 #[test]
 fn causes_are_followed_through_peers_that_are_not_traced() {
     let peers = vec![PeerId(0), PeerId(2)];
-    let mut world =
-        traced_world(setup(1, complete_graph(3), "delay = '50 ms'"), TraceFilter { peers, ..TraceFilter::default() });
+    let mut world = traced_world(
+        setup(1, complete_graph(3), "delay = '50 ms'"),
+        TraceFilter { peers, ..TraceFilter::default() },
+    );
     command(&mut world, 0, &[Request::Send(1, message(1))]);
     advance(&mut world, 100 * MILLI);
     command(&mut world, 1, &[Request::Send(2, message(2))]);
@@ -60,7 +64,8 @@ fn causes_are_followed_through_peers_that_are_not_traced() {
 /// The events of the Chrome trace. The names of the peers contain characters that JSON must escape.
 fn events(world: &World<TestExperiment>) -> Vec<Value> {
     let mut bytes = Vec::new();
-    chrome_trace(trace(world), |peer| format!("{peer:?} \"\\"), &mut bytes).expect("writing to memory succeeds");
+    chrome_trace(trace(world), |peer| format!("{peer:?} \"\\"), &mut bytes)
+        .expect("writing to memory succeeds");
     let trace: Value = serde_json::from_slice(&bytes).expect("the trace is valid JSON");
     trace["traceEvents"].as_array().expect("`traceEvents` is a list").clone()
 }
@@ -100,32 +105,46 @@ fn a_chrome_trace_has_a_slice_for_each_event_and_an_arrow_for_each_message() {
 
 #[test]
 fn slices_of_a_peer_do_not_overlap_and_arrows_end_inside_slices() {
-    let links =
-        "delay = '0 s'\njitter = { kind = 'uniform', least = '0 s', most = '1 ms' }\nloss = 0.1\nduplicate = 0.1";
+    let links = "delay = '0 s'\njitter = { kind = 'uniform', least = '0 s', most = '1 ms' }\nloss \
+                 = 0.1\nduplicate = 0.1";
     for peers in [vec![], vec![PeerId(1), PeerId(2)]] {
-        let mut world =
-            traced_world(setup(3, complete_graph(5), links), TraceFilter { peers, ..TraceFilter::default() });
+        let mut world = traced_world(
+            setup(3, complete_graph(5), links),
+            TraceFilter { peers, ..TraceFilter::default() },
+        );
         for peer in 0..5 {
             let requests: Vec<Request> = (0..30)
-                .map(|number| Request::Send((peer + number) % 5, Message { number, hops: 5, size: 9 }))
+                .map(|number| {
+                    Request::Send((peer + number) % 5, Message { number, hops: 5, size: 9 })
+                })
                 .collect();
             command(&mut world, peer, &requests);
         }
         advance(&mut world, SECOND);
         let events = events(&world);
-        // The format calls the type of an event its phase: "X" is a slice, "s" the start of an arrow, "f" its finish.
-        let with_phase = |phase: &str| -> Vec<&Value> { events.iter().filter(|event| event["ph"] == phase).collect() };
+        // The format calls the type of an event its phase: "X" is a slice, "s" the start of an
+        // arrow, "f" its finish.
+        let with_phase = |phase: &str| -> Vec<&Value> {
+            events.iter().filter(|event| event["ph"] == phase).collect()
+        };
         let mut slices: BTreeMap<u64, Vec<(u64, u64, bool)>> = BTreeMap::new();
         for slice in with_phase("X") {
             let begin = nanos(&slice["ts"]);
-            let peer_slices = slices.entry(slice["tid"].as_u64().expect("thread ids are numbers")).or_default();
+            let peer_slices =
+                slices.entry(slice["tid"].as_u64().expect("thread ids are numbers")).or_default();
             peer_slices.push((begin, begin + nanos(&slice["dur"]), slice["cat"] == "message"));
         }
         for peer_slices in slices.values() {
-            assert!(peer_slices.windows(2).all(|pair| pair[0].1 <= pair[1].0), "slices of a peer must not overlap");
+            assert!(
+                peer_slices.windows(2).all(|pair| pair[0].1 <= pair[1].0),
+                "slices of a peer must not overlap"
+            );
         }
         let ends = |phase| -> BTreeMap<u64, &Value> {
-            with_phase(phase).into_iter().map(|end| (end["id"].as_u64().expect("arrow ids are numbers"), end)).collect()
+            with_phase(phase)
+                .into_iter()
+                .map(|end| (end["id"].as_u64().expect("arrow ids are numbers"), end))
+                .collect()
         };
         let (starts, finishes) = (ends("s"), ends("f"));
         assert_eq!(starts.len(), with_phase("s").len(), "arrow ids must be unique");
@@ -133,10 +152,16 @@ fn slices_of_a_peer_do_not_overlap_and_arrows_end_inside_slices() {
         assert!(starts.keys().eq(finishes.keys()), "each arrow must have two ends");
         assert!(starts.len() > 40, "expected more than 40 arrows, found {}", starts.len());
         for end in starts.values().chain(finishes.values()) {
-            let (thread, at) = (end["tid"].as_u64().expect("thread ids are numbers"), nanos(&end["ts"]));
-            let slices_around =
-                slices[&thread].iter().filter(|(begin, end, is_message)| *begin <= at && at < *end && *is_message);
-            assert_eq!(slices_around.count(), 1, "an arrow must end inside exactly one message slice: {end}");
+            let (thread, at) =
+                (end["tid"].as_u64().expect("thread ids are numbers"), nanos(&end["ts"]));
+            let slices_around = slices[&thread]
+                .iter()
+                .filter(|(begin, end, is_message)| *begin <= at && at < *end && *is_message);
+            assert_eq!(
+                slices_around.count(),
+                1,
+                "an arrow must end inside exactly one message slice: {end}"
+            );
         }
     }
 }

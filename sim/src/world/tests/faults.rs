@@ -28,7 +28,12 @@ fn a_silent_cut_loses_messages_in_its_direction_without_notice() {
         exchange_messages(&mut world);
         assert_eq!(received(&world, 0).len(), received_by_0 + 5, "{direction:?}");
         assert_eq!(received(&world, 1).len(), received_by_1 + 5, "{direction:?}");
-        let notices = world.experiment().log.iter().filter(|(_, _, report)| matches!(report, Report::Down(_))).count();
+        let notices = world
+            .experiment()
+            .log
+            .iter()
+            .filter(|(_, _, report)| matches!(report, Report::Down(_)))
+            .count();
         assert_eq!(notices, 0, "a silent cut must not close connections");
     }
 }
@@ -112,16 +117,28 @@ fn a_peer_omits_the_configured_share_of_messages() {
     world.net_mut().omit(PeerId(0), 0.5, 0.0);
     world.net_mut().omit(PeerId(1), 0.0, 0.5);
     for number in 0..1_000 {
-        command(&mut world, 0, &[Request::Send(1, message(number)), Request::Send(2, message(number))]);
+        command(
+            &mut world,
+            0,
+            &[Request::Send(1, message(number)), Request::Send(2, message(number))],
+        );
         command(&mut world, 2, &[Request::Send(0, message(number))]);
         advance(&mut world, MILLI);
     }
     advance(&mut world, SECOND);
-    let [received_by_0, received_by_1, received_by_2] = [0, 1, 2].map(|peer| received(&world, peer).len());
-    // Messages to peer 1 can be omitted at both ends, and messages to peer 2 only by the sender. The expected
-    // numbers are 250 and 500 of 1,000, with tolerances of five standard deviations (14 and 16).
-    assert!((180..=320).contains(&received_by_1), "expected about 250 messages, found {received_by_1}");
-    assert!((420..=580).contains(&received_by_2), "expected about 500 messages, found {received_by_2}");
+    let [received_by_0, received_by_1, received_by_2] =
+        [0, 1, 2].map(|peer| received(&world, peer).len());
+    // Messages to peer 1 can be omitted at both ends, and messages to peer 2 only by the sender.
+    // The expected numbers are 250 and 500 of 1,000, with tolerances of five standard deviations
+    // (14 and 16).
+    assert!(
+        (180..=320).contains(&received_by_1),
+        "expected about 250 messages, found {received_by_1}"
+    );
+    assert!(
+        (420..=580).contains(&received_by_2),
+        "expected about 500 messages, found {received_by_2}"
+    );
     assert_eq!(received_by_0, 1_000);
     world.net_mut().omit(PeerId(0), 0.0, 0.0);
     world.net_mut().omit(PeerId(1), 0.0, 0.0);
@@ -146,9 +163,12 @@ fn a_resumed_peer_handles_delayed_inputs_in_order() {
 
     world.net_mut().resume(PeerId(0));
     advance(&mut world, 2 * SECOND);
-    let fired = |timer, millis| (millis, Report::TimerFired(timer, STARTED + Duration::from_millis(millis)));
-    let expected = [Report::Emitted(1), Report::Received(1, 1), Report::Down(2), Report::Received(1, 2)]
-        .map(|report| (1_101, report));
+    let fired = |timer, millis| {
+        (millis, Report::TimerFired(timer, STARTED + Duration::from_millis(millis)))
+    };
+    let expected =
+        [Report::Emitted(1), Report::Received(1, 1), Report::Down(2), Report::Received(1, 2)]
+            .map(|report| (1_101, report));
     assert_eq!(reports(&world, 0)[..4], expected);
     assert_eq!(reports(&world, 0)[4..], [fired(1, 1_101), fired(2, 2_000)]);
     let received = world.net().traffic(PeerId(0)).received;
@@ -157,8 +177,13 @@ fn a_resumed_peer_handles_delayed_inputs_in_order() {
 
 #[test]
 fn a_paused_peer_releases_no_effects_when_a_sync_completes() {
-    let mut world = world(Setup { disk_sync: 5 * MILLI, ..setup(1, complete_graph(2), "delay = '50 ms'") });
-    command(&mut world, 0, &[Request::Persist(1, 8), Request::Emit(1), Request::Send(1, message(1))]);
+    let mut world =
+        world(Setup { disk_sync: 5 * MILLI, ..setup(1, complete_graph(2), "delay = '50 ms'") });
+    command(
+        &mut world,
+        0,
+        &[Request::Persist(1, 8), Request::Emit(1), Request::Send(1, message(1))],
+    );
     advance(&mut world, MILLI);
     command(&mut world, 0, &[Request::Emit(2)]);
     advance(&mut world, MILLI);
@@ -212,7 +237,8 @@ fn a_crash_ends_a_pause_and_drops_delayed_inputs() {
     advance(&mut world, 100 * MILLI);
     command(&mut world, 0, &[Request::Emit(2)]);
     advance(&mut world, SECOND);
-    let expected = [(100, Report::Restored(vec![])), (150, Report::Up(1)), (200, Report::Emitted(2))];
+    let expected =
+        [(100, Report::Restored(vec![])), (150, Report::Up(1)), (200, Report::Emitted(2))];
     assert_eq!(reports(&world, 0), expected);
 }
 
@@ -243,7 +269,8 @@ fn pending_timers_follow_an_adjusted_clock() {
     world.net_mut().adjust_clock(PeerId(0), 500_000_000, 0);
     assert_eq!(world.net().clock(PeerId(0)), Time::from_millis(1_600));
     advance(&mut world, 900 * MILLI);
-    // On an adjusted clock, timers fire up to a nanosecond late, because the true time is rounded up.
+    // On an adjusted clock, timers fire up to a nanosecond late, because the true time is rounded
+    // up.
     assert_eq!(reports(&world, 0), [(500, Report::TimerFired(1, Time(2_000_000_001)))]);
     world.net_mut().reset_clock(PeerId(0));
     advance(&mut world, 2 * SECOND);
@@ -263,8 +290,8 @@ fn time_stands_still_for_a_peer_whose_clock_was_set_back() {
     advance(&mut world, 9 * SECOND);
     let reports = reports(&world, 0);
     assert_eq!(reports[0], (1_000, Report::Emitted(1)));
-    // The peer still saw 2 s when it set this timer, so the deadline is 2.1 s. The clock is 501 ms behind and reaches
-    // the deadline at 2.601 s.
+    // The peer still saw 2 s when it set this timer, so the deadline is 2.1 s. The clock is 501 ms
+    // behind and reaches the deadline at 2.601 s.
     assert_eq!(reports[1], (1_601, Report::TimerFired(2, Time(2_100_000_001))));
     assert_eq!(reports[2], (3_501, Report::TimerFired(1, Time(4_000_000_001))));
 }

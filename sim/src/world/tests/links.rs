@@ -5,12 +5,13 @@ use super::*;
 /// The arrival times of a peer's messages, in nanoseconds after [`STARTED`].
 fn arrivals(world: &World<TestExperiment>, peer: u32) -> Vec<u64> {
     let log = world.experiment().log.iter();
-    let received = log.filter(|(_, by, report)| *by == peer && matches!(report, Report::Received(..)));
+    let received =
+        log.filter(|(_, by, report)| *by == peer && matches!(report, Report::Received(..)));
     received.map(|(at, ..)| at.0 - STARTED.0).collect()
 }
 
-/// Peer 0 sends `count` messages to peer 1, one every millisecond. Returns the world, and the numbers of the messages
-/// in the order of their arrival.
+/// Peer 0 sends `count` messages to peer 1, one every millisecond. Returns the world, and the
+/// numbers of the messages in the order of their arrival.
 fn send_messages(count: u32, links: &str) -> (World<TestExperiment>, Vec<u32>) {
     let mut world = world(setup(3, complete_graph(2), links));
     for number in 0..count {
@@ -44,11 +45,13 @@ fn each_message_has_its_own_jitter() {
     ));
     for number in 0..100 {
         command(&mut world, 0, &[Request::Send(1, message(number))]);
-        // The interval is longer than the jitter, so that no message has to wait for an earlier one.
+        // The interval is longer than the jitter, so that no message has to wait for an earlier
+        // one.
         advance(&mut world, 10 * MILLI);
     }
     advance(&mut world, SECOND);
-    let delays: Vec<u64> = (0..).zip(arrivals(&world, 1)).map(|(number, at)| at - number * 10_000_000).collect();
+    let delays: Vec<u64> =
+        (0..).zip(arrivals(&world, 1)).map(|(number, at)| at - number * 10_000_000).collect();
     assert_eq!(delays.len(), 100);
     assert!(delays.iter().all(|delay| (51_000_000..=59_000_000).contains(delay)), "{delays:?}");
     let (min, max) = (delays.iter().min(), delays.iter().max());
@@ -64,7 +67,10 @@ fn messages_on_a_link_keep_their_order_unless_reordering_is_configured() {
     let (_, mut numbers) = send_messages(500, &format!("{jittery}\nreorder = 0.2"));
     let overtaken = numbers.windows(2).filter(|pair| pair[0] > pair[1]).count();
     // About 100 messages may overtake earlier ones, but not all of them do.
-    assert!((20..150).contains(&overtaken), "expected 20 to 149 overtaken messages, found {overtaken}");
+    assert!(
+        (20..150).contains(&overtaken),
+        "expected 20 to 149 overtaken messages, found {overtaken}"
+    );
     numbers.sort_unstable();
     assert_eq!(numbers, (0..500).collect::<Vec<u32>>());
 }
@@ -90,12 +96,14 @@ fn links_lose_and_duplicate_messages_at_the_configured_rates() {
 fn losses_within_a_batch_are_independent() {
     let mut world = world(setup(3, complete_graph(2), "delay = '50 ms'\nloss = 0.1"));
     for batch in 0..200 {
-        let requests: Vec<Request> = (0..20).map(|number| Request::Send(1, message(20 * batch + number))).collect();
+        let requests: Vec<Request> =
+            (0..20).map(|number| Request::Send(1, message(20 * batch + number))).collect();
         command(&mut world, 0, &requests);
         advance(&mut world, MILLI);
     }
     advance(&mut world, 10 * SECOND);
-    // The loss rate is the same as for messages sent one by one, and a loss does not make further losses more likely.
+    // The loss rate is the same as for messages sent one by one, and a loss does not make further
+    // losses more likely.
     assert!((305..=495).contains(&world.net().stats().lost), "{:?}", world.net().stats());
     let numbers = received(&world, 1);
     let gaps = numbers.windows(2).filter(|pair| pair[1] > pair[0] + 1).count() as u64;
@@ -108,7 +116,8 @@ fn omissions_within_a_batch_are_independent() {
     let mut world = world(setup(3, complete_graph(2), "delay = '50 ms'"));
     world.net_mut().omit(PeerId(0), 0.1, 0.0);
     for batch in 0..200 {
-        let requests: Vec<Request> = (0..20).map(|number| Request::Send(1, message(20 * batch + number))).collect();
+        let requests: Vec<Request> =
+            (0..20).map(|number| Request::Send(1, message(20 * batch + number))).collect();
         command(&mut world, 0, &requests);
         advance(&mut world, MILLI);
     }
@@ -132,7 +141,11 @@ fn messages_share_the_bandwidth_of_the_senders_uplink() {
     let mut world = world(setup(1, complete_graph(3), "delay = '100 ms'\nupload = '8 Mbit/s'"));
     // At 8 Mbit/s, a large message takes 1 s, and a message of 100 bytes takes 0.1 ms.
     let large = |number| Message { number, hops: 0, size: 1_000_000 };
-    command(&mut world, 0, &[Request::Send(1, large(1)), Request::Send(2, large(2)), Request::Send(1, message(3))]);
+    command(
+        &mut world,
+        0,
+        &[Request::Send(1, large(1)), Request::Send(2, large(2)), Request::Send(1, message(3))],
+    );
     advance(&mut world, 10 * SECOND);
     assert_eq!(arrivals(&world, 1), [1_100_000_000, 2_100_100_000]);
     assert_eq!(arrivals(&world, 2), [2_100_000_000]);

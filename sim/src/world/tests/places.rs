@@ -44,7 +44,11 @@ fn the_slower_of_two_lines_sets_the_time_of_a_transfer() {
         command(&mut world, 0, &[Request::Send(1, message(1))]);
         command(&mut world, 1, &[Request::Send(2, message(2))]);
         advance(&mut world, SECOND);
-        assert_eq!((times(&world, 1), times(&world, 2)), (vec![150], vec![50]), "{upload} to {download}");
+        assert_eq!(
+            (times(&world, 1), times(&world, 2)),
+            (vec![150], vec![50]),
+            "{upload} to {download}"
+        );
     }
 }
 
@@ -55,7 +59,10 @@ fn inputs_wait_for_a_busy_processor_and_more_cores_share_the_messages() {
         command(&mut world, 0, &[1, 2, 3].map(|number| Request::Send(1, message(number))));
         advance(&mut world, SECOND);
         assert_eq!((times(&world, 1), received(&world, 1)), (expected.to_vec(), vec![1, 2, 3]));
-        assert_eq!(world.net().processor_time(), 30 * MILLI + 3 * Processor::default().message.duration());
+        assert_eq!(
+            world.net().processor_time(),
+            30 * MILLI + 3 * Processor::default().message.duration()
+        );
     }
 }
 
@@ -74,7 +81,10 @@ fn a_timer_fires_before_the_inputs_that_wait() {
     command(&mut world, 0, &[1, 2].map(|number| Request::Send(1, message(number))));
     advance(&mut world, SECOND);
     let fired = Report::TimerFired(7, STARTED + 60 * MILLI);
-    assert_eq!(reports(&world, 1), [(60, Report::Received(0, 1)), (60, fired), (70, Report::Received(0, 2))]);
+    assert_eq!(
+        reports(&world, 1),
+        [(60, Report::Received(0, 1)), (60, fired), (70, Report::Received(0, 2))]
+    );
 }
 
 #[test]
@@ -101,31 +111,48 @@ fn counting_the_work_does_not_change_a_run() {
     };
     let ((plain, nothing), (counted, time)) = (run(false), run(true));
     assert_eq!((plain, nothing), (counted, Duration::ZERO));
-    assert!(time > 24 * Processor::default().message.duration(), "twelve messages were sent and received");
+    assert!(
+        time > 24 * Processor::default().message.duration(),
+        "twelve messages were sent and received"
+    );
 }
 
 #[test]
 fn a_commit_waits_for_a_core_and_the_sync_for_the_commit() {
     let (commit, record, message) = (Span::from_millis(10), Span::from_millis(1), Span::ZERO);
-    let processor = Processor { cores: 1, shared: true, commit, record, message, ..Processor::default() };
+    let processor =
+        Processor { cores: 1, shared: true, commit, record, message, ..Processor::default() };
     let place = Place { peers: vec![0, 1, 2], processor: Some(processor), ..Place::default() };
     let setup = setup(3, complete_graph(3), "delay = '50 ms'");
-    let mut world = world(crate::Setup { links: setup.links.with_places(vec![place]), disk_sync: 5 * MILLI, ..setup });
+    let mut world = world(crate::Setup {
+        links: setup.links.with_places(vec![place]),
+        disk_sync: 5 * MILLI,
+        ..setup
+    });
     for peer in 0..3 {
-        command(&mut world, peer, &[Request::Persist(1, 1), Request::Persist(2, 2), Request::Emit(7)]);
+        command(
+            &mut world,
+            peer,
+            &[Request::Persist(1, 1), Request::Persist(2, 2), Request::Emit(7)],
+        );
     }
     advance(&mut world, 5 * MILLI);
     // Its commit still waits, and takes no time.
     world.net_mut().crash(PeerId(1), UnsyncedWrites::Lost);
     advance(&mut world, SECOND);
-    let emitted = |peer| reports(&world, peer).into_iter().find(|(_, report)| *report == Report::Emitted(7));
-    assert_eq!([0, 1, 2].map(|peer| emitted(peer).map(|(millis, _)| millis)), [Some(17), None, Some(29)]);
+    let emitted =
+        |peer| reports(&world, peer).into_iter().find(|(_, report)| *report == Report::Emitted(7));
+    assert_eq!(
+        [0, 1, 2].map(|peer| emitted(peer).map(|(millis, _)| millis)),
+        [Some(17), None, Some(29)]
+    );
 }
 
 #[test]
 fn only_a_peer_that_was_idle_takes_time_to_wake() {
     let mut place = slow(&[1], 1, false);
-    place.processor = place.processor.map(|processor| Processor { wake: Span::from_millis(3), ..processor });
+    place.processor =
+        place.processor.map(|processor| Processor { wake: Span::from_millis(3), ..processor });
     let mut world = placed(2, vec![place]);
     command(&mut world, 0, &[1, 2].map(|number| Request::Send(1, message(number))));
     advance(&mut world, SECOND);

@@ -1,5 +1,6 @@
-//! Random inputs for two replicas, one with its coins in memory and one with its coins on a disk that answers late and in
-//! any order. Both must have the same chain, coins, payments and evidence in the end, for all engines.
+//! Random inputs for two replicas, one with its coins in memory and one with its coins on a disk
+//! that answers late and in any order. Both must have the same chain, coins, payments and evidence
+//! in the end, for all engines.
 
 use core::time::Duration;
 use std::println;
@@ -15,7 +16,9 @@ use crate::pbft::tests::validators::{self, identity, rules, validator_key};
 use crate::pbft::{self, Order, PrePrepare, Signed, View};
 use crate::pos::tests::staking;
 use crate::testing::test_peer::{P1, TestReplica};
-use crate::testing::{Branch, USERS, address, chain, claim_with_work, headers, key, output_coin, pay};
+use crate::testing::{
+    Branch, USERS, address, chain, claim_with_work, headers, key, output_coin, pay,
+};
 use crate::{Chain, Message, Params, Record, Timer, TxStatus};
 
 /// Both replicas, and everything that they were given.
@@ -37,8 +40,10 @@ fn all_params(chain: &Arc<Chain>) -> Params {
 impl Pair {
     fn new(chain: &Arc<Chain>) -> Self {
         let disk = Record::first_snapshot(chain).into_iter().collect();
-        let coins_of = |user| chain.state().coins_of(&address(user)).into_iter().map(move |coin| (user, coin));
-        let is_plain = |(_, (_, coin)): &(u8, (OutPoint, Coin))| coin.output.kind == OutputKind::Plain;
+        let coins_of =
+            |user| chain.state().coins_of(&address(user)).into_iter().map(move |coin| (user, coin));
+        let is_plain =
+            |(_, (_, coin)): &(u8, (OutPoint, Coin))| coin.output.kind == OutputKind::Plain;
         Self {
             chain: chain.clone(),
             in_memory: TestReplica::new(all_params(chain)),
@@ -58,7 +63,8 @@ impl Pair {
 
     fn deliver(&mut self, block: &Block) {
         for node in [&mut self.in_memory, &mut self.on_disk] {
-            // Decoded as from another process: without the results of connecting it, which are values in memory.
+            // Decoded as from another process: without the results of connecting it, which are
+            // values in memory.
             let block = wire::decode(&wire::encode(block)).expect("a block can be decoded");
             node.gossip_block(P1, &block);
         }
@@ -82,8 +88,9 @@ impl Pair {
         self.in_memory.answer_loads();
     }
 
-    /// Gives everything again to both replicas, because a replica may ignore what it gets while it reads its disk. Neither
-    /// takes blocks of stake from a long branch before it has requested them.
+    /// Gives everything again to both replicas, because a replica may ignore what it gets while it
+    /// reads its disk. Neither takes blocks of stake from a long branch before it has requested
+    /// them.
     fn finish(&mut self, best: &[Block]) {
         self.on_disk.answer_loads();
         if self.chain.pos().is_some()
@@ -156,10 +163,12 @@ fn play(chain: &Arc<Chain>, seed: u64) {
                 pair.submitted.push(tx);
             }
             5 => {
-                // Both replicas must have accepted a payment before it is confirmed, or only one knows its status.
+                // Both replicas must have accepted a payment before it is confirmed, or only one
+                // knows its status.
                 pair.on_disk.answer_loads();
                 let nodes = [&pair.in_memory, &pair.on_disk];
-                let is_open = |tx: &&Tx| nodes.iter().all(|node| node.peer.mempool().contains(&tx.id()));
+                let is_open =
+                    |tx: &&Tx| nodes.iter().all(|node| node.peer.mempool().contains(&tx.id()));
                 let open = pair.submitted.iter().filter(is_open);
                 let mut open = open.filter(|tx| main.state.coin(&tx.inputs[0].coin).is_some());
                 if let Some(tx) = open.next().cloned() {
@@ -196,7 +205,9 @@ fn play(chain: &Arc<Chain>, seed: u64) {
 
 #[test]
 fn a_replica_with_its_coins_on_disk_behaves_like_one_that_has_them_in_memory() {
-    for (name, chain) in [("work", chain()), ("stake", staking::chain(true)), ("votes", validators::chain())] {
+    for (name, chain) in
+        [("work", chain()), ("stake", staking::chain(true)), ("votes", validators::chain())]
+    {
         for seed in 0..40 {
             println!("{name}, seed {seed}");
             play(&chain, seed);
@@ -208,7 +219,8 @@ fn a_replica_with_its_coins_on_disk_behaves_like_one_that_has_them_in_memory() {
 fn a_validator_reads_the_coins_of_a_proposal_before_it_votes() {
     let chain = validators::chain();
     let params = Params { signer: Some(validator_key(1)), ..small_params(&chain) };
-    let mut node = TestReplica::restored(params, Record::first_snapshot(&chain).into_iter().collect());
+    let mut node =
+        TestReplica::restored(params, Record::first_snapshot(&chain).into_iter().collect());
     node.connect(P1);
     node.authenticate(P1, validator_key(0).public());
     let proposal = Branch::new(&chain).changed_block(&[payment(&chain, 0)], |_, _| {});
@@ -216,7 +228,8 @@ fn a_validator_reads_the_coins_of_a_proposal_before_it_votes() {
     let (height, id, parent) = (proposal.height(), proposal.id(), proposal.header().parent);
     let order = PrePrepare(Order { view: View(0), height, id, parent });
     let order = Signed::new(&rules(&chain), &identity(0), order);
-    let effects = node.receive(P1, Message::Agreement(pbft::Message::PrePrepare { order, proposal }));
+    let effects =
+        node.receive(P1, Message::Agreement(pbft::Message::PrePrepare { order, proposal }));
     let is_vote = |text: &String| text.ends_with(": prepare");
     assert!(effects.iter().any(|text| text.starts_with("load 82")), "{effects:?}");
     assert!(!effects.iter().any(is_vote), "{effects:?}");

@@ -1,4 +1,5 @@
-//! The strategies of double-spend attacks, and how each is run on a real network and in the simulator.
+//! The strategies of double-spend attacks, and how each is run on a real network and in the
+//! simulator.
 
 use synod_localnet::attack::Strategy;
 use synod_scenario::attack::strategy;
@@ -6,19 +7,23 @@ use synod_scenario::attack::strategy;
 /// The strategy of a double-spend attack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(in crate::cli::attack) enum StrategyArg {
-    /// Control all connections of the merchant's peer and show it a separate branch (Heilman et al. 2015)
+    /// Control all connections of the merchant's peer and show it a separate branch (Heilman et
+    /// al. 2015)
     Eclipse,
-    /// Mine a block with the conflicting payment before paying the merchant (Hal Finney, 2011); not with --sim
+    /// Mine a block with the conflicting payment before paying the merchant (Hal Finney, 2011); not
+    /// with --sim
     Finney,
-    /// Mine a secret branch and release it when it has more work than the public one (Nakamoto 2008, section 11;
-    /// Rosenfeld 2014)
+    /// Mine a secret branch and release it when it has more work than the public one (Nakamoto
+    /// 2008, section 11; Rosenfeld 2014)
     Majority,
-    /// Split the network and send one of the two payments to each side; the side with more work wins
+    /// Split the network and send one of the two payments to each side; the side with more work
+    /// wins
     Partition,
-    /// Send the payment to the merchant's peer and, at the same time, the conflicting one to all others (Karame et al.
-    /// 2012)
+    /// Send the payment to the merchant's peer and, at the same time, the conflicting one to all
+    /// others (Karame et al. 2012)
     Race,
-    /// When the others find a block, send a secret block with the payment to the merchant alone (vector76, 2011)
+    /// When the others find a block, send a secret block with the payment to the merchant alone
+    /// (vector76, 2011)
     Vector76,
 }
 

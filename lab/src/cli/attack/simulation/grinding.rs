@@ -1,4 +1,5 @@
-//! `synod attack grinding --sim`: simulates a staker that grinds the lottery, with both kinds of seeds.
+//! `synod attack grinding --sim`: simulates a staker that grinds the lottery, with both kinds of
+//! seeds.
 
 use synod_experiment::plot::{Plot, Point, Series};
 use synod_ledger::Lottery;
@@ -48,10 +49,18 @@ impl SimulatedAttack for GrindingGridReport {
             let name = format!("{}, {} variants", name(cells[0].lottery), cells[0].variants);
             Series { name, points: points.collect(), line: Vec::new() }
         });
-        let shares = || (0..=LINE_STEPS).map(|step| SHARE_MAX * f64::from(step) / f64::from(LINE_STEPS));
-        let line = |name: &str, line: Vec<(f64, f64)>| Series { name: name.into(), points: Vec::new(), line };
+        let shares =
+            || (0..=LINE_STEPS).map(|step| SHARE_MAX * f64::from(step) / f64::from(LINE_STEPS));
+        let line = |name: &str, line: Vec<(f64, f64)>| Series {
+            name: name.into(),
+            points: Vec::new(),
+            line,
+        };
         let fair = line("honest minting", shares().map(|share| (share, share)).collect());
-        let bound = line("bound with epochs", shares().map(|share| (share, share / (1.0 - share))).collect());
+        let bound = line(
+            "bound with epochs",
+            shares().map(|share| (share, share / (1.0 - share))).collect(),
+        );
         Plot {
             title: "Grinding: the attacker's share of the blocks".into(),
             x: "the attacker's share of the stake".into(),
@@ -64,7 +73,16 @@ impl SimulatedAttack for GrindingGridReport {
     }
 
     fn text(&self, shell: Shell) -> String {
-        let header = ["LOTTERY", "#VARIANTS", "#SHARE OF STAKE", "#BLOCKS", "#SHARE OF BLOCKS", "99 %", "#BOUND", ""];
+        let header = [
+            "LOTTERY",
+            "#VARIANTS",
+            "#SHARE OF STAKE",
+            "#BLOCKS",
+            "#SHARE OF BLOCKS",
+            "99 %",
+            "#BOUND",
+            "",
+        ];
         let mut table = shell.table(&header);
         // After an interruption, cells without runs are left out.
         for cell in self.cells.iter().filter(|cell| cell.runs > 0) {

@@ -7,7 +7,9 @@ use synod_scenario::attack::theory;
 use synod_scenario::duel::Wait;
 
 use super::partition::{depth_plot, depth_series};
-use super::{SimulatedAttack, or_default, reject_options, show_interval, simulate, verdict, write_plot};
+use super::{
+    SimulatedAttack, or_default, reject_options, show_interval, simulate, verdict, write_plot,
+};
 use crate::cli::attack::double_spend::{DoubleSpendArgs, GIVE_UP};
 use crate::cli::context::Context;
 use crate::cli::layout::wrap;
@@ -15,8 +17,12 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::{Shell, format_number, render};
 
-pub(in crate::cli::attack) async fn majority(context: &Context, args: DoubleSpendArgs) -> Result<Exit, CommandError> {
-    let without_effect = [("--span", !args.span.is_empty()), ("--merchant-share", !args.merchant_share.is_empty())];
+pub(in crate::cli::attack) async fn majority(
+    context: &Context,
+    args: DoubleSpendArgs,
+) -> Result<Exit, CommandError> {
+    let without_effect =
+        [("--span", !args.span.is_empty()), ("--merchant-share", !args.merchant_share.is_empty())];
     reject_options(&args, &without_effect)?;
     let default = DoubleSpendGrid::default();
     let runs_min = args.runs.unwrap_or(default.runs_min);
@@ -62,12 +68,14 @@ impl SimulatedAttack for DoubleSpendGridReport {
 
 fn text(shell: Shell, report: &DoubleSpendGridReport) -> String {
     let has_delays = report.grid.delays != [0.0];
-    let mut header = vec!["#SHARE", "#Z", "#SUCCESS", "99 %", "#THEORY", "#ROSENFELD", "#NAKAMOTO", ""];
+    let mut header =
+        vec!["#SHARE", "#Z", "#SUCCESS", "99 %", "#THEORY", "#ROSENFELD", "#NAKAMOTO", ""];
     header.splice(2..2, has_delays.then_some("#DELAY"));
     let mut table = shell.table(&header);
     // After an interruption, cells without runs are left out.
     for cell in report.cells.iter().filter(|cell| cell.runs > 0) {
-        let [rosenfeld, nakamoto] = [theory::rosenfeld, theory::nakamoto].map(|of| of(cell.share, cell.confirmations));
+        let [rosenfeld, nakamoto] =
+            [theory::rosenfeld, theory::nakamoto].map(|of| of(cell.share, cell.confirmations));
         let mut row = vec![cell.share.to_string(), cell.confirmations.to_string()];
         row.extend(has_delays.then(|| cell.delay.to_string()));
         row.extend([format_number(cell.success), show_interval(&cell.interval)]);
@@ -88,24 +96,30 @@ fn text(shell: Shell, report: &DoubleSpendGridReport) -> String {
         (true, false) => "Some tested cells disagree with it.",
     };
     let explanation = format!(
-        "{} races between two replicas. THEORY is {author} model for this attacker, who gives up {} blocks behind. \
-         {conclusion} Nakamoto lets honest blocks come at fixed times, which understates the risk.",
+        "{} races between two replicas. THEORY is {author} model for this attacker, who gives up \
+         {} blocks behind. {conclusion} Nakamoto lets honest blocks come at fixed times, which \
+         understates the risk.",
         report.runs, report.grid.behind_max
     );
     let advice = report.grid.shares.iter().map(|share| confirmations_needed(*share));
-    let paragraphs: Vec<String> = [explanation].into_iter().chain(advice).map(|text| wrap(shell, &text)).collect();
+    let paragraphs: Vec<String> =
+        [explanation].into_iter().chain(advice).map(|text| wrap(shell, &text)).collect();
     format!("{}\n\n{}", render(&table), paragraphs.join("\n\n"))
 }
 
 fn success_plot(report: &DoubleSpendGridReport) -> Plot {
-    let (delay_count, confirmations_count) = (report.grid.delays.len(), report.grid.confirmations.len());
+    let (delay_count, confirmations_count) =
+        (report.grid.delays.len(), report.grid.confirmations.len());
     // The cells are ordered by share, then by confirmations, then by delay.
-    let lines = (0..report.grid.shares.len()).flat_map(|share| (0..delay_count).map(move |delay| (share, delay)));
+    let lines = (0..report.grid.shares.len())
+        .flat_map(|share| (0..delay_count).map(move |delay| (share, delay)));
     let series = lines.map(|(share_index, delay_index)| {
         let cell_index = move |confirmations_index: usize| {
             (share_index * confirmations_count + confirmations_index) * delay_count + delay_index
         };
-        let cells = || (0..confirmations_count).filter_map(move |index| report.cells.get(cell_index(index)));
+        let cells = || {
+            (0..confirmations_count).filter_map(move |index| report.cells.get(cell_index(index)))
+        };
         let (share, delay) = (report.grid.shares[share_index], report.grid.delays[delay_index]);
         let points = cells().filter(|cell| !cell.is_untested && cell.runs > 0).map(|cell| Point {
             x: cell.confirmations as f64,
@@ -114,7 +128,11 @@ fn success_plot(report: &DoubleSpendGridReport) -> Plot {
             high: cell.interval.high,
         });
         let line = cells().map(|cell| (cell.confirmations as f64, cell.expected));
-        let name = if delay > 0.0 { format!("share {share}, delay {delay}") } else { format!("share {share}") };
+        let name = if delay > 0.0 {
+            format!("share {share}, delay {delay}")
+        } else {
+            format!("share {share}")
+        };
         Series { name, points: points.collect(), line: line.collect() }
     });
     Plot {

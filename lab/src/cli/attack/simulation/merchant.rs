@@ -1,5 +1,5 @@
-//! `synod attack double-spend --sim`: the strategies `eclipse`, `race` and `vector76`, whose success depends on the
-//! merchant's connections.
+//! `synod attack double-spend --sim`: the strategies `eclipse`, `race` and `vector76`, whose
+//! success depends on the merchant's connections.
 
 use synod_experiment::plot::{Plot, Point, Series};
 use synod_scenario::attack::strategy::{Strategy, StrategyCell, StrategyGrid, StrategyGridReport};
@@ -126,14 +126,16 @@ type Line = (f64, f64, u64, f64);
 fn plot(report: &StrategyGridReport) -> Plot {
     let is_eclipse = report.grid.strategy == Strategy::Eclipse;
     let line_of = |cell: &StrategyCell| -> Line {
-        // For an eclipse, the x-axis shows the duration. For other strategies, it shows the number of confirmations, so
-        // that a line has cells with different numbers.
+        // For an eclipse, the x-axis shows the duration. For other strategies, it shows the number
+        // of confirmations, so that a line has cells with different numbers.
         let confirmations = if is_eclipse { cell.confirmations } else { 0 };
         (cell.share, cell.merchant_share, confirmations, cell.delay)
     };
     let series = distinct(report.cells.iter().map(line_of)).into_iter().map(|line| {
-        let cells: Vec<&StrategyCell> = report.cells.iter().filter(|cell| line_of(cell) == line).collect();
-        let x_of = |cell: &StrategyCell| if is_eclipse { cell.span } else { cell.confirmations as f64 };
+        let cells: Vec<&StrategyCell> =
+            report.cells.iter().filter(|cell| line_of(cell) == line).collect();
+        let x_of =
+            |cell: &StrategyCell| if is_eclipse { cell.span } else { cell.confirmations as f64 };
         let points = cells.iter().filter(|cell| cell.runs > 0).map(|cell| Point {
             x: x_of(cell),
             y: cell.success,
@@ -146,9 +148,13 @@ fn plot(report: &StrategyGridReport) -> Plot {
         };
         Series { name: line_name(report, line), points: points.collect(), line: theory }
     });
-    let (x_name, x_label) = if is_eclipse { ("duration", "block times") } else { ("confirmations", "confirmations z") };
+    let (x_name, x_label) =
+        if is_eclipse { ("duration", "block times") } else { ("confirmations", "confirmations z") };
     Plot {
-        title: format!("Double spends by {}: success by {x_name}, theory as lines", report.grid.strategy.name()),
+        title: format!(
+            "Double spends by {}: success by {x_name}, theory as lines",
+            report.grid.strategy.name()
+        ),
         x: x_label.into(),
         y: "probability of success".into(),
         is_log_x: is_eclipse,
@@ -158,7 +164,10 @@ fn plot(report: &StrategyGridReport) -> Plot {
     }
 }
 
-fn line_name(report: &StrategyGridReport, (share, merchant_share, confirmations, delay): Line) -> String {
+fn line_name(
+    report: &StrategyGridReport,
+    (share, merchant_share, confirmations, delay): Line,
+) -> String {
     let mut name = format!("share {share}");
     if report.grid.merchant_shares.len() > 1 {
         name += &format!(", merchant share {merchant_share}");
@@ -173,11 +182,14 @@ fn line_name(report: &StrategyGridReport, (share, merchant_share, confirmations,
 }
 
 /// The theoretical success rate of an eclipse, also for durations between those of the grid.
-fn eclipse_theory(grid: &StrategyGrid, (share, merchant_share, confirmations, _): Line) -> Vec<(f64, f64)> {
+fn eclipse_theory(
+    grid: &StrategyGrid,
+    (share, merchant_share, confirmations, _): Line,
+) -> Vec<(f64, f64)> {
     let minimum = grid.spans.iter().copied().fold(f64::INFINITY, f64::min);
     let maximum = grid.spans.iter().copied().fold(0.0, f64::max);
-    let steps =
-        (0..=LINE_STEPS).map(|step| minimum * (maximum / minimum).powf(f64::from(step) / f64::from(LINE_STEPS)));
+    let steps = (0..=LINE_STEPS)
+        .map(|step| minimum * (maximum / minimum).powf(f64::from(step) / f64::from(LINE_STEPS)));
     let merchant = merchant_share * (1.0 - share);
     steps.map(|span| (span, theory::eclipse(share, merchant, confirmations, span))).collect()
 }
@@ -203,7 +215,11 @@ mod tests {
             runs_max: 20,
             ..StrategyGrid::of(strategy)
         };
-        let grid = StrategyGrid { confirmations: vec![0, 2], spans: vec![4.0, 16.0], ..small_grid(Strategy::Eclipse) };
+        let grid = StrategyGrid {
+            confirmations: vec![0, 2],
+            spans: vec![4.0, 16.0],
+            ..small_grid(Strategy::Eclipse)
+        };
         let drawn = plot(&grid.run(1, |_| Watch::GoOn).expect("the grid is valid"));
         assert_eq!(names(&drawn), ["share 0.2, z = 0", "share 0.2, z = 2"]);
         let Series { points, line, .. } = &drawn.series[1];
@@ -211,7 +227,11 @@ mod tests {
         assert_eq!(line.len(), LINE_STEPS as usize + 1);
         assert_eq!((line[0].0, line[0].1), (4.0, theory::eclipse(0.2, 0.0, 2, 4.0)));
 
-        let grid = StrategyGrid { delays: vec![0.0, 0.5], confirmations: vec![0, 1], ..small_grid(Strategy::Race) };
+        let grid = StrategyGrid {
+            delays: vec![0.0, 0.5],
+            confirmations: vec![0, 1],
+            ..small_grid(Strategy::Race)
+        };
         let drawn = plot(&grid.run(1, |_| Watch::GoOn).expect("the grid is valid"));
         assert_eq!(names(&drawn), ["share 0.2, delay 0", "share 0.2, delay 0.5"]);
         assert_eq!(

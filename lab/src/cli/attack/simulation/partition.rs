@@ -1,4 +1,5 @@
-//! `synod attack double-spend --sim --strategy partition`: the depth of the reorganisation when a partition heals.
+//! `synod attack double-spend --sim --strategy partition`: the depth of the reorganisation when a
+//! partition heals.
 
 use synod_experiment::plot::{Plot, Point, Series};
 use synod_scenario::attack::depth::{EXPECTED_MIN, PartitionGrid, PartitionGridReport, ReorgDepth};
@@ -10,7 +11,10 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::{Shell, format_number, render};
 
-pub(in crate::cli::attack) async fn partition(context: &Context, args: DoubleSpendArgs) -> Result<Exit, CommandError> {
+pub(in crate::cli::attack) async fn partition(
+    context: &Context,
+    args: DoubleSpendArgs,
+) -> Result<Exit, CommandError> {
     let without_effect = [
         ("--in-hand", args.in_hand.is_some()),
         ("--held", args.held),
@@ -61,7 +65,17 @@ fn plot(report: &PartitionGridReport) -> Plot {
 }
 
 fn text(shell: Shell, report: &PartitionGridReport) -> String {
-    let header = ["#SHARE", "#SPAN", "#RUNS", "#DEPTH", "#RUNS THIS DEEP", "#PROBABILITY", "99 %", "#THEORY", ""];
+    let header = [
+        "#SHARE",
+        "#SPAN",
+        "#RUNS",
+        "#DEPTH",
+        "#RUNS THIS DEEP",
+        "#PROBABILITY",
+        "99 %",
+        "#THEORY",
+        "",
+    ];
     let mut table = shell.table(&header);
     for cell in report.cells.iter().filter(|cell| cell.runs > 0) {
         for depth in cell.depths.iter().filter(|depth| !depth.is_untested) {
@@ -89,8 +103,8 @@ fn text(shell: Shell, report: &PartitionGridReport) -> String {
     format!("{}\n\n{} partitions between two replicas. {conclusion}", render(&table), report.runs)
 }
 
-/// Plots, for each depth, the probability of a reorganisation of at least this depth. Leaves out depths whose
-/// theoretical probability is below [`EXPECTED_MIN`].
+/// Plots, for each depth, the probability of a reorganisation of at least this depth. Leaves out
+/// depths whose theoretical probability is below [`EXPECTED_MIN`].
 pub(super) fn depth_series(name: String, depths: &[ReorgDepth]) -> Series {
     let depths = || depths.iter().filter(|depth| depth.expected >= EXPECTED_MIN);
     let points = depths().filter(|depth| !depth.is_untested).map(|depth| Point {

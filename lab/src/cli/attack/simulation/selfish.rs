@@ -1,7 +1,10 @@
-//! `synod attack selfish-mining --sim`: simulates selfish mining and compares the revenue with Eyal and Sirer 2014.
+//! `synod attack selfish-mining --sim`: simulates selfish mining and compares the revenue with Eyal
+//! and Sirer 2014.
 
 use synod_experiment::plot::{Plot, Point, Series};
-use synod_scenario::attack::selfish::{ALPHA_MAX, Gain, SelfishMiningGrid, SelfishMiningGridReport};
+use synod_scenario::attack::selfish::{
+    ALPHA_MAX, Gain, SelfishMiningGrid, SelfishMiningGridReport,
+};
 use synod_scenario::attack::theory;
 
 use super::{SimulatedAttack, SimulationArgs, show_interval, simulate};
@@ -39,8 +42,17 @@ impl SimulatedAttack for SelfishMiningGridReport {
 }
 
 fn text(shell: Shell, report: &SelfishMiningGridReport) -> String {
-    let mut table =
-        shell.table(&["#GAMMA", "#ALPHA", "#BLOCKS", "#REVENUE", "99 %", "#THEORY", "", "PROFITABLE", "#THRESHOLD"]);
+    let mut table = shell.table(&[
+        "#GAMMA",
+        "#ALPHA",
+        "#BLOCKS",
+        "#REVENUE",
+        "99 %",
+        "#THEORY",
+        "",
+        "PROFITABLE",
+        "#THRESHOLD",
+    ]);
     // After an interruption, cells without runs are left out.
     for cell in report.cells.iter().filter(|cell| cell.runs > 0) {
         let verdict = if cell.is_as_expected() { "as expected" } else { "NOT AS EXPECTED" };
@@ -63,7 +75,9 @@ fn text(shell: Shell, report: &SelfishMiningGridReport) -> String {
     }
     let conclusion = match (report.is_complete, report.is_as_expected) {
         (false, _) => "Interrupted before all runs ended.",
-        (true, true) => "All cells agree with equation 8 of Eyal and Sirer 2014 (joint confidence level 99 %).",
+        (true, true) => {
+            "All cells agree with equation 8 of Eyal and Sirer 2014 (joint confidence level 99 %)."
+        }
         (true, false) => "Some cells disagree with equation 8 of Eyal and Sirer 2014.",
     };
     format!("{}\n\n{conclusion}", render(&table))
@@ -71,21 +85,27 @@ fn text(shell: Shell, report: &SelfishMiningGridReport) -> String {
 
 fn revenue_plot(report: &SelfishMiningGridReport) -> Plot {
     // The cells are ordered by γ, then by α.
-    let series = report.grid.gammas.iter().zip(report.cells.chunks(report.grid.alphas.len())).map(|(gamma, cells)| {
-        let cells = cells.iter().filter(|cell| cell.runs > 0);
-        let points = cells.map(|cell| Point {
-            x: cell.alpha,
-            y: cell.revenue,
-            low: cell.interval.low,
-            high: cell.interval.high,
-        });
-        let line = (0..=LINE_STEPS).map(|step| {
-            let alpha = ALPHA_MAX * f64::from(step) / f64::from(LINE_STEPS);
-            (alpha, theory::selfish_revenue(alpha, *gamma))
-        });
-        Series { name: format!("γ = {gamma}"), points: points.collect(), line: line.collect() }
-    });
-    let honest = Series { name: "honest mining".into(), points: Vec::new(), line: vec![(0.0, 0.0), (0.5, 0.5)] };
+    let series = report.grid.gammas.iter().zip(report.cells.chunks(report.grid.alphas.len())).map(
+        |(gamma, cells)| {
+            let cells = cells.iter().filter(|cell| cell.runs > 0);
+            let points = cells.map(|cell| Point {
+                x: cell.alpha,
+                y: cell.revenue,
+                low: cell.interval.low,
+                high: cell.interval.high,
+            });
+            let line = (0..=LINE_STEPS).map(|step| {
+                let alpha = ALPHA_MAX * f64::from(step) / f64::from(LINE_STEPS);
+                (alpha, theory::selfish_revenue(alpha, *gamma))
+            });
+            Series { name: format!("γ = {gamma}"), points: points.collect(), line: line.collect() }
+        },
+    );
+    let honest = Series {
+        name: "honest mining".into(),
+        points: Vec::new(),
+        line: vec![(0.0, 0.0), (0.5, 0.5)],
+    };
     Plot {
         title: "Selfish mining: the pool's share of revenue, equation 8 as lines".into(),
         x: "the pool's share of the hash rate α".into(),

@@ -11,7 +11,10 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::{Shell, format_number, render};
 
-pub(in crate::cli::attack) async fn stakes(context: &Context, args: DoubleSpendArgs) -> Result<Exit, CommandError> {
+pub(in crate::cli::attack) async fn stakes(
+    context: &Context,
+    args: DoubleSpendArgs,
+) -> Result<Exit, CommandError> {
     let without_effect = [
         ("--in-hand", args.in_hand.is_some()),
         ("--held", args.held),
@@ -97,7 +100,11 @@ fn text(shell: Shell, report: &StakeAttackGridReport) -> String {
         (true, true) => "All tested cells agree with theory (joint confidence level 99 %).",
         (true, false) => "Some tested cells disagree with theory.",
     };
-    format!("{}\n\n{} races between proof-of-stake replicas. {conclusion}", render(&table), report.runs)
+    format!(
+        "{}\n\n{} races between proof-of-stake replicas. {conclusion}",
+        render(&table),
+        report.runs
+    )
 }
 
 fn plot(report: &StakeAttackGridReport) -> Plot {
@@ -148,7 +155,12 @@ mod tests {
         };
         let drawn = plot(&grid.run(1, |_| Watch::GoOn).expect("the grid is valid"));
         assert_eq!(drawn.series.len(), 8);
-        assert_eq!(names(&drawn)[3..5], ["share 0.4, both, without Slasher", "share 0.6, secret, with Slasher"]);
-        assert!(drawn.series.iter().all(|series| series.line.len() == 2 && series.points.is_empty()));
+        assert_eq!(
+            names(&drawn)[3..5],
+            ["share 0.4, both, without Slasher", "share 0.6, secret, with Slasher"]
+        );
+        assert!(
+            drawn.series.iter().all(|series| series.line.len() == 2 && series.points.is_empty())
+        );
     }
 }
