@@ -202,7 +202,8 @@ impl Patch {
         let file = head.lines().find_map(|line| line.strip_prefix("+++ b/"));
         let file = PathBuf::from(file.unwrap_or_else(|| panic!("{name} has no line `+++ b/FILE`")));
         let test = head.lines().find_map(|line| line.strip_prefix("Test: ")).map(str::to_string);
-        let (mut before, mut after) = (String::new(), String::new());
+        let mut before = String::new();
+        let mut after = String::new();
         for line in body.lines().skip(1) {
             let (mark, rest) = line.split_at(line.len().min(1));
             for (side, is_included) in [(&mut before, mark != "+"), (&mut after, mark != "-")] {

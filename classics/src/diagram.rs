@@ -85,7 +85,8 @@ impl Diagram {
         story: &[Line],
         quiet: &[&str],
     ) -> Self {
-        let (lanes, millis) = (names.len().min(LANES_MAX), |at: Time| at.0 as f64 / 1e6);
+        let lanes = names.len().min(LANES_MAX);
+        let millis = |at: Time| at.0 as f64 / 1e6;
         let mut steps: Vec<((usize, bool), Step)> = Vec::new();
         let mut crashed = BTreeSet::new();
         for (index, event) in trace.iter().enumerate() {
@@ -154,9 +155,12 @@ impl Diagram {
         let messages =
             self.steps.iter().filter(|step| step.sender().is_some() && !step.is_quiet).count();
         let lines_kept = lines.min(rows - messages.min(rows / 3));
-        let (gap, messages_kept) =
-            (lines_kept - lines_kept / 3..lines - lines_kept / 3, rows - lines_kept);
-        let (mut steps, mut kept, mut line, mut message) = (Vec::new(), 0, 0, 0);
+        let gap = lines_kept - lines_kept / 3..lines - lines_kept / 3;
+        let messages_kept = rows - lines_kept;
+        let mut steps = Vec::new();
+        let mut kept = 0;
+        let mut line = 0;
+        let mut message = 0;
         for step in self.steps.iter().filter(|step| !step.is_quiet) {
             let (is_kept, mark) = match step.sender() {
                 None => (

@@ -164,8 +164,10 @@ pub fn examine(setup: &Setup, effort: Effort) -> Report {
             .as_ref()
             .map(|(failing, violation)| (failing.options(), violation.clone())),
     };
-    let (name, claim, options, excluded) =
-        (classic.name, classic.claim, shown.options(), shown.excluded());
+    let name = classic.name;
+    let claim = classic.claim;
+    let options = shown.options();
+    let excluded = shown.excluded();
     let seen = outcome.finding.map_or_else(|violation| violation, |seen| seen.text);
     Report { name, claim, options, excluded, seen, seeds, costs, verdict, diagram: outcome.diagram }
 }
@@ -193,8 +195,10 @@ fn measure(classic: &'static Classic, cost: &Cost, jobs: usize) -> CostTable {
                 0.05,
             )
         };
-        let (measured, theory) = (of(cost.figure), (cost.theory)(at as f64));
-        let (mean, error) = (measured.mean, (measured.high - measured.low) / 2.0);
+        let measured = of(cost.figure);
+        let theory = (cost.theory)(at as f64);
+        let mean = measured.mean;
+        let error = (measured.high - measured.low) / 2.0;
         let holds = match cost.bound {
             // Twice the interval, because all classics together have some hundred rows.
             Bound::About(share) => (mean - theory).abs() <= 2.0 * error + share * theory,

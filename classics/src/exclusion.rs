@@ -54,7 +54,9 @@ fn leave<P: Process<Fact = Fact>>(cx: &mut Context<'_, P>) {
 
 /// Never two inside, and everybody that is alive gets in.
 fn judge<P: Process<Fact = Fact>>(run: &Run<P>) -> Finding {
-    let (mut inside, mut waiting, mut entries) = (None, BTreeSet::new(), Vec::new());
+    let mut inside = None;
+    let mut waiting = BTreeSet::new();
+    let mut entries = Vec::new();
     for &(at, by, fact) in &run.facts {
         match fact {
             Fact::Wants => _ = waiting.insert(by),

@@ -192,10 +192,8 @@ impl Operation {
 
 impl fmt::Display for Operation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (verb, value) = (
-            if self.is_write { "writes" } else { "reads" },
-            self.value.as_deref().unwrap_or("nothing"),
-        );
+        let verb = if self.is_write { "writes" } else { "reads" };
+        let value = self.value.as_deref().unwrap_or("nothing");
         write!(f, "{} {verb} {} = {value} at {}", self.process, self.key, self.begin)
     }
 }

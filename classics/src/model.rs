@@ -146,7 +146,8 @@ impl Model {
                 (some.of(setup.nodes - self.spared), 0)
             }
         };
-        let (is_timed, is_lossy) = (self.is_synchronous(), self.links == Links::Lossy);
+        let is_timed = self.is_synchronous();
+        let is_lossy = self.links == Links::Lossy;
         let is_slow = delay.1 > ms(250)
             || *drift > 0.0
             || pauses.iter().any(|pause| pause.lasts > Some(ms(1_000)));

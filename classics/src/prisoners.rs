@@ -85,7 +85,8 @@ impl Process for Node {
         };
         cx.report(Fact::Visited);
         if if cx.me == COUNTER { is_on } else { !is_on && self.0 == 0 } {
-            (self.0, is_on) = (self.0 + 1, !is_on);
+            self.0 = self.0 + 1;
+            is_on = !is_on;
             cx.say(if is_on {
                 format!("turns it on, on day {day}")
             } else {

@@ -49,7 +49,8 @@ const TIME_MAX: Duration = Duration::from_secs(120);
 impl Setup {
     /// A run without faults.
     pub fn calm(classic: &'static Classic, seed: u64) -> Self {
-        let (nodes, faults) = (classic.nodes, Faults::none(&classic.model));
+        let nodes = classic.nodes;
+        let faults = Faults::none(&classic.model);
         Self {
             classic,
             seed,
@@ -64,7 +65,8 @@ impl Setup {
 
     /// A run of a random size, with random faults that the model allows.
     pub(crate) fn random(classic: &'static Classic, seed: u64) -> Self {
-        let (rng, least) = (&mut Rng::new(seed, 0, "faults"), *classic.sizes.start());
+        let rng = &mut Rng::new(seed, 0, "faults");
+        let least = *classic.sizes.start();
         let nodes = (least + rng.below(6) as usize).min(*classic.sizes.end());
         let calm = Self::calm(classic, seed);
         let faults = if classic.has_one_schedule() {
@@ -157,7 +159,8 @@ impl Setup {
 
     /// The options that give this run.
     pub fn options(&self) -> String {
-        let (faults, calm) = (&self.faults, Self::calm(self.classic, self.seed).faults);
+        let faults = &self.faults;
+        let calm = Self::calm(self.classic, self.seed).faults;
         let mut options = vec![format!("--seed {} --nodes {}", self.seed, self.nodes)];
         options.extend(self.params.iter().map(|(name, value)| format!("--set {name}={value}")));
         for (name, episodes) in [

@@ -50,7 +50,8 @@ fn every_classic_bears_every_fault() {
     for (classic, options, seed) in all().flat_map(|it| {
         faults.iter().flat_map(move |options| (0..10).map(move |seed| (it, options, seed)))
     }) {
-        let (calm, nodes) = (Setup::calm(classic, seed), classic.sizes.start().to_string());
+        let calm = Setup::calm(classic, seed);
+        let nodes = classic.sizes.start().to_string();
         let values = options
             .iter()
             .map(|(_, value)| value.replace("FIRST", &calm.name(0)).replace("p1", &calm.name(1)));

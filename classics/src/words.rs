@@ -24,7 +24,8 @@ pub(crate) fn count(number: usize, noun: &str) -> String {
 /// `pre-commit(round 2)`.
 pub(crate) fn message(debug: &str) -> String {
     let debug = debug.replace(" { ", "(").replace(" }", ")").replace(": ", " ").replace('"', "");
-    let (mut text, mut is_in_word) = (String::new(), false);
+    let mut text = String::new();
+    let mut is_in_word = false;
     for letter in debug.chars() {
         text.extend((is_in_word && letter.is_uppercase()).then_some('-'));
         text.extend(letter.to_lowercase());

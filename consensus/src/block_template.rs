@@ -61,7 +61,8 @@ impl Context<'_> {
         to: Option<Address>,
         seal: Seal,
     ) -> BlockTemplate {
-        let (rules, height) = (self.chain().rules(), parent.height.next());
+        let rules = self.chain().rules();
+        let height = parent.height.next();
         let income = payments.iter().fold(finder_reward, |sum, tx| {
             let fee = self.mempool().fee(&tx.id()).expect("the payments come from the mempool");
             sum.checked_add(fee).expect("fees and stakes are parts of a limited supply")

@@ -97,8 +97,9 @@ impl Headers {
     /// Writes a header and the status of its block to disk.
     pub(crate) fn persist<P: Syncing>(&self, index: NodeIndex, out: &mut Out<P>) {
         let node = self.tree.at(index);
-        let (header, arrival, completed) =
-            (node.shared_header().clone(), node.arrival(), node.completed());
+        let header = node.shared_header().clone();
+        let arrival = node.arrival();
+        let completed = node.completed();
         let key = Record::header_key(node.id());
         out.persist(
             key,

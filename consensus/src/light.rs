@@ -289,7 +289,8 @@ impl Light {
         block: &Block,
         out: &mut Out<Self>,
     ) -> Result<(), Reject> {
-        let (header, rules) = (block.shared_header(), self.chain().rules());
+        let header = block.shared_header();
+        let rules = self.chain().rules();
         if is_stale(block.height(), self.tree().best_header().height()) || self.headers.is_halted()
         {
             return Ok(());
@@ -314,8 +315,10 @@ impl Light {
 
     /// Reports the best header to the host, if it has changed.
     fn report_tip(&mut self, out: &mut Out<Self>) {
-        let (reported, best) = (self.tree().at(self.reported_tip), self.tree().best_header());
-        let (tip, height) = (best.id(), best.height());
+        let reported = self.tree().at(self.reported_tip);
+        let best = self.tree().best_header();
+        let tip = best.id();
+        let height = best.height();
         if reported.id() == tip {
             return;
         }

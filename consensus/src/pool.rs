@@ -358,7 +358,8 @@ impl PaymentPool {
         payments: impl Iterator<Item = &'a Tx>,
         count_max: usize,
     ) -> Vec<TxId> {
-        let (mut ids, mut chosen) = (Vec::new(), BTreeSet::new());
+        let mut ids = Vec::new();
+        let mut chosen = BTreeSet::new();
         for tx in payments {
             let mut pending = alloc::vec![(tx.id(), false)];
             while let Some((id, are_parents_chosen)) = pending.pop() {

@@ -165,7 +165,8 @@ impl PosRule {
             self.block_time(),
             self.future_max(),
         );
-        let (weighted, on_time) = (U256::from(intervals.weighted), U256::from(intervals.on_time));
+        let weighted = U256::from(intervals.weighted);
+        let on_time = U256::from(intervals.on_time);
         let next = U256::from(sum) * on_time / (weighted * U256::from(window));
         u64::try_from(next).unwrap_or(u64::MAX).max(1)
     }
@@ -186,8 +187,8 @@ impl PosRule {
         if self.lottery == Lottery::Parent {
             return parent.0;
         }
-        let (blocks, height) =
-            (self.epoch_blocks(), tree.get(parent).expect("the parent is in the tree").height().0);
+        let blocks = self.epoch_blocks();
+        let height = tree.get(parent).expect("the parent is in the tree").height().0;
         // The first epoch has the heights 1 to `blocks`. The first two epochs have no epoch before
         // their last one.
         let Some(last) =

@@ -147,7 +147,8 @@ impl PowRule {
         let divisor = U256::from(window);
         // The sum of the targets would overflow. So each target is divided by the window before it
         // is added, and the remainders are summed and divided separately.
-        let (mut mean, mut remainders) = (U256::ZERO, U256::ZERO);
+        let mut mean = U256::ZERO;
+        let mut remainders = U256::ZERO;
         for age in 0..window as usize {
             let target = targets.get(age).copied().unwrap_or(initial_target);
             mean += target / divisor;
@@ -156,7 +157,8 @@ impl PowRule {
         mean += remainders / divisor;
         let intervals =
             Intervals::of(self.version, times, window, self.block_time(), self.future_max());
-        let (weighted, on_time) = (U256::from(intervals.weighted), U256::from(intervals.on_time));
+        let weighted = U256::from(intervals.weighted);
+        let on_time = U256::from(intervals.on_time);
         // This is mean × weighted / on_time. Dividing first avoids an overflow. Adding the
         // remainder's part keeps the target exactly the same if the blocks are on time.
         let next = (mean / on_time)

@@ -55,7 +55,8 @@ pub struct StoredCoin {
 impl StoredCoin {
     /// The output that created the coin. `key` is the record's key.
     pub fn outpoint(&self, key: &Key) -> OutPoint {
-        let (mut tx, mut index) = (key.name, [0; 4]);
+        let mut tx = key.name;
+        let mut index = [0; 4];
         index.copy_from_slice(&tx.0[28..]);
         tx.0[28..].copy_from_slice(&self.tx_end);
         OutPoint { tx: TxId(tx), index: u32::from_be_bytes(index) }

@@ -199,7 +199,9 @@ impl Replica {
         now: Time,
         out: &'a mut Out<Self>,
     ) -> (&'a mut AnyEngine, Context<'a>) {
-        let (store, pool, neighbours) = (&self.store, &self.pool, &self.downloader.neighbours);
+        let store = &self.store;
+        let pool = &self.pool;
+        let neighbours = &self.downloader.neighbours;
         (
             &mut self.engine,
             Context {
@@ -216,7 +218,8 @@ impl Replica {
     }
 
     fn announcer<'a>(&'a mut self, now: Time, out: &'a mut Out<Self>) -> Announcer<'a> {
-        let (state, neighbours) = (&mut self.announcements, &mut self.downloader.neighbours);
+        let state = &mut self.announcements;
+        let neighbours = &mut self.downloader.neighbours;
         Announcer { state, store: &self.store, neighbours, now, out }
     }
 
@@ -340,7 +343,8 @@ impl Replica {
         if message.is_too_long() {
             return out.reject(from, Reject::TooMany);
         }
-        let (store, neighbours) = (&self.store, &mut self.downloader.neighbours);
+        let store = &self.store;
+        let neighbours = &mut self.downloader.neighbours;
         match message {
             Message::Agreement(_)
             | Message::Client(_)
@@ -482,10 +486,13 @@ impl Protocol for Replica {
     /// connect the blocks on disk again, one by one: those after the [snapshot](Record::Snapshot),
     /// or all.
     fn restore(params: Params, disk: impl Iterator<Item = (Key, Record)>) -> Self {
-        let (mut headers, mut local_txs, mut engine_records) =
-            (Vec::new(), LocalTxs::default(), Vec::new());
-        let (mut snapshot, mut stakes, mut decided, mut play_time) =
-            (None, None, Vec::new(), Time::ZERO);
+        let mut headers = Vec::new();
+        let mut local_txs = LocalTxs::default();
+        let mut engine_records = Vec::new();
+        let mut snapshot = None;
+        let mut stakes = None;
+        let mut decided = Vec::new();
+        let mut play_time = Time::ZERO;
         for (key, record) in disk {
             match record {
                 Record::Agreement(_)

@@ -146,7 +146,8 @@ impl ChainStore {
         // This block may complete the chains of stored descendants. The headers of these
         // descendants are written again with their positions in the order of completion, because
         // that order breaks ties.
-        let (mut next, mut pending) = (Some(index), Vec::new());
+        let mut next = Some(index);
+        let mut pending = Vec::new();
         while let Some(index) = next.take().or_else(|| pending.pop()) {
             self.headers.persist(index, out);
             let first_child = pending.len();

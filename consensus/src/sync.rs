@@ -245,7 +245,8 @@ impl<P: Syncing> CatchUp<'_, P> {
         answer: Vec<SharedHeader>,
     ) -> Option<Vec<SharedHeader>> {
         let headers = self.headers;
-        let (rule, tree) = (headers.chain.rule(), &headers.tree);
+        let rule = headers.chain.rule();
+        let tree = &headers.tree;
         let presync = self.state.neighbours.get_mut(from)?.rare_mut().presync.take();
         let Some(first) = answer.first() else { return Some(answer) };
         let weight_min = weight_min(rule, self.state.withheld.best_available(tree));

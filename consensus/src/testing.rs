@@ -133,12 +133,14 @@ impl Branch {
         payments: &[Tx],
         change: impl FnOnce(&mut Header, &mut Coinbase),
     ) -> Block {
-        let (rules, height) = (self.chain.rules(), self.state.height().next());
+        let rules = self.chain.rules();
+        let height = self.state.height().next();
         let amount = Amount(rules.subsidy(height).0 + payments.len() as u64);
         let outputs = alloc::vec![Output::plain(amount, address(9))];
         let mut coinbase = Coinbase { chain: rules.chain, height, extra: self.draw, outputs };
         let root = Block::root_of(&coinbase, payments);
-        let (parent, time) = (self.state.tip(), self.time + Duration::from_secs(1));
+        let parent = self.state.tip();
+        let time = self.time + Duration::from_secs(1);
         // On a chain of stake, different branches have different minters, so that nobody signs two
         // blocks of one height.
         let minter = key(1 + self.draw as u8);

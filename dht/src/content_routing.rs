@@ -451,7 +451,8 @@ impl Protocol for ContentRouting {
     type Record = Record;
 
     fn restore(params: Params, disk: impl Iterator<Item = (Key, Record)>) -> Self {
-        let (mut items, mut obsolete) = (Vec::new(), Vec::new());
+        let mut items = Vec::new();
+        let mut obsolete = Vec::new();
         for (key, record) in disk {
             match record {
                 Record::Content(record) => items.push((

@@ -184,7 +184,8 @@ mod tests {
 
     #[test]
     fn messages_have_fixed_encodings_and_kinds() {
-        let (ids, descriptors) = (vec![Bytes([7; 32])], vec![Descriptor { peer: 300, age: 2 }]);
+        let ids = vec![Bytes([7; 32])];
+        let descriptors = vec![Descriptor { peer: 300, age: 2 }];
         let listed = |tag: u8| [vec![tag, 1], hash_bytes(7)].concat();
         assert_encodings([
             (Message::Graft, "graft", vec![0]),

@@ -224,7 +224,8 @@ fn range(summary: &Summary, metric: &Metric) -> Option<String> {
         || summary.cells.iter().filter_map(|cell| Some((cell, cell.figures.get(&metric.name)?)));
     let low = figures().min_by(|one, other| one.1.mean.total_cmp(&other.1.mean))?;
     let high = figures().max_by(|one, other| one.1.mean.total_cmp(&other.1.mean))?;
-    let (title, varied) = (capitalised(&title(metric)), summary.varied_axes());
+    let title = capitalised(&title(metric));
+    let varied = summary.varied_axes();
     if low.1.mean == high.1.mean {
         return Some(format!("{title}: {}.", words::estimate(metric, low.1)));
     }

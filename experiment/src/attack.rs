@@ -172,10 +172,13 @@ impl AttackConfig {
         seed: u64,
         watch: &mut dyn FnMut(synod_scenario::attack::GridProgress) -> Watch,
     ) -> Result<Vec<NamedFigure>, Box<dyn std::error::Error>> {
-        let (shares, confirmations, delays) =
-            (vec![self.share], vec![self.confirmations], vec![self.delay]);
-        let (runs_min, runs_max, behind_max, spans) =
-            (self.tries, self.tries, self.give_up, vec![self.span]);
+        let shares = vec![self.share];
+        let confirmations = vec![self.confirmations];
+        let delays = vec![self.delay];
+        let runs_min = self.tries;
+        let runs_max = self.tries;
+        let behind_max = self.give_up;
+        let spans = vec![self.span];
         let success =
             |measured, theory| vec![("attack_success", Some(measured)), ("success_theory", theory)];
         let revenue =
@@ -185,7 +188,8 @@ impl AttackConfig {
             AttackKind::Race => Strategy::Race,
             AttackKind::Vector76 => Strategy::Vector76,
             AttackKind::Grinding => {
-                let (lotteries, variants) = (vec![self.lottery.into()], vec![self.variants]);
+                let lotteries = vec![self.lottery.into()];
+                let variants = vec![self.variants];
                 let grid = GrindingGrid {
                     shares,
                     lotteries,
@@ -244,7 +248,8 @@ impl AttackConfig {
                 return Ok(revenue(cell.revenue, Some(cell.expected)));
             }
             AttackKind::Stake => {
-                let (branches, slashers) = (vec![Branches::Secret], vec![self.slasher]);
+                let branches = vec![Branches::Secret];
+                let slashers = vec![self.slasher];
                 let grid = StakeAttackGrid {
                     shares,
                     confirmations,

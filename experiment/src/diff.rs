@@ -74,7 +74,8 @@ fn run_differently(before: &Results, after: &Results) -> Vec<String> {
         }
         table
     };
-    let (fields_before, fields_after) = (fields(before), fields(after));
+    let fields_before = fields(before);
+    let fields_after = fields(after);
     let names: BTreeSet<&String> = fields_before.keys().chain(fields_after.keys()).collect();
     let is_different = |name: &&String| fields_before.get(*name) != fields_after.get(*name);
     let mut differences: Vec<String> = names.into_iter().filter(is_different).cloned().collect();
@@ -97,7 +98,9 @@ pub fn compare(before: &Results, after: &Results, doubt: f64) -> Comparison {
     all.sort();
     all.dedup();
     let (shared, missing): (Vec<_>, Vec<_>) = all.into_iter().partition(|cell| is_shared(cell));
-    let (mut tested, mut compared, mut unjudged) = (Vec::new(), 0, 0);
+    let mut tested = Vec::new();
+    let mut compared = 0;
+    let mut unjudged = 0;
     let is_simulated =
         [before, after].iter().all(|results| results.manifest.place == Platform::Simulated);
     for cell in &shared {
@@ -146,7 +149,8 @@ fn change(
     chance: f64,
 ) -> MetricChange {
     let mean = |values: &[f64]| values.iter().sum::<f64>() / values.len() as f64;
-    let (before, after) = (mean(before), mean(after));
+    let before = mean(before);
+    let after = mean(after);
     let is_better = match metric.better {
         Better::Less => Some(after < before),
         Better::More => Some(after > before),

@@ -333,7 +333,9 @@ impl ExperimentFolder {
     /// The results of all runs so far.
     pub fn results(&self, cells: &[GridCell]) -> Result<Results, ExperimentError> {
         let (experiment, _) = self.experiment()?;
-        let (mut records, mut costs, mut failures) = (Vec::new(), Vec::new(), Vec::new());
+        let mut records = Vec::new();
+        let mut costs = Vec::new();
+        let mut failures = Vec::new();
         for cell in cells {
             for seed in experiment.seeds(self.runs_of(&experiment, cell)?) {
                 match self.load(cell, seed)? {
@@ -383,7 +385,8 @@ impl ExperimentFolder {
 
     /// Links `latest` to this directory. The link is a convenience, so errors are ignored.
     fn link_latest(&self, parent: &Path) {
-        let (latest, draft) = (parent.join("latest"), parent.join(".latest"));
+        let latest = parent.join("latest");
+        let draft = parent.join(".latest");
         let Some(name) = self.path.file_name() else { return };
         let _ = fs::remove_file(&draft);
         if symlink(name, &draft).is_ok() {

@@ -27,7 +27,8 @@ pub fn find_knee(
     first: f64,
     mut is_sustained: impl FnMut(f64) -> Result<Option<bool>, String>,
 ) -> Result<Option<f64>, String> {
-    let (mut sustained, mut excessive) = (None, None);
+    let mut sustained = None;
+    let mut excessive = None;
     let mut rate = first;
     for _ in 0..=STEPS_MAX {
         let Some(sustains) = is_sustained(rate)? else { return Ok(None) };

@@ -107,7 +107,8 @@ impl Page<'_> {
             };
             let runs: u64 = summary.cells.iter().map(|cell| u64::from(cell.runs)).sum();
             let failed: u64 = summary.cells.iter().map(|cell| u64::from(cell.failed)).sum();
-            let (label, name) = (escape(label), escape(&summary.name));
+            let label = escape(label);
+            let name = escape(&summary.name);
             write!(html, "<tr><th scope=\"row\">{label}</th><td>{name}</td><td>{place}</td>")
                 .expect(WRITE_TO_STRING);
             for count in [summary.cells.len() as u64, u64::from(summary.repetitions), runs, failed]
@@ -265,8 +266,8 @@ impl Page<'_> {
                 html.push_str(NO_VALUE);
                 continue;
             };
-            let (sort_key, label) =
-                (report_axis.sort_key(index), escape(report_axis.labels[index]));
+            let sort_key = report_axis.sort_key(index);
+            let label = escape(report_axis.labels[index]);
             write!(html, "<th scope=\"row\" data-value=\"{sort_key}\">{label}</th>")
                 .expect(WRITE_TO_STRING);
         }
@@ -288,8 +289,9 @@ impl Page<'_> {
                 .concat(),
         );
         for metric in &self.grid.metrics {
-            let (name, unit, about) =
-                (escape(&metric.name), escape(&metric.unit), escape(&metric.about));
+            let name = escape(&metric.name);
+            let unit = escape(&metric.unit);
+            let about = escape(&metric.about);
             let better = match metric.better {
                 Better::Less => "less",
                 Better::More => "more",
@@ -334,8 +336,9 @@ impl Page<'_> {
         for ((metric, axis, other_axes), growths) in &self.grid.growths {
             let other_axes: Vec<String> =
                 other_axes.iter().map(|(name, label)| format!("{name} = {label}")).collect();
-            let (metric, axis, other_axes) =
-                (escape(metric), escape(axis), escape(&other_axes.join(", ")));
+            let metric = escape(metric);
+            let axis = escape(axis);
+            let other_axes = escape(&other_axes.join(", "));
             write!(html, "<tr><th scope=\"row\">{metric}</th><td>{axis}</td><td>{other_axes}</td>")
                 .expect(WRITE_TO_STRING);
             for growth in growths {
@@ -365,7 +368,9 @@ impl Page<'_> {
         for (index, (label, summary)) in self.executions.iter().enumerate() {
             for failure in &summary.failures {
                 self.open_cell_row(html, &self.grid.key_of(summary, &failure.cell));
-                let (label, seed, reason) = (escape(label), failure.seed, escape(&failure.reason));
+                let label = escape(label);
+                let seed = failure.seed;
+                let reason = escape(&failure.reason);
                 let row = format!(
                     "<td data-run=\"{index}\">{label}</td><td \
                      data-value=\"{seed}\">{seed}</td><td>{reason}</td></tr>\n"

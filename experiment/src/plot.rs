@@ -85,7 +85,8 @@ pub struct Plot {
 impl Plot {
     /// Renders the plot as SVG.
     pub fn svg(&self) -> String {
-        let (mut text, (width, height)) = (String::new(), self.size());
+        let mut text = String::new();
+        let (width, height) = self.size();
         self.draw(&SVGBackend::with_string(&mut text, (width, height)).into_drawing_area())
             .expect("a string can be written");
         let on_paper = format!(
@@ -137,11 +138,13 @@ impl Plot {
     /// The horizontal position and the line of each series in the legend. Series without a name
     /// have none.
     fn legend(&self) -> Vec<(i32, i32)> {
-        let (mut left, mut line) = (0, 0);
+        let mut left = 0;
+        let mut line = 0;
         let place = |series: &Series| {
             let width = text_width(&series.name) + 2 * LINE;
             if left > 0 && left + width > SIZE.0 {
-                (left, line) = (0, line + 1);
+                left = 0;
+                line = line + 1;
             }
             left += width;
             (left - width, line)
@@ -166,8 +169,9 @@ impl Plot {
 
     fn draw_chart<B: DrawingBackend>(&self, root: &DrawingArea<B, Shift>) -> Drawn<B> {
         let (x, y) = self.scales();
-        let (y_min, y_max, labels_width) =
-            (y.low, y.high, y.labels().map(text_width).max().unwrap_or_default());
+        let y_min = y.low;
+        let y_max = y.high;
+        let labels_width = y.labels().map(text_width).max().unwrap_or_default();
         let mut builder = ChartBuilder::on(root);
         builder
             .margin_top(self.header_height() + 14)
@@ -202,7 +206,8 @@ impl Plot {
                     / self.series.len() as f64;
                 let x = point.x + if self.categories.is_empty() { 0.0 } else { shift };
                 let at = |y: f64| chart.backend_coord(&(x, y.clamp(y_min, y_max)));
-                let (low, high) = (at(point.low), at(point.high));
+                let low = at(point.low);
+                let high = at(point.high);
                 let cap = |(x, y): (i32, i32)| [(x - 8, y), (x + 8, y)];
                 for path in [[low, high], cap(low), cap(high)] {
                     root.draw(&PathElement::new(path, stroke))?;

@@ -115,7 +115,8 @@ pub fn run(
     let (sender, receiver) = mpsc::sync_channel(0);
     thread::scope(|scope| {
         for thread_index in 0..jobs {
-            let (sender, waiting) = (sender.clone(), &waiting);
+            let sender = sender.clone();
+            let waiting = &waiting;
             let work = move || {
                 loop {
                     let next = waiting.lock().unwrap_or_else(PoisonError::into_inner).pop_front();

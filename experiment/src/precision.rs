@@ -118,7 +118,8 @@ mod tests {
         // Nearly normal, with a mean of 6 and a standard deviation of 1.
         let mut draw =
             || (0..12).map(|_| rng.below(1 << 20) as f64 / f64::from(1 << 20)).sum::<f64>();
-        let (mut misses, mut widths) = (0, 0.0);
+        let mut misses = 0;
+        let mut widths = 0.0;
         for _ in 0..2_000 {
             let mut values: Vec<f64> = (0..10).map(|_| draw()).collect();
             let record = |value: &f64| RunRecord {

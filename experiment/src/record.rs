@@ -144,7 +144,8 @@ impl Runner for SimulationRunner {
         seed: u64,
         stop: &AtomicBool,
     ) -> Result<Option<(RunRecord, RunCost)>, String> {
-        let (started_at, cpu_before) = (Instant::now(), thread_cpu());
+        let started_at = Instant::now();
+        let cpu_before = thread_cpu();
         let only_figures = |figures| RunRecord { figures, ..RunRecord::default() };
         let record = match &cell.workload {
             Workload::Attack(attack) => attack.measure(seed, stop)?.map(only_figures),
@@ -184,11 +185,13 @@ fn measure_scenario(
         let measured = measure_with_energy(plan, &params, &experiment.energy, &mut watch);
         Ok(measured.map_err(|broken| broken.to_string())?.map(|(measured, _)| measured))
     };
-    let (mut knee_rate, mut curve) = (None, Vec::new());
+    let mut knee_rate = None;
+    let mut curve = Vec::new();
     if let Some(knee) = &experiment.knee {
         knee_rate = find_knee(knee, plan.load.rate, |rate| {
             let mut attempt = plan.clone();
-            (attempt.load.rate, attempt.stop.time) = (rate, params.until);
+            attempt.load.rate = rate;
+            attempt.stop.time = params.until;
             // Constant intervals, so that random gaps between payments do not count as a lack of
             // capacity.
             attempt.load.arrivals = Arrivals::Constant;
@@ -217,10 +220,8 @@ fn measure_scenario(
 
 /// The payments per second that the network carried, estimated as for real peers.
 fn carried(payments: &[MeasuredPayment], params: &MeasureParams) -> f64 {
-    let (from, span) = (
-        params.from.since(Time::ZERO).as_secs_f64(),
-        params.until.since(params.from).as_secs_f64(),
-    );
+    let from = params.from.since(Time::ZERO).as_secs_f64();
+    let span = params.until.since(params.from).as_secs_f64();
     let commits = payments.iter().filter_map(|payment| Some(payment.at + payment.took? - from));
     let mut commits: Vec<f64> = commits.filter(|at| *at <= span).collect();
     commits.sort_by(f64::total_cmp);

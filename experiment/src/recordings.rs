@@ -45,8 +45,8 @@ pub fn recordable_runs<'a>(
 ) -> Result<Vec<RecordableRun<'a>>, ExperimentError> {
     let (experiment, _) = folder.experiment()?;
     let axes: Vec<String> = experiment.axes.iter().map(|axis| axis.name.clone()).collect();
-    let (seed, is_simulated) =
-        (experiment.first_seed, folder.manifest()?.place == Platform::Simulated);
+    let seed = experiment.first_seed;
+    let is_simulated = folder.manifest()?.place == Platform::Simulated;
     let mut runs = Vec::new();
     for cell in cells.iter().filter(|_| is_simulated) {
         let Some(scenario) = cell.scenario().filter(|scenario| scenario.peers <= PEERS_MAX) else {

@@ -109,7 +109,8 @@ impl SlurmCluster {
         let path = fs::canonicalize(folder.path());
         let path = path.map_err(|error| ExperimentError::file(folder.path(), "finding", error))?;
         let tasks = runs.len().clamp(1, self.tasks_max.unwrap_or(TASKS_MAX).max(1));
-        let (mut pending_tasks, mut failed) = (BTreeSet::new(), Vec::new());
+        let mut pending_tasks = BTreeSet::new();
+        let mut failed = Vec::new();
         for (index, (cell, seed)) in runs.iter().enumerate() {
             match folder.load(cell, *seed)? {
                 Some(RunOutcome::Done { .. }) => continue,
@@ -210,7 +211,8 @@ impl SlurmCluster {
     ) -> Result<bool, ExperimentError> {
         let mut progress = Progress { done: 0, total: runs.len(), failed: 0, last: None };
         let mut pending: Vec<(usize, PlannedRun<'_>)> = runs.iter().copied().enumerate().collect();
-        let (mut last_query, mut last_answer) = (Instant::now(), Instant::now());
+        let mut last_query = Instant::now();
+        let mut last_answer = Instant::now();
         let mut ended_at: Option<Instant> = None;
         loop {
             let mut still_pending = Vec::new();

@@ -12,7 +12,8 @@ pub(crate) fn figures(summary: &Summary) -> Vec<Plot> {
     let index_of = |name: &String| summary.axes.iter().position(|axis| axis.name == *name);
     let compared = summary.answer.compared.as_ref().and_then(index_of);
     let figure = |(metric, along): &(String, String)| {
-        let (metric, along) = (summary.metric(metric)?, index_of(along)?);
+        let metric = summary.metric(metric)?;
+        let along = index_of(along)?;
         let mut fixed = summary.varied_axes();
         fixed.retain(|axis| *axis != along);
         let lines = compared.filter(|axis| *axis != along).or(fixed.first().copied());
@@ -44,7 +45,8 @@ pub(crate) fn figures(summary: &Summary) -> Vec<Plot> {
 /// combination of labels on the other axes. `show` names the metrics to plot; if it is empty, all
 /// are plotted.
 pub(crate) fn all(summary: &Summary, show: &[String]) -> Vec<(String, Plot)> {
-    let (mut plots, cells) = (Vec::new(), cells_at_reference(summary, &[]));
+    let mut plots = Vec::new();
+    let cells = cells_at_reference(summary, &[]);
     for along in
         summary.varied_axes().into_iter().filter(|axis| summary.axes[*axis].numbers().is_some())
     {

@@ -58,7 +58,8 @@ pub(crate) fn is_share(metric: &Metric) -> bool {
 /// A mean with half the width of its interval, in a unit that suits it: `29.6 ± 2.1 s`.
 pub fn estimate(metric: &Metric, estimate: &Estimate) -> String {
     let (factor, unit) = unit_for(metric, estimate.mean);
-    let (mean, half) = (estimate.mean * factor, (estimate.high - estimate.low) / 2.0 * factor);
+    let mean = estimate.mean * factor;
+    let half = (estimate.high - estimate.low) / 2.0 * factor;
     if half.is_nan() || half <= mean.abs() * 1e-9 || !PLAIN.contains(&mean.abs().max(half)) {
         return format!("{}{unit}", number(mean));
     }

@@ -9,7 +9,8 @@ use synod_machine::Bytes;
 
 fuzz_target!(|data: &[u8]| {
     let secret = samples::secret();
-    let (mut key, mut signature) = (secret.public().0.0, secret.sign(b"message").0.0);
+    let mut key = secret.public().0.0;
+    let mut signature = secret.sign(b"message").0.0;
     // Random bytes are never close to a valid signature, so the fuzzer edits a valid signature and
     // its key.
     for edit in data.chunks_exact(2) {
@@ -20,7 +21,8 @@ fuzz_target!(|data: &[u8]| {
             _ => {}
         }
     }
-    let (key, signature) = (PublicKey(Bytes(key)), Signature(Bytes(signature)));
+    let key = PublicKey(Bytes(key));
+    let signature = Signature(Bytes(signature));
     let is_valid = key.verify(b"message", &signature);
     let mut batch = SignatureBatch::new();
     batch.queue(secret.public(), secret.sign(b"another"), b"another");

@@ -67,7 +67,10 @@ pub fn gossip() -> Vec<gossip::Message<Carried>> {
 /// Returns a sample of each message between Chord nodes.
 pub fn chord() -> Vec<chord::Message> {
     use chord::Message;
-    let (number, key, node, token) = (1, key(), node(), 1 << 40);
+    let number = 1;
+    let key = key();
+    let node = node();
+    let token = 1 << 40;
     vec![
         Message::Between { node },
         Message::Fetch { number, key },
@@ -150,7 +153,9 @@ pub fn index() -> Vec<index::Message> {
 /// Returns a sample of each message between Kademlia nodes.
 pub fn kademlia() -> Vec<kademlia::Message> {
     use kademlia::Message;
-    let (request, node, key) = (1, node(), key());
+    let request = 1;
+    let node = node();
+    let key = key();
     vec![
         Message::FindNode { request, node, target: key },
         Message::FindValue { request, node, key },
@@ -167,7 +172,8 @@ pub fn kademlia() -> Vec<kademlia::Message> {
 /// Returns a sample of each message between superpeers and leaves.
 pub fn superpeer() -> Vec<superpeer::Message> {
     use superpeer::Message;
-    let (id, node) = (1 << 40, node());
+    let id = 1 << 40;
+    let node = node();
     vec![
         Message::Advice(vec![node]),
         Message::Attach { node, is_first: true, items: vec![item()] },

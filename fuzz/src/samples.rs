@@ -104,7 +104,8 @@ fn staking_state() -> State {
 
 /// Returns a payment that spends two coins.
 pub fn tx() -> Tx {
-    let (secret, state) = (secret(), state());
+    let secret = secret();
+    let state = state();
     let coins = state.coins_of(&secret.address());
     let builder = PaymentBuilder::new(rules().chain)
         .fee(Amount(2000))
@@ -123,7 +124,8 @@ pub fn header() -> Header {
 
 /// Returns the block after the genesis, with one payment.
 pub fn block() -> Block {
-    let (chain, height) = (rules().chain, Height(1));
+    let chain = rules().chain;
+    let height = Height(1);
     // The subsidy in `GENESIS` plus the fee of the payment.
     let reward = Output::plain(Amount(1_000_002_000), address());
     let coinbase = Coinbase { chain, height, extra: 5, outputs: vec![reward] };
@@ -164,7 +166,8 @@ pub fn recast<T: Serialize + DeserializeOwned>(fields: &impl Serialize) -> T {
 
 /// Returns a sample of each message between replicas.
 pub fn messages() -> Vec<Message> {
-    let (block, tx) = (block(), tx());
+    let block = block();
+    let tx = tx();
     let tip = ChainTip { tip: block.id(), height: Height(1), work: Bytes([1; 32]) };
     let unknown = BlockId(Bytes([8; 32]));
     let evidence =

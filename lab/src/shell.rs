@@ -123,7 +123,8 @@ impl Shell {
 
     /// Returns a callback that shows the number of confirmations of a transaction.
     pub(crate) fn confirmations(&self) -> impl FnMut(u64) + use<> {
-        let (shell, mut bar) = (*self, None);
+        let shell = *self;
+        let mut bar = None;
         move |count| {
             let bar = bar.get_or_insert_with(|| shell.spinner("waiting for confirmations"));
             bar.set_message(format!("{count} confirmations"));

@@ -46,7 +46,8 @@ impl Amount {
 
 impl fmt::Display for Amount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (coins, mut units) = (self.0 / Self::COIN, self.0 % Self::COIN);
+        let coins = self.0 / Self::COIN;
+        let mut units = self.0 % Self::COIN;
         if units == 0 {
             return write!(f, "{coins}");
         }

@@ -88,7 +88,8 @@ pub(crate) fn check_coins(
     height: Height,
     mut spend: impl FnMut(OutPoint, Coin),
 ) -> Result<Amount, TxError> {
-    let (mut available, mut spent_stake) = (Amount::ZERO, Amount::ZERO);
+    let mut available = Amount::ZERO;
+    let mut spent_stake = Amount::ZERO;
     for (index, input) in payment.inputs.iter().enumerate() {
         let coin = view.coin(&input.coin).ok_or(TxError::MissingCoin { coin: input.coin })?;
         let mature = coin.spendable_from(rules);
@@ -182,7 +183,8 @@ fn check_stake_amounts(payment: &Payment, spent_stake: Amount) -> Result<(), TxE
     {
         return Err(TxError::StakeForeign { output });
     }
-    let (stake, unbonding) = (sum(OutputKind::Stake)?, sum(OutputKind::Unbonding)?);
+    let stake = sum(OutputKind::Stake)?;
+    let unbonding = sum(OutputKind::Unbonding)?;
     if unbonding > spent_stake {
         return Err(TxError::StakeUnlock { expected: spent_stake, got: unbonding });
     }

@@ -45,7 +45,8 @@ fn coinbase() -> Coinbase {
 }
 
 fn header(seal: Seal) -> Header {
-    let (parent, root) = (BlockId(Bytes([4; 32])), Block::root_of(&coinbase(), &[payment()]));
+    let parent = BlockId(Bytes([4; 32]));
+    let root = Block::root_of(&coinbase(), &[payment()]);
     Header { chain: CHAIN, parent, height: Height(7), time: Time::from_secs(3), root, seal }
 }
 
@@ -108,7 +109,8 @@ fn the_encoding_preimage_and_id_of_a_header_do_not_change() {
 #[test]
 fn the_encodings_of_seals_do_not_change_and_each_seal_gives_a_different_block_id() {
     let target = CompactTarget(0x1d00_ffff);
-    let (key, signature) = (PublicKey(Bytes([5; 32])), Signature(Bytes([6; 64])));
+    let key = PublicKey(Bytes([5; 32]));
+    let signature = Signature(Bytes([6; 64]));
     let certificate = Certificate::new(3, vec![(1, signature)]);
     let seals = [
         Seal::Genesis,
@@ -118,7 +120,8 @@ fn the_encodings_of_seals_do_not_change_and_each_seal_gives_a_different_block_id
         Seal::Agreed { certificate },
     ];
     let encodings: Vec<String> = seals.iter().map(|seal| hex(&wire::encode(seal))).collect();
-    let (fives, sixes) = ("05".repeat(32), "06".repeat(64));
+    let fives = "05".repeat(32);
+    let sixes = "06".repeat(64);
     // Keys and signatures are preceded by their lengths: 32 (0x20) and 64 (0x40).
     let stake = alloc::format!("0320{fives}0940{sixes}");
     let agreed = alloc::format!("0403010140{sixes}");

@@ -166,7 +166,8 @@ mod tests {
         let (rules, state) = chain();
         let seal =
             Seal::Stake { key: key(user).public(), difficulty: 1, signature: Signature::NONE };
-        let (time, root) = (Time::from_secs(second), Bytes([content; 32]));
+        let time = Time::from_secs(second);
+        let root = Bytes([content; 32]);
         Header { height: Height(height), time, root, seal, ..header(&rules, &state) }
             .signed(&key(user))
     }

@@ -288,7 +288,9 @@ impl Genesis {
         let outputs = self.balances.iter().flat_map(Balance::outputs).collect();
         let coinbase = Coinbase { chain, height: Height::GENESIS, extra: 0, outputs };
         let root = Block::root_of(&coinbase, &[]);
-        let (parent, height, time) = (BlockId(Bytes::ZERO), Height::GENESIS, Time::ZERO);
+        let parent = BlockId(Bytes::ZERO);
+        let height = Height::GENESIS;
+        let time = Time::ZERO;
         Block::new(
             Header { chain, parent, height, time, root, seal: Seal::Genesis },
             coinbase,
@@ -363,7 +365,8 @@ impl Balance {
     fn outputs(&self) -> impl Iterator<Item = Output> + '_ {
         let rest = self.unstaked();
         let coins = if rest == Amount::ZERO { 0 } else { u64::from(self.coins) };
-        let (each, larger_count) = (rest.0 / coins.max(1), rest.0 % coins.max(1));
+        let each = rest.0 / coins.max(1);
+        let larger_count = rest.0 % coins.max(1);
         let plain = (0..coins).map(move |index| Amount(each + u64::from(index < larger_count)));
         let stake = Some(self.stake).filter(|stake| *stake > Amount::ZERO);
         let stake = stake.into_iter().map(|stake| Output::stake(stake, self.address));

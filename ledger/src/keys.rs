@@ -187,7 +187,8 @@ mod tests {
     fn small_order_keys() -> Vec<[u8; 32]> {
         let bytes = |low: u8, middle: u8, high: u8| {
             let mut bytes = [middle; 32];
-            (bytes[0], bytes[31]) = (low, high);
+            bytes[0] = low;
+            bytes[31] = high;
             bytes
         };
         let hex =
@@ -277,7 +278,8 @@ mod tests {
         let mut batch = SignatureBatch::new();
         for key in small_order_keys() {
             for point in small_order_keys() {
-                let (key, signature) = (PublicKey(Bytes(key)), signature_with_point(point));
+                let key = PublicKey(Bytes(key));
+                let signature = signature_with_point(point);
                 assert!(key.verify(b"any", &signature), "{key:?} {signature:?}");
                 assert!(batch_of_one(key, b"any", signature), "{key:?} {signature:?}");
                 batch.queue(key, signature, b"any");

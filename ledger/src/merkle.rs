@@ -52,7 +52,8 @@ impl Proof {
         if self.index >= self.leaves {
             return false;
         }
-        let (mut position, mut width) = (self.index, self.leaves);
+        let mut position = self.index;
+        let mut width = self.leaves;
         let mut siblings = self.siblings.iter();
         let mut hash = *leaf;
         while width > 1 {

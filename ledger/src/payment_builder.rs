@@ -223,7 +223,8 @@ impl<'a> PaymentBuilder<'a> {
 
     fn check(&self) -> Result<(), PaymentError> {
         for (outpoint, coin, owner) in &self.coins {
-            let (expected, got) = (coin.output.to, owner.address());
+            let expected = coin.output.to;
+            let got = owner.address();
             if expected != got {
                 return Err(PaymentError::Key { coin: *outpoint, expected, got });
             }
@@ -339,8 +340,10 @@ mod tests {
     #[test]
     fn locking_spends_plain_coins_and_unlocking_spends_stake() {
         let genesis = crate::testing::stake_genesis();
-        let (rules, state) = (genesis.rules(), State::genesis(&genesis));
-        let (owner, coins) = (key(1), state.coins_of(&address(1)));
+        let rules = genesis.rules();
+        let state = State::genesis(&genesis);
+        let owner = key(1);
+        let coins = state.coins_of(&address(1));
         let kinds = |tx: &Tx| -> Vec<(OutputKind, u64)> {
             tx.outputs.iter().map(|output| (output.kind, output.amount.0)).collect()
         };

@@ -26,7 +26,8 @@ pub(crate) fn address(user: u8) -> Address {
 /// units.
 pub(crate) fn genesis() -> Genesis {
     let balance = |user: u8| {
-        let (name, address) = (user.to_string(), address(user));
+        let name = user.to_string();
+        let address = address(user);
         Balance { name, address, amount: Amount(1_000), coins: 10, stake: Amount::ZERO }
     };
     Genesis {
@@ -98,7 +99,8 @@ pub(crate) fn stake_block(
 /// evidence.
 pub(crate) fn evidence(rules: &Rules, parent: &State, user: u8, height: u64, salt: u8) -> Evidence {
     let header = |root| {
-        let (height, root) = (Height(height), Bytes([root; 32]));
+        let height = Height(height);
+        let root = Bytes([root; 32]);
         Header { height, root, ..stake_header(rules, parent, user) }.signed(&key(user))
     };
     Evidence::new(header(salt), header(!salt))

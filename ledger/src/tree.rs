@@ -417,8 +417,11 @@ impl BlockNode {
         parent: NodeIndex,
         jump: NodeIndex,
     ) -> Self {
-        let (completed, status) = (INCOMPLETE, BlockStatus::Header);
-        let (first_child, last_child, sibling) = (ROOT, ROOT, ROOT);
+        let completed = INCOMPLETE;
+        let status = BlockStatus::Header;
+        let first_child = ROOT;
+        let last_child = ROOT;
+        let sibling = ROOT;
         Self {
             header,
             weight,

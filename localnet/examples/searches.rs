@@ -124,7 +124,8 @@ async fn measure(network: &mut Network, options: &Options) -> Result<(), Localne
     let _load = load
         .transpose()
         .map_err(|error| LocalnetError::Check { what: format!("no load: {error}") })?;
-    let (mut rng, mut holders) = (Rng::new(options.seed, 0, "searches"), Vec::new());
+    let mut rng = Rng::new(options.seed, 0, "searches");
+    let mut holders = Vec::new();
     let started_at = Instant::now();
     for round in 0..options.rounds {
         tokio::time::sleep_until((started_at + options.round.duration() * round).into()).await;

@@ -61,7 +61,8 @@ impl BlockTree {
     /// Adds the block tree of `peer`, whose tip is `tip`.
     pub fn add(&mut self, peer: &str, tip: BlockId, nodes: Vec<TreeNode>) {
         for node in nodes {
-            let (id, is_active) = (node.id, node.active);
+            let id = node.id;
+            let is_active = node.active;
             let new = || TreeBlock { node, active_at: Vec::new(), tip_of: Vec::new() };
             let block = self.blocks.entry(id).or_insert_with(new);
             if is_active {

@@ -302,7 +302,8 @@ fn make_peers(
         let key = SecretKey::from_bytes(*identity.secret());
         let miner = wallets.add_shared(&miner_wallet(&name), &key)?.address;
         let api_port = api_ports.get(index).copied().unwrap_or(pair[1]);
-        let (peer_id, port) = (identity.peer().to_string(), pair[0]);
+        let peer_id = identity.peer().to_string();
+        let port = pair[0];
         peers.push((PeerEntry { name, peer_id, miner, port, api_port }, key.public()));
     }
     Ok(peers)
@@ -504,7 +505,8 @@ mod tests {
     #[test]
     fn two_commands_do_not_create_the_same_network_and_an_interrupted_one_leaves_nothing() {
         let base = tempfile::tempdir().expect("a directory");
-        let (dir, draft) = (base.path().join("net"), base.path().join(".net.new"));
+        let dir = base.path().join("net");
+        let draft = base.path().join(".net.new");
         // Another command has created a part of the network.
         fs::create_dir_all(draft.join("wallets")).expect("a new directory");
         fs::write(draft.join("wallets/mallory.json"), "a key").expect("a writable directory");

@@ -78,7 +78,8 @@ impl Network {
             }
             Fault::Delay { delay, jitter } => {
                 let set = |link: &mut Shape| {
-                    (link.delay_ms, link.jitter_ms) = (millis(delay), millis(jitter))
+                    link.delay_ms = millis(delay);
+                    link.jitter_ms = millis(jitter);
                 };
                 self.shape(indices, set).await?;
             }

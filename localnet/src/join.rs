@@ -100,7 +100,8 @@ pub fn create_peer(
         });
     }
     let chain_id = genesis.chain_id();
-    let (genesis, genesis_path) = (files::read(&target.genesis)?, dir.join(GENESIS));
+    let genesis = files::read(&target.genesis)?;
+    let genesis_path = dir.join(GENESIS);
     if genesis_path.exists() && files::read(&genesis_path)? != genesis {
         return Err(LocalnetError::ForeignDirectory { dir: dir.to_owned() });
     }

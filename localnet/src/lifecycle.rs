@@ -74,7 +74,8 @@ impl Network {
                     // Another command has just created it.
                     Err(LocalnetError::NetworkExists { .. }) => Self::open(dir, program)?,
                     created => {
-                        let (lock, network) = (created?, Self::open(dir, program)?);
+                        let lock = created?;
+                        let network = Self::open(dir, program)?;
                         return Ok(PreparedNetwork {
                             network,
                             lock,
@@ -312,7 +313,8 @@ mod tests {
     #[tokio::test]
     async fn an_existing_network_is_opened_and_keeps_its_number_of_peers() {
         let base = tempfile::tempdir().expect("a directory");
-        let (dir, program) = (base.path().join("net"), Path::new("unused"));
+        let dir = base.path().join("net");
+        let program = Path::new("unused");
         let PreparedNetwork { network, created, .. } = prepare(&dir, two_peers).await;
         assert!(created);
         let faster = |current: Option<&Settings>| Settings {
@@ -343,7 +345,8 @@ mod tests {
         let base = tempfile::tempdir().expect("a directory");
         let program = waiting_program(base.path());
         let settings = Settings { nodes: 2, ..Settings::default() };
-        let (dir, renamed) = (base.path().join("net"), base.path().join("renamed"));
+        let dir = base.path().join("net");
+        let renamed = base.path().join("renamed");
         let change: [(&str, &dyn Fn()); 4] = [
             ("lose the process ids", &|| {
                 fs::remove_file(dir.join("peer1/node.pid")).expect("the peer was started")

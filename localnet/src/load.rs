@@ -171,7 +171,8 @@ async fn run_clients(
     for (client_index, pool) in pools.into_iter().enumerate() {
         let (listener, client_steps) = mpsc::unbounded_channel();
         listeners.push(listener);
-        let (common, outcome_sender) = (Arc::clone(&common), outcome_sender.clone());
+        let common = Arc::clone(&common);
+        let outcome_sender = outcome_sender.clone();
         tasks.spawn(client::run(
             common,
             client_index,

@@ -154,7 +154,8 @@ mod tests {
     #[test]
     fn a_directory_that_was_renamed_while_it_was_locked_is_not_locked_again() {
         let base = tempfile::tempdir().expect("a directory");
-        let (draft, dir) = (base.path().join("draft"), base.path().join("net"));
+        let draft = base.path().join("draft");
+        let dir = base.path().join("net");
         fs::create_dir(&draft).expect("a new directory");
         let lock = NetworkLock::acquire(&draft)
             .expect("a writable directory")

@@ -22,7 +22,8 @@ fn last_lines(
     range: std::ops::Range<u64>,
     lines_max: usize,
 ) -> io::Result<Vec<String>> {
-    let (mut from, mut text) = (range.end, Vec::new());
+    let mut from = range.end;
+    let mut text = Vec::new();
     // A line feed before the first line shows that the line is complete. The last line may end with
     // one, too.
     while from > range.start && text.iter().filter(|byte| **byte == b'\n').count() <= lines_max {

@@ -163,7 +163,8 @@ impl DeliveryBook {
         if is_lost && !entry.is_undone {
             events.push(MerchantEvent::Undone { id, amount: entry.amount });
         }
-        (entry.is_unconfirmed, entry.is_undone) = (is_unconfirmed, is_lost);
+        entry.is_unconfirmed = is_unconfirmed;
+        entry.is_undone = is_lost;
         events
     }
 

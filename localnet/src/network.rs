@@ -247,7 +247,8 @@ impl Network {
         let data = self.data_path(index);
         // Remove the run file of a killed process, because a run file means that the peer is ready.
         RunFile::remove(&data).map_err(|error| LocalnetError::io(&data, error))?;
-        let (config, log) = (self.config_path(index), self.log_path(index));
+        let config = self.config_path(index);
+        let log = self.log_path(index);
         self.log_starts.insert(index, fs::metadata(&log).map_or(0, |metadata| metadata.len()));
         let supervisor =
             if attached { Some(std::process::id()) } else { lock::supervisor(&self.dir) };

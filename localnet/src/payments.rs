@@ -105,12 +105,14 @@ pub async fn pay(
         validators: Vec::new(),
     };
     if let Some(info) = info {
-        (receipt.confirmations, receipt.block, receipt.height) =
-            (info.confirmations, info.block, info.height);
+        receipt.confirmations = info.confirmations;
+        receipt.block = info.block;
+        receipt.height = info.height;
         receipt.status = "confirmed";
         if let Some(replies) = info.replies.filter(|_| info.confirmations == 0) {
             receipt.status = "replied";
-            (receipt.block, receipt.height) = (Some(replies.block), Some(replies.height));
+            receipt.block = Some(replies.block);
+            receipt.height = Some(replies.height);
             receipt.validators = replies.validators;
         }
     }

@@ -44,7 +44,8 @@ pub async fn mine(
     peers: &[ReachablePeer],
     request: &MineRequest,
 ) -> Result<Vec<MinedBlock>, LocalnetError> {
-    let (mut blocks, mut refusal) = (Vec::new(), None);
+    let mut blocks = Vec::new();
+    let mut refusal = None;
     for peer in peers {
         match peer.client.mine(request).await {
             Ok(mined) => blocks.extend(mined.blocks),
@@ -167,7 +168,8 @@ pub async fn reorganise(
         None => None,
     };
     let mut payments: Vec<Tx> = double_spend.iter().cloned().collect();
-    let (mut parent, mut blocks) = (block_at(fork).await?.id, Vec::new());
+    let mut parent = block_at(fork).await?.id;
+    let mut blocks = Vec::new();
     for _ in 0..=depth {
         let block =
             mine_anywhere(peers, &MineRequest::branch(parent, &std::mem::take(&mut payments)))
@@ -186,7 +188,8 @@ pub async fn fund(
     to: Address,
     amount: Amount,
 ) -> Result<PaymentReceipt, LocalnetError> {
-    let (wallets, reservations) = (Wallets::of(network.dir()), Reservations::of(network.dir()));
+    let wallets = Wallets::of(network.dir());
+    let reservations = Reservations::of(network.dir());
     let peer = peers.first().ok_or(LocalnetError::TooFewPeers { wanted: 1, running: 0 })?;
     let mut refusal = None;
     for payer in &network.manifest().settings.wallets {
@@ -237,7 +240,9 @@ async fn confirm(
     }
     let info =
         peers[0].client.transaction(receipt.id).await.map_err(|error| peers[0].error(error))?;
-    let (confirmations, block, height) = (info.confirmations, info.block, info.height);
+    let confirmations = info.confirmations;
+    let block = info.block;
+    let height = info.height;
     Ok(PaymentReceipt { status: "confirmed", confirmations, block, height, ..receipt })
 }
 

@@ -351,7 +351,9 @@ mod tests {
             builder.pay(owner, Amount(60)).fee(Amount(1)).build(owner).expect("a valid payment");
         reservations.keep(&tx).await.expect("writable");
         let change = tx.created_outputs().next().expect("an output").0;
-        let (old, new, newest) = (listed(coin(4), 5), listed(coin(5), 6), listed(coin(6), 9));
+        let old = listed(coin(4), 5);
+        let new = listed(coin(5), 6);
+        let newest = listed(coin(6), 9);
         let pending = CoinInfo { height: None, pending: true, ..newest };
         let is_free = async |coins: [&CoinInfo; 7]| {
             let reserved = seen(&reservations).await;
@@ -410,7 +412,8 @@ mod tests {
 
     #[test]
     fn expired_entries_and_broken_lines_are_ignored() {
-        let (now, owner) = (1_000_000, Address(Bytes([1; 20])));
+        let now = 1_000_000;
+        let owner = Address(Bytes([1; 20]));
         let mut reserved = Reserved::default();
         for (number, until) in [(1, 0), (2, 1), (3, millis(SENT)), (4, millis(SENT) + 1)] {
             reserved.coins.insert(coin(number), now + until);

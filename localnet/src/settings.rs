@@ -652,8 +652,9 @@ mod tests {
             ..current.clone()
         };
         assert!(current.check_change(&faster).is_ok());
-        let (mut richer, mut fewer, mut cheaper) =
-            (current.clone(), current.clone(), current.clone());
+        let mut richer = current.clone();
+        let mut fewer = current.clone();
+        let mut cheaper = current.clone();
         richer.wallets[0].coins = 7;
         fewer.wallets.truncate(2);
         cheaper.ledger.fee_min = Amount(0);

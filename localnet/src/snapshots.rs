@@ -202,11 +202,12 @@ impl Network {
             let mut manifest: Manifest = origin.manifest().clone();
             let ports = ports::free(2 * manifest.peers.len(), &manifest.ports().collect())?;
             for (entry, pair) in manifest.peers.iter_mut().zip(ports.chunks_exact(2)) {
-                (entry.port, entry.api_port) = (pair[0], pair[1]);
+                entry.port = pair[0];
+                entry.api_port = pair[1];
             }
             for (index, entry) in manifest.peers.iter().enumerate() {
-                let (data, new) =
-                    (origin.data_path(index), draft.join(&entry.name).join(create::DATA));
+                let data = origin.data_path(index);
+                let new = draft.join(&entry.name).join(create::DATA);
                 files::create_dir(&new)?;
                 for file in fs::read_dir(&data).map_err(|error| LocalnetError::io(&data, error))? {
                     let file = file.map_err(|error| LocalnetError::io(&data, error))?.file_name();

@@ -197,7 +197,8 @@ pub(crate) fn take_until<'a>(
     coins: impl Iterator<Item = &'a CoinInfo>,
     needed: Amount,
 ) -> Result<Vec<&'a CoinInfo>, Amount> {
-    let (mut taken, mut got) = (Vec::new(), Amount::ZERO);
+    let mut taken = Vec::new();
+    let mut got = Amount::ZERO;
     for coin in coins {
         got = got.checked_add(coin.amount).unwrap_or(Amount::MAX);
         taken.push(coin);

@@ -216,7 +216,8 @@ mod tests {
     #[test]
     fn only_unspent_mature_coins_and_locked_stake_are_usable() {
         let owner = Address(Bytes([1; 20]));
-        let (plain, stake) = (coin(OutputKind::Plain, 5), coin(OutputKind::Stake, 7));
+        let plain = coin(OutputKind::Plain, 5);
+        let stake = coin(OutputKind::Stake, 7);
         let unbonding = coin(OutputKind::Unbonding, 9);
         let pending = CoinInfo { pending: true, height: None, mature: false, ..stake };
         let spent = CoinInfo { spent_by_pending: true, ..plain };

@@ -130,7 +130,8 @@ impl SafetyViolation {
 
     /// The violation as an error.
     pub fn error(&self) -> LocalnetError {
-        let (peers, height) = (self.peers.join(", "), self.proof.height);
+        let peers = self.peers.join(", ");
+        let height = self.proof.height;
         LocalnetError::Check {
             what: format!(
                 "{peers} stopped: two blocks of height {height} were decided, so too many \

@@ -142,11 +142,10 @@ mod tests {
 
     #[test]
     fn each_side_of_a_partition_without_a_quorum_is_named() {
-        let (four, six) = (
-            "no quorum: 4 of 10 validators connected, 7 needed",
-            "no quorum: 6 of 10 validators connected, 7 needed",
-        );
-        let (four, six) = (info(WaitingFor::Quorum, four), info(WaitingFor::Quorum, six));
+        let four = "no quorum: 4 of 10 validators connected, 7 needed";
+        let six = "no quorum: 6 of 10 validators connected, 7 needed";
+        let four = info(WaitingFor::Quorum, four);
+        let six = info(WaitingFor::Quorum, six);
         let waiting =
             [("a", &four), ("b", &four), ("c", &four), ("d", &four), ("e", &six), ("f", &six)];
         assert_eq!(

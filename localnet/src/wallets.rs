@@ -427,7 +427,8 @@ mod tests {
         let dir = tempfile::tempdir().expect("the directory can be created");
         let wallets = Wallets::of(dir.path());
         let key = new_key().expect("there are random numbers");
-        let (composed, decomposed) = ("Gr\u{fc}\u{df}e 123", "Gru\u{308}\u{df}e 123");
+        let composed = "Gr\u{fc}\u{df}e 123";
+        let decomposed = "Gru\u{308}\u{df}e 123";
         wallets.add("new", &key, decomposed.as_bytes()).expect("the name is new");
         let file = wallets.load("new").expect("the wallet exists");
         assert!(file.decrypt(composed.as_bytes()).is_ok(), "new wallets have the composed form");

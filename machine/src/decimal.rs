@@ -24,7 +24,9 @@ impl Decimal {
     pub fn split(text: &str) -> Option<(Self, &str)> {
         let text = text.trim();
         let mut number = Self { digits: 0, exponent: 0 };
-        let (mut has_digits, mut has_point, mut end) = (false, false, 0);
+        let mut has_digits = false;
+        let mut has_point = false;
+        let mut end = 0;
         for (at, letter) in text.char_indices() {
             match letter {
                 '0'..='9' => {

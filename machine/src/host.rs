@@ -397,7 +397,8 @@ mod tests {
         host.step(Time::ZERO, Input::Message { from: PeerId(1), message: Number(7) }, |_| {});
         host.count_reject(Reject::Oversized);
         let counters = host.counters();
-        let (none, one) = (MessageCount::default(), MessageCount { messages: 1, bytes: 1 });
+        let none = MessageCount::default();
+        let one = MessageCount { messages: 1, bytes: 1 };
         let number =
             Traffic { kind: "number", sent: MessageCount { messages: 3, bytes: 9 }, received: one };
         let zero = Traffic { kind: "zero", sent: one, received: none };

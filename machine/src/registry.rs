@@ -57,7 +57,8 @@ impl<T> Registry<T> {
             "the name of a protocol has lower-case letters, digits and -, not `{name}`"
         );
         assert!(!built_in.contains(&name), "`{name}` is the name of a built-in protocol");
-        let (type_id, tag) = (TypeId::of::<P>(), tag_of(name));
+        let type_id = TypeId::of::<P>();
+        let tag = tag_of(name);
         for slot in &self.0 {
             let entry = slot.get_or_init(|| Box::new(Entry { type_id, name, tag, value: make() }));
             if entry.type_id == type_id {

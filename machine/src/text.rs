@@ -79,7 +79,8 @@ fn clean(chars: impl Iterator<Item = char>, capacity: usize) -> String {
 fn is_unmarked_utf16(bytes: &[u8]) -> bool {
     let zeros =
         |first: usize| bytes.iter().skip(first).step_by(2).filter(|&&byte| byte == 0).count();
-    let (even, odd) = (zeros(0), zeros(1));
+    let even = zeros(0);
+    let odd = zeros(1);
     even.min(odd) == 0 && 4 * even.max(odd) > bytes.len()
 }
 

@@ -226,7 +226,8 @@ impl Engine {
             return Err(error.into());
         }
         parts.info.listen = parts.network.listen().iter().map(ToString::to_string).collect();
-        let (mut effects, mut early_reads) = (Vec::new(), EarlyReads::default());
+        let mut effects = Vec::new();
+        let mut early_reads = EarlyReads::default();
         let host =
             Host::start(peer, clock.now(), |effect| effects.extend(early_reads.take(effect)));
         let validators =
@@ -307,7 +308,8 @@ impl Engine {
             .dialler
             .tick_at
             .map_or(wait, |at| wait.min(at.saturating_duration_since(Instant::now())));
-        let (has_room, is_download_due) = (self.has_room(), self.is_download_due());
+        let has_room = self.has_room();
+        let is_download_due = self.is_download_due();
         let parts = &mut self.parts;
         tokio::select! {
             biased;
@@ -377,7 +379,8 @@ impl Engine {
                 let message = codec::decode_message(&bytes).map_err(reject_reason);
                 match message.and_then(|message| self.resolve_nodes(peer, message, bytes.len())) {
                     Ok(message) => {
-                        let (from, bytes) = (|| peer.to_string(), bytes.len());
+                        let from = || peer.to_string();
+                        let bytes = bytes.len();
                         self.observe(|| Observation::Receive {
                             from: from(),
                             message: MessageFacts::of(&message),
@@ -432,7 +435,8 @@ impl Engine {
     }
 
     fn step(&mut self, input: Input<Peer>) {
-        let (effects, early_reads) = (&mut self.effects, &mut self.early_reads);
+        let effects = &mut self.effects;
+        let early_reads = &mut self.early_reads;
         self.host.step(self.clock.now(), input, |effect| effects.extend(early_reads.take(effect)));
         self.note_settled_state();
     }

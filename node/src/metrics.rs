@@ -271,7 +271,8 @@ impl SnapshotCollector {
 
 /// The processor time of this process in seconds, and its resident memory in bytes.
 fn process_usage() -> Option<(f64, u64)> {
-    let (pid, mut system) = (sysinfo::get_current_pid().ok()?, System::new());
+    let pid = sysinfo::get_current_pid().ok()?;
+    let mut system = System::new();
     let kind = ProcessRefreshKind::nothing().with_cpu().with_memory().without_tasks();
     system.refresh_processes_specifics(ProcessesToUpdate::Some(&[pid]), true, kind);
     system

@@ -396,8 +396,8 @@ fn net_config(
     chain: &Chain,
     identity: &Identity,
 ) -> Result<NetConfig, StartError> {
-    let (mut name, mut genesis) =
-        (chain.rules().chain.to_string(), chain.genesis().digest().to_string());
+    let mut name = chain.rules().chain.to_string();
+    let mut genesis = chain.genesis().digest().to_string();
     if chain.genesis().is_play() {
         genesis = play::instance(config)?;
         name = format!("{name}-{}", &genesis[..16]);

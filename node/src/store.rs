@@ -194,7 +194,8 @@ impl Store {
             {
                 let mut records = transaction.open_table(RECORDS).map_err(storage)?;
                 let mut index = tx_index::NewEntries::default();
-                let (mut coins, mut payments) = (Vec::new(), Vec::new());
+                let mut coins = Vec::new();
+                let mut payments = Vec::new();
                 for write in writes {
                     let (key, bytes) = match write {
                         Write::Delete { key } => (key, None),

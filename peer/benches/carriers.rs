@@ -70,8 +70,10 @@ fn run(name: &str, peers: u32, blocks: u32, gossip: impl Fn(u32) -> GossipParams
         "{name}: {} B of memory per peer before the first block",
         (resident_bytes() - before) / peers as usize
     );
-    let (mut message_time, mut timer_time, mut messages, mut timer_steps) =
-        (Duration::ZERO, Duration::ZERO, 0, 0);
+    let mut message_time = Duration::ZERO;
+    let mut timer_time = Duration::ZERO;
+    let mut messages = 0;
+    let mut timer_steps = 0;
     for block in 1..=u64::from(blocks) {
         let seen = Solution::Declared { draw: block };
         let mined = Command::Replica(ReplicaCommand::Mined { job: block, seen });

@@ -248,7 +248,8 @@ mod tests {
 
     /// The messages that a peer sends instead of `message`.
     fn sent(behaviour: Behaviour, message: Message) -> Vec<Message> {
-        let (mut effects, mut out) = (Out::new(), Out::new());
+        let mut effects = Out::new();
+        let mut out = Out::new();
         effects.send(PeerId(1), message);
         distort_effects(&mut effects, &mut out, |message| behaviour.distort(message));
         out.drain()

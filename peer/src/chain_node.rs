@@ -148,7 +148,9 @@ mod tests {
             Input::Command(PeerCommand::Replica(mined)),
             Input::Command(submit()),
         ];
-        let (mut sent, mut rejects, mut events) = (Vec::new(), Vec::new(), Vec::new());
+        let mut sent = Vec::new();
+        let mut rejects = Vec::new();
+        let mut events = Vec::new();
         for input in inputs {
             host.step(now, input, |effect| match effect {
                 Effect::Send { to, message } => sent.push((to, message.kind())),

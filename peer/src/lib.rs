@@ -196,7 +196,8 @@ impl Peer {
                     Some(validator) => validator.handle(replica, now, input, &mut effects),
                     None => replica.handle(now, input, &mut effects),
                 }
-                let (router, pool) = (&mut self.gossip_router, &mut self.selfish_pool);
+                let router = &mut self.gossip_router;
+                let pool = &mut self.selfish_pool;
                 out.adopt(&mut effects, |event, out| {
                     selfish_pool::route(router, pool.as_deref_mut(), replica, now, event, out)
                 });

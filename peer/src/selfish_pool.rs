@@ -85,8 +85,8 @@ impl SelfishPool {
             return self.publish(tree, self.secret.len());
         }
         let public_height = self.best_public(tree).height();
-        let (secret_count, new_blocks) =
-            (self.secret.len(), public_height.0.saturating_sub(self.public_height.0));
+        let secret_count = self.secret.len();
+        let new_blocks = public_height.0.saturating_sub(self.public_height.0);
         let mut algorithm = SelfishMining::with_branches(secret_count as u64, 0);
         let mut publish_count = 0;
         for _ in 0..new_blocks {

@@ -45,7 +45,8 @@ fn ring(peers: u32, lookups: usize, successors: usize) -> ExitCode {
         "ring: {peers} peers, {:.2} CPU s, {build_messages} messages",
         cpu_secs() - started_at
     );
-    let (known, resident) = (ring.known_nodes(), kib("VmRSS"));
+    let known = ring.known_nodes();
+    let resident = kib("VmRSS");
     println!(
         "known nodes: {:.1} per peer, {:.1} MiB; resident {:.1} MiB, {:.0} bytes per peer besides \
          the tables",
@@ -56,8 +57,8 @@ fn ring(peers: u32, lookups: usize, successors: usize) -> ExitCode {
     );
     let lookups_started_at = cpu_secs();
     let answers = ring.run_lookups(lookups, Duration::from_micros(20), LookupStyle::Iterative);
-    let (secs, delivered) =
-        (cpu_secs() - lookups_started_at, ring.net().stats().delivered - build_messages);
+    let secs = cpu_secs() - lookups_started_at;
+    let delivered = ring.net().stats().delivered - build_messages;
     println!(
         "lookups: {lookups}, {secs:.2} CPU s, {delivered} messages, {:.2} M/s",
         delivered as f64 / secs / 1e6

@@ -22,7 +22,8 @@ fn main() {
     // The network grows slowly, so that the measured memory contains few messages in transit.
     config.growth = Duration::from_secs(200);
 
-    let (started_at, cpu_before) = (Instant::now(), cpu_secs());
+    let started_at = Instant::now();
+    let cpu_before = cpu_secs();
     let mut network = Network::build(config);
     let build_messages = network.net().stats().delivered;
     let build_cpu_secs = cpu_secs() - cpu_before;
@@ -47,7 +48,8 @@ fn main() {
         println!("  {}: {} sent", traffic.kind, traffic.sent.messages);
     }
 
-    let (started_at, cpu_before) = (Instant::now(), cpu_secs());
+    let started_at = Instant::now();
+    let cpu_before = cpu_secs();
     let answers = network.run_lookups(lookups, Duration::from_millis(1));
     let lookup_cpu_secs = cpu_secs() - cpu_before;
     let lookup_messages = network.net().stats().delivered - build_messages;
@@ -68,7 +70,8 @@ fn main() {
         mean(|cost| cost.hops),
         mean(|cost| cost.timeouts)
     );
-    let (mut closest_found, mut all_found) = (0, 0);
+    let mut closest_found = 0;
+    let mut all_found = 0;
     let checked = &answers[..answers.len().min(2_000)];
     for (key, answer) in checked {
         let RequestResult::Found(Ok(found)) = &answer.answer else { continue };

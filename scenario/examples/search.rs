@@ -135,10 +135,13 @@ fn cpu_secs() -> f64 {
 fn run_seeds(kind: SearchKind, from: u64, to: u64) -> ExitCode {
     std::panic::set_hook(Box::new(|_| ()));
     let started_at = Instant::now();
-    let (mut failed, mut exams, mut hits) = (0_u64, 0, 0);
+    let mut failed = 0_u64;
+    let mut exams = 0;
+    let mut hits = 0;
     for seed in from..to {
         let run = run_seed(kind, seed);
-        (exams, hits) = (exams + run.exams, hits + run.hits);
+        exams = exams + run.exams;
+        hits = hits + run.hits;
         if run.verdict != OverlayVerdict::Pass {
             failed += 1;
             println!("{}", failure(&run, "unknown"));

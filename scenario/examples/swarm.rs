@@ -38,8 +38,12 @@ fn main() -> ExitCode {
             let jobs = numbers.get(2).copied().unwrap_or(1) as usize;
             let stop_at_failure = std::env::var_os("SWARM_ALL").is_none();
             let mut slowest = (std::time::Duration::ZERO, 0);
-            let (mut runs, mut events, mut wall, mut blocks, mut payments, mut refused) =
-                (0_u64, 0, 0.0, 0, 0, 0);
+            let mut runs = 0_u64;
+            let mut events = 0;
+            let mut wall = 0.0;
+            let mut blocks = 0;
+            let mut payments = 0;
+            let mut refused = 0;
             // The number of runs in which an event occurred, by the event's name.
             let mut runs_with: BTreeMap<&str, u64> = BTreeMap::new();
             run_seeds(engine, from..to, jobs, |run| {

@@ -19,7 +19,8 @@ use crate::{Outcome, Plan, Scenario, Watch};
 ///
 /// If a run fails, with the command that replays it.
 pub fn swarm(engine: &'static EngineType, seeds: u64) -> BTreeMap<&'static str, u64> {
-    let (mut met, mut failed) = (BTreeMap::new(), None);
+    let mut met = BTreeMap::new();
+    let mut failed = None;
     let jobs = std::thread::available_parallelism().map_or(1, usize::from);
     run_seeds(Swarm::Other(engine.about().name), seed_range(seeds), jobs, |run| {
         run.report
@@ -64,7 +65,8 @@ pub fn run(fields: &str) -> Outcome {
 
 /// Like [`run`], but returns the figures of an experiment, from 20 s to 60 s.
 pub fn measured(fields: &str) -> BTreeMap<&'static str, f64> {
-    let (from, until) = (Time::from_millis(20_400), Time::from_millis(60_400));
+    let from = Time::from_millis(20_400);
+    let until = Time::from_millis(60_400);
     let params =
         MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 };
     let measured =

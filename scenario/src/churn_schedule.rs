@@ -41,7 +41,8 @@ impl Iterator for ChurnSchedule {
             return None;
         }
         if self.is_first_event_due {
-            (self.is_first_event_due, self.is_online) = (false, false);
+            self.is_first_event_due = false;
+            self.is_online = false;
             return Some((self.from, ChurnEvent::Down));
         }
         if let Some((at, event)) = self.process.next().filter(|(at, _)| *at < self.until) {
@@ -70,7 +71,8 @@ mod tests {
 
     #[test]
     fn events_alternate_within_the_span_and_the_peer_is_online_at_its_end() {
-        let (from, until) = (Time::from_secs(100), Time::from_secs(400));
+        let from = Time::from_secs(100);
+        let until = Time::from_secs(400);
         let mut offline_at_start = 0;
         for peer in 0..50 {
             let schedule = new_schedule(peer, from, until);

@@ -237,7 +237,8 @@ impl<'a> Duel<'a> {
             "the payment must be confirmed when the merchant delivers"
         );
         loop {
-            let (honest, attacker) = (self.merchant.height(), self.attacker.height());
+            let honest = self.merchant.height();
+            let attacker = self.attacker.height();
             assert!(
                 honest.max(attacker) < BLOCKS_MAX as u64,
                 "the race exceeded the maximum length of a branch"

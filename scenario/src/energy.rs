@@ -59,8 +59,8 @@ impl EnergyModel {
             (field, value, words, (value == default).then_some(source))
         };
         let digits = |value: f64| format!("{value:.2e}").parse::<f64>().unwrap_or(value);
-        let (exahashes, per_terahash) =
-            (digits(self.hash_rate / 1e18), digits(self.joules_per_hash * 1e12));
+        let exahashes = digits(self.hash_rate / 1e18);
+        let per_terahash = digits(self.joules_per_hash * 1e12);
         let per_gigabyte = digits(self.joules_per_byte * 1e9 / 3.6e6);
         [
             assumption(

@@ -167,12 +167,14 @@ const STEPS_PER_EVENT: u64 = 16;
 
 /// The first of the checks that fails at the end of a run.
 fn failed_check(world: &World<Trial>, checks: &BTreeSet<Check>) -> Option<Broken> {
-    let (net, trial) = (world.net(), world.experiment());
+    let net = world.net();
+    let trial = world.experiment();
     let broken = |reason: String| Some(Broken { step: net.stats().steps, at: net.now(), reason });
     for check in checks {
         match check {
             Check::Agreement => {
-                let (expected, height) = (trial.plan().stop.blocks, trial.observed().height());
+                let expected = trial.plan().stop.blocks;
+                let height = trial.observed().height();
                 if expected != u64::MAX && height < expected {
                     return broken(format!(
                         "no progress: the chain has height {height}, expected {expected}"

@@ -206,7 +206,8 @@ pub(crate) fn spend_confirmed(replica: &Replica, keys: &[SecretKey], draw: u64) 
 /// Like [`spend_confirmed`], and a second payment that spends the same coin.
 pub(crate) fn spend_twice(replica: &Replica, keys: &[SecretKey], draw: u64) -> Option<(Tx, Tx)> {
     let draft = BlockDraft::new(replica, keys, Time::ZERO, draw);
-    let (rules, next) = (replica.chain().rules(), replica.state().height().next());
+    let rules = replica.chain().rules();
+    let next = replica.state().height().next();
     let is_spendable =
         |coin: &Coin| coin.spendable_from(rules) <= next && coin.output.amount > Amount(FEES_MAX);
     let (outpoint, coin, owner) = draft.coins(is_spendable).next()?;
@@ -235,7 +236,9 @@ struct BlockDraft<'a> {
 
 impl<'a> BlockDraft<'a> {
     fn new(replica: &'a Replica, keys: &'a [SecretKey], now: Time, draw: u64) -> Self {
-        let (chain, tree, tip) = (replica.chain(), replica.tree(), replica.tip());
+        let chain = replica.chain();
+        let tree = replica.tree();
+        let tip = replica.tip();
         Self {
             replica,
             keys,
@@ -316,7 +319,8 @@ impl<'a> BlockDraft<'a> {
     fn block(self) -> Block {
         let rules = self.replica.chain().rules();
         let height: Height = self.replica.state().height().next();
-        let (chain, parent) = (rules.chain, self.replica.tip());
+        let chain = rules.chain;
+        let parent = self.replica.tip();
         let to = self.keys[0].address();
         let each = Amount(self.reward.0 / self.outputs as u64);
         let outputs = if each == Amount::ZERO {

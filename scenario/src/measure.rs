@@ -245,7 +245,8 @@ pub fn measure_with_energy(
         trial.keep_arrivals();
         net.count_work();
     }
-    let (mut samples, mut cpu_times) = (Vec::new(), Vec::new());
+    let mut samples = Vec::new();
+    let mut cpu_times = Vec::new();
     for until in [params.from, params.until, end] {
         loop {
             let status = advance(&mut world, until, EVENTS_PER_REPORT)?;
@@ -366,7 +367,8 @@ fn set_block_figures(
     for block in observed.found()[1..].iter().filter(|block| params.contains(block.at)) {
         *heights.entry(block.height.0).or_default() += 1;
     }
-    let (found, count) = (heights.values().sum::<u64>() as f64, blocks.len() as f64);
+    let found = heights.values().sum::<u64>() as f64;
+    let count = blocks.len() as f64;
     let (messages, bytes) = totals(sent);
     figures.set("messages_per_block", ratio(messages, count));
     let votes: u64 = trial
@@ -583,7 +585,8 @@ mod tests {
     /// Payments are made for 1,300 seconds, and the run ends after 1,600.
     fn test_plan(seed: u64) -> Plan {
         let mut plan = plan(seed, 8, u64::MAX);
-        (plan.load.until, plan.stop.time) = (Time::from_secs(1_300), Time::from_secs(1_600));
+        plan.load.until = Time::from_secs(1_300);
+        plan.stop.time = Time::from_secs(1_600);
         plan
     }
 

@@ -230,7 +230,9 @@ impl Observed {
     /// signed the block. Otherwise, it is the first peer that has the block.
     fn add(&mut self, now: Time, peer: PeerId, replica: &Replica, tip: BlockId) -> usize {
         let header = replica.tree().get(&tip).expect("a tip is in the tree").header();
-        let (parent, height, stamp) = (header.parent, header.height, header.time);
+        let parent = header.parent;
+        let height = header.height;
+        let stamp = header.time;
         let by =
             header.seal.staker().and_then(|key| self.signers.get(&key).copied()).unwrap_or(peer);
         let parent = match self.index.get(&parent) {
@@ -260,7 +262,8 @@ impl Observed {
 
     /// Records that a peer has a block and all its ancestors.
     fn mark(&mut self, now: Time, peer: PeerId, mut index: usize) {
-        let (word, bit) = (peer.0 as usize / 64, 1 << (peer.0 % 64));
+        let word = peer.0 as usize / 64;
+        let bit = 1 << (peer.0 % 64);
         loop {
             let block = &mut self.found[index];
             if block.has_block[word] & bit != 0 {

@@ -385,7 +385,8 @@ impl Oracles {
     }
 
     fn check_limits(&self, world: &World<Trial>, peer: PeerId, host: &Peer) -> CheckResult {
-        let (pool, limits) = (host.replica().mempool(), &self.plan.limits.mempool);
+        let pool = host.replica().mempool();
+        let limits = &self.plan.limits.mempool;
         let unpinned: Vec<TxId> = pool.ids().filter(|id| !pool.is_pinned(id)).collect();
         if unpinned.len() > limits.payments_max {
             return Err(Verdict::OverBounds(format!(
@@ -459,7 +460,8 @@ const SCHEDULED_MORE: usize = 256;
 /// Checks that honest peers are not accused of faults. Messages may be rejected for other reasons,
 /// such as bad timing.
 fn check_rejects(world: &World<Trial>) -> CheckResult {
-    let (trial, peer_count) = (world.experiment(), world.net().len() as u32);
+    let trial = world.experiment();
+    let peer_count = world.net().len() as u32;
     let dishonest: BTreeSet<PeerId> = trial.dishonest().collect();
     let is_honest = |peer: PeerId| peer.0 < peer_count && !dishonest.contains(&peer);
     let faults = trial

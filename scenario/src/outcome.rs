@@ -157,7 +157,8 @@ pub struct KindFigures {
 impl Outcome {
     /// Computes the results of a world in its current state.
     pub fn of(world: &World<Trial>, status: RunStatus, wall: Duration) -> Self {
-        let (net, trial) = (world.net(), world.experiment());
+        let net = world.net();
+        let trial = world.experiment();
         let ended = match (world.stopped(), status) {
             (Some(reason), _) => reason.to_string(),
             (None, RunStatus::Idle) => "nothing was left to happen".to_string(),
@@ -231,8 +232,10 @@ fn chain(trial: &Trial) -> ChainFigures {
 }
 
 pub(crate) fn stakes(world: &World<Trial>) -> Vec<StakeFigures> {
-    let (net, trial) = (world.net(), world.experiment());
-    let (observed, stakes) = (trial.observed(), trial.chain().state().stakes());
+    let net = world.net();
+    let trial = world.experiment();
+    let observed = trial.observed();
+    let stakes = trial.chain().state().stakes();
     let tip = observed.common_tip().id;
     let host_at_tip =
         net.peers().find_map(|peer| net.protocol(peer).filter(|host| host.replica().tip() == tip));
@@ -307,7 +310,8 @@ pub(crate) fn confirmed(world: &World<Trial>) -> BTreeSet<TxId> {
 
 /// The blocks of the chain of the most common tip with their heights, read from a peer that has it.
 pub(crate) fn main_chain_blocks(world: &World<Trial>) -> impl Iterator<Item = (usize, Block)> + '_ {
-    let (net, trial) = (world.net(), world.experiment());
+    let net = world.net();
+    let trial = world.experiment();
     let tip = trial.observed().common_tip().id;
     let peer_at_tip = net
         .peers()

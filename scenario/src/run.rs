@@ -130,7 +130,8 @@ pub(crate) fn reason_of(panic: &(dyn Any + Send)) -> String {
 }
 
 pub(crate) fn progress(world: &World<Trial>, started_at: Instant) -> Progress {
-    let (net, trial) = (world.net(), world.experiment());
+    let net = world.net();
+    let trial = world.experiment();
     let stop = trial.plan().stop;
     let height = trial.observed().height();
     let by_blocks = height as f64 / stop.blocks.max(1) as f64;

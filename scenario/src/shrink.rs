@@ -131,7 +131,8 @@ impl<F: FnMut(&Scenario) -> bool> Search<F> {
                         PeerSelection::of(peers.iter().copied());
                     Some(candidate)
                 };
-                let (first, second) = (with(first), with(second));
+                let first = with(first);
+                let second = with(second);
                 let offer = |this: &mut Self, half: Option<Scenario>| {
                     half.is_some_and(|half| this.offer(half))
                 };
@@ -193,7 +194,9 @@ const SIMPLIFICATIONS: [fn(&mut Scenario); 18] = [
     |scenario| scenario.mining.hash_rate = 1.0,
     |scenario| {
         if let Some(load) = &mut scenario.load {
-            (load.conflicts, load.inputs, load.outputs) = (0.0, 1, 2);
+            load.conflicts = 0.0;
+            load.inputs = 1;
+            load.outputs = 2;
         }
     },
 ];

@@ -32,7 +32,8 @@ impl Interval {
 /// Pearson (1934), which has at least the requested confidence even for rare outcomes.
 pub fn probability(times: u64, trials: u64, significance: f64) -> Interval {
     assert!(times <= trials, "`times` must not exceed `trials`");
-    let (successes, failures) = (times as f64, (trials - times) as f64);
+    let successes = times as f64;
+    let failures = (trials - times) as f64;
     let quantile = |a: f64, b: f64, share: f64| {
         Beta::new(a, b).expect("both shape parameters are positive").inverse_cdf(share)
     };
@@ -120,9 +121,10 @@ pub fn welch(one: &[f64], other: &[f64]) -> Option<f64> {
     if one.len() < 2 || other.len() < 2 {
         return None;
     }
-    let ((mean_one, variance_one), (mean_other, variance_other)) = (moments(one), moments(other));
-    let (share_one, share_other) =
-        (variance_one / one.len() as f64, variance_other / other.len() as f64);
+    let (mean_one, variance_one) = moments(one);
+    let (mean_other, variance_other) = moments(other);
+    let share_one = variance_one / one.len() as f64;
+    let share_other = variance_other / other.len() as f64;
     let squared_error = share_one + share_other;
     let distance = (mean_one - mean_other).abs();
     if squared_error <= 0.0 {

@@ -115,7 +115,10 @@ pub fn run_seeds(
     let (sender, receiver) = mpsc::channel();
     std::thread::scope(|scope| {
         for _ in 0..jobs.max(1) {
-            let (sender, next, is_over, seeds) = (sender.clone(), &next, &is_over, &seeds);
+            let sender = sender.clone();
+            let next = &next;
+            let is_over = &is_over;
+            let seeds = &seeds;
             scope.spawn(move || {
                 while !is_over.load(Ordering::Relaxed) {
                     let seed = next.fetch_add(1, Ordering::Relaxed);

@@ -60,10 +60,8 @@ fn figures((scenario, links): &(Scenario, String), seeds: u64) -> BTreeMap<&'sta
             miners().filter_map(|peer| Some(block.arrival(peer)?.since(block.at)))
         });
         let delays: Vec<f64> = delays.map(|delay| delay.as_secs_f64()).collect();
-        let (found, sent) = (
-            trial.observed().found().len(),
-            miners().map(|peer| world.net().traffic(peer).sent.messages),
-        );
+        let found = trial.observed().found().len();
+        let sent = miners().map(|peer| world.net().traffic(peer).sent.messages);
         all.entry("delay to a miner")
             .or_default()
             .push(delays.iter().sum::<f64>() / delays.len() as f64);
@@ -87,7 +85,8 @@ fn renumbering_the_peers_changes_no_mean() {
         for (name, values) in &first {
             let chance =
                 stats::welch(values, &other[name]).expect("the figure varies, or is equal");
-            let (mean, other) = (stats::moments(values).0, stats::moments(&other[name]).0);
+            let mean = stats::moments(values).0;
+            let other = stats::moments(&other[name]).0;
             // All comparisons together fail by chance with a probability of 1 %.
             assert!(
                 chance > 0.01 / (3 * cases) as f64,
@@ -149,7 +148,8 @@ fn validators_on_long_links_do_not_send_again() {
     scenario.links.delay =
         Some(synod_sim::model::Distribution::constant("300 ms".parse().expect("a duration")));
     scenario.load = Some(toml::from_str("rate = 0.25\narrivals = 'constant'").expect("a load"));
-    let (from, until) = (Time::from_secs(60), Time::from_secs(180));
+    let from = Time::from_secs(60);
+    let until = Time::from_secs(180);
     let params =
         MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 };
     let plan = scenario.plan(1, |_| unreachable!()).expect("the plan is valid");
@@ -188,12 +188,10 @@ fn a_place_has_its_own_region_line_and_processor() {
     let checking = place("delay = '10 ms'", "peers = ['1-19']\nprocessor.kilobyte = '10 ms'");
     // Each peer but the miner needs a second for the block.
     assert!((0.95..1.05).contains(&checking), "{checking}");
-    let (regions, fast) = (
-        "regions = 'bitcoin-2015'",
-        "peers = ['0-19']\nupload = '1 Gbit/s'\ndownload = '1 Gbit/s'",
-    );
-    let (together, apart) =
-        (place(regions, &format!("{fast}\nregion = 'europe'")), place(regions, fast));
+    let regions = "regions = 'bitcoin-2015'";
+    let fast = "peers = ['0-19']\nupload = '1 Gbit/s'\ndownload = '1 Gbit/s'";
+    let together = place(regions, &format!("{fast}\nregion = 'europe'"));
+    let apart = place(regions, fast);
     assert!(together < apart / 2.0, "{together} against {apart}");
 }
 
@@ -206,7 +204,8 @@ fn a_block_that_is_downloaded_has_its_full_size_too() {
                 100000, relay = 'announce' }\nlinks = { delay = '50 ms', upload = '2 Mbit/s' \
                 }\nstop.time = '60 s'";
     let plan = Scenario::parse(text).expect("the scenario is valid").plan(1, |_| unreachable!());
-    let (from, until) = (Time::from_secs(1), Time::from_secs(50));
+    let from = Time::from_secs(1);
+    let until = Time::from_secs(50);
     let params =
         MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 };
     let measured = measure(plan.expect("the plan is valid"), &params, |_| Watch::GoOn)

@@ -130,7 +130,8 @@ fn the_churn_scenario_ends_with_all_peers_on_one_chain() {
 
 #[test]
 fn flooding_is_faster_than_rumour_spreading_but_sends_more_bytes() {
-    let (flood, rumour) = (outcome("flood"), outcome("rumour"));
+    let flood = outcome("flood");
+    let rumour = outcome("rumour");
     assert!(flood.spread.delay_mean < rumour.spread.delay_mean, "{flood:#?} {rumour:#?}");
     let bytes = |outcome: &synod_scenario::Outcome| {
         outcome.messages.iter().map(|kind| kind.bytes).sum::<u64>()
@@ -202,7 +203,9 @@ fn many_validators_in_many_regions_agree() {
     let EngineConfig::Pbft { validators, .. } = &mut scenario.chain.engine else {
         panic!("the engine is pBFT")
     };
-    (*validators, scenario.peers, scenario.stop.blocks) = (16, 16, Some(5));
+    *validators = 16;
+    scenario.peers = 16;
+    scenario.stop.blocks = Some(5);
     let plan = scenario
         .plan(scenario.seed, |_| panic!("the scenario refers to no files"))
         .expect("the scenario is valid");

@@ -64,9 +64,11 @@ fn a_selfish_peer_earns_what_equation_8_says_for_gamma_0() {
         let runs: Vec<(f64, f64)> =
             (0..RUNS).map(|seed| main_chain_blocks(&run(&network(gossip, share), seed))).collect();
         let (own, all) = runs.iter().fold((0.0, 0.0), |sum, run| (sum.0 + run.0, sum.1 + run.1));
-        let (interval, alpha) = (ratio(&runs, SIGNIFICANCE), share as f64 / 100.0);
+        let interval = ratio(&runs, SIGNIFICANCE);
+        let alpha = share as f64 / 100.0;
         println!("{gossip}, α = {alpha}: {own} of {all}, {:.4} in {interval:?}", own / all);
-        let (expected, other) = (selfish_revenue(alpha, 0.0), selfish_revenue(alpha, GAMMA_OTHER));
+        let expected = selfish_revenue(alpha, 0.0);
+        let other = selfish_revenue(alpha, GAMMA_OTHER);
         assert!(
             interval.contains(expected),
             "{gossip}, α = {alpha}: {expected} is not in {interval:?}"

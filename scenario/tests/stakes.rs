@@ -192,7 +192,8 @@ impl Totals {
 fn a_multi_minter_loses_its_stake_before_its_second_reward_matures_and_honest_wallets_lose_none() {
     let first = signer(PeerId(0)).public();
     let mut totals = Totals::default();
-    let (mut loss_heights, mut delays) = (Vec::new(), Vec::new());
+    let mut loss_heights = Vec::new();
+    let mut delays = Vec::new();
     for seed in 0..runs() {
         let observations = observe(&run(&scenario_text(true, Some("multi-mint")), seed));
         let lost: Vec<PublicKey> = observations.lost.keys().copied().collect();
@@ -217,8 +218,8 @@ fn a_multi_minter_loses_its_stake_before_its_second_reward_matures_and_honest_wa
     }
     loss_heights.sort_unstable();
     delays.sort_unstable();
-    let (median, latest) =
-        (loss_heights[loss_heights.len() / 2], loss_heights[loss_heights.len() - 1]);
+    let median = loss_heights[loss_heights.len() / 2];
+    let latest = loss_heights[loss_heights.len() - 1];
     println!("stake lost at height {median} (median), {latest} (latest)");
     let longest = delays.last().copied().unwrap_or_default();
     println!(
@@ -264,7 +265,8 @@ fn honest_wallets_are_not_slashed_despite_false_evidence_and_crashes() {
 
 #[test]
 fn without_slasher_a_wallet_gains_by_minting_on_every_branch() {
-    let (mut honest, mut multi) = (Totals::default(), Totals::default());
+    let mut honest = Totals::default();
+    let mut multi = Totals::default();
     for seed in 0..runs() / 2 {
         for (totals, behaviour) in [(&mut honest, None), (&mut multi, Some("multi-mint"))] {
             let observations = observe(&run(&scenario_text(false, behaviour), seed));

@@ -36,7 +36,8 @@ fn run(world: &mut World<Trial>, until_seconds: u64) {
 
 /// A payment that spends the genesis's coin with this index.
 fn payment(world: &World<Trial>, coin_index: usize) -> Tx {
-    let (chain, owner) = (world.experiment().chain(), payer::key(0));
+    let chain = world.experiment().chain();
+    let owner = payer::key(0);
     let (name, spent) = chain.state().coins_of(&owner.address())[coin_index];
     let builder = PaymentBuilder::new(chain.rules().chain).spend(name, spent, &owner);
     builder
@@ -65,7 +66,8 @@ fn a_request_costs_as_many_messages_as_in_the_paper() {
         run(&mut world, 5);
         // The first payment of an owner also introduces the owner to the validators, so the second
         // one is measured.
-        let (first, second) = (payment(&world, 0), payment(&world, 1));
+        let first = payment(&world, 0);
+        let second = payment(&world, 1);
         submit(&mut world, PeerId(count), first);
         run(&mut world, 10);
         let sent =
@@ -135,7 +137,8 @@ fn f_colluders_cannot_fork_the_chain_but_f_plus_one_can_and_both_certificates_ar
             let Seal::Agreed { certificate } = &header.seal else {
                 panic!("the block has a certificate")
             };
-            let (keys, quorum) = (agreed.validators(), agreed.quorum());
+            let keys = agreed.validators();
+            let quorum = agreed.quorum();
             assert!(
                 certificate.verify(keys, quorum, header.chain, violation.height, header.id()),
                 "{header:?}"

@@ -227,7 +227,8 @@ mod tests {
     #[test]
     fn a_disk_behaves_like_an_ordered_map() {
         let mut rng = Rng::new(1, 0, "disk");
-        let (mut disk, mut model) = (Disk::new(), BTreeMap::new());
+        let mut disk = Disk::new();
+        let mut model = BTreeMap::new();
         for round in 0..3_000_u32 {
             let mut name = [0; 32];
             name[31] = rng.below(200) as u8;
@@ -259,8 +260,10 @@ mod tests {
 
     #[test]
     fn disks_share_equal_writes_and_keep_different_ones() {
-        let (key, other_key) = (Key::new(1, Bytes::ZERO), Key::new(2, Bytes::ZERO));
-        let (mut recent, mut disks) = (RecentWrites::new(), [(); 4].map(|()| Disk::new()));
+        let key = Key::new(1, Bytes::ZERO);
+        let other_key = Key::new(2, Bytes::ZERO);
+        let mut recent = RecentWrites::new();
+        let mut disks = [(); 4].map(|()| Disk::new());
         for (disk, (key, record)) in
             disks.iter_mut().zip([(key, 7), (key, 8), (other_key, 7), (key, 7)])
         {

@@ -136,7 +136,8 @@ impl<P: Protocol> Processors<P> {
                         .push(Machine { idle_cores: processor.cores, waiting: VecDeque::new() });
                 }
                 let worker = &mut workers[peer as usize];
-                (worker.processor, worker.machine) = (processor, Some(machines.len() - 1));
+                worker.processor = processor;
+                worker.machine = Some(machines.len() - 1);
             }
         }
         Self { workers, machines, used: Duration::ZERO }

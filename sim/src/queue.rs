@@ -157,7 +157,8 @@ impl Queue {
     #[inline]
     pub(crate) fn ahead(&self, count: usize) -> Option<&Entry> {
         let mut day = &self.today;
-        let (mut remaining, mut upcoming) = (count + 1, self.upcoming.iter());
+        let mut remaining = count + 1;
+        let mut upcoming = self.upcoming.iter();
         while day.len() < remaining {
             remaining -= day.len();
             day = &self.days[*upcoming.next()? as usize];
@@ -172,7 +173,8 @@ impl Queue {
     fn insert(&mut self, at: Time, sequence: u64, peer: u32, kind: u32) {
         let entry = Entry { at, sequence, peer, kind };
         let day = at.0 >> self.day_shift;
-        let (year, day) = (day / DAYS_PER_YEAR, day % DAYS_PER_YEAR);
+        let year = day / DAYS_PER_YEAR;
+        let day = day % DAYS_PER_YEAR;
         if (year, day) < (self.year, self.days_begun) {
             self.late.push(Reverse(entry));
         } else if year == self.year {
@@ -351,7 +353,10 @@ mod tests {
     fn the_lookahead_is_exact_while_no_entries_are_added() {
         let mut rng = Rng::new(1, 0, "ahead");
         let mut queue = Queue::new();
-        let (mut now, mut complete, mut several_days, mut cut_by_year) = (0, 0, 0, 0);
+        let mut now = 0;
+        let mut complete = 0;
+        let mut several_days = 0;
+        let mut cut_by_year = 0;
         for round in 0..300 {
             let mut model = BTreeSet::new();
             // Begin at least a day after the last entry, so that none is late.

@@ -53,10 +53,8 @@ impl<P: Protocol> Simulation<P> {
     ) -> Result<Self, ModelError> {
         let Network { peers, topology, links, seed } = network;
         let read = |path: &str| -> io::Result<String> { std::fs::read_to_string(path) };
-        let (graph, links) = (
-            topology.build(peers, &mut Rng::new(seed, 0, "topology"), read)?,
-            links.compile(seed, read)?,
-        );
+        let graph = topology.build(peers, &mut Rng::new(seed, 0, "topology"), read)?;
+        let links = links.compile(seed, read)?;
         let setup = Setup { seed, graph, links, disk_sync: Duration::ZERO, codec: false };
         let mut world =
             World::new(setup, Listener { params: Box::new(params), events: Vec::new() });

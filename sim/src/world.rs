@@ -126,7 +126,8 @@ impl<E: Experiment> World<E> {
     }
 
     fn check_advance(&mut self) {
-        let (events, now) = (self.net.stats.events, self.net.now);
+        let events = self.net.stats.events;
+        let now = self.net.now;
         if now.since(self.last_advance.1) >= STALL_TIME {
             self.last_advance = (events, now);
         }
@@ -334,7 +335,8 @@ impl<E: Experiment> World<E> {
     #[inline]
     fn handle_timer(&mut self, peer: u32) -> bool {
         let state = &mut self.net.peer_states[peer as usize];
-        let (clock, is_paused) = (state.clock(), state.is_paused());
+        let clock = state.clock();
+        let is_paused = state.is_paused();
         let Some(host) = state.host.as_mut().filter(|_| !is_paused) else { return false };
         let now = clock.at(self.net.now);
         let Some(timer) = host.pop_due(now) else { return false };
@@ -390,7 +392,8 @@ impl<E: Experiment> World<E> {
             return;
         }
         let Some(link) = state.link_mut(other) else { return };
-        let (last_reported, current) = (link.reported, link.connection());
+        let last_reported = link.reported;
+        let current = link.connection();
         link.reported = current;
         if last_reported == current {
             return;

@@ -14,7 +14,8 @@ fn real_nodes_find_a_file() {
     std::fs::write(program.folder.join("README.md"), "to be found").expect("a file");
     program.run("up --search whisper,flood --nodes 10 --detach");
     program.run("put README.md --peer peer1");
-    let (find, began) = ("find readme --peer peer9", Instant::now());
+    let find = "find readme --peer peer9";
+    let began = Instant::now();
     while program.try_run(find).0 != Some(0) && began.elapsed() < Duration::from_secs(90) {}
     assert_has(&program.run(find), &["whisper", "flood", "README.md"]);
 }

@@ -190,7 +190,8 @@ async fn check_payment_cost(validators: usize, expected: [u64; 5]) {
         let before = count_sent(&net, &kinds).await;
         let paid = pay(from);
         assert!(paid["status"] == "confirmed" || paid["status"] == "replied", "{paid}");
-        let (mut cost, mut equal_polls) = (Vec::new(), 0);
+        let mut cost = Vec::new();
+        let mut equal_polls = 0;
         wait("the message counters to stop changing", async || {
             let after = count_sent(&net, &kinds).await;
             let new_cost: Vec<u64> =

@@ -151,7 +151,9 @@ async fn run(dir: &Path, folder: &Path, arguments: &[OsString], seed: u64) {
         errors.read_to_end(&mut text).map(|_| String::from_utf8_lossy(&text).into_owned())
     });
     let line = arguments.join(OsStr::new(" "));
-    let (begin, mut code, mut is_interrupted) = (Instant::now(), None, false);
+    let begin = Instant::now();
+    let mut code = None;
+    let mut is_interrupted = false;
     wait(&format!("`synod {}` to end (seed {seed})", line.display()), async || {
         if begin.elapsed() > Duration::from_secs(1) && !is_interrupted {
             is_interrupted = kill(Pid::from_raw(child.0.id() as i32), Signal::SIGINT).is_ok();

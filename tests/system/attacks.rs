@@ -153,7 +153,8 @@ async fn eclipse_and_partition_attacks_undo_confirmed_payments() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_vector76_attack_undoes_a_payment_with_one_confirmation() {
     let configure = |settings: &mut Settings| {
-        (settings.block_time, settings.retarget_window) = (Duration::from_millis(1_600), 0);
+        settings.block_time = Duration::from_millis(1_600);
+        settings.retarget_window = 0;
         settings.hash_rate = 10_000;
     };
     let net = Net::up(5, configure).await;
@@ -192,7 +193,8 @@ async fn a_vector76_attack_undoes_a_payment_with_one_confirmation() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_majority_of_stake_undoes_payments_and_is_not_slashed() {
     let configure = |settings: &mut Settings| {
-        (settings.consensus, settings.block_time) = (Consensus::Pos, Duration::from_secs(2));
+        settings.consensus = Consensus::Pos;
+        settings.block_time = Duration::from_secs(2);
     };
     let net = Net::up(5, configure).await;
     let refused = net.synod(&["attack", "double-spend", "--share", "0.9"]);
@@ -386,7 +388,8 @@ async fn an_equivocation_attack_forks_the_chain_only_with_more_than_f_colluders(
 #[tokio::test(flavor = "multi_thread")]
 async fn a_minter_on_every_branch_is_slashed() {
     let configure = |settings: &mut Settings| {
-        (settings.consensus, settings.block_time) = (Consensus::Pos, Duration::from_secs(2));
+        settings.consensus = Consensus::Pos;
+        settings.block_time = Duration::from_secs(2);
     };
     let net = Net::up(4, configure).await;
     let report =

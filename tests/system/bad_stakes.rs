@@ -48,7 +48,8 @@ impl Chain {
     /// The first second from `from` on in which the stake wins the right to make a child of the
     /// genesis block or, if `wins` is false, in which it does not.
     fn second(&self, wins: bool, from: u64) -> u64 {
-        let (parent, owner) = (self.victim.genesis.block().id(), self.minter.address());
+        let parent = self.victim.genesis.block().id();
+        let owner = self.minter.address();
         let difficulty = self.pos.difficulty_after(&self.tree, &parent);
         let stake = State::genesis(&self.victim.genesis).eligible_stake(&owner);
         let seed = self.pos.seed_after(&self.tree, &parent);
@@ -69,7 +70,8 @@ impl Chain {
         change: HeaderEdit<'_>,
     ) -> Block {
         let genesis = self.victim.genesis.block();
-        let (chain, parent) = (self.victim.genesis.chain_id(), genesis.id());
+        let chain = self.victim.genesis.chain_id();
+        let parent = genesis.id();
         let difficulty = self.pos.difficulty_after(&self.tree, &parent);
         let second = self.second(wins, 1);
         let now = std::time::SystemTime::now()

@@ -68,7 +68,8 @@ impl Chain {
     /// Makes a child of the genesis block, without a certificate, and applies `change` to its
     /// header.
     fn proposal(&self, change: impl Fn(&mut Header)) -> Block {
-        let (chain, genesis) = (self.rules.chain, self.victim.genesis.block());
+        let chain = self.rules.chain;
+        let genesis = self.victim.genesis.block();
         let height = genesis.height().next();
         let coinbase = Coinbase { chain, height, extra: 1, outputs: Vec::new() };
         let root = Block::root_of(&coinbase, &[]);
@@ -82,7 +83,9 @@ impl Chain {
     /// Returns invalid votes with the expected reasons.
     fn invalid_votes(&self) -> Vec<(&'static str, Vote<Block>)> {
         let block = self.proposal(|_| {});
-        let (height, id, parent) = (block.height(), block.id(), block.header().parent);
+        let height = block.height();
+        let id = block.id();
+        let parent = block.header().parent;
         let order = |view| Order { view, height, id, parent };
         let commit = Commit { view: View(0), height, id };
         // Decisions and new views need a quorum, but here only the faulty validator has signed.

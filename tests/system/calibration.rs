@@ -45,7 +45,8 @@ async fn real_and_simulated_peers_send_equally_many_messages_per_block_and_payme
     for (name, figure) in figures {
         let value =
             |costs: &MessageCosts| figure(costs).unwrap_or_else(|| panic!("no value for {name}"));
-        let (real, simulated) = (value(&real.costs), value(&simulated.costs));
+        let real = value(&real.costs);
+        let simulated = value(&simulated.costs);
         assert!(
             (real / simulated - 1.0).abs() < TOLERANCE,
             "{name}: {real} on real peers, {simulated} simulated"
@@ -93,7 +94,8 @@ async fn kademlia_lookups_cost_the_same_on_sockets_and_in_the_simulator() {
     // The mean messages and hops per lookup in each table.
     let mut means = Vec::new();
     for table in [FindMode::KademliaLab, FindMode::Kademlia, FindMode::Chord] {
-        let (mut messages, mut hops) = (0, 0);
+        let mut messages = 0;
+        let mut hops = 0;
         for number in 0..LOOKUPS {
             let request = LookupRequest { table, key: Id::random(&mut rng).into() };
             let answer =
@@ -117,7 +119,8 @@ async fn kademlia_lookups_cost_the_same_on_sockets_and_in_the_simulator() {
         answers.iter().map(|(_, answer)| f64::from(of(&answer.cost))).sum::<f64>()
             / answers.len() as f64
     };
-    let (messages, hops) = (mean(|cost| cost.messages), mean(|cost| cost.hops));
+    let messages = mean(|cost| cost.messages);
+    let hops = mean(|cost| cost.hops);
     eprintln!("simulated: {messages:.2} messages and {hops:.2} hops per lookup");
     let (real_messages, real_hops) = means[0];
     assert!(

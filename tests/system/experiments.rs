@@ -43,7 +43,8 @@ const SMALL: [&str; 10] = [
 fn repeating_a_comparison_writes_identical_results() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let run = || json(&synod(folder.path(), &[&SMALL[..], &["--json"]].concat()));
-    let (first, second) = (run(), run());
+    let first = run();
+    let second = run();
     assert_eq!(first["interrupted"], false);
     let cells = first["summary"]["cells"].as_array().expect("a list of cells");
     assert_eq!(cells.len(), 2);
@@ -230,7 +231,8 @@ fn real_and_simulated_peers_answer_the_same_queries() {
         assert_eq!(output.status.code(), Some(0), "{}", text(&output));
         json(&output)
     };
-    let (real, simulated) = (run(&["--real"]), run(&[]));
+    let real = run(&["--real"]);
+    let simulated = run(&[]);
     for cell in 0..3 {
         let figure = |run: &Value, name: &str| {
             let figure = &run["summary"]["cells"][cell]["figures"][name]["mean"];

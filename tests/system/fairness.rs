@@ -55,7 +55,8 @@ fn miners_with_the_last_numbers_lose_no_more_blocks_than_those_with_the_first() 
             summary_of(&chains("order", 20, &format!("mining.miners = ['{miners}']\n{scenario}")));
         means(&summary, "stale_rate")[0]
     };
-    let (first, last) = (rate("0-3"), rate("12-15"));
+    let first = rate("0-3");
+    let last = rate("12-15");
     assert!(first > 0.0 && (first / last).max(last / first) < 1.5, "{first} against {last}");
 }
 

@@ -142,10 +142,10 @@ async fn a_light_peer_reads_submits_and_verifies_payments_and_can_become_full() 
     let tx = payment(&net);
     let id = net.client(LIGHT).submit(&tx).await.expect("a well-formed payment").id;
     net.wait_confirmed(id, 2).await;
-    let (full, light) =
-        (net.client(0).transaction(id).await, net.client(LIGHT).transaction(id).await);
-    let (mut full, light) =
-        (full.expect("a confirmed payment"), light.expect("a payment fetched from other peers"));
+    let full = net.client(0).transaction(id).await;
+    let light = net.client(LIGHT).transaction(id).await;
+    let mut full = full.expect("a confirmed payment");
+    let light = light.expect("a payment fetched from other peers");
     full.payment.iter_mut().for_each(forget_amounts);
     assert_eq!(light.status, TransactionStatus::Confirmed);
     assert_eq!((light.block, light.height, light.index), (full.block, full.height, full.index));
@@ -201,7 +201,8 @@ async fn a_light_peer_of_a_pbft_chain_knows_that_a_payment_is_final() {
 #[tokio::test(flavor = "multi_thread")]
 async fn light_mode_is_refused_where_it_cannot_work() {
     let net = Net::create(1, |settings| {
-        (settings.consensus, settings.block_time) = (Consensus::Pos, Duration::from_secs(2));
+        settings.consensus = Consensus::Pos;
+        settings.block_time = Duration::from_secs(2);
     });
     let config = net.network.config_path(0);
     let config = config.to_str().expect("a UTF-8 path");

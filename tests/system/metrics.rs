@@ -35,8 +35,8 @@ fn the_page_has_the_format_that_is_asked_for_and_counts_reorganisations() {
     let api = net.up("--nodes 1 --mine on-demand").remove(0);
     net.run("mine 3");
     net.run("reorg --depth 2");
-    let (open, plain) =
-        (page(&api, "/metrics", ""), page(&api, "/metrics", "accept: text/plain\r\n"));
+    let open = page(&api, "/metrics", "");
+    let plain = page(&api, "/metrics", "accept: text/plain\r\n");
     assert!(open.contains("# TYPE synod_steps counter\n") && open.ends_with("\n# EOF\n"), "{open}");
     assert!(
         plain.contains("# TYPE synod_steps_total counter\n") && !plain.contains("# EOF"),

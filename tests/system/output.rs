@@ -293,8 +293,8 @@ async fn ids_can_be_copied_from_tables() {
     let sent = net.synod_json(&[
         "tx", "send", "--from", "alice", "--to", "bob", "--amount", "1", "--wait", "1",
     ]);
-    let (payment, block) =
-        (sent["id"].as_str().expect("an id"), sent["block"].as_str().expect("an id"));
+    let payment = sent["id"].as_str().expect("an id");
+    let block = sent["block"].as_str().expect("an id");
     let table = net.synod(&["chain", "--limit", "200"]);
     assert!(String::from_utf8_lossy(&table.stdout).contains(&block[..12]), "{table:?}");
     assert_eq!(net.synod_json(&["block", "show", &block[..12]])["id"], block);

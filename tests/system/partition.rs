@@ -13,12 +13,14 @@ async fn two_halves_fork_and_converge_after_the_partition_heals() {
     let first_id = pay(&net, "alice", "peer1");
     let second_id = pay(&net, "bob", "peer3");
     wait("both halves to mine three blocks of their own", async || {
-        let (first, second) = (net.status(0).await, net.status(2).await);
+        let first = net.status(0).await;
+        let second = net.status(2).await;
         let is_forked = first.tip != second.tip;
         is_forked && first.height.0 >= before.height.0 + 3 && second.height.0 >= before.height.0 + 3
     })
     .await;
-    let (first, second) = (net.status(0).await, net.status(2).await);
+    let first = net.status(0).await;
+    let second = net.status(2).await;
     assert!(
         net.client(2).transaction(first_id).await.is_err(),
         "the payment must not cross the partition"
@@ -45,7 +47,8 @@ async fn validators_with_a_quorum_continue_and_a_minority_waits() {
     net.wait_confirmed(id, 1).await;
     net.synod_json(&["fault", "partition", "peer4|rest"]);
 
-    let (quorum_id, minority_id) = (pay(&net, "alice", "peer1"), pay(&net, "bob", "peer4"));
+    let quorum_id = pay(&net, "alice", "peer1");
+    let minority_id = pay(&net, "bob", "peer4");
     let is_confirmed = async |index: usize, id| {
         net.client(index).transaction(id).await.is_ok_and(|info| info.confirmations > 0)
     };

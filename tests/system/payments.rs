@@ -102,7 +102,8 @@ async fn payments_from_a_single_coin_are_made_or_refused_with_a_clear_error() {
 #[tokio::test(flavor = "multi_thread")]
 async fn stake_that_is_locked_at_once_is_locked_in_full() {
     let configure = |settings: &mut Settings| {
-        (settings.consensus, settings.block_time) = (Consensus::Pos, Duration::from_secs(2));
+        settings.consensus = Consensus::Pos;
+        settings.block_time = Duration::from_secs(2);
     };
     let net = Net::up(3, configure).await;
     let args = ["stake", "lock", "--wallet", "alice", "--amount", "2", "--wait", "1"];

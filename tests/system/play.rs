@@ -20,7 +20,8 @@ fn on_demand(settings: &mut Settings) {
 async fn network(nodes: usize, consensus: Consensus) -> Net {
     Net::up(nodes, |settings| {
         on_demand(settings);
-        (settings.consensus, settings.block_time) = (consensus, Settings::default().block_time);
+        settings.consensus = consensus;
+        settings.block_time = Settings::default().block_time;
     })
     .await
 }
@@ -76,7 +77,8 @@ async fn a_snapshot_brings_back_coins_time_and_events() {
     let client = net.client(0);
     net.synod_json(&["fund", "bob", "1"]);
     net.synod_json(&["time", "forward", "1h"]);
-    let (time, bob) = (client.chain_time().await.expect("the peer answers"), bob(&net));
+    let time = client.chain_time().await.expect("the peer answers");
+    let bob = bob(&net);
     let saved = net.synod_json(&["snapshot", "save", "paid"]);
     assert_eq!(saved["height"], 1);
     let dropped = net.synod_json(&["fund", "bob", "2"]);
@@ -172,7 +174,8 @@ async fn a_payment_can_be_replaced_by_a_double_spend() {
     let net = network(1, Consensus::Pow).await;
     let paid = net.synod_json(&["fund", "bob", "5"]);
     let result = net.synod_json(&["reorg", "--depth", "1", "--replace", text(&paid, "/id")]);
-    let (old, new) = (text(&paid, "/id"), text(&result, "/double_spend"));
+    let old = text(&paid, "/id");
+    let new = text(&result, "/double_spend");
     assert_eq!(net.synod_json(&["tx", "show", old])["status"], "conflicted");
     assert_eq!(net.synod_json(&["tx", "show", new])["status"], "confirmed");
 }

@@ -48,7 +48,9 @@ fn kill_after_writes(peer: &Path, mut writes: usize) {
             .and_then(|file| file.modified())
             .expect("a store")
     };
-    let (mut last, ready, start) = (changed_at(), peer.join("data/run.json"), Instant::now());
+    let mut last = changed_at();
+    let ready = peer.join("data/run.json");
+    let start = Instant::now();
     let _ = fs::remove_file(&ready);
     let mut command = Command::new(program());
     command

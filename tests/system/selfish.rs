@@ -59,7 +59,8 @@ async fn a_selfish_majority_earns_nearly_all_rewards_and_the_network_recovers() 
     ];
     let report = net.synod_json(&args);
     assert_eq!(report["is_complete"], Value::Bool(true), "{report:#}");
-    let (own, others) = (u64_field(&report, "own_main"), u64_field(&report, "others_main"));
+    let own = u64_field(&report, "own_main");
+    let others = u64_field(&report, "others_main");
     assert!(own + others >= 100, "{report:#}");
     assert!(own > 85 * (own + others) / 100, "the pool must earn more than its share: {report:#}");
     assert!(u64_field(&report, "own_found") >= own, "{report:#}");
@@ -132,7 +133,8 @@ async fn selfish_mining_is_refused_without_miners_and_with_bad_options() {
     };
     for consensus in [Consensus::Pbft, Consensus::Pos] {
         let configure = |settings: &mut Settings| {
-            (settings.consensus, settings.block_time) = (consensus, Duration::from_secs(2));
+            settings.consensus = consensus;
+            settings.block_time = Duration::from_secs(2);
         };
         let net = Net::up(4, configure).await;
         check_refused(&net, &[], "selfish mining needs a proof-of-work chain");

@@ -56,7 +56,9 @@ blocks = true
 fn runs_with_the_same_seed_have_the_same_trace_hash() {
     let file = scenarios().join("pow-small.toml");
     let run = |seed: &str| json(&sim(&["run", path(&file), "--seed", seed, "--json"]));
-    let (first, again, other) = (run("3"), run("3"), run("4"));
+    let first = run("3");
+    let again = run("3");
+    let other = run("4");
     assert_eq!(first["outcome"]["trace_hash"], again["outcome"]["trace_hash"]);
     assert_ne!(first["outcome"]["trace_hash"], other["outcome"]["trace_hash"]);
     assert_eq!(first["outcome"]["chain"]["is_agreed"], true);
@@ -231,7 +233,8 @@ fn shrinking_a_failed_scenario_removes_peers_and_actions() {
 fn traces_are_written_for_chrome_and_shiviz() {
     let folder = tempfile::tempdir().expect("the folder can be created");
     let file = scenarios().join("pow-small.toml");
-    let (chrome, shiviz) = (folder.path().join("a.json"), folder.path().join("a.shiviz"));
+    let chrome = folder.path().join("a.json");
+    let shiviz = folder.path().join("a.shiviz");
     for trace in [&chrome, &shiviz] {
         let ran = sim(&[
             "run",

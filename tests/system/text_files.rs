@@ -79,7 +79,8 @@ fn an_experiment_runs_the_same_in_every_encoding() {
     let path = |name: &str| folder.path().join(name).to_str().expect("a path in UTF-8").to_owned();
     let printed = synod_in(folder.path(), &["compare", "consensus", "--print"]);
     let experiment = String::from_utf8(printed.stdout).expect("UTF-8 text") + "# Grüße\n";
-    let (file, runs) = (path("mine.toml"), path("runs"));
+    let file = path("mine.toml");
+    let runs = path("runs");
     let run = |encode: fn(&str) -> Vec<u8>| {
         fs::write(&file, encode(&experiment)).expect("the file can be written");
         let small = [
@@ -112,7 +113,8 @@ fn files_in_windows_1252_are_refused_with_the_encoding_and_the_promised_exit_cod
     for name in ["latin.toml", "links.csv"] {
         fs::write(path(name), latin("# Grüße\n")).expect("the file can be written");
     }
-    let (file, scenario) = (path("latin.toml"), path("scenario.toml"));
+    let file = path("latin.toml");
+    let scenario = path("scenario.toml");
     let cases: [(&[&str], i32); 7] = [
         (&["sim", "run", &file], 3),
         (&["sim", "run", &scenario], 3),
@@ -138,7 +140,8 @@ fn an_exported_test_wallet_opens_elsewhere_with_its_new_passphrase() {
     let elsewhere = tempfile::tempdir().expect("a temporary folder");
     let path =
         |name: &str| elsewhere.path().join(name).to_str().expect("a path in UTF-8").to_owned();
-    let (own, copy) = (path("own.txt"), path("alice.json"));
+    let own = path("own.txt");
+    let copy = path("alice.json");
     fs::write(&own, "open sesame\n").expect("the file can be written");
     let exported = net.synod(&["wallet", "export", "alice", "--passphrase-file", &own]);
     assert!(exported.status.success(), "{exported:?}");

@@ -123,7 +123,8 @@ impl Feed {
         let mut lists = lines.lists.each_ref().map(|list| {
             list.range(list.partition_point(|(number, _)| *number <= after)..).peekable()
         });
-        let (mut text, mut last) = (Vec::new(), after);
+        let mut text = Vec::new();
+        let mut last = after;
         while text.len() < max {
             let next = lists
                 .iter_mut()

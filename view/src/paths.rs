@@ -65,7 +65,8 @@ mod tests {
     #[test]
     fn the_steps_of_a_chord_search_are_told_from_those_of_upkeep() {
         let mut path = Path::new(0, FindMode::Chord, &Question::words("fox").expect("a word"));
-        let (key, other) = (Some(path.key), Some(ShortId::ZERO));
+        let key = Some(path.key);
+        let other = Some(ShortId::ZERO);
         let table = [
             (0, 1, "chord_step", other, false),
             (1, 0, "chord_next", None, false),

@@ -157,7 +157,8 @@ fn modes(network: &Network) -> impl Iterator<Item = FindMode> + use<> {
 
 fn header(network: &Network) -> Header {
     let settings = &network.manifest().settings;
-    let (full, validators) = (settings.nodes - settings.light, settings.validator_count());
+    let full = settings.nodes - settings.light;
+    let validators = settings.validator_count();
     let node = |(index, peer): (usize, &synod_localnet::manifest::PeerEntry)| NodeFacts {
         name: peer.name.clone(),
         address: Some(peer.miner),

@@ -248,8 +248,8 @@ mod tests {
 
     #[test]
     fn only_the_page_itself_may_read_and_command() {
-        let (source, address) =
-            (Source::Recording(Feed::with_header(String::new())), (Ipv4Addr::LOCALHOST, 80).into());
+        let source = Source::Recording(Feed::with_header(String::new()));
+        let address = (Ipv4Addr::LOCALHOST, 80).into();
         let shared = Shared { source, address, token: "secret".into(), instance: String::new() };
         let own = ("host", "localhost:80");
         for (method, headers, expected) in [

@@ -245,8 +245,8 @@ fn speed(plan: &Plan) -> f64 {
 }
 
 fn header(scenario: &Scenario, plan: &Plan) -> Header {
-    let (engine, validators) =
-        (plan.chain.about().name, plan.chain.genesis().engine.validators().len());
+    let engine = plan.chain.about().name;
+    let validators = plan.chain.genesis().engine.validators().len();
     let total: u64 = plan.power.iter().sum();
     let node = |(node, power): (usize, &u64)| NodeFacts {
         name: name(node),

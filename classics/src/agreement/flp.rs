@@ -155,7 +155,8 @@ impl Configuration {
     /// Lemma 3: the shortest schedule that ends with the oldest message and in a bivalent
     /// configuration.
     fn stage(&self, rng: &mut Rng) -> Option<Vec<usize>> {
-        let (mut queue, mut seen) = (VecDeque::from([(self.clone(), Vec::new())]), BTreeSet::new());
+        let mut queue = VecDeque::from([(self.clone(), Vec::new())]);
+        let mut seen = BTreeSet::new();
         while let Some((before, schedule)) = queue.pop_front().filter(|_| seen.len() < 100_000) {
             if before.after(0).is_bivalent(rng) {
                 return Some([schedule, vec![0]].concat());

@@ -35,7 +35,8 @@ pub(super) fn judge<P: Process<Fact = Order>>(run: &Run<P>, rounds: usize) -> Fi
         return Ok(Seen::idle("no loyal lieutenant has decided"));
     };
     if let Some((_, other, differing)) = loyal.iter().find(|(.., obeyed)| *obeyed != order) {
-        let (first, other) = (run.name(first), run.name(*other));
+        let first = run.name(first);
+        let other = run.name(*other);
         return Err(format!(
             "they disagree (against IC1): loyal {first} obeys {}, and loyal {other} {}",
             order.word(),
@@ -51,8 +52,8 @@ pub(super) fn judge<P: Process<Fact = Order>>(run: &Run<P>, rounds: usize) -> Fi
             order.word()
         )
     })?;
-    let (rounds_text, traitors) =
-        (count(rounds, "round"), count(run.setup.faults.traitors.len(), "traitor"));
+    let rounds_text = count(rounds, "round");
+    let traitors = count(run.setup.faults.traitors.len(), "traitor");
     let seen = Seen::new(format!(
         "all loyal lieutenants {} after {rounds_text}, with {traitors} among {}",
         order.word(),

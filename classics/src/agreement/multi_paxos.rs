@@ -86,8 +86,9 @@ impl Process for Node {
         let ballot = (self.stable.promised / cx.n + 1) * cx.n + cx.me;
         cx.say(format!("hears no leader, and begins ballot {ballot}"));
         self.promise(ballot, cx);
-        (self.ballot, self.promises, self.slot) =
-            (Some(ballot), BTreeMap::from([(cx.me, self.stable.log.clone())]), 0);
+        self.ballot = Some(ballot);
+        self.promises = BTreeMap::from([(cx.me, self.stable.log.clone())]);
+        self.slot = 0;
         cx.broadcast(Message::Prepare(ballot));
     }
 
@@ -139,7 +140,8 @@ impl Process for Node {
         run.facts
             .iter()
             .for_each(|(_, by, accepted)| _ = acceptors.entry(*accepted).or_default().insert(*by));
-        let (mut log, mut ballots) = (BTreeMap::new(), BTreeSet::new());
+        let mut log = BTreeMap::new();
+        let mut ballots = BTreeSet::new();
         for (&(slot, ballot, decree), _) in acceptors.iter().filter(|(_, by)| by.len() > run.n / 2)
         {
             let first = *log.entry(slot).or_insert(decree);

@@ -19,8 +19,10 @@ const STYLE: &str = "text{font:11px \
 impl Diagram {
     /// The diagram as a picture with this title.
     pub fn svg(&self, title: &str) -> String {
-        let (x, y) = (|node: usize| LEFT + LANE * node as f64, |row: usize| TOP + ROW * row as f64);
-        let (captions, bottom) = (x(self.lanes()) - LANE / 2.0, y(self.steps.len()));
+        let x = |node: usize| LEFT + LANE * node as f64;
+        let y = |row: usize| TOP + ROW * row as f64;
+        let captions = x(self.lanes()) - LANE / 2.0;
+        let bottom = y(self.steps.len());
         let mut parts = vec![text("title", 12.0, 18.0, title)];
         for (node, name) in self.names[..self.lanes()].iter().enumerate() {
             parts.extend([

@@ -14,7 +14,8 @@ impl Diagram {
         let gap = if lanes * 4 + CLOCK + 2 * CAPTION_MIN <= width { 4 } else { 3 };
         let caption_width = width.saturating_sub(CLOCK + gap * lanes + 1).max(CAPTION_MIN);
         let mut rows = self.heading(gap);
-        let (mut is_down, mut last_clock) = (vec![false; lanes], String::new());
+        let mut is_down = vec![false; lanes];
+        let mut last_clock = String::new();
         for step in &self.steps {
             if let Some(is_down) = step.node.and_then(|node| is_down.get_mut(node)) {
                 *is_down =
@@ -40,7 +41,8 @@ impl Diagram {
 
     /// The names above their lines. One that is too long for its place gets a row of its own.
     fn heading(&self, gap: usize) -> Vec<String> {
-        let (mut rows, mut row) = (Vec::new(), String::new());
+        let mut rows = Vec::new();
+        let mut row = String::new();
         for (lane, name) in self.names[..self.lanes()].iter().enumerate() {
             if row.chars().count() > gap * lane {
                 rows.push(std::mem::replace(&mut row, format!("{:gap$}", "│").repeat(lane)));

@@ -53,8 +53,8 @@ impl Process for Node {
             Timer::Want => {
                 want(cx);
                 self.highest_sequence_number += 1;
-                (self.our_sequence_number, self.outstanding_reply_count) =
-                    (Some(self.highest_sequence_number), cx.n - 1);
+                self.our_sequence_number = Some(self.highest_sequence_number);
+                self.outstanding_reply_count = cx.n - 1;
                 cx.broadcast(Message::Request(self.highest_sequence_number));
             }
             Timer::Leave => {

@@ -138,8 +138,8 @@ impl Process for Node {
                 if let Fact::Heard { was_suspected } = fact { Some(*was_suspected) } else { None }
             })
         };
-        let (heartbeats, false_alarms) =
-            (heard().count(), heard().filter(|was_suspected| *was_suspected).count());
+        let heartbeats = heard().count();
+        let false_alarms = heard().filter(|was_suspected| *was_suspected).count();
         let Some((last_at, _, last)) = run.facts.last().filter(|_| heartbeats > 0) else {
             return Ok(Seen::idle("the monitor is still learning"));
         };

@@ -53,13 +53,15 @@ impl History {
     /// For each operation, how many of each chain are in its causal past. The error is an operation
     /// after a cycle.
     fn pasts(&self, chains: usize, places: &[(usize, usize)]) -> Result<Vec<Vec<usize>>, usize> {
-        let (count, predecessors) = (self.operations.len(), self.predecessors());
+        let count = self.operations.len();
+        let predecessors = self.predecessors();
         let causes = |index: usize| {
             predecessors[index]
                 .into_iter()
                 .chain(self.sources[index].flatten().filter(move |it| *it != index))
         };
-        let (mut waiting, mut effects) = (vec![0; count], vec![Vec::new(); count]);
+        let mut waiting = vec![0; count];
+        let mut effects = vec![Vec::new(); count];
         for (index, cause) in
             (0..count).flat_map(|index| causes(index).map(move |cause| (index, cause)))
         {

@@ -45,8 +45,9 @@ impl History {
             rows.drain(..=index);
             columns
         });
-        let (mut operations, mut written, mut processes) =
-            (Vec::new(), BTreeMap::new(), BTreeSet::new());
+        let mut operations = Vec::new();
+        let mut written = BTreeMap::new();
+        let mut processes = BTreeSet::new();
         for (line, cells) in rows {
             let error = |reason| HistoryError { line, reason };
             let operation = operation(&cells, columns).map_err(error)?;
@@ -162,7 +163,8 @@ fn operation(cells: &[String], columns: [usize; 6]) -> Result<Operation, String>
             "the time is `{cell:.40}`; expected a number from 0 to 9e15, in any one unit"
         ))
     };
-    let (begin, end) = (time(begin)?, if is_nothing(end) { f64::INFINITY } else { time(end)? });
+    let begin = time(begin)?;
+    let end = if is_nothing(end) { f64::INFINITY } else { time(end)? };
     match (end < begin, is_write && is_nothing(value)) {
         (true, _) => Err(format!("it ends at {end}, before it begins at {begin}")),
         (_, true) => Err("a write needs a value".into()),

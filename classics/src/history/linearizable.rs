@@ -22,8 +22,8 @@ impl Zone<'_> {
 
     /// `other` comes in the middle of this forward zone.
     fn violation(&self, other: &Self) -> Answer {
-        let (before, between) =
-            (self.0.map(|first| format!("{first}; after that, ")), other.0.unwrap_or(other.1));
+        let before = self.0.map(|first| format!("{first}; after that, "));
+        let between = other.0.unwrap_or(other.1);
         let also = if between == other.1 || self.0.is_none() {
             String::new()
         } else {

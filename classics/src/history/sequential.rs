@@ -50,7 +50,9 @@ impl History {
 
     pub(super) fn search_order(&self) -> Answer {
         let (search, start) = Search::new(self);
-        let (mut stack, mut seen, mut steps) = (vec![start], BTreeSet::new(), 0);
+        let mut stack = vec![start];
+        let mut seen = BTreeSet::new();
+        let mut steps = 0;
         while let Some(mut prefix) = stack.pop() {
             while let Some(read) =
                 search.enabled(&prefix).find(|index| !self.operations[*index].is_write)
@@ -82,8 +84,9 @@ impl<'a> Search<'a> {
     fn new(history: &'a History) -> (Self, Prefix<'a>) {
         let operations = &history.operations;
         let chains = history.chains();
-        let (places, mut readers, mut awaited) =
-            (history.places(&chains), vec![0; operations.len()], BTreeMap::new());
+        let places = history.places(&chains);
+        let mut readers = vec![0; operations.len()];
+        let mut awaited = BTreeMap::new();
         for (read, source) in operations.iter().zip(&history.sources).filter(|(it, _)| !it.is_write)
         {
             *source.flatten().map_or_else(

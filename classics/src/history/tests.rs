@@ -44,7 +44,8 @@ fn has_order(
     must_precede: fn(&Operation, &Operation) -> bool,
 ) -> bool {
     let can_be_next = |index: usize| {
-        let (next, mut memory) = (rest[index], memory.clone());
+        let next = rest[index];
+        let mut memory = memory.clone();
         memory
             .extend(next.value.as_ref().filter(|_| next.is_write).map(|value| (&next.key, value)));
         !rest.iter().any(|other| must_precede(other, next))
@@ -58,14 +59,13 @@ fn has_order(
 fn the_checkers_agree_with_a_search_of_all_orders() {
     let mut kinds = std::collections::BTreeSet::new();
     for seed in 0..5_000 {
-        let (rng, mut clocks, mut operations) =
-            (&mut Rng::new(seed, 0, "history"), [0; 3], Vec::<Operation>::new());
+        let rng = &mut Rng::new(seed, 0, "history");
+        let mut clocks = [0; 3];
+        let mut operations = Vec::<Operation>::new();
         for number in 0..7 {
-            let (process, is_write, key) = (
-                rng.below(3) as usize,
-                rng.below(2) == 0,
-                ["x", "y"][rng.below(2) as usize].to_owned(),
-            );
+            let process = rng.below(3) as usize;
+            let is_write = rng.below(2) == 0;
+            let key = ["x", "y"][rng.below(2) as usize].to_owned();
             let begin = clocks[process] + 1 + rng.below(3);
             clocks[process] = begin + rng.below(4);
             let known: Vec<_> = operations

@@ -79,7 +79,8 @@ impl Stage {
                 ..Default::default()
             });
         }
-        let (net, rng) = (world.net_mut(), &mut Rng::new(setup.seed, 0, "clocks"));
+        let net = world.net_mut();
+        let rng = &mut Rng::new(setup.seed, 0, "clocks");
         let has_offsets = setup.classic.model.timing == Timing::Drifting;
         for node in (0..setup.nodes).map(peer) {
             let ppm = (drift * 1e6) as u64;
@@ -116,7 +117,8 @@ impl Stage {
         fault: Fault,
         Episode { mut nodes, lasts, .. }: Episode,
     ) {
-        let (now, end) = (net.now(), lasts.map(|lasts| net.now() + lasts));
+        let now = net.now();
+        let end = lasts.map(|lasts| net.now() + lasts);
         let noticed = now + self.setup.faults.delay.1 + Duration::from_nanos(1);
         let others: Vec<Id> = (0..self.setup.nodes).filter(|node| !nodes.contains(node)).collect();
         match fault {
@@ -229,8 +231,8 @@ impl Experiment for Stage {
 /// The simulator keeps the order of messages on links, and lets peers without a link send
 /// datagrams.
 fn network(setup: &Setup) -> synod_sim::Setup {
-    let (Faults { delay: (least, most), loss, reorder, .. }, nodes) =
-        (&setup.faults, setup.nodes as u32);
+    let Faults { delay: (least, most), loss, reorder, .. } = &setup.faults;
+    let nodes = setup.nodes as u32;
     let span = |time: Duration| Span::from_nanos(time.as_nanos() as u64);
     let jitter = (most > least)
         .then(|| Distribution::Uniform { least: Span::from_nanos(0), most: span(*most - *least) });

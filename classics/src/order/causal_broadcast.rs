@@ -75,7 +75,8 @@ impl Process for Node {
 
     /// The judge uses no vectors: it notes what each sender had delivered.
     fn judge(run: &Run<Self>) -> Finding {
-        let (mut has, mut causes) = (vec![BTreeSet::new(); run.n], BTreeMap::new());
+        let mut has = vec![BTreeSet::new(); run.n];
+        let mut causes = BTreeMap::new();
         for &(_, by, post) in &run.facts {
             let needed: &BTreeSet<_> = causes.entry(post).or_insert_with(|| has[by].clone());
             ensure(needed.is_subset(&has[by]), || {

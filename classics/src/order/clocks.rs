@@ -83,10 +83,11 @@ pub(super) fn stamp<C: Clock>(setup: &Setup) -> Outcome {
         matches!(event.what, TraceEventKind::Message { .. } | TraceEventKind::Sent { .. })
     });
     trace.truncate(EVENTS_MAX);
-    let (mut events, mut story) = (Vec::<Stamped<C>>::new(), Vec::new());
+    let mut events = Vec::<Stamped<C>>::new();
+    let mut story = Vec::new();
     for (index, event) in trace.iter().enumerate() {
-        let (me, is_receipt) =
-            (event.peer.0 as Id, matches!(event.what, TraceEventKind::Message { .. }));
+        let me = event.peer.0 as Id;
+        let is_receipt = matches!(event.what, TraceEventKind::Message { .. });
         let previous = events.iter().rposition(|earlier| earlier.node == me);
         let sending = event
             .cause

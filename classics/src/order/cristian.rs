@@ -46,7 +46,8 @@ impl Process for Node {
             Message::WhatTimeIsIt => cx.send(from, Message::ItIs(cx.now.into())),
             Message::ItIs(Reading(time)) => {
                 let round_trip = Reading::from(cx.now).0 - self.asked_at.0;
-                let (time, bound) = (time + round_trip / 2.0, error_bound(round_trip));
+                let time = time + round_trip / 2.0;
+                let bound = error_bound(round_trip);
                 cx.say(format!(
                     "measures a round trip of {round_trip:.1} ms, and sets its clock to {time:.1} \
                      ± {bound:.1}"

@@ -38,7 +38,8 @@ impl Clock for Counter {
     }
 
     fn judge(events: &[Stamped<Self>]) -> Finding {
-        let (mut ordered, mut misleading) = (0, 0);
+        let mut ordered = 0;
+        let mut misleading = 0;
         for (a, b, is_before) in pairs(events) {
             ensure(!is_before || a.clock < b.clock, || {
                 format!("{} happened before {}, but its time is not lower", a.name, b.name)

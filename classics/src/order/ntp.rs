@@ -63,7 +63,8 @@ impl Process for Node {
             }
             Message::Response { t1: Reading(t1), t2: Reading(t2), t3: Reading(t3) } => {
                 let Reading(t4) = cx.now.into();
-                let (delay, offset) = ((t4 - t1) - (t3 - t2), ((t2 - t1) + (t3 - t4)) / 2.0);
+                let delay = (t4 - t1) - (t3 - t2);
+                let offset = ((t2 - t1) + (t3 - t4)) / 2.0;
                 cx.say(format!("has t4 {t4:.1}: delay {delay:.1} ms, offset {offset:.1} ms"));
                 self.samples.push([delay, offset, t1]);
                 if self.samples.len() < SAMPLES {

@@ -42,7 +42,8 @@ impl Clock for Vector {
     }
 
     fn judge(events: &[Stamped<Self>]) -> Finding {
-        let (mut ordered, mut concurrent) = (0, 0);
+        let mut ordered = 0;
+        let mut concurrent = 0;
         for (a, b, is_before) in pairs(events) {
             ensure(a.clock.is_below(&b.clock) == is_before && !b.clock.is_below(&a.clock), || {
                 let relation = if is_before { "happened before" } else { "is concurrent with" };

@@ -127,8 +127,8 @@ impl Process for Server {
     fn on_message(&mut self, _: Id, message: Message, cx: &mut Context<'_, Self>) {
         match message {
             Message::Join => {
-                let (after, mut shares) =
-                    (Placement::new(NEWCOMER, cx.setup), BTreeMap::<Id, Vec<u64>>::new());
+                let after = Placement::new(NEWCOMER, cx.setup);
+                let mut shares = BTreeMap::<Id, Vec<u64>>::new();
                 self.keys
                     .drain(..)
                     .for_each(|key| shares.entry(after.owner(key, cx.n)).or_default().push(key));

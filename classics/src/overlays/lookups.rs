@@ -106,8 +106,8 @@ impl<R: Configured> Process for Node<R> {
                     if let Fact::Found { hops } = fact { Some(f64::from(*hops)) } else { None }
                 })
                 .collect();
-        let (asked, mean) =
-            (run.facts.len() - hops.len(), hops.iter().sum::<f64>() / hops.len().max(1) as f64);
+        let asked = run.facts.len() - hops.len();
+        let mean = hops.iter().sum::<f64>() / hops.len().max(1) as f64;
         let seen = Seen::new(format!(
             "{} of {} find their item, in {mean:.1} hops on average",
             hops.len(),

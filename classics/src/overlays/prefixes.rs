@@ -57,7 +57,8 @@ pub(super) fn shared_digits(one: Id, other: Id) -> u32 {
 impl Table {
     /// Returns whether the node is new in the table.
     pub(super) fn insert(&mut self, own: Id, node: Id) -> bool {
-        let (row, distance) = (shared_digits(own, node), top(node).wrapping_sub(top(own)));
+        let row = shared_digits(own, node);
+        let distance = top(node).wrapping_sub(top(own));
         if row == DIGITS {
             return false;
         }
@@ -72,8 +73,8 @@ impl Table {
 
     /// Whether a key lies between the farthest leaves.
     pub(super) fn leaves_cover(&self, own: Id, key: Id) -> bool {
-        let (mut ends, distance) =
-            (self.leaves.keys().skip(SIDE - 1), top(key).wrapping_sub(top(own)));
+        let mut ends = self.leaves.keys().skip(SIDE - 1);
+        let distance = top(key).wrapping_sub(top(own));
         self.leaves.len() < 2 * SIDE
             || ends.next() >= Some(&distance)
             || ends.next() <= Some(&distance)

@@ -66,8 +66,9 @@ impl Process for Node {
     type Fact = ();
 
     fn start(cx: &mut Context<'_, Self>) -> Self {
-        let (own, mut table, mut others) =
-            (id_of(cx.me, cx.setup), Table::default(), Vec::from_iter(cx.others()));
+        let own = id_of(cx.me, cx.setup);
+        let mut table = Table::default();
+        let mut others = Vec::from_iter(cx.others());
         cx.rng.shuffle(&mut others);
         others.into_iter().for_each(|other| _ = table.insert(own, id_of(other, cx.setup)));
         let parent = route(&table, own, added::Id::of(b"news")).map(node_of);

@@ -23,7 +23,8 @@ impl Zone {
     }
 
     pub(super) fn halves(self) -> Option<[Self; 2]> {
-        let (bit, depth) = (1 << 63_u8.checked_sub(self.depth)?, self.depth + 1);
+        let bit = 1 << 63_u8.checked_sub(self.depth)?;
+        let depth = self.depth + 1;
         Some([Self { bits: self.bits & !bit, depth }, Self { bits: self.bits | bit, depth }])
     }
 
@@ -61,9 +62,10 @@ impl Zone {
 
     fn gaps(self, other: Self, dimensions: u8) -> impl Iterator<Item = u64> {
         (0..dimensions).map(move |dimension| {
-            let ((own, own_length), (theirs, their_length)) =
-                (self.span(dimension, dimensions), other.span(dimension, dimensions));
-            let (ahead, behind) = ((theirs + SIDE - own) % SIDE, (own + SIDE - theirs) % SIDE);
+            let (own, own_length) = self.span(dimension, dimensions);
+            let (theirs, their_length) = other.span(dimension, dimensions);
+            let ahead = (theirs + SIDE - own) % SIDE;
+            let behind = (own + SIDE - theirs) % SIDE;
             (ahead + 1).saturating_sub(own_length).min((behind + 1).saturating_sub(their_length))
         })
     }

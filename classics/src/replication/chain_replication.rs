@@ -124,7 +124,8 @@ impl Link {
         cx: &mut Cx<'_, R>,
     ) {
         let successor = |chain: &[Id]| chain.iter().copied().find(|node| *node > cx.me);
-        let (old, new) = (successor(&self.chain), successor(alive));
+        let old = successor(&self.chain);
+        let new = successor(alive);
         self.chain = alive.to_vec();
         if old != new {
             let open = count(self.history.len() - self.acknowledged, "write");

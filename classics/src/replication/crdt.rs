@@ -101,7 +101,8 @@ impl<C: Crdt> Process for Replica<C> {
             cx.send(to, self.clone());
             return cx.set(Timer::Gossip, ms(80));
         }
-        let (update, number) = (C::any_update(cx.rng), cx.rng.next_u64());
+        let update = C::any_update(cx.rng);
+        let number = cx.rng.next_u64();
         cx.report((update, number, self.seen.clone()));
         self.state.apply(cx.me, update);
         self.seen.insert(number);
@@ -142,10 +143,8 @@ impl<C: Crdt> Process for Replica<C> {
                     .map(|(update, ..)| *update)
                     .collect()
             };
-            let (has, due) = (
-                replica.state.value(),
-                C::defined(&known().map(|it| (it.0, later(&it.1))).collect::<Vec<_>>()),
-            );
+            let has = replica.state.value();
+            let due = C::defined(&known().map(|it| (it.0, later(&it.1))).collect::<Vec<_>>());
             ensure(has == due, || {
                 format!(
                     "{} has {has:?}, but the updates that it has seen make {due:?}",

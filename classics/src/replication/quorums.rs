@@ -101,7 +101,8 @@ impl Replica for Node {
                 else {
                     return;
                 };
-                (open.newest, open.answers) = (open.newest.max(version), open.answers + 1);
+                open.newest = open.newest.max(version);
+                open.answers = open.answers + 1;
                 if open.answers == size("r", cx.setup) {
                     open.on_read_quorum(ticket, cx);
                 }
@@ -146,7 +147,9 @@ impl Replica for Node {
                 ));
             }
         }
-        let (n, r, w) = (replicas(&run.setup).len(), size("r", &run.setup), size("w", &run.setup));
+        let n = replicas(&run.setup).len();
+        let r = size("r", &run.setup);
+        let w = size("w", &run.setup);
         let but = if history.linearizable() == Answer::Yes {
             ""
         } else {

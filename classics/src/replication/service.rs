@@ -149,7 +149,8 @@ impl<R: Replica> Process for Service<R> {
             let key = if is_last || cx.below(4) > 0 { 'x' } else { 'y' };
             let write = (!is_last && cx.below(2) == 0).then_some(10 * (cx.me + 1) + self.begun);
             let request = Request { client: cx.me, number: self.begun, key, write };
-            (self.open, self.replies) = (Some(request), Vec::new());
+            self.open = Some(request);
+            self.replies = Vec::new();
             cx.report(Fact::Invoked(request));
             let to = R::contact(request, &self.alive, cx);
             cx.send(to, Message::<R::Message>::Request(request));
@@ -198,14 +199,16 @@ impl<R: Replica> Process for Service<R> {
 
 /// What the clients have seen, with times in milliseconds.
 pub(super) fn history<R: Replica>(run: &Run<Service<R>>) -> History {
-    let (mut operations, mut open) = (Vec::new(), BTreeMap::new());
+    let mut operations = Vec::new();
+    let mut open = BTreeMap::new();
     for (at, by, fact) in &run.facts {
         let millis = (at.0 / 1_000) as f64 / 1e3;
         match fact {
             Fact::Invoked(Request { key, write, .. }) => {
                 open.insert(by, operations.len());
-                let (process, key, value) =
-                    (run.name(*by), key.to_string(), write.map(|it| it.to_string()));
+                let process = run.name(*by);
+                let key = key.to_string();
+                let value = write.map(|it| it.to_string());
                 operations.push(Operation {
                     process,
                     is_write: write.is_some(),

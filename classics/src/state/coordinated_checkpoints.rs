@@ -169,7 +169,10 @@ impl Process for Node {
                 cx.set(Timer::Checkpoint, ms(80));
             }
             Message::RollBack { epoch, to } if epoch > self.epoch => {
-                (self.epoch, self.permanent, self.tentative, self.is_lost) = (epoch, to, to, false);
+                self.epoch = epoch;
+                self.permanent = to;
+                self.tentative = to;
+                self.is_lost = false;
                 self.state = self.checkpoints.get(&to).cloned().unwrap_or_default();
                 cx.say(if self.checkpoints.contains_key(&to) {
                     format!("returns to checkpoint {to}")
@@ -189,12 +192,16 @@ impl Process for Node {
 
     fn judge(run: &Run<Self>) -> Finding {
         // The last rollback counts, because it overrides the others.
-        let (mut permanent, mut due, mut restored, mut work) = (0, None, BTreeMap::new(), 0);
+        let mut permanent = 0;
+        let mut due = None;
+        let mut restored = BTreeMap::new();
+        let mut work = 0;
         for (_, by, fact) in &run.facts {
             match *fact {
                 Fact::Permanent(number) => permanent = number,
                 Fact::RollsBack { epoch } => {
-                    (due, restored) = (Some((epoch, permanent)), BTreeMap::new())
+                    due = Some((epoch, permanent));
+                    restored = BTreeMap::new();
                 }
                 Fact::Restored { epoch, to, ref state } => {
                     restored.extend((due == Some((epoch, to))).then_some((*by, state)))

@@ -145,7 +145,8 @@ impl Node {
         let before = self.checkpoints.len();
         self.checkpoints.retain(|checkpoint| checkpoint.received <= received_max);
         let last = self.checkpoints.len() - 1;
-        (self.now, self.is_recovering) = (self.checkpoints[last], true);
+        self.now = self.checkpoints[last];
+        self.is_recovering = true;
         cx.save(self.checkpoints.clone());
         cx.say(if last == 0 {
             "rolls back to the start".into()

@@ -50,7 +50,8 @@ impl Money for Wallet {
 
     fn pay(&mut self, to: Id, rng: &mut Rng) -> Option<Payment> {
         let (&outpoint, &coin) = self.coins.iter().max_by_key(|(_, coin)| coin.output.amount)?;
-        let (key, amount) = (key(self.me), Amount(1 + rng.below(20)));
+        let key = key(self.me);
+        let amount = Amount(1 + rng.below(20));
         let builder = PaymentBuilder::new(self.genesis.chain_id()).spend(outpoint, coin, &key);
         let tx = builder
             .pay(self.genesis.balances[to].address, amount)
@@ -68,7 +69,8 @@ impl Money for Wallet {
     }
 
     fn audit(wallets: &[&Self], under_way: &[&Payment]) -> Result<String, String> {
-        let (state, rules) = (State::genesis(&wallets[0].genesis), wallets[0].genesis.rules());
+        let state = State::genesis(&wallets[0].genesis);
+        let rules = wallets[0].genesis.rules();
         let mut ledger =
             Mempool::new(MempoolLimits { ancestors_max: usize::MAX, ..MempoolLimits::default() });
         let mut payments: Vec<&Tx> = wallets.iter().flat_map(|wallet| &wallet.paid).collect();
@@ -125,7 +127,8 @@ fn coins_of(tx: &Tx) -> impl Iterator<Item = (OutPoint, Coin)> + '_ {
 /// Each wallet has one coin of 100 units. No block is ever made.
 fn genesis(wallets: usize) -> Genesis {
     let balance = |wallet| {
-        let (name, address) = (format!("p{wallet}"), key(wallet).address());
+        let name = format!("p{wallet}");
+        let address = key(wallet).address();
         Balance { name, address, amount: Amount(100), coins: 1, stake: Amount::ZERO }
     };
     let work = PowParams {

@@ -94,7 +94,8 @@ impl Process for Node {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        let (mut states, mut recovered) = (vec![0; run.n], Vec::new());
+        let mut states = vec![0; run.n];
+        let mut recovered = Vec::new();
         for (_, by, fact) in &run.facts {
             match *fact {
                 Fact::Reached(state) => states[*by] = state,

@@ -163,10 +163,8 @@ impl Money for Balance {
     fn audit(banks: &[&Self], under_way: &[&u64]) -> Result<String, String> {
         let (held, moving): (u64, u64) =
             (banks.iter().map(|bank| bank.0).sum(), under_way.iter().copied().sum());
-        let (text, total) = (
-            format!("{held} in banks and {moving} under way"),
-            OPENING_BALANCE * banks.len() as u64,
-        );
+        let text = format!("{held} in banks and {moving} under way");
+        let total = OPENING_BALANCE * banks.len() as u64;
         if held + moving == total {
             Ok(format!("{text} are all {total}"))
         } else {

@@ -146,7 +146,8 @@ impl FaultyValidator {
 /// not to have the block. None of them misleads the receiver: it checks certificates and Merkle
 /// roots, and asks another peer for what it still needs.
 fn corrupt_block(block: &Block) -> Message {
-    let (mut header, mut coinbase) = (block.header().clone(), block.coinbase().clone());
+    let mut header = block.header().clone();
+    let mut coinbase = block.coinbase().clone();
     match block.id().0.0[31] % 3 {
         0 => header.seal = corrupt_certificate(&header.seal),
         1 => coinbase.extra ^= 1,

@@ -29,8 +29,11 @@ const SEARCH_SECS: u64 = 600;
 impl GrindingMinter {
     /// The next block on the tip of `replica`, if the wallet wins the current second.
     pub fn block(&mut self, now: Time, replica: &Replica, secret: &SecretKey) -> Option<Block> {
-        let (pos, tree) = (replica.chain().pos()?, replica.tree());
-        let (tip, address, second) = (tree.get(&replica.tip())?, secret.address(), now.as_secs());
+        let pos = replica.chain().pos()?;
+        let tree = replica.tree();
+        let tip = tree.get(&replica.tip())?;
+        let address = secret.address();
+        let second = now.as_secs();
         let height = tip.height().next();
         if !replica.is_settled()
             || second <= tip.header().time.as_secs()
@@ -38,8 +41,8 @@ impl GrindingMinter {
         {
             return None;
         }
-        let (difficulty, stake) =
-            (pos.difficulty_after(tree, &tip.id()), replica.state().eligible_stake(&address));
+        let difficulty = pos.difficulty_after(tree, &tip.id());
+        let stake = replica.state().eligible_stake(&address);
         let next_win = |seed: &Bytes<32>, from: u64, seconds: u64| {
             pos.next_win(seed, &address, stake, difficulty, from..from + seconds)
         };

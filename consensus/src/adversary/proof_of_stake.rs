@@ -39,7 +39,8 @@ impl NothingAtStakeMinter {
     /// it has one already. A second child would never win against the first.
     pub fn blocks(&mut self, now: Time, replica: &Replica, secret: &SecretKey) -> Vec<Block> {
         let Some(pos) = replica.chain().pos() else { return Vec::new() };
-        let (tree, address) = (replica.tree(), secret.address());
+        let tree = replica.tree();
+        let address = secret.address();
         let lowest = Height(tree.best().height().0.saturating_sub(MINTING_DEPTH));
         let is_recent = |id: &BlockId| tree.get(id).is_some_and(|node| node.height() >= lowest);
         self.tried_until.retain(|id, _| is_recent(id));

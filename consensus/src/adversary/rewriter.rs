@@ -269,7 +269,8 @@ impl<P: Equivocable> MessageRewriter<P> {
         }
         let Message::Commit(commit) = &message else { return vec![(to, message)] };
         // A view change is most harmful just after a proposal was prepared.
-        let (view, base) = (commit.body().view.next(), honest.decided().clone());
+        let view = commit.body().view.next();
+        let base = honest.decided().clone();
         let early =
             self.sign(ViewChange { view, base, prepared: Vec::new() }).map(Message::ViewChange);
         let mut outgoing = vec![(to.clone(), message)];

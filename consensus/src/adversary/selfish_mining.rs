@@ -141,7 +141,8 @@ mod tests {
         // Tries all sequences of 14 blocks. Each bit of `sequence` says whether the pool found that
         // block.
         for sequence in 0_u32..1 << 14 {
-            let (mut pool, mut unpublished) = (SelfishMining::default(), 0_u64);
+            let mut pool = SelfishMining::default();
+            let mut unpublished = 0_u64;
             for position in 0..14 {
                 let is_own = sequence >> position & 1 == 1;
                 unpublished += u64::from(is_own);

@@ -96,7 +96,8 @@ impl Light {
     /// has a valid one.
     pub fn check_block(&self, block: &Block) -> Result<Inclusion, LightError> {
         let (header, inclusion) = self.locate(&block.id())?;
-        let (expected, got) = (header.root, block.merkle_root());
+        let expected = header.root;
+        let got = block.merkle_root();
         if got == expected { Ok(inclusion) } else { Err(LightError::Root { expected, got }) }
     }
 

@@ -104,7 +104,8 @@ impl Light {
             return Err(SubmitError::Halted { height: violation.height });
         }
         check_without_coins(self.chain().rules(), &tx)?;
-        let (got, expected) = (self.tx_relay.txs.len(), self.tx_relay.limits.payments_max);
+        let got = self.tx_relay.txs.len();
+        let expected = self.tx_relay.limits.payments_max;
         if got >= expected && !self.tx_relay.txs.contains_key(&id) {
             return Err(SubmitError::TooMany { expected, got });
         }

@@ -107,7 +107,8 @@ fn all_fields_of<P: Parameters>(params: &P) -> EngineFields {
 /// The defaults with the `given` values. Names may have `-` or `_`, because scenarios use one and a
 /// genesis the other.
 pub(super) fn parse<P: Parameters>(given: &EngineFields) -> Result<P, String> {
-    let (mut params, mut fields) = (P::default(), all_fields_of(&P::default()));
+    let mut params = P::default();
+    let mut fields = all_fields_of(&P::default());
     for (name, value) in given {
         let is_meant = |known: &&String| known.replace('-', "_") == name.replace('-', "_");
         let Some(known) = fields.keys().find(is_meant).cloned() else {

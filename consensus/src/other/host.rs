@@ -206,7 +206,8 @@ impl<E: Addable> Host<E> {
 
     /// Returns whether anything has waited.
     fn deliver_next(&mut self, cx: &mut Context<'_>) -> bool {
-        let (tip, now) = (cx.tip().id(), cx.now);
+        let tip = cx.tip().id();
+        let now = cx.now;
         let known_tip = self.tip.replace(tip);
         if known_tip != Some(tip) {
             cx.validator_mut().validated.clear();
@@ -250,7 +251,8 @@ impl<E: Addable> Host<E> {
     }
 
     fn tell(&mut self, twin: u8, event: EventOf<'_, E>, cx: &mut Context<'_>) {
-        let (engine, earlier_requests) = (&mut self.engines[usize::from(twin)], cx.requests.len());
+        let engine = &mut self.engines[usize::from(twin)];
+        let earlier_requests = cx.requests.len();
         cx.extra ^= twin_bit(twin);
         match &mut self.adversary {
             Some(adversary) => adversary.on_event(engine, event, cx),
@@ -290,8 +292,8 @@ impl<E: Addable> Host<E> {
             }
         }
         let Validator { signatures_made, signatures_checked, .. } = cx.validator_mut();
-        let (made, checked) =
-            (core::mem::take(signatures_made), core::mem::take(signatures_checked));
+        let made = core::mem::take(signatures_made);
+        let checked = core::mem::take(signatures_checked);
         if made + checked > 0 {
             cx.out.emit(Event::Other(EngineEvent::Signatures { made, checked }));
         }

@@ -169,7 +169,8 @@ impl Context<'_> {
     /// `None` while its coins are read from disk: ask again at the next
     /// [`StepDone`](crate::engine::ChainEvent::StepDone).
     pub fn validate(&mut self, block: &Block) -> Option<bool> {
-        let (rule, rules) = (self.chain().other()?, self.chain().rules());
+        let rule = self.chain().other()?;
+        let rules = self.chain().rules();
         // A block that is decided must still be valid with the votes that decide it.
         let votes = quorum(self.chain().genesis().engine.validators().len());
         if block.header().parent != self.tip().id()

@@ -325,7 +325,9 @@ impl PbftEngine {
             self.requests.reported = None;
             self.open_proposals.retain(|_, open| open.block.height() > tip.height());
             let Seal::Agreed { certificate } = &tip.header().seal else { return None };
-            let (height, id, certificate) = (tip.height(), tip.id(), certificate.clone());
+            let height = tip.height();
+            let id = tip.id();
+            let certificate = certificate.clone();
             return Some(Command::Synced(Decision { height, id, certificate }));
         }
         self.validate_proposal(cx).or_else(|| self.requests_report(cx))
@@ -339,7 +341,8 @@ impl PbftEngine {
     /// for that time: while a proposal waits for votes, the timers of `agreement` fire.
     fn validate_proposal(&mut self, cx: &mut Context<'_>) -> Option<Command<Block>> {
         let block = self.unvalidated.as_ref()?;
-        let (parent, now) = (block.header().parent, cx.chain().block_clock(cx.now));
+        let parent = block.header().parent;
+        let now = cx.chain().block_clock(cx.now);
         let is_early = |parent: &SharedHeader| {
             matches!(
                 PbftRule::check_proposal(parent, block.header(), now),
@@ -381,7 +384,8 @@ impl PbftEngine {
     /// distance to the clock.
     fn connect_proposal(&mut self, block: Block, cx: &Context<'_>) -> bool {
         let rules = cx.chain().rules();
-        let (header, parent) = (block.header(), &block.header().parent);
+        let header = block.header();
+        let parent = &block.header().parent;
         let is_well_formed = self.parent_header(parent, cx).is_some_and(|parent| {
             PbftRule::check_proposal(parent, header, header.time).is_ok()
                 && check_size_and_root(&block, rules).is_ok()
@@ -408,8 +412,8 @@ impl PbftEngine {
             return None;
         }
         let time = cx.time_after(parent).max(PbftRule::earliest_time(parent));
-        let (evidence, reward_address) =
-            ((Vec::new(), Amount::ZERO), self.signer.as_ref().map(SecretKey::address));
+        let evidence = (Vec::new(), Amount::ZERO);
+        let reward_address = self.signer.as_ref().map(SecretKey::address);
         let seal = Seal::Agreed { certificate: Certificate::none() };
         let block =
             cx.assemble(parent, time, payments, evidence, reward_address, seal).into_block();

@@ -222,13 +222,15 @@ pub fn choose_orders(view: View, changes: &[Signed<ViewChange>]) -> Vec<Order> {
     let bases = changes.iter().map(|change| &change.body().base);
     let Some(base) = bases.max_by_key(|base| base.height) else { return Vec::new() };
     let mut chosen = Vec::new();
-    let (mut height, mut parent) = (base.height.next(), base.id);
+    let mut height = base.height.next();
+    let mut parent = base.id;
     while let Some(highest) = highest_at(height, changes) {
         if highest.parent != parent {
             break;
         }
         chosen.push(Order { view, ..*highest });
-        (height, parent) = (height.next(), highest.id);
+        height = height.next();
+        parent = highest.id;
     }
     chosen
 }

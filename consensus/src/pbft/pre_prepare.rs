@@ -96,7 +96,8 @@ impl<P: Proposal> Agreement<P> {
         if self.batching.is_delayed {
             out.cancel(Timer::Batch);
         }
-        (self.batching.is_delayed, self.batching.is_due) = (false, false);
+        self.batching.is_delayed = false;
+        self.batching.is_due = false;
         self.batching.requested = Some((top.next(), parent));
         out.emit(Event::WantProposal { view: self.view, height: top.next(), parent });
     }
@@ -139,7 +140,9 @@ impl<P: Proposal> Agreement<P> {
             self.batching.pending = 0;
             return;
         };
-        let (height, id, parent) = (proposal.height(), proposal.id(), proposal.parent());
+        let height = proposal.height();
+        let id = proposal.id();
+        let parent = proposal.parent();
         let is_next = self
             .proposal_parent()
             .is_some_and(|(top, top_id)| (top.next(), top_id) == (height, parent));
@@ -155,7 +158,8 @@ impl<P: Proposal> Agreement<P> {
         );
         slot.pre_prepare = Some(pre_prepare.clone());
         slot.proposals.entry(id).or_insert(LoggedProposal::new(proposal.clone()));
-        (slot.validity, slot.has_voted) = (Validity::Valid, true);
+        slot.validity = Validity::Valid;
+        slot.has_voted = true;
         self.store_vote(height, out);
         out.broadcast(
             self.connected_validators(),

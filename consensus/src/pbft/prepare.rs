@@ -77,7 +77,8 @@ impl<P: Proposal> Agreement<P> {
     /// Validates the proposals that are ordered above the last decision, and votes for them.
     /// Returns false if the primary ordered proposals that do not form a chain.
     pub(super) fn vote_along_chain(&mut self, out: &mut Out<Self>) -> bool {
-        let (mut height, mut parent) = (self.decided.height.next(), self.decided.id);
+        let mut height = self.decided.height.next();
+        let mut parent = self.decided.id;
         let mut may_vote = true;
         while let Some(slot) = self.log.get(height)
             && let Some(order) = slot.order().copied()
@@ -95,7 +96,8 @@ impl<P: Proposal> Agreement<P> {
             }
             // A vote is allowed only if the parent is decided, or is prepared in this view.
             may_vote = may_vote && !self.must_not_vote() && self.vote(height, out);
-            (height, parent) = (height.next(), order.id);
+            height = height.next();
+            parent = order.id;
         }
         true
     }

@@ -180,7 +180,8 @@ impl<P: Proposal> Agreement<P> {
         if let Err(reason) = point.check(&self.rules) {
             return out.reject(from, reason);
         }
-        let (by, height) = (point.by(), point.body().height);
+        let by = point.by();
+        let height = point.body().height;
         let sender = self.connections.get(&from).and_then(|connection| connection.validator);
         if self.is_me(by) {
             let Some(Rejoining { replies, until: Some(until) }) = &mut self.rejoining else {
@@ -202,7 +203,8 @@ impl<P: Proposal> Agreement<P> {
     }
 
     fn store_recovery_point(&mut self, point: Signed<RecoveryPoint>, out: &mut Out<Self>) {
-        let (by, height) = (point.by(), point.body().height);
+        let by = point.by();
+        let height = point.body().height;
         if self.recovery_points.get(&by).is_none_or(|stored| stored.body().height < height) {
             out.persist(Record::<P>::recovery_point_key(by), Record::RecoveryPoint(point.clone()));
             self.recovery_points.insert(by, point);

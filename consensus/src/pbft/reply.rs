@@ -174,7 +174,8 @@ impl PbftEngine {
     /// Replies to the clients whose payments are in a decided block, once this validator has
     /// connected it.
     pub(super) fn reply_to_clients(&mut self, block: &Block, cx: &mut Context<'_>) {
-        let (height, id) = (block.height(), block.id());
+        let height = block.height();
+        let id = block.id();
         let is_connected =
             cx.tree().get(&id).is_some_and(|node| node.status() == BlockStatus::Valid);
         if !is_connected || self.identity.is_none() || self.clients.keys.by_key.is_empty() {
@@ -221,7 +222,8 @@ impl PbftEngine {
 
     /// Counts a reply for the validator that signed it, whichever peer sent it.
     pub(super) fn on_reply(&mut self, from: PeerId, reply: &Signed<Reply>, cx: &mut Context<'_>) {
-        let (replies, rules) = (&mut self.replies, self.agreement.rules());
+        let replies = &mut self.replies;
+        let rules = self.agreement.rules();
         let is_open = |id: &TxId| cx.tx_status(id) == Some(TxStatus::Open);
         let is_awaited = |id: &&TxId| is_open(id) && !replies.accepted.contains_key(id);
         let awaited: Vec<TxId> =

@@ -82,7 +82,8 @@ impl<P: Proposal> Agreement<P> {
                     self.log.at(height).prepared = Some(certificate);
                 }
                 Record::Proposal(proposal) => {
-                    let (height, id) = (proposal.height(), proposal.id());
+                    let height = proposal.height();
+                    let id = proposal.id();
                     keys.push((height, key));
                     let logged = LoggedProposal { proposal, is_stored: true };
                     self.log.at(height).proposals.insert(id, logged);
@@ -160,7 +161,8 @@ impl<P: Proposal> Agreement<P> {
 
     /// Restores the replica's own checkpoint messages.
     fn restore_checkpoints(&mut self) {
-        let (interval, executed) = (self.settings.checkpoint_interval, self.executed);
+        let interval = self.settings.checkpoint_interval;
+        let executed = self.executed;
         let above = self.log.above(self.stable_checkpoint.0);
         let announced =
             above.filter(|(height, _)| *height <= executed && height.0.is_multiple_of(interval));

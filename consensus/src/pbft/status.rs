@@ -174,7 +174,8 @@ impl<P: Proposal> Agreement<P> {
 
     /// Stores a proposal, if it is missing.
     pub(super) fn on_proposal(&mut self, from: PeerId, proposal: P, out: &mut Out<Self>) {
-        let (height, id) = (proposal.height(), proposal.id());
+        let height = proposal.height();
+        let id = proposal.id();
         if !self.missing_proposals().contains(&(height, id)) {
             return;
         }

@@ -190,7 +190,8 @@ impl Cluster {
     /// Starts a replica from its disk, and connects it to all others that are up.
     pub(crate) fn start(&mut self, node: usize) {
         self.nodes[node].starts += 1;
-        let (starts, validator) = (self.nodes[node].starts, self.nodes[node].validator);
+        let starts = self.nodes[node].starts;
+        let validator = self.nodes[node].validator;
         let agreement = Params {
             rules: self.rules.clone(),
             settings: Settings {
@@ -227,8 +228,8 @@ impl Cluster {
 
     /// Tells a replica that it is connected to another one, and which validator that is.
     fn connect(&mut self, node: usize, other: usize) {
-        let (peer, validator) =
-            (PeerId(other as u32), ValidatorId(self.nodes[other].validator as u8));
+        let peer = PeerId(other as u32);
+        let validator = ValidatorId(self.nodes[other].validator as u8);
         self.step(node, Input::PeerUp(peer));
         self.step(node, Input::Command(Command::Authenticated { peer, validator }));
     }

@@ -174,7 +174,8 @@ impl<P: Proposal> Agreement<P> {
 
     fn update_resend_timer(&mut self, now: Time, has_progress: bool, out: &mut Out<Self>) {
         let is_waiting = self.timeouts.awaited.is_some();
-        let (view_timeout, timeouts) = (self.view_timeout(), &mut self.timeouts);
+        let view_timeout = self.view_timeout();
+        let timeouts = &mut self.timeouts;
         let was_waiting = timeouts.waiting_since.is_some();
         if has_progress {
             timeouts.resend_doublings = 0;

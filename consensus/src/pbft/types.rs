@@ -168,7 +168,8 @@ pub struct VotingRules {
 impl VotingRules {
     /// Whether `certificate` has valid commits of a quorum for the block `id` at this height.
     pub fn is_certified(&self, height: Height, id: BlockId, certificate: &Certificate) -> bool {
-        let (keys, quorum) = (self.validators.keys(), self.validators.quorum());
+        let keys = self.validators.keys();
+        let quorum = self.validators.quorum();
         certificate.verify(keys, quorum, self.chain, height, id)
     }
 }

@@ -157,7 +157,8 @@ impl LocalTxs {
     }
 
     fn spenders(&self, coin: OutPoint) -> impl Iterator<Item = TxId> + '_ {
-        let (first, last) = (TxId(Bytes::ZERO), TxId(Bytes([u8::MAX; 32])));
+        let first = TxId(Bytes::ZERO);
+        let last = TxId(Bytes([u8::MAX; 32]));
         self.spends.range((coin, first)..=(coin, last)).map(|&(_, id)| id)
     }
 }

@@ -246,11 +246,13 @@ fn a_full_mempool_refuses_new_payments_and_keeps_accepted_ones() {
 /// gone.
 #[test]
 fn a_stored_payment_that_was_evicted_returns_with_the_next_block() {
-    let (chain, first, second) = (chain(), key(1), key(2));
+    let chain = chain();
+    let first = key(1);
+    let second = key(2);
     let mut branch = Branch::new(&chain);
     let mut node = TestReplica::with_limits(&chain, |limits| limits.mempool.payments_max = 2);
-    let (spare, parent) =
-        (coin(chain.state(), 2, 0), pay(&chain, 1, coin(chain.state(), 1, 0), 2, 10));
+    let spare = coin(chain.state(), 2, 0);
+    let parent = pay(&chain, 1, coin(chain.state(), 1, 0), 2, 10);
     let (outpoint, output) = output_coin(&parent, 0, chain.state());
     let child = PaymentBuilder::new(chain.rules().chain)
         .spend(outpoint, output, &second)
@@ -290,7 +292,8 @@ fn longest_payment(chain: &Chain) -> Tx {
         builder.build(owner.address()).expect("the coin covers the payment")
     };
     let bytes_max = payment_bytes_max(chain.rules());
-    let (shorter, longer) = (with_outputs(300).len(), with_outputs(301).len());
+    let shorter = with_outputs(300).len();
+    let longer = with_outputs(301).len();
     let longest = with_outputs(300 + ((bytes_max - shorter) / (longer - shorter)) as u64);
     assert!(
         (bytes_max - (longer - shorter)..=bytes_max).contains(&longest.len()),

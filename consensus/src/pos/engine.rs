@@ -71,8 +71,8 @@ impl Engine for PosEngine {
         }
         let minting =
             params.signer.clone().map(|signer| Minting::restore(signer, &params.chain, tree, disk));
-        let (stakes, slashing) =
-            (StakeHistory::new(params.chain.state()), Slashing::restore(&params.chain, tree));
+        let stakes = StakeHistory::new(params.chain.state());
+        let slashing = Slashing::restore(&params.chain, tree);
         Self { minting, slashing, stakes, stored_stakes, has_reported_deep_branch: false }
     }
 

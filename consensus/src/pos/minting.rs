@@ -65,7 +65,8 @@ impl Minting {
         tree: &BlockTree,
         disk: Vec<(Key, Record)>,
     ) -> Self {
-        let (last_signed, next_win) = (LastSigned::default(), None);
+        let last_signed = LastSigned::default();
+        let next_win = None;
         let mut minting = Self {
             signer,
             last_signed,
@@ -154,7 +155,8 @@ impl Minting {
     /// Sets the timer for the next second in which this peer's stake wins a block on the current
     /// tip.
     fn schedule(&mut self, pos: &PosRule, cx: &mut Context<'_>) {
-        let (parent, address) = (cx.tip(), self.signer.address());
+        let parent = cx.tip();
+        let address = self.signer.address();
         let stake = cx.state().eligible_stake(&address);
         if self.is_suspended || stake.0 == 0 || parent.height().next() <= self.last_signed.height {
             return; // The next tip starts a new search.
@@ -176,7 +178,8 @@ impl Minting {
             return self.schedule(pos, cx);
         }
         let seal = pos.unsigned_seal(&self.signer, pos.difficulty_after(cx.tree(), &cx.tip().id()));
-        let (time, address) = (Time::from_secs(second), self.signer.address());
+        let time = Time::from_secs(second);
+        let address = self.signer.address();
         let mut template = cx.template_with_evidence(time, address, seal, slashing.usable(cx));
         template.header = pos.sign_header(template.header, &self.signer);
         self.last_signed = LastSigned { height, second };

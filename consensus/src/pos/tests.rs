@@ -193,7 +193,8 @@ fn the_difficulty_follows_the_intervals_and_never_becomes_zero() {
 #[test]
 fn next_win_returns_the_first_second_in_which_a_wallet_wins() {
     let pos = PosRule::new(params(Retarget::Off));
-    let (seed, address) = (Bytes([1; 32]), key(1).address());
+    let seed = Bytes([1; 32]);
+    let address = key(1).address();
     let win = |stake, from, until| pos.next_win(&seed, &address, Amount(stake), 1_000, from..until);
     assert_eq!(win(0, 0, 10_000), None);
     assert_eq!(win(1_000, 5, 10), Some(5));
@@ -230,7 +231,8 @@ fn a_maker_with_many_variants_of_a_block_can_choose_between_two_seeds() {
             let mut minter = minter_with_epochs();
             for at in 1..=6 {
                 let header = minter.header(if at == height { wallet } else { 1 }, 1);
-                (minter.tip, minter.second) = (header.id(), minter.second + 1);
+                minter.tip = header.id();
+                minter.second = minter.second + 1;
                 minter.tree.insert(header, U256::from(1)).expect("it builds on the tip");
             }
             // The later blocks of the epoch have other parents, so their bits change, too.
@@ -267,11 +269,13 @@ fn a_wallet_signs_only_headers_that_are_higher_and_later_than_all_before() {
 fn the_heavier_branch_wins_and_not_the_longer_one() {
     let mut minter = Minter::new(Retarget::Lwma { window: 1 });
     minter.mint(2);
-    let (fork, second) = (minter.tip, minter.second);
+    let fork = minter.tip;
+    let second = minter.second;
     minter.mint(1);
     minter.mint(1);
     let heavy = minter.tip;
-    (minter.tip, minter.second) = (fork, second);
+    minter.tip = fork;
+    minter.second = second;
     // The interval of 40 seconds counts as 12 seconds, which divides the difficulty by six. So
     // these three blocks weigh less than the two above.
     minter.mint(40);

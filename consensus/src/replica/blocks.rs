@@ -263,7 +263,8 @@ impl Replica {
         out: &mut Out<Self>,
     ) {
         while let Some(block) = self.added.front() {
-            let (id, status) = (block.id(), self.tree().get(&block.id()).map(BlockNode::status));
+            let id = block.id();
+            let status = self.tree().get(&block.id()).map(BlockNode::status);
             if status == Some(BlockStatus::Body) && self.store.is_chain_waiting_for_coins() {
                 return;
             }

@@ -92,7 +92,8 @@ impl Replica {
             return Err(DraftError::NoPlay);
         }
         let parent = self.tree().get(&draft.parent).ok_or(DraftError::Parent)?.header();
-        let (rules, height) = (chain.rules(), parent.height.next());
+        let rules = chain.rules();
+        let height = parent.height.next();
         let fees = draft.payments.iter().filter_map(|tx| self.mempool().fee(&tx.id()));
         let reward =
             fees.fold(rules.subsidy(height), |sum, fee| Amount(sum.0.saturating_add(fee.0)));

@@ -69,7 +69,8 @@ impl BlockCache {
 
     /// Adds a block. If the cache is then too large, removes the lowest of the other blocks.
     pub(super) fn insert(&mut self, block: Block) {
-        let (id, connected) = (block.id(), block.connected());
+        let id = block.id();
+        let connected = block.connected();
         self.bytes += block.len();
         let cached = CachedBlock { block, connected };
         match self.find(cached.block.height(), &id) {

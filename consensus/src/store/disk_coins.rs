@@ -239,7 +239,8 @@ pub(crate) fn unloaded_coins_of(state: &State, block: &Block) -> BTreeSet<OutPoi
     if block.payments().iter().all(|tx| tx.inputs.iter().all(is_loaded)) {
         return BTreeSet::new();
     }
-    let (mut created, mut missing) = (BTreeSet::new(), BTreeSet::new());
+    let mut created = BTreeSet::new();
+    let mut missing = BTreeSet::new();
     for tx in block.payments() {
         let coins = tx.inputs.iter().filter(|input| !is_loaded(input)).map(|input| input.coin);
         missing.extend(coins.filter(|coin| !created.contains(coin)));

@@ -62,7 +62,8 @@ impl Reorg {
 /// If a crash interrupted a reorganisation, the latter was the tip, because each new tip is heavier
 /// than the one before. For the same reason, it is heavier than the block of the snapshot, `first`.
 fn find_previous_tips(tree: &BlockTree, first: &BlockId) -> impl Iterator<Item = BlockId> {
-    let (best, weight_min) = (tree.best().id(), tree.get(first).map(BlockNode::weight));
+    let best = tree.best().id();
+    let weight_min = tree.get(first).map(BlockNode::weight);
     [true, false].into_iter().filter_map(move |is_on_best_chain| {
         let connected = tree
             .iter()
@@ -113,7 +114,8 @@ impl ChainStore {
         loop {
             self.reorg.previous_tips.retain(|id| *id != self.state.tip());
             let target = self.target();
-            let (id, is_next) = (target.id(), target.header().parent == self.state.tip());
+            let id = target.id();
+            let is_next = target.header().parent == self.state.tip();
             let is_done = self.reorg.is_done();
             if is_done && self.reorg.target == id {
                 return Change::Settled;
@@ -126,7 +128,8 @@ impl ChainStore {
             if self.reorg.target != id {
                 let (disconnect, connect) = self.tree().path(&self.state.tip(), &id);
                 self.reorg.target = id;
-                (self.reorg.disconnect, self.reorg.connect) = (disconnect.into(), connect.into());
+                self.reorg.disconnect = disconnect.into();
+                self.reorg.connect = connect.into();
             }
             if let Some(&id) = self.reorg.disconnect.front() {
                 return self.disconnect(id, out);
@@ -150,7 +153,8 @@ impl ChainStore {
     fn connect(&mut self, id: BlockId, mempool: &Mempool, out: &mut Out<Replica>) -> Change {
         let index = self.tree().index_of(&id).expect("a path consists of known blocks");
         let node = self.tree().at(index);
-        let (height, was_valid) = (node.height(), node.status() == BlockStatus::Valid);
+        let height = node.height();
+        let was_valid = node.status() == BlockStatus::Valid;
         let Some(cached) = self.cache.get(height, &id) else {
             if self.reorg.connect.is_empty() {
                 self.reorg.connect.push_back(id);

@@ -232,7 +232,8 @@ fn a_full_mempool_keeps_the_disconnected_parent_of_an_accepted_payment() {
     let accepted = pay(&chain, 1, change, 2, 10);
     node.submit(&accepted);
     // The first branch spends the same coin, in a payment that is invalid on the second branch.
-    let (other_coin, owner) = (coin(chain.state(), 1, 3), key(1));
+    let other_coin = coin(chain.state(), 1, 3);
+    let owner = key(1);
     let builder = PaymentBuilder::new(chain.rules().chain).spend(change.0, change.1, &owner);
     let builder = builder
         .spend(other_coin.0, other_coin.1, &owner)

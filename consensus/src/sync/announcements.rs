@@ -111,7 +111,8 @@ impl Announcer<'_> {
             }
             return;
         }
-        let (tree, tip_work) = (self.store.tree(), self.store.tip().weight());
+        let tree = self.store.tree();
+        let tip_work = self.store.tip().weight();
         let is_repetition = self.state.last.0 == self.store.tip_index();
         let work = |neighbour: &Neighbour| {
             if is_repetition { neighbour.claimed_work(tree) } else { neighbour.known_work(tree) }

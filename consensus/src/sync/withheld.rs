@@ -94,8 +94,8 @@ pub(super) fn withheld_by(tree: &BlockTree, neighbour: &Neighbour) -> Option<Blo
 impl<P: Syncing> CatchUp<'_, P> {
     /// Marks the lowest missing block as withheld if it has been missing for too long.
     pub(super) fn detect_withheld_blocks(&mut self) {
-        let (tree, Downloader { withheld, requests, neighbours, .. }) =
-            (&self.headers.tree, &mut *self.state);
+        let tree = &self.headers.tree;
+        let Downloader { withheld, requests, neighbours, .. } = &mut *self.state;
         if self.headers.chain.rule().proof() == HeaderProof::Finality {
             return;
         }

@@ -108,7 +108,8 @@ impl<P: Tested> TestPeer<P> {
         block_count: usize,
         peers: &[PeerId],
     ) -> (Self, Vec<Block>) {
-        let (mut node, blocks) = (Self::on(chain), Branch::new(chain).append_empty(block_count));
+        let mut node = Self::on(chain);
+        let blocks = Branch::new(chain).append_empty(block_count);
         node.name_all("b", &blocks);
         node.connect_all(peers);
         (node, blocks)
@@ -139,10 +140,14 @@ impl<P: Tested> TestPeer<P> {
             .filter(|(key, _)| !key.is_cold())
             .map(|(&key, record)| (key, decoded_again(record)))
             .collect();
-        let (peer, now, out) =
-            (P::restore(params, hot.into_iter()), Time::from_secs(1_000), Out::new());
-        let (timers, effects_left) = (BTreeMap::new(), usize::MAX);
-        let (pending_loads, sent, effects) = (vec![], vec![], vec![]);
+        let peer = P::restore(params, hot.into_iter());
+        let now = Time::from_secs(1_000);
+        let out = Out::new();
+        let timers = BTreeMap::new();
+        let effects_left = usize::MAX;
+        let pending_loads = vec![];
+        let sent = vec![];
+        let effects = vec![];
         let mut node = Self {
             peer,
             now,
@@ -369,8 +374,8 @@ impl<P: Tested> TestPeer<P> {
     fn event(&self, event: &Event) -> String {
         match event {
             Event::Conflict(conflict) => {
-                let (kept, refused) =
-                    (self.names.of(conflict.kept.0), self.names.of(conflict.seen.id().0));
+                let kept = self.names.of(conflict.kept.0);
+                let refused = self.names.of(conflict.seen.id().0);
                 format!("conflict: {kept} kept, {refused} refused")
             }
             Event::Evidence(evidence) => format!("evidence against validator {}", evidence.by().0),

@@ -39,7 +39,8 @@ fn a_crash_between_any_two_effects_loses_no_accepted_payment() {
         effects.extend(node.submit(&payments[2]));
         node.gossip_blocks(P1, &side_blocks);
         node.answer_loads();
-        let (has_crashed, disk) = (node.effects_left == 0, node.disk.clone());
+        let has_crashed = node.effects_left == 0;
+        let disk = node.disk.clone();
         let check = |node: &TestReplica| {
             for (number, tx) in (1..).zip(&payments) {
                 let is_kept = match node.peer.tx_status(&tx.id()) {

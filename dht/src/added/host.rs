@@ -227,7 +227,8 @@ impl AddedSearch {
                 None
             }
             Input::Command(Command::Find { query, question, wanted, options: () }) => {
-                let (id, ends_at) = (SearchId(peer.params.rng.next_u64()), now + SEARCH_TIME_MAX);
+                let id = SearchId(peer.params.rng.next_u64());
+                let ends_at = now + SEARCH_TIME_MAX;
                 let (hits, cost) = Default::default();
                 peer.searches.insert(
                     id,
@@ -300,7 +301,8 @@ impl Protocol for AddedSearch {
     type Record = gossip::Record;
 
     fn restore(params: Params, _: impl Iterator<Item = (Key, gossip::Record)>) -> Self {
-        let (overlay, tag) = ((params.overlay.create)(), tag_of(params.overlay.about.name));
+        let overlay = (params.overlay.create)();
+        let tag = tag_of(params.overlay.about.name);
         let (items, nodes, searches) = Default::default();
         Self { overlay, peer: Peer { params, tag, items, nodes, searches, deadline: None } }
     }

@@ -43,17 +43,22 @@ impl Message {
             encoding.len() <= ENCODING_MAX,
             "a message of an overlay must not be longer than {ENCODING_MAX} bytes"
         );
-        let (mut bytes, mut nodes, mut rest, mut gap) = (Vec::new(), Vec::new(), encoding, 0);
+        let mut bytes = Vec::new();
+        let mut nodes = Vec::new();
+        let mut rest = encoding;
+        let mut gap = 0;
         while let Some((&byte, after)) = rest.split_first() {
             bytes.push(byte);
-            (rest, gap) = (after, gap + 1);
+            rest = after;
+            gap = gap + 1;
             if usize::from(byte) == ID_BYTES
                 && nodes.len() < NODES_MAX
                 && let Some((id, after)) = rest.split_first_chunk::<ID_BYTES>()
                 && let Some(node) = known(Bytes(*id).into())
             {
                 nodes.push((gap, node));
-                (rest, gap) = (after, 0);
+                rest = after;
+                gap = 0;
             }
         }
         Self { tag, sender, bytes, nodes }
@@ -61,7 +66,8 @@ impl Message {
 
     /// The encoding, unless the nodes do not fit into it.
     pub(super) fn unpack(&self) -> Option<Vec<u8>> {
-        let (mut encoding, mut rest) = (Vec::new(), &self.bytes[..]);
+        let mut encoding = Vec::new();
+        let mut rest = &self.bytes[..];
         for (gap, node) in &self.nodes {
             let (before, after) = rest.split_at_checked(usize::from(*gap))?;
             encoding.extend(before.iter().chain(&Bytes::from(node.id).0));

@@ -365,8 +365,10 @@ impl Chord {
         entries: &[Entry],
         out: &mut Out<Self>,
     ) -> bool {
-        let (is_soft, replicas) = (self.store.providers.is_some(), self.config.replicas);
-        let (mut is_changed, mut has_all) = (false, true);
+        let is_soft = self.store.providers.is_some();
+        let replicas = self.config.replicas;
+        let mut is_changed = false;
+        let mut has_all = true;
         for entry in entries {
             let expiry = if is_soft { provider_expiry(now, entry) } else { Some(Time::MAX) };
             let result = expiry.map(|expires_at| {

@@ -208,7 +208,9 @@ impl Chord {
         }
         lookup.cost.messages += 1;
         lookup.cost.asked += u32::from(!was_queried);
-        let (key, count, avoid) = (lookup.key, lookup.count, lookup.avoid.clone());
+        let key = lookup.key;
+        let count = lookup.count;
+        let avoid = lookup.avoid.clone();
         self.send_request(now, node, RequestKind::Step(id), out, |number| Message::Step {
             number,
             key,

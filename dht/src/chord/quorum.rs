@@ -112,7 +112,8 @@ impl Chord {
         out: &mut Out<Self>,
     ) {
         let lookup = &mut self.lookups[index];
-        let (id, key) = (lookup.id, lookup.key);
+        let id = lookup.id;
+        let key = lookup.key;
         let LookupPurpose::Quorum(state) = &mut lookup.purpose else { return };
         let (owner, mut new) = match result {
             Ok(replicas) => replicas,
@@ -130,7 +131,8 @@ impl Chord {
         let own = self.ring.own.id;
         let remote = new.iter().filter(|node| node.id != own).count() as u32;
         lookup.cost.add(Cost { messages: remote, asked: remote, ..Cost::default() });
-        let (read, written) = (state.read, state.entries.clone());
+        let read = state.read;
+        let written = state.entries.clone();
         for node in new {
             match read {
                 Some(read) if node.id == own => {
@@ -300,7 +302,8 @@ impl Chord {
         else {
             return;
         };
-        let (key, entries) = (*key, state.entries.clone());
+        let key = *key;
+        let entries = state.entries.clone();
         let outdated: Vec<Node> =
             state.nodes(|reply| matches!(reply, Reply::Done(own) if *own != entries)).collect();
         for node in outdated {

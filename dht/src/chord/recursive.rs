@@ -51,7 +51,9 @@ impl Chord {
         lookup.avoid.push(node.id);
         lookup.cost.messages += 1;
         lookup.cost.asked += 1;
-        let (origin, key, count) = (self.ring.own, lookup.key, lookup.count);
+        let origin = self.ring.own;
+        let key = lookup.key;
+        let count = lookup.count;
         self.requests.add(
             node,
             RequestKind::Route(id, token),

@@ -216,7 +216,8 @@ impl Ring {
 
     /// Removes a node. Returns whether it was the predecessor or a successor.
     pub(super) fn remove(&mut self, id: Id) -> bool {
-        let (old_finger_count, old_successor_count) = (self.fingers.len(), self.successors.len());
+        let old_finger_count = self.fingers.len();
+        let old_successor_count = self.successors.len();
         self.fingers.retain(|node| node.id != id);
         self.successors.retain(|node| node.id != id);
         self.is_changed |= self.fingers.len() != old_finger_count;

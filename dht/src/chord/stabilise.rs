@@ -114,7 +114,8 @@ impl Chord {
         if seen == version {
             return out.send(from, Message::Same { number });
         }
-        let (predecessor, successors) = (self.ring.predecessor(), self.ring.successors().to_vec());
+        let predecessor = self.ring.predecessor();
+        let successors = self.ring.successors().to_vec();
         out.send(from, Message::Stable { number, version, predecessor, successors });
     }
 

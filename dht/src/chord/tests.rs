@@ -165,7 +165,8 @@ const SECOND: Duration = Duration::from_secs(1);
 /// Advances the clock until the next round has started.
 fn next_round(host: &mut TestHost) -> Vec<String> {
     // Rounds are at most 45 seconds apart: 1.5 times `Params::round`.
-    let (number, end) = (host.last_number(), host.now + SECOND * 46);
+    let number = host.last_number();
+    let end = host.now + SECOND * 46;
     let mut effects = vec![];
     while host.last_number() == number {
         assert!(host.now < end, "a round must start within 46 seconds");

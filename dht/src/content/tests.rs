@@ -274,7 +274,8 @@ fn a_question_is_answered_with_matching_items() {
 
 #[test]
 fn messages_and_records_have_the_expected_encoding() {
-    let (hash, item) = (Bytes([7; 32]), crate::testing::item(7, "a"));
+    let hash = Bytes([7; 32]);
+    let item = crate::testing::item(7, "a");
     let with_item = |head: &[u8]| [head, &hash_bytes(7), &[1, b'a', 1, b'a', 100]].concat();
     assert_encodings([
         (Message::Ask { request: 3, question: words("a") }, "content_ask", vec![0, 3, 2, 1, b'a']),

@@ -210,7 +210,8 @@ impl ContentRouting {
         let missing = search.wanted.saturating_sub(search.hits.len());
         let providers: Vec<Node> =
             search.providers.drain(..search.providers.len().min(HOLDERS_MAX)).collect();
-        let (question, failure) = (search.question.clone(), search.failure);
+        let question = search.question.clone();
+        let failure = search.failure;
         match search.read {
             _ if missing == 0 => self.end_search(query, failure, out),
             _ if !providers.is_empty() => {

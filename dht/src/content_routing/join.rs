@@ -138,7 +138,8 @@ impl ContentRouting {
                 recent.clone()
             })
         };
-        let (chord, kademlia) = (via(&mut joining.chord), via(&mut joining.kademlia));
+        let chord = via(&mut joining.chord);
+        let kademlia = via(&mut joining.kademlia);
         if let Some(via) = chord {
             self.step_chord(now, Input::Command(chord::Command::Join { via }), out);
         }

@@ -156,7 +156,8 @@ fn flood_graph(peer_count: u32, edges: &[(u32, u32)]) -> (usize, usize) {
         step(&mut peers[one as usize], NOW, Input::PeerUp(PeerId(other)));
         step(&mut peers[other as usize], NOW, Input::PeerUp(PeerId(one)));
     }
-    let (mut sent, mut reached) = (0, 1);
+    let mut sent = 0;
+    let mut reached = 1;
     let mut inputs: VecDeque<(u32, Input<Flood<Note>>)> = VecDeque::new();
     inputs.push_back((0, Input::Command(Command::Publish(Note(7)))));
     while let Some((at, input)) = inputs.pop_front() {
@@ -196,7 +197,8 @@ fn flooding_n_peers_over_e_edges_takes_2e_minus_n_plus_1_messages() {
     let mut rng = Rng::new(3, 0, "graph");
     let mut edges: Vec<(u32, u32)> = (0..200).map(|peer| (peer, (peer + 1) % 200)).collect();
     for _ in 0..400 {
-        let (one, other) = (rng.below(200) as u32, rng.below(200) as u32);
+        let one = rng.below(200) as u32;
+        let other = rng.below(200) as u32;
         let is_new = |&(a, b): &(u32, u32)| (a, b) != (one, other) && (a, b) != (other, one);
         if one != other && edges.iter().all(is_new) {
             edges.push((one, other));

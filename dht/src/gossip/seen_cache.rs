@@ -57,7 +57,8 @@ pub(crate) struct SeenCache {
 
 impl SeenCache {
     pub(crate) fn new(rng: &mut Rng) -> Self {
-        let (current_since, salt) = (Time::ZERO, rng.next_u64());
+        let current_since = Time::ZERO;
+        let salt = rng.next_u64();
         Self {
             current: Table::default(),
             current_since,

@@ -42,7 +42,8 @@ impl Kademlia {
         let Some(&(node, mut cursor)) = self.handovers.first() else { return };
         let has_failed =
             self.buckets().flat_map(Bucket::contacts).any(|contact| contact.failures > 0);
-        let (mut entries, mut visited) = (Vec::new(), 0);
+        let mut entries = Vec::new();
+        let mut visited = 0;
         for key in self.store.keys_after(cursor).take(VISITED_KEYS_MAX) {
             if let Some(rank) = self.rank_if_closest(key, node, has_failed) {
                 let wanted = self
@@ -50,7 +51,8 @@ impl Kademlia {
                     .filter(|stored| rank < usize::from(stored.replicas));
                 entries.extend(wanted.map(|stored| (key, stored)));
             }
-            (cursor, visited) = (Some(key), visited + 1);
+            cursor = Some(key);
+            visited = visited + 1;
             if entries.len() >= HANDOVER_ENTRIES_MAX {
                 break;
             }

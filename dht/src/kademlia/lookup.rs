@@ -188,7 +188,9 @@ impl Lookup {
         // For each new node, its index in `nodes` and the index of the first candidate that is
         // farther away.
         let mut new = [(0, 0); NODES_MAX];
-        let (old_len, mut count, mut next) = (self.candidates.len(), 0, 0);
+        let old_len = self.candidates.len();
+        let mut count = 0;
+        let mut next = 0;
         for (index, node) in nodes.iter().enumerate() {
             while self
                 .candidates
@@ -280,7 +282,9 @@ mod tests {
     #[test]
     fn merging_gives_the_same_as_sorting_all_nodes_and_keeping_the_closest() {
         let states = [State::Answered, State::Queried, State::Failed, State::Known];
-        let (mut full, mut cut, mut overlaps) = (0, 0, 0);
+        let mut full = 0;
+        let mut cut = 0;
+        let mut overlaps = 0;
         for seed in 0..4_000 {
             let mut rng = Rng::new(seed, 0, "merge");
             let target = Id::random(&mut rng);

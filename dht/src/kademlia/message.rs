@@ -167,14 +167,18 @@ mod tests {
 
     #[test]
     fn messages_have_fixed_encodings_and_kinds() {
-        let (request, node, key, nodes) = (1, node(7), node(3).id, vec![node(7)]);
+        let request = 1;
+        let key = node(3).id;
+        let nodes = vec![node(7)];
+        let node = node(7);
         let held = StoredEntry {
             entry: Entry { publisher: key, version: 2, value: vec![9] },
             replicas: 20,
             secs: 300,
         };
         // The encoded node, key and entry.
-        let (n, k) = ([hash_bytes(7), vec![7]].concat(), hash_bytes(3));
+        let n = [hash_bytes(7), vec![7]].concat();
+        let k = hash_bytes(3);
         let e = [&k[..], &[2, 1, 9, 20, 251, 44, 1]].concat();
         let join = |parts: &[&[u8]]| parts.concat();
         let after = Message::FindValueAfter { request, node, key, after: key.into() };

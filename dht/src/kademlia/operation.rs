@@ -117,7 +117,8 @@ impl Kademlia {
         let own = self.node;
         loop {
             let Some(operation) = self.operation(id) else { return };
-            let (next, target) = (operation.lookup.next(), operation.lookup.target());
+            let next = operation.lookup.next();
+            let target = operation.lookup.target();
             let page = if let LookupPurpose::Get { read, .. } = &operation.purpose {
                 Some(read.after)
             } else {
@@ -199,7 +200,8 @@ impl Kademlia {
     /// Returns the closest nodes that answered a lookup, including this node if it is one of them.
     fn closest_nodes(&self, lookup: &Lookup, count: usize) -> Vec<Node> {
         let mut closest: Vec<Node> = lookup.answered().take(count).collect();
-        let (own, target) = (self.node, lookup.target());
+        let own = self.node;
+        let target = lookup.target();
         let index = closest.partition_point(|node| node.id.xor(target) < own.id.xor(target));
         closest.insert(index, own);
         closest.truncate(count);
@@ -306,7 +308,8 @@ impl Kademlia {
         self.last_operation = self.last_operation.wrapping_add(1);
         let id = self.last_operation;
         let own = self.node;
-        let (mut pending, mut confirmed) = (0, 0);
+        let mut pending = 0;
+        let mut confirmed = 0;
         for &node in nodes.iter().filter(|node| node.id != own.id) {
             let message =
                 |request| Message::Store { request, node: own, key, held: entry.clone().into() };

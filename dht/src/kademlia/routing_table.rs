@@ -174,7 +174,8 @@ impl RoutingTable {
     pub(super) fn on_failed(&mut self, node: Node, params: &BucketParams) -> Option<Node> {
         let index = self.bucket_index(node.id)?;
         let bucket = self.buckets.get_mut(index)?;
-        let (contacts, spares) = (bucket.contacts(), bucket.spares());
+        let contacts = bucket.contacts();
+        let spares = bucket.spares();
         let Some(position) =
             self.nodes[contacts.clone()].iter().position(|contact| contact.node() == node)
         else {
@@ -332,7 +333,8 @@ impl RoutingTable {
         }
         let prefix = Bytes::from(self.own.with_flipped_bit(index as u32));
         let mut target = Bytes::from(Id::random(rng));
-        let (whole_bytes, bits) = ((index + 1) / 8, (index + 1) % 8);
+        let whole_bytes = (index + 1) / 8;
+        let bits = (index + 1) % 8;
         target.0[..whole_bytes].copy_from_slice(&prefix.0[..whole_bytes]);
         let mask = !(0xff_u8 >> bits);
         if let Some(byte) = target.0.get_mut(whole_bytes) {

@@ -79,7 +79,8 @@ impl MeshNeighbours {
         if self.neighbours.len() >= NEIGHBOURS_MAX {
             return false;
         }
-        let (back_off_until, counts) = (Time::ZERO, HeartbeatCounts::default());
+        let back_off_until = Time::ZERO;
+        let counts = HeartbeatCounts::default();
         self.neighbours.insert(
             index,
             MeshNeighbour { back_off_until, heartbeat: 0, peer, counts, is_grafted: false },

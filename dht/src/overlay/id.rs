@@ -77,7 +77,8 @@ impl Id {
         // The first 64 bits of honest identifiers differ, so that the full distances are rarely
         // needed.
         let distance = |id: Self| id.leading_64_bits() ^ target.leading_64_bits();
-        let (own, others) = (distance(self), distance(other));
+        let own = distance(self);
+        let others = distance(other);
         if own == others { self.xor(target) < other.xor(target) } else { own < others }
     }
 

@@ -238,8 +238,8 @@ impl KeyEntries {
         if let Ok(index) = position(&self.entries, entry.publisher) {
             if self.entries[index] == *entry {
                 let old = &mut self.leases[index];
-                (old.expires_at, old.replicas) =
-                    (old.expires_at.max(lease.expires_at), old.replicas.max(lease.replicas));
+                old.expires_at = old.expires_at.max(lease.expires_at);
+                old.replicas = old.replicas.max(lease.replicas);
                 return PutResult::Known;
             }
             if self.entries[index].supersedes(entry) {

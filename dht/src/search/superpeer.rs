@@ -464,7 +464,8 @@ impl Protocol for Superpeer {
     }
 
     fn start(&mut self, now: Time, out: &mut Out<Self>) {
-        (self.started_at, self.role_since) = (now, now);
+        self.started_at = now;
+        self.role_since = now;
         if let Some(at) = self.contacts.next_shuffle(now) {
             out.set(Timer::Shuffle, at);
         }

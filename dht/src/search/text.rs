@@ -197,8 +197,8 @@ mod tests {
     #[test]
     fn composed_and_decomposed_letters_are_the_same() {
         // As macOS and as most keyboards write it.
-        let (decomposed, composed) =
-            ("U\u{308}bersicht Ma\u{308}rz.txt", "\u{dc}bersicht M\u{e4}rz.txt");
+        let decomposed = "U\u{308}bersicht Ma\u{308}rz.txt";
+        let composed = "\u{dc}bersicht M\u{e4}rz.txt";
         let items = [decomposed, composed]
             .map(|name| Item::new(Bytes([7; 32]), name, "", 9).expect("a valid item"));
         assert_eq!(items[0], items[1]);
@@ -260,8 +260,8 @@ mod tests {
 
     #[test]
     fn bytes_max_is_the_length_of_the_longest_item() {
-        let (name, words) =
-            ("n".repeat(NAME_BYTES_MAX), "w".repeat(WORDS_BYTES_MAX - NAME_BYTES_MAX - 1));
+        let name = "n".repeat(NAME_BYTES_MAX);
+        let words = "w".repeat(WORDS_BYTES_MAX - NAME_BYTES_MAX - 1);
         let item = Item::new(Bytes::ZERO, &name, &words, u64::MAX).expect("the item is valid");
         assert_eq!(wire::encode(&item).len(), Item::BYTES_MAX);
         assert_eq!(item.encoded_len(), Item::BYTES_MAX);

@@ -184,7 +184,8 @@ impl Engine for Raft {
         tree: &BlockTree,
         disk: Vec<(Key, Record)>,
     ) -> Self {
-        let (mut ballot, mut entries) = (Ballot::default(), Vec::new());
+        let mut ballot = Ballot::default();
+        let mut entries = Vec::new();
         for (_, record) in disk {
             match record {
                 Record::Ballot(stored) => ballot = stored,

@@ -90,7 +90,8 @@ pub(crate) fn check(changes: &[Change], validators: usize) -> Result<(), String>
 
 /// Up to three changes to any sets in which the faulty validators cannot be a majority.
 pub(crate) fn draw(setting: &SwarmSetting, rng: &mut Rng) -> Vec<Change> {
-    let (least, mut height) = (2 * setting.faulty + 1, 0);
+    let least = 2 * setting.faulty + 1;
+    let mut height = 0;
     let change = |_| {
         let mut members: Vec<u8> = (0..setting.validators as u8).collect();
         rng.shuffle(&mut members);

@@ -48,7 +48,8 @@ impl Raft {
     /// Appends the next entry if it is time to.
     pub(crate) fn lead(&mut self, me: ValidatorId, cx: &mut Context<'_>) {
         let Role::Leader(Progress { announced, .. }) = self.role else { return };
-        let (last, term) = (self.log.entry(self.log.last()), self.ballot.term);
+        let last = self.log.entry(self.log.last());
+        let term = self.ballot.term;
         if !self.log.entries.is_empty() {
             // Entries of earlier terms are committed only with one of this term (figure 8).
             if last.term < term {
@@ -117,7 +118,8 @@ impl Raft {
             self.reset_election_timer(cx);
             match self.store(&append, cx) {
                 Some(index) => {
-                    (matched, self.commit) = (Ok(index), self.commit.max(append.commit.min(index)))
+                    matched = Ok(index);
+                    self.commit = self.commit.max(append.commit.min(index));
                 }
                 None if append.entry.is_some() => self.unfit = Some((from, append)),
                 None => {}

@@ -134,7 +134,8 @@ fn open_links(
     parent: &SharedHeader,
     slot: u64,
 ) -> impl Iterator<Item = Link> {
-    let (source, last) = (Seal::of(parent, tree).justified, (slot - 1) / config.params.epoch_slots);
+    let source = Seal::of(parent, tree).justified;
+    let last = (slot - 1) / config.params.epoch_slots;
     let epochs = (last.saturating_sub(1).max(source.epoch + 1)..=last).rev();
     epochs.map(move |epoch| Link { source, target: checkpoint(config, tree, parent, epoch) })
 }

@@ -206,7 +206,8 @@ impl Engine for Slots {
 impl Slots {
     /// Votes once in an epoch, after its checkpoint has had a slot to arrive.
     fn vote(&mut self, me: ValidatorId, slot: u64, cx: &mut Context<'_>) {
-        let (epoch, tip) = (slot / self.config.params.epoch_slots, cx.tip().shared_header());
+        let epoch = slot / self.config.params.epoch_slots;
+        let tip = cx.tip().shared_header();
         let source = Seal::of(tip, cx.tree()).justified;
         let is_due = !slot.is_multiple_of(self.config.params.epoch_slots) && source.epoch < epoch;
         // Casper's two commandments: no two votes for one epoch, and no vote that surrounds
@@ -218,7 +219,8 @@ impl Slots {
         }
         let link = Link { source, target: checkpoint(&self.config, cx.tree(), tip, epoch) };
         let signature = cx.sign(&link.digest(tip));
-        (self.signed.source_epoch, self.signed.target_epoch) = (source.epoch, epoch);
+        self.signed.source_epoch = source.epoch;
+        self.signed.target_epoch = epoch;
         self.votes.insert(me, (link, signature));
         cx.save(0, &self.signed);
         cx.broadcast(Message::CheckpointVote(link, signature));
@@ -241,7 +243,8 @@ impl Slots {
 
     /// Notes the blocks that the new tip makes final.
     fn finalize(&mut self, cx: &mut Context<'_>) {
-        let (tree, tip) = (cx.tree(), cx.tip().shared_header());
+        let tree = cx.tree();
+        let tip = cx.tip().shared_header();
         if !tree.is_on_chain(&self.finalized.id(), &tip.id()) {
             return cx.report(Fact::Reverted(self.finalized.height));
         }

@@ -192,8 +192,9 @@ impl Engine for Tendermint {
     }
 
     fn restore(config: &Self::Rule, _: &Params, _: &BlockTree, disk: Vec<(Key, Record)>) -> Self {
-        let (mut state, mut valid, mut votes) =
-            (State::idle(Height::GENESIS), None, Votes::new(config.validators.len()));
+        let mut state = State::idle(Height::GENESIS);
+        let mut valid = None;
+        let mut votes = Votes::new(config.validators.len());
         for (_, record) in disk {
             match record {
                 Record::State(stored, known) => {
@@ -203,7 +204,9 @@ impl Engine for Tendermint {
                 Record::Valid(block, polka) => valid = Some((block, polka)),
             }
         }
-        let (config, proposals, done) = (config.clone(), BTreeMap::new(), Vec::new());
+        let config = config.clone();
+        let proposals = BTreeMap::new();
+        let done = Vec::new();
         Self {
             config,
             state,
@@ -268,7 +271,9 @@ impl Tendermint {
             self.state = State::idle(height);
         }
         self.valid.take_if(|(block, _)| block.height() != height);
-        (self.is_behind, self.is_resend_set, self.is_late) = (false, false, false);
+        self.is_behind = false;
+        self.is_resend_set = false;
+        self.is_late = false;
         cx.cancel_timer(Timer::Resend);
         self.reset_round(cx);
     }
@@ -303,7 +308,8 @@ impl Tendermint {
     }
 
     fn on_proposal(&mut self, from: ValidatorId, proposal: Proposal, cx: &mut Context<'_>) {
-        let (height, round) = (proposal.block.height(), proposal.round);
+        let height = proposal.block.height();
+        let round = proposal.round;
         self.is_behind |= height > self.state.height;
         let is_wanted = self.rounds_max(height).is_some_and(|max| round <= max)
             && from == self.proposer(height, round)
@@ -326,7 +332,8 @@ impl Tendermint {
 
     fn resend(&mut self, me: ValidatorId, cx: &mut Context<'_>) {
         let State { height, round, .. } = self.state;
-        (self.is_resend_set, self.is_late) = (false, self.state.step > Step::Idle);
+        self.is_resend_set = false;
+        self.is_late = self.state.step > Step::Idle;
         if core::mem::take(&mut self.is_behind) {
             cx.request_headers();
         }
@@ -369,7 +376,8 @@ impl Adversary<Tendermint> for Amnesiac {
         event: EventOf<'_, Tendermint>,
         cx: &mut Context<'_>,
     ) {
-        (engine.state.locked, engine.valid) = (None, None);
+        engine.state.locked = None;
+        engine.valid = None;
         engine.on_event(event, cx);
     }
 }

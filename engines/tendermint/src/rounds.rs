@@ -52,7 +52,8 @@ impl Tendermint {
 
     /// Lines 11 to 21.
     fn start_round(&mut self, me: ValidatorId, round: u64, cx: &mut Context<'_>) {
-        (self.state.round, self.state.step) = (round, Step::Propose);
+        self.state.round = round;
+        self.state.step = Step::Propose;
         self.reset_round(cx);
         if round > 0 {
             cx.count("further rounds");

@@ -29,7 +29,8 @@ pub struct Vote {
 impl Vote {
     /// What is signed. Precommits for a block are the votes of its certificate.
     pub(crate) fn digest(&self, cx: &Context<'_>) -> Bytes<32> {
-        let (chain, Self { kind, height, round, id, .. }) = (cx.chain().rules().chain, *self);
+        let chain = cx.chain().rules().chain;
+        let Self { kind, height, round, id, .. } = *self;
         match (kind, id) {
             (Kind::Precommit, Some(id)) => commit_digest(chain, round, height, id),
             (Kind::Precommit, None) | (Kind::Prevote, _) => {
@@ -55,8 +56,10 @@ pub(crate) type Signatures = Vec<(u8, Signature)>;
 
 impl Polka {
     pub(crate) fn proves(&self, block: &Block, cx: &mut Context<'_>) -> bool {
-        let (kind, height, round, id) =
-            (Kind::Prevote, block.height(), self.round, Some(block.id()));
+        let kind = Kind::Prevote;
+        let height = block.height();
+        let round = self.round;
+        let id = Some(block.id());
         let vote = |&(by, signature): &(u8, Signature)| Vote {
             kind,
             height,

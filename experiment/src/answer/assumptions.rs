@@ -56,7 +56,8 @@ pub(super) fn of(
 fn of_experiment(summary: &Summary, experiment: &Experiment) -> Topics {
     let mut topics = Topics::new();
     if summary.metric("safety_time").is_some() {
-        let (share, risk) = (percent(experiment.attacker.share), percent(experiment.attacker.risk));
+        let share = percent(experiment.attacker.share);
+        let risk = percent(experiment.attacker.risk);
         let text = format!(
             "The runs have no attacker. The time until safe is calculated for one with {share} of \
              the hash rate, stake or validators, who may succeed with a probability of {risk}."
@@ -149,7 +150,8 @@ fn of_chain(
 }
 
 fn consensus(scenario: &Scenario) -> String {
-    let (interval, depth) = (time(scenario.chain.block_time), scenario.confirmations);
+    let interval = time(scenario.chain.block_time);
+    let depth = scenario.confirmations;
     let lottery = format!(
         "a block every {interval} on average, and a payment counts when it is {depth} deep"
     );
@@ -261,8 +263,9 @@ fn links(links: &Links) -> String {
 
 fn processor(processor: &Processor) -> String {
     let owner = if processor.shared { "the peers share" } else { "each peer has" };
-    let (cores, verify, message) =
-        (processor.cores, time(processor.verify), time(processor.message));
+    let cores = processor.cores;
+    let verify = time(processor.verify);
+    let message = time(processor.message);
     format!(
         "{owner} {cores} cores, which need {verify} for a signature and {message} for a message"
     )

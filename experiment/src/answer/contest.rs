@@ -176,8 +176,8 @@ impl<'a> Contest<'a> {
 
     fn winners(&self, metric: &Metric) -> Option<String> {
         let winners_in = |setting: &'_ [String]| {
-            let (rivals, unbeaten) =
-                (self.ranking(metric, setting).len(), self.unbeaten(metric, setting));
+            let rivals = self.ranking(metric, setting).len();
+            let unbeaten = self.unbeaten(metric, setting);
             (rivals > 1).then(|| match unbeaten.len() {
                 1 => format!("{} is best", unbeaten[0]),
                 count if count == rivals => "none is clearly best".to_owned(),

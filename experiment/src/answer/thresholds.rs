@@ -20,7 +20,9 @@ fn sentence(summary: &Summary, metric: &Metric, threshold: f64) -> Option<String
     let (along, points) =
         others.iter().rev().find_map(|&axis| Some((axis, ascending(summary, axis)?)))?;
     others.retain(|axis| *axis != along);
-    let (axis, lookup, mut seen) = (&summary.axes[along], Lookup::new(summary), BTreeSet::new());
+    let axis = &summary.axes[along];
+    let lookup = Lookup::new(summary);
+    let mut seen = BTreeSet::new();
     let lines = summary
         .cells
         .iter()
@@ -50,7 +52,8 @@ fn sentence(summary: &Summary, metric: &Metric, threshold: f64) -> Option<String
         Some(if place.is_empty() { text } else { format!("with {place}, {text}") })
     };
     let lines: Vec<String> = lines.filter_map(describe).take(LINES_MAX).collect();
-    let (title, threshold) = (capitalised(&title(metric)), words::quantity(metric, threshold));
+    let title = capitalised(&title(metric));
+    let threshold = words::quantity(metric, threshold);
     Some(format!("{title} exceeds {threshold}: {}.", lines.join("; ")))
 }
 

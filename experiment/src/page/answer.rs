@@ -56,7 +56,8 @@ fn write_figures(html: &mut String, summary: &Summary, has_files: bool) {
         let svg = plot.svg().replacen(" xmlns=\"http://www.w3.org/2000/svg\"", "", 1);
         let [svg_file, pdf_file] = ["svg", "pdf"].map(|extension| figure_file(index, extension));
         let links = format!(" <a href=\"{svg_file}\">SVG</a> <a href=\"{pdf_file}\">PDF</a>");
-        let (label, links) = (escape(&plot.title), if has_files { &*links } else { "" });
+        let label = escape(&plot.title);
+        let links = if has_files { &*links } else { "" };
         let caption = format!(
             "<figcaption>Figure {}. Bars are confidence intervals.{links}</figcaption>",
             index + 1

@@ -27,8 +27,8 @@ pub(super) struct PdfBackend<'a> {
 
 impl<'a> PdfBackend<'a> {
     pub(super) fn new(out: &'a mut Vec<u8>, size: (u32, u32), width_mm: f64) -> Self {
-        let (mut content, scale) =
-            (Content::new(), (width_mm * POINTS_PER_MM / f64::from(size.0)) as f32);
+        let mut content = Content::new();
+        let scale = (width_mm * POINTS_PER_MM / f64::from(size.0)) as f32;
         // The vertical axis of a drawing points down, and that of a page up.
         content.transform([scale, 0.0, 0.0, -scale, 0.0, scale * size.1 as f32]);
         Self { out, content, size, scale }
@@ -120,7 +120,8 @@ impl DrawingBackend for PdfBackend<'_> {
         style: &S,
         fill: bool,
     ) -> Drawn {
-        let ((x, y), radius) = (point(centre), radius as f32);
+        let (x, y) = point(centre);
+        let radius = radius as f32;
         let corners =
             (0..=24_u8).map(|step| (f32::from(step) * std::f32::consts::TAU / 24.0).sin_cos());
         self.paint(corners.map(|(sin, cos)| (x + radius * cos, y + radius * sin)), style, fill)
@@ -156,7 +157,8 @@ impl DrawingBackend for PdfBackend<'_> {
             FontTransform::Rotate180 => (-1.0, 0.0),
             FontTransform::Rotate270 => (0.0, -1.0),
         };
-        let ((x, y), [red, green, blue]) = (point(at), on_white(style.color()));
+        let (x, y) = point(at);
+        let [red, green, blue] = on_white(style.color());
         // The encoding has the letters of Latin-1.
         let bytes: Vec<u8> =
             text.chars().map(|letter| u8::try_from(letter).unwrap_or(b'?')).collect();

@@ -66,7 +66,8 @@ impl Scale {
             (if is_log { low.max(high - DECADES_MAX) } else { low }, high)
         };
         let room = if high > low { (high - low) * 0.05 } else { high.abs().max(1.0) / 2.0 };
-        let (low, high) = (low - room, high + room);
+        let low = low - room;
+        let high = high + room;
         let ticks = if is_log { log_ticks(low, high) } else { linear_ticks(low, high) };
         let [low, high] = [low, high].map(|end| if is_log { 10_f64.powf(end) } else { end });
         Self {

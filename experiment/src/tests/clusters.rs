@@ -51,7 +51,8 @@ fn create_small_experiment(runs: &Path) -> (ExperimentFolder, Experiment, Vec<Gr
 }
 
 fn completed(run: &pool::PlannedRun<'_>) -> RunOutcome {
-    let (cell, seed) = (run.0.values.clone(), run.1);
+    let cell = run.0.values.clone();
+    let seed = run.1;
     let record =
         RunRecord { cell, seed, figures: [].into(), sent: [].into(), ..RunRecord::default() };
     RunOutcome::Done { record, cost: RunCost::default() }
@@ -59,10 +60,8 @@ fn completed(run: &pool::PlannedRun<'_>) -> RunOutcome {
 
 #[test]
 fn a_job_has_a_task_for_each_pending_run_and_a_run_without_an_outcome_counts_as_failed() {
-    let (runs_dir, bin) = (
-        tempfile::tempdir().expect("a temporary directory can be created"),
-        tempfile::tempdir().expect("a temporary directory can be created"),
-    );
+    let runs_dir = tempfile::tempdir().expect("a temporary directory can be created");
+    let bin = tempfile::tempdir().expect("a temporary directory can be created");
     let (folder, experiment, cells) = create_small_experiment(runs_dir.path());
     let runs = pool::planned_runs(&experiment, &cells, &folder).expect("the runs can be planned");
     assert_eq!(runs.len(), 8);
@@ -150,10 +149,8 @@ fn a_job_has_a_task_for_each_pending_run_and_a_run_without_an_outcome_counts_as_
 
 #[test]
 fn a_job_continues_if_no_process_follows_it_and_an_unreachable_controller_is_an_error() {
-    let (runs_dir, bin) = (
-        tempfile::tempdir().expect("a temporary directory can be created"),
-        tempfile::tempdir().expect("a temporary directory can be created"),
-    );
+    let runs_dir = tempfile::tempdir().expect("a temporary directory can be created");
+    let bin = tempfile::tempdir().expect("a temporary directory can be created");
     let (folder, experiment, cells) = create_small_experiment(runs_dir.path());
     let runs = pool::planned_runs(&experiment, &cells, &folder).expect("the runs can be planned");
     let slurm = mock_cluster(bin.path());
@@ -220,10 +217,8 @@ fn a_job_continues_if_no_process_follows_it_and_an_unreachable_controller_is_an_
 
 #[test]
 fn a_quota_divides_the_runs_among_fewer_tasks_and_real_peers_get_a_whole_computer() {
-    let (runs_dir, bin) = (
-        tempfile::tempdir().expect("a temporary directory can be created"),
-        tempfile::tempdir().expect("a temporary directory can be created"),
-    );
+    let runs_dir = tempfile::tempdir().expect("a temporary directory can be created");
+    let bin = tempfile::tempdir().expect("a temporary directory can be created");
     let (folder, experiment, cells) = create_small_experiment(runs_dir.path());
     let runs = pool::planned_runs(&experiment, &cells, &folder).expect("the runs can be planned");
     let slurm = mock_cluster(bin.path());
@@ -315,10 +310,8 @@ fn every_run_belongs_to_exactly_one_share() {
 fn shares_can_run_at_the_same_time_but_not_while_the_whole_experiment_runs() {
     let runs_dir = tempfile::tempdir().expect("a temporary directory can be created");
     let (folder, _, _) = create_small_experiment(runs_dir.path());
-    let (first, second) = (
-        folder.lock_shared().expect("no process runs"),
-        folder.lock_shared().expect("shares can run together"),
-    );
+    let first = folder.lock_shared().expect("no process runs");
+    let second = folder.lock_shared().expect("shares can run together");
     folder.lock().expect_err("two shares are running");
     drop(first);
     folder.lock().expect_err("one share is running");

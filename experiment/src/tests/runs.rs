@@ -83,7 +83,8 @@ fn the_same_experiment_writes_the_same_bytes_and_summarises_every_cell() {
         fs::read_to_string(first.path().join("records.jsonl")).expect("the records were written");
     let line: serde_json::Value =
         serde_json::from_str(lines.lines().next().expect("a record")).expect("JSON");
-    let (peers, engine) = (&cells[0].values[0], &cells[0].values[1]);
+    let peers = &cells[0].values[0];
+    let engine = &cells[0].values[1];
     assert_eq!(line["cell"], serde_json::json!({ "peers": peers, "engine": engine }));
     let peers: u64 = peers.parse().expect("a number of peers");
     assert_eq!(line["values"], serde_json::json!({ "peers": peers, "engine": engine }));
@@ -174,7 +175,9 @@ fn a_slowdown_of_ten_per_cent_is_reported_and_noise_is_not() {
             run(runs.path(), &with_eight_repetitions(), &FakeRunner::new(scale));
         folder.results(&cells).expect("the results can be read")
     };
-    let (before, unchanged, slower) = (results(1.0), results(1.000_001), results(1.1));
+    let before = results(1.0);
+    let unchanged = results(1.000_001);
+    let slower = results(1.1);
     assert!(compare(&before, &unchanged, 0.05).changes.is_empty());
     assert!(compare(&before, &unchanged, 0.05).run_differently.is_empty());
     let mut run_differently = unchanged.clone();

@@ -165,8 +165,9 @@ fn chain_table(context: &Context, blocks: &[BlockSummary]) -> String {
             .map(|parent| block.time_unix_ms as f64 - parent.time_unix_ms as f64);
         let seconds = interval.map_or("-".to_owned(), |millis| format!("{:.1}", millis / 1_000.0));
         let miner = block.miner.map_or("-".to_owned(), |miner| miner.to_string());
-        let (height, payments, bytes) =
-            (block.height.to_string(), block.payments.to_string(), block.bytes.to_string());
+        let height = block.height.to_string();
+        let payments = block.payments.to_string();
+        let bytes = block.bytes.to_string();
         rows.push(
             [height, short(block.id), payments, bytes, seconds, miner].map(Cell::new).to_vec(),
         );
@@ -199,8 +200,8 @@ fn block_text(context: &Context, info: &BlockInfo) -> String {
     }
     let mut table = context.shell.table(&["#INDEX", "PAYMENT", "#INPUTS", "#OUTPUTS", "#BYTES"]);
     for tx in &info.transactions {
-        let (inputs, outputs) =
-            (tx.payment.inputs.len().to_string(), tx.payment.outputs.len().to_string());
+        let inputs = tx.payment.inputs.len().to_string();
+        let outputs = tx.payment.outputs.len().to_string();
         table.add_row([
             tx.index.to_string(),
             tx.id.to_string(),
@@ -227,7 +228,8 @@ fn mempool_text(context: &Context, peer: &str, info: &MempoolInfo) -> String {
             "SUBMITTED TO",
         ]);
         for entry in &info.entries {
-            let (inputs, outputs) = (entry.inputs.to_string(), entry.outputs.to_string());
+            let inputs = entry.inputs.to_string();
+            let outputs = entry.outputs.to_string();
             let submitted = if entry.pinned { "this peer" } else { "another peer" };
             let id = entry.id.to_string();
             table.add_row([
@@ -245,7 +247,8 @@ fn mempool_text(context: &Context, peer: &str, info: &MempoolInfo) -> String {
         let _ = write!(text, "\n\n{} double spends detected:", info.conflicts_total);
     }
     for conflict in &info.conflicts {
-        let (kept, seen) = (short(conflict.kept), short(conflict.seen));
+        let kept = short(conflict.kept);
+        let seen = short(conflict.seen);
         let _ = write!(
             text,
             "\n  coin {}:{}: {kept} was accepted first, {seen} was refused",

@@ -171,7 +171,8 @@ async fn one(
                 "--of goes with lamport-clocks, vector-clocks or matrix-clocks, and with no faults",
             ));
         }
-        (setup.subject, effort.seeds) = (Some(Arc::new(subject_named(subject, args.seed)?)), 0);
+        setup.subject = Some(Arc::new(subject_named(subject, args.seed)?));
+        effort.seeds = 0;
     }
     if plot.is_some() && (effort.keeps_faults || !classic.has_costs()) {
         return Err(CommandError::usage(
@@ -198,7 +199,8 @@ async fn one(
     plot.iter().try_for_each(|path| files::write(path, &report.costs[0].plot().for_file(path)))?;
     record.iter().try_for_each(|path| files::write(path, recorded().as_bytes()))?;
     let mut value = json!(report);
-    (value["nodes"], value["steps"]) = (json!(diagram.names), json!(diagram.steps));
+    value["nodes"] = json!(diagram.names);
+    value["steps"] = json!(diagram.steps);
     shell.result(&value, || print::run(classic, &report, &diagram, &command, effort));
     if *view {
         show(shell, Source::Recording(recording::read(&recorded())?), &args.page, None).await?;
@@ -207,7 +209,8 @@ async fn one(
 }
 
 async fn all(shell: Shell, args: &ClassicArgs) -> Result<Exit, CommandError> {
-    let (bar, mut reports) = (shell.bar(synod_classics::all().count() as u64), Vec::new());
+    let bar = shell.bar(synod_classics::all().count() as u64);
+    let mut reports = Vec::new();
     for classic in synod_classics::all() {
         bar.set_message(classic.name);
         let setup =
@@ -231,7 +234,8 @@ fn check(shell: Shell, path: &Path) -> Result<Exit, CommandError> {
         path: path.to_owned(),
         reason: error.to_string(),
     })?;
-    let (operations, answers) = (history.operations().len(), history.check());
+    let operations = history.operations().len();
+    let answers = history.check();
     let mut value = json!({ "operations": operations });
     answers.iter().for_each(|(property, answer)| value[property.replace(' ', "_")] = json!(answer));
     shell.result(&value, || print::answers(operations, &answers));

@@ -379,7 +379,8 @@ fn open(path: &Path) -> Result<(ExperimentFolder, Experiment, Vec<GridCell>), Co
 }
 
 pub(super) fn report(context: &Context, args: &ReportArgs) -> Result<Exit, CommandError> {
-    let (mut summaries, mut all_results) = (Vec::new(), Vec::new());
+    let mut summaries = Vec::new();
+    let mut all_results = Vec::new();
     for path in &args.folders {
         let (folder, experiment, cells) = open(path)?;
         let to_error = |source| CommandError::Experiment { file: path.clone(), source };
@@ -420,7 +421,8 @@ pub(super) fn diff(context: &Context, args: &DiffArgs) -> Result<Exit, CommandEr
             .results(&cells)
             .map_err(|source| CommandError::Experiment { file: path.to_path_buf(), source })
     };
-    let (before, after) = (read(&args.before)?, read(&args.after)?);
+    let before = read(&args.before)?;
+    let after = read(&args.after)?;
     let difference = diff::compare(&before, &after, args.doubt);
     context.shell.result(&difference, || changes_text(context.shell, &difference));
     Ok(if args.check && !difference.changes.is_empty() { Exit::Check } else { Exit::Ok })

@@ -70,7 +70,8 @@ impl MerchantArgs {
         match self.confirmations {
             Confirmations::Count(count) => Ok(count),
             Confirmations::Auto => {
-                let (share, risk) = (self.attacker_share, self.risk);
+                let share = self.attacker_share;
+                let risk = self.risk;
                 theory::confirmations(Wait::Raced, share, risk).ok_or_else(|| CommandError::Usage {
                     message: format!(
                         "`--risk {risk}`: no number of confirmations is enough for \

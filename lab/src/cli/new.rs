@@ -67,7 +67,8 @@ pub(super) fn run(context: &Context, command: &NewCommand) -> Result<(), Command
         NewCommand::Engine(args) => (args, ENGINE),
         NewCommand::Overlay(args) => (args, OVERLAY),
     };
-    let (folder, source) = (Path::new(name), Source::find(synod.as_deref())?);
+    let folder = Path::new(name);
+    let source = Source::find(synod.as_deref())?;
     let fill = |text: &str| {
         // Placeholders first, because the new name may contain the old one.
         let text = text

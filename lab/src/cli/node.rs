@@ -184,7 +184,8 @@ fn serve(
                     .to_owned(),
             });
         }
-        (config.light, config.mining) = (true, None);
+        config.light = true;
+        config.mining = None;
     }
     synod_node::run(config, |run| {
         if context.shell.json {

@@ -16,7 +16,8 @@ pub(super) async fn explain_while<T>(
     work: impl Future<Output = T>,
 ) -> T {
     let explaining = async {
-        let (start, mut explained) = (Instant::now(), None);
+        let start = Instant::now();
+        let mut explained = None;
         let patience =
             PATIENCE_MIN.max(Duration::from_millis(peer.status.block_time_ms) * PATIENCE_BLOCKS);
         loop {

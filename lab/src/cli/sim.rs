@@ -114,7 +114,7 @@ fn list(context: &Context, folder: Option<&Path>) -> Result<Exit, CommandError> 
         .iter()
         .map(|file| {
             let scenario = &file.scenario;
-            let (name, about, peers) = (&scenario.name, &scenario.about, scenario.peers);
+            let name = &scenario.name; let about = &scenario.about; let peers = scenario.peers;
             serde_json::json!({ "name": name, "file": file.path.display().to_string(), "peers": peers, "about": about })
         })
         .collect();

@@ -129,7 +129,8 @@ async fn send(context: &Context, args: SendArgs) -> Result<(), CommandError> {
     };
     let order = PaymentOrder { to, amount: args.amount, fee: args.fee };
     let progress = context.shell.confirmations();
-    let (wait, reservations) = (args.submit.confirmation_wait(), context.reservations());
+    let wait = args.submit.confirmation_wait();
+    let reservations = context.reservations();
     let paying = pay(&peer, &wallet, &reservations, order, wait, interrupt, progress);
     let receipt = explain_while(context.shell, &peer, paying).await?;
     context.shell.result(&receipt, || receipt_text(&receipt));
@@ -194,7 +195,8 @@ fn info_text(info: &TransactionInfo, is_proven: bool) -> String {
         );
     }
     for abandoned in &info.taken_back {
-        let (block, height) = (short(abandoned.block), abandoned.height);
+        let block = short(abandoned.block);
+        let height = abandoned.height;
         let _ =
             writeln!(text, "taken back     its confirmation in block {block} at height {height}");
     }
@@ -206,7 +208,9 @@ fn info_text(info: &TransactionInfo, is_proven: bool) -> String {
     }
     let _ = writeln!(text, "size           {} bytes", info.bytes);
     for input in info.payment.iter().flat_map(|payment| &payment.inputs) {
-        let (tx, index, owner) = (input.coin.tx, input.coin.index, input.key.address());
+        let tx = input.coin.tx;
+        let index = input.coin.index;
+        let owner = input.key.address();
         let amount = input.amount.map(|amount| format!("{amount} of ")).unwrap_or_default();
         let _ = writeln!(text, "spends         {amount}{owner} in {tx}:{index}");
     }

@@ -375,7 +375,8 @@ pub(super) fn dir_option(context: &Context) -> String {
 }
 
 fn welcome(context: &Context, network: &Network, started: &UpReport) -> String {
-    let (settings, dir) = (&network.manifest().settings, dir_option(context));
+    let settings = &network.manifest().settings;
+    let dir = dir_option(context);
     let count = network.peers().len();
     let mut text = format!(
         "{} of {count} {} is running. Directory: {}, chain: {}, {}.\n",

@@ -190,7 +190,8 @@ mod tests {
     fn assert_few_tables(lengths: impl Iterator<Item = u32>, tables_max: usize) {
         let output = Output::plain(Amount(1), Address(Bytes([1; 20])));
         let coin = Coin { output, height: Height(1), coinbase: false };
-        let (mut coins, mut next_index) = (CoinTables::new(), 0);
+        let mut coins = CoinTables::new();
+        let mut next_index = 0;
         for length in lengths {
             let entries =
                 (next_index..next_index + length).map(|index| (outpoint(index), Some(coin)));

@@ -379,7 +379,8 @@ pub(super) fn check_validators(validators: &[Validator], least: usize) -> Result
     if !(least..=VALIDATORS_MAX).contains(&got) {
         return Err(GenesisError::ValidatorCount { least, most: VALIDATORS_MAX, got });
     }
-    let (mut names, mut keys) = (BTreeSet::new(), BTreeSet::new());
+    let mut names = BTreeSet::new();
+    let mut keys = BTreeSet::new();
     for validator in validators {
         check_name(&validator.name)?;
         if !names.insert(&validator.name) || !keys.insert(validator.key) {

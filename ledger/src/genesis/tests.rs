@@ -392,7 +392,8 @@ fn balances_and_future_subsidies_may_add_up_to_the_maximum_supply_but_not_more()
 #[test]
 fn two_quorums_have_an_honest_validator_in_common() {
     for validators in VALIDATORS_MIN..=VALIDATORS_MAX {
-        let (faulty, quorum) = (faulty_max(validators), quorum(validators));
+        let faulty = faulty_max(validators);
+        let quorum = quorum(validators);
         assert!(
             2 * quorum - validators > faulty,
             "{validators} validators: two quorums must share an honest validator"

@@ -435,7 +435,9 @@ fn the_coin_view_includes_outputs_of_unconfirmed_payments() {
 /// A slow version of [`Mempool::select`] that searches all payments again for each payment that it
 /// selects.
 fn naive_selection(pool: &Mempool, bytes_max: usize) -> Vec<TxId> {
-    let (mut chosen, mut skipped, mut bytes) = (Vec::new(), Vec::new(), 0);
+    let mut chosen = Vec::new();
+    let mut skipped = Vec::new();
+    let mut bytes = 0;
     loop {
         let available = pool.ids().find(|id| {
             let parents = &pool.entry(id).parents;
@@ -579,7 +581,7 @@ proptest! {
     ) {
         let (rules, state) = chain();
         let limits = MempoolLimits { payments_max, ancestors_max: 5, bytes_max: 6_000, conflicts_max: 3 };
-        let (pinned, blocks) = (BTreeSet::new(), Vec::new());
+        let pinned = BTreeSet::new(); let blocks = Vec::new();
         let mut peer = Peer { rules, pool: Mempool::new(limits), states: vec![state], blocks, pinned, producer: 0 };
         for step in steps {
             match step {

@@ -43,7 +43,8 @@ pub struct StoredStakeHistory {
 impl StakeHistory {
     /// Creates the history of a chain that begins with `state`.
     pub fn new(state: &State) -> Self {
-        let (amounts, first) = (BTreeMap::new(), state.height());
+        let amounts = BTreeMap::new();
+        let first = state.height();
         let mut history = Self { amounts, first, last: None, blocks_max: STAKE_HISTORY_BLOCKS };
         history.set_tip(state);
         history
@@ -72,7 +73,8 @@ impl StakeHistory {
         let height = stakes.height();
         if height < self.first {
             self.amounts.clear();
-            (self.first, self.last) = (height, None);
+            self.first = height;
+            self.last = None;
         }
         let last = self.last.replace(stakes.clone());
         let changed = match &last {
@@ -215,8 +217,9 @@ mod tests {
             history.forget_old_amounts();
             for (shared, state) in states.iter().enumerate().take(tip + 1) {
                 for parent in shared..=tip + 3 {
-                    let (owner, shared, parent) =
-                        (address(4), Height(shared as u64), Height(parent as u64));
+                    let owner = address(4);
+                    let shared = Height(shared as u64);
+                    let parent = Height(parent as u64);
                     let expected = state
                         .eligible_stake_max(&owner, shared, parent)
                         .filter(|_| history.covers(shared));

@@ -117,7 +117,8 @@ mod tests {
 
     #[test]
     fn a_kernel_is_the_hash_of_the_seed_the_address_and_the_second() {
-        let (seed, owner) = (Bytes([7; 32]), Address(Bytes([9; 20])));
+        let seed = Bytes([7; 32]);
+        let owner = Address(Bytes([9; 20]));
         let bytes = [[7; 32].as_slice(), &[9; 20], &[5, 1, 0, 0, 0, 0, 0, 0]].concat();
         assert_eq!(
             stake_draw(&seed, &owner, 261),

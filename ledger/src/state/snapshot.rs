@@ -118,7 +118,8 @@ impl State {
     /// Returns what replaces the snapshot on disk by this state. From here on, the state builds on
     /// the new snapshot. Older states must no longer load coins.
     pub fn write_snapshot(&mut self) -> SnapshotUpdate {
-        let (snapshot, stakes) = (self.describe(), self.stored_stakes());
+        let snapshot = self.describe();
+        let stakes = self.stored_stakes();
         SnapshotUpdate { snapshot, coins: self.coins.write(snapshot), stakes }
     }
 
@@ -171,7 +172,8 @@ pub(super) mod tests {
     impl Node {
         pub(in crate::state) fn new(rules: &Rules, genesis: &State) -> Self {
             let first = genesis.first_snapshot();
-            let (snapshot, stakes) = (first.snapshot, first.stakes.clone());
+            let snapshot = first.snapshot;
+            let stakes = first.stakes.clone();
             let state = State::on_disk(rules, snapshot, stakes.clone());
             let mut node = Self { rules: *rules, disk: BTreeMap::new(), snapshot, stakes, state };
             node.write(first);
@@ -191,7 +193,8 @@ pub(super) mod tests {
         }
 
         fn write(&mut self, update: SnapshotUpdate) {
-            (self.snapshot, self.stakes) = (update.snapshot, update.stakes);
+            self.snapshot = update.snapshot;
+            self.stakes = update.stakes;
             for (outpoint, coin) in update.coins {
                 match coin {
                     Some(coin) => self.disk.insert(outpoint, coin),
@@ -235,7 +238,8 @@ pub(super) mod tests {
     /// A chain on which user 1 spends one coin in each block, and the states after its blocks.
     fn chain_of_payments(blocks: usize) -> (Rules, Vec<State>, Vec<Block>) {
         let (rules, genesis) = chain();
-        let (mut states, mut chain) = (vec![genesis.clone()], vec![]);
+        let mut states = vec![genesis.clone()];
+        let mut chain = vec![];
         for index in 0..blocks {
             let state = &states[index];
             let payment = pay(&rules, 1, coin(&genesis, 1, index), 2, 60, 5);

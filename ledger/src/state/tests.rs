@@ -542,7 +542,7 @@ proptest! {
         for (choices, reward) in choices.into_iter().zip(rewards) {
             let model_before = model.clone();
             model.height += 1;
-            let (mut payments, mut valid, mut spent, mut fees) = (Vec::new(), true, Vec::new(), 0);
+            let mut payments = Vec::new(); let mut valid = true; let mut spent = Vec::new(); let mut fees = 0;
             for (pick, outputs, to, fee) in choices {
                 let choice = (pick, outputs, to, fee, faults.next().unwrap_or(99));
                 let Some(tx) = chosen_payment(&rules, &model, &spent, choice) else { continue };

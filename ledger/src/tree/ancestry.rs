@@ -29,7 +29,8 @@ impl BlockTree {
     /// Returns the last common block of the chains that end with `one` and `other`. Panics if the
     /// tree does not contain both.
     pub fn common_ancestor(&self, one: &BlockId, other: &BlockId) -> &BlockNode {
-        let (mut one, mut other) = (self.known_index(one), self.known_index(other));
+        let mut one = self.known_index(one);
+        let mut other = self.known_index(other);
         let height = self.at(one).height().min(self.at(other).height());
         one = self.ancestor_index(one, height).expect("the height is at most that of both blocks");
         other =
@@ -37,7 +38,8 @@ impl BlockTree {
         while one != other {
             // Both nodes have the same height, so their jumps have the same length. If the jumps
             // end at different blocks, the common ancestor is below these.
-            let (left, right) = (self.at(one), self.at(other));
+            let left = self.at(one);
+            let right = self.at(other);
             let can_jump = left.jump != right.jump;
             (one, other) =
                 if can_jump { (left.jump, right.jump) } else { (left.parent, right.parent) };

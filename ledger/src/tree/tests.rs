@@ -12,7 +12,8 @@ use crate::{ChainId, CompactTarget, Seal};
 /// Returns a header. `draw` tells apart headers with the same parent.
 fn header(parent: BlockId, height: u64, draw: u64) -> Header {
     let seal = Seal::Declared { target: CompactTarget::MAX, draw };
-    let (chain, root) = (ChainId::default(), synod_machine::Bytes::ZERO);
+    let chain = ChainId::default();
+    let root = synod_machine::Bytes::ZERO;
     Header { chain, parent, height: Height(height), time: Time::ZERO, root, seal }
 }
 
@@ -207,7 +208,8 @@ fn walks_to_distant_ancestors_take_a_logarithmic_number_of_steps() {
     let top = tree.known_index(&ids[4_095]);
     for height in [0_u64, 1, 63, 2_047, 2_048, 4_095] {
         // The same walk as in `ancestor_index`, with a count of the steps.
-        let (mut index, mut steps) = (top, 0);
+        let mut index = top;
+        let mut steps = 0;
         while tree.at(index).height().0 > height {
             let node = tree.at(index);
             let can_jump = tree.at(node.jump).height().0 >= height;
@@ -277,8 +279,10 @@ impl Model {
     fn compare(&self, tree: &BlockTree, one: usize, other: usize) {
         assert_eq!(tree.best_header().id(), self.best(|at| Some(at as u64)));
         assert_eq!(tree.best().id(), self.best(|at| self.0[at].completed));
-        let (left, right) = (self.chain(one), self.chain(other));
-        let (from, to) = (self.0[one].id, self.0[other].id);
+        let left = self.chain(one);
+        let right = self.chain(other);
+        let from = self.0[one].id;
+        let to = self.0[other].id;
         let common_count =
             left.iter().zip(&right).take_while(|(left, right)| left == right).count();
         assert_eq!(tree.common_ancestor(&from, &to).id(), left[common_count - 1]);

@@ -91,7 +91,8 @@ impl BlockTree {
     /// same for its children, and so on.
     pub(super) fn mark_complete_from(&mut self, first: NodeIndex) {
         // The stack starts empty, so that a block without children needs no allocation.
-        let (mut next, mut stack) = (Some(first), Vec::new());
+        let mut next = Some(first);
+        let mut stack = Vec::new();
         while let Some(index) = next.take().or_else(|| stack.pop()) {
             let node = self.at(index);
             let has_body = matches!(node.status, BlockStatus::Body | BlockStatus::Valid);
@@ -120,7 +121,8 @@ impl BlockTree {
             return;
         }
         let is_complete = node.completed != INCOMPLETE;
-        let (mut has_child, mut has_complete_child) = (false, false);
+        let mut has_child = false;
+        let mut has_complete_child = false;
         for child in self.children_of(index).map(|child| self.at(child)) {
             let may_be_valid = child.status != BlockStatus::Invalid;
             has_child |= may_be_valid;

@@ -59,7 +59,8 @@ impl Accounts {
             }
             for point in &transaction.spent {
                 let Some((owner, amount)) = self.coins.remove(point) else {
-                    let (tx, index) = (point.tx, point.index);
+                    let tx = point.tx;
+                    let index = point.index;
                     return Err(format!(
                         "payment {id} in block {height} spends coin {index} of {tx} a second time"
                     ));

@@ -125,7 +125,8 @@ async fn step_clock(
     let file = journal.path("clock");
     let index = event.peers[0];
     let all = network.open()?;
-    let (name, client) = (all.peers()[index].name.as_str(), all.client(index));
+    let name = all.peers()[index].name.as_str();
+    let client = all.client(index);
     set_clock(&file, 0)?;
     let start = Instant::now();
     network.program.run_by(&fake_time.runner(&file), &["fault", "restart", name]).await?;
@@ -305,13 +306,15 @@ async fn check_wallets(network: &mut LoadedNetwork<'_>) -> Result<Option<usize>,
             wallet["address"].as_str().unwrap_or_default().parse().map_err(|_| "no address")?;
         let expected = accounts.balances.get(&address).copied().unwrap_or_default();
         if peer["balance"].as_u64() != Some(expected) {
-            let (name, got) = (&wallet["wallet"], &peer["balance"]);
+            let name = &wallet["wallet"];
+            let got = &peer["balance"];
             return Err(format!("the wallet {name} has {got} units, and by the chain {expected}"));
         }
     }
     let Some(status) = statuses.find(|status| status.tip == tip) else { return Ok(None) };
     if status.supply != Some(Amount(accounts.supply())) {
-        let (got, expected) = (status.supply.unwrap_or_default(), Amount(accounts.supply()));
+        let got = status.supply.unwrap_or_default();
+        let expected = Amount(accounts.supply());
         return Err(format!(
             "{} has a supply of {got} coins, and by the chain {expected}",
             status.name

@@ -119,7 +119,8 @@ impl Journal {
             .iter()
             .map(|entry| serde_json::to_string(entry).expect("an entry is JSON") + "\n");
         // The file is replaced at once, so that an interruption leaves no part of a line.
-        let (new, path) = (self.path("events.new"), self.path(EVENTS));
+        let new = self.path("events.new");
+        let path = self.path(EVENTS);
         let written =
             fs::write(&new, lines.collect::<String>()).and_then(|()| fs::rename(&new, &path));
         written.map_err(|error| format!("{}: {error}", path.display()))

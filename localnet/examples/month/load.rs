@@ -91,7 +91,8 @@ impl Load {
         let report = file.with_extension("json");
         let report =
             File::create(&report).map_err(|error| format!("{}: {error}", report.display()))?;
-        let (rate, duration) = (rate.to_string(), format!("{}s", duration.as_secs()));
+        let rate = rate.to_string();
+        let duration = format!("{}s", duration.as_secs());
         let file = file.to_str().ok_or("the folder's path must be UTF-8")?;
         let arguments = ["load", "--rate", &rate, "--duration", &duration, "--out", file];
         Ok(Self { process: program.spawn(&arguments, report.into())? })

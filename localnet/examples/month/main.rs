@@ -257,7 +257,8 @@ fn program_path(options: &Options) -> Result<PathBuf, String> {
 
 /// The kinds of events for which this system has the tools.
 async fn possible_kinds() -> Vec<Kind> {
-    let (has_clocks, has_disks) = (FakeTime::find().is_some(), SmallDisk::is_possible().await);
+    let has_clocks = FakeTime::find().is_some();
+    let has_disks = SmallDisk::is_possible().await;
     let is_possible = |kind: &Kind| match kind {
         Kind::Clock => has_clocks,
         Kind::FullDisk => has_disks,

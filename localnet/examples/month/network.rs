@@ -81,7 +81,8 @@ impl<'a> LoadedNetwork<'a> {
     /// Waits until all peers have the same blocks, and in them all payments that were acknowledged
     /// until now. Under load, a payment must also be acknowledged after now.
     pub(crate) async fn settle(&mut self) -> Result<(), String> {
-        let (start, now_ms) = (Instant::now(), unix_ms());
+        let start = Instant::now();
+        let now_ms = unix_ms();
         loop {
             if let Some(load) = &mut self.load {
                 load.check()?;

@@ -183,7 +183,8 @@ impl Sample {
     /// Reads a line; `None` for the header and a line that was cut off.
     fn parse(line: &str) -> Option<Self> {
         let mut fields = line.split(',');
-        let (seconds, peer) = (fields.next()?.parse().ok()?, fields.next()?.to_owned());
+        let seconds = fields.next()?.parse().ok()?;
+        let peer = fields.next()?.to_owned();
         let mut number = || fields.next()?.parse().ok();
         Some(Self {
             seconds,
@@ -198,13 +199,15 @@ impl Sample {
     fn check(&self) -> Result<(), String> {
         let Self { peer, memory, memory_max, disk, disk_max, .. } = self;
         if memory > memory_max {
-            let (memory, max) = (megabytes(*memory), megabytes(*memory_max));
+            let memory = megabytes(*memory);
+            let max = megabytes(*memory_max);
             return Err(format!(
                 "{peer} uses {memory:.0} MB of memory; by its limits it may use {max:.0} MB"
             ));
         }
         if disk > disk_max {
-            let (disk, max) = (megabytes(*disk), megabytes(*disk_max));
+            let disk = megabytes(*disk);
+            let max = megabytes(*disk_max);
             return Err(format!(
                 "{peer} uses {disk:.0} MB of disk space; for what it stores it may use {max:.0} MB"
             ));

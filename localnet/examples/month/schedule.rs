@@ -109,7 +109,8 @@ pub(crate) struct Schedule {
 impl Schedule {
     /// The event number `index`, from 0. Kinds that are not in `possible` are left out.
     pub(crate) fn event(&self, index: usize, possible: &[Kind]) -> Event {
-        let (round, position) = (index / possible.len(), index % possible.len());
+        let round = index / possible.len();
+        let position = index % possible.len();
         let mut deck = possible.to_vec();
         Rng::new(self.seed, round as u64, "month-deck").shuffle(&mut deck);
         let mut rng = Rng::new(self.seed, index as u64, "month-event");

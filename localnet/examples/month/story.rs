@@ -94,7 +94,8 @@ impl Story {
             .into_iter()
             .flat_map(|entry| entry.restart_seconds.iter().copied())
             .reduce(f64::max);
-        let (blocks, payments) = (network.chain.height(), network.acknowledgements.payments.len());
+        let blocks = network.chain.height();
+        let payments = network.acknowledgements.payments.len();
         if self.is_json {
             let result = json!({
                 "verdict": verdict,
@@ -118,7 +119,8 @@ impl Story {
             "{verdict}: {} events, {blocks} blocks, {payments} acknowledged payments",
             journal.events()
         );
-        let (memory, disk) = (peaks.memory as f64 / 1e6, peaks.disk as f64 / 1e6);
+        let memory = peaks.memory as f64 / 1e6;
+        let disk = peaks.disk as f64 / 1e6;
         println!("at most {memory:.0} MB of memory and {disk:.0} MB of disk space a peer");
         if let Some(seconds) = restart_last {
             println!("a restart takes {seconds:.1} s at the end");

@@ -30,7 +30,8 @@ impl FakeTime {
     /// What starts a program whose clock is ahead by the number of seconds in `file`, now and
     /// whenever it changes. As with a real clock that is set, timers go on as before.
     pub(crate) fn runner(&self, file: &Path) -> Vec<String> {
-        let (library, file) = (self.library.display(), file.display());
+        let library = self.library.display();
+        let file = file.display();
         [
             "env".to_owned(),
             format!("LD_PRELOAD={library}"),

@@ -243,7 +243,8 @@ impl AttackedNetwork {
         &self,
         pair: &ConflictingPayments,
     ) -> Result<Vec<PairStatus>, LocalnetError> {
-        let (payment, rival) = (pair.payment.id(), pair.rival.id());
+        let payment = pair.payment.id();
+        let rival = pair.rival.id();
         let statuses = join_all(self.full_peers.iter().map(|&index| async move {
             let peer = self.name(index).to_owned();
             let payment = self.payment_status(index, payment).await?;
@@ -325,7 +326,9 @@ impl AttackedNetwork {
     /// Selects peers other than the merchant's, in order, until together they have at least `share`
     /// of all stake. Returns their indices and their actual share.
     pub async fn peers_with_stake(&self, share: f64) -> Result<(Vec<usize>, f64), LocalnetError> {
-        let (mut indices, mut selected_stake, mut selected_share) = (Vec::new(), 0, 0.0);
+        let mut indices = Vec::new();
+        let mut selected_stake = 0;
+        let mut selected_share = 0.0;
         for index in self.full_peers.iter().copied().filter(|index| *index != self.merchant_peer) {
             if selected_share >= share && !indices.is_empty() {
                 break;
@@ -436,8 +439,8 @@ impl AttackedNetwork {
         let set = join_all(indices.iter().map(|&index| {
             let cut = cut_from(index);
             async move {
-                let (client, failed) =
-                    (self.client(index), |error| LocalnetError::api(self.name(index), error));
+                let client = self.client(index);
+                let failed = |error| LocalnetError::api(self.name(index), error);
                 // Keep the delays and losses that the network had before the attack.
                 let faults = client.faults().await.map_err(failed)?;
                 client.set_faults(&Faults { cut, ..faults }).await.map(|_| ()).map_err(failed)

@@ -95,7 +95,8 @@ impl AttackerNode {
     ) -> Result<(), LocalnetError> {
         self.stop();
         let (process, client) = launch(&self.folder.0, target, program, None, None).await?;
-        (self.process, self.client) = (Some(process), client);
+        self.process = Some(process);
+        self.client = client;
         target.wait_until_synced(NAME, &self.client).await
     }
 

@@ -361,8 +361,8 @@ impl Attack<'_> {
         let merchant = self.target.merchant_peer;
         loop {
             self.poll_merchant().await?;
-            let (secret, public) =
-                (self.attacker().status().await?, self.target.status(merchant).await?);
+            let secret = self.attacker().status().await?;
+            let public = self.target.status(merchant).await?;
             if work(&secret) > work(&public)
                 && self.attacker().has_confirmed(&self.pair.rival).await?
             {
@@ -383,10 +383,8 @@ impl Attack<'_> {
         let rival = self.pair.rival.id();
         loop {
             self.poll_merchant().await?;
-            let (near, far) = (
-                self.target.status(self.target.merchant_peer).await?,
-                self.target.status(far_peer).await?,
-            );
+            let near = self.target.status(self.target.merchant_peer).await?;
+            let far = self.target.status(far_peer).await?;
             let confirmed = self
                 .target
                 .client(far_peer)
@@ -417,7 +415,8 @@ impl Attack<'_> {
             self.target.reorganisation_depth(merchant, self.attacker().client()).await?;
         self.count_blocks().await?;
         self.attacker().reconnect().await?;
-        let (published, replaced) = (self.blocks, self.reorganisation);
+        let published = self.blocks;
+        let replaced = self.reorganisation;
         self.record(format!("the attacker publishes {published} blocks, which replace {replaced}"));
         Ok(())
     }

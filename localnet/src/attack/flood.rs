@@ -205,8 +205,8 @@ async fn spend(
         settle: Duration::ZERO,
     };
     let own_node = Target { name: "the attacker's node".to_owned(), client: node.client().clone() };
-    let (wallet, reservations) =
-        (target.attacker_wallet().clone(), Reservations::of(target.network.dir()));
+    let wallet = target.attacker_wallet().clone();
+    let reservations = Reservations::of(target.network.dir());
     let report =
         load::run(plan, vec![own_node], vec![wallet], &reservations, None, stop, |_| {}).await?;
     Ok((report.accepted, report.scheduled - report.accepted))
@@ -231,7 +231,8 @@ async fn connect(
     params: FloodParams,
     stop: watch::Receiver<bool>,
 ) -> (u64, u64) {
-    let (mut opened, mut refused) = (0, 0);
+    let mut opened = 0;
+    let mut refused = 0;
     let mut connections = VecDeque::new();
     let mut ticks = tokio::time::interval(Duration::from_secs_f64(1.0 / params.rate));
     let end = Instant::now() + params.duration;

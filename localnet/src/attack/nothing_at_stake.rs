@@ -133,7 +133,9 @@ pub(super) async fn count_blocks(
     start_height: Height,
 ) -> Result<(u64, u64), LocalnetError> {
     let address = target.network.peers()[index].miner;
-    let (mut blocks, mut minted, mut before) = (0, 0, None);
+    let mut blocks = 0;
+    let mut minted = 0;
+    let mut before = None;
     loop {
         let query = ChainQuery { before, limit: Some(PAGE) };
         let page = target.client(target.merchant_peer).chain(query).await;

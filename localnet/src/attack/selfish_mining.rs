@@ -220,8 +220,9 @@ impl SelfishMining<'_> {
     /// attacker withholds no blocks, which is a renewal point of the process. An attacker with half
     /// of the hash power or more may never reach such a point, so this does not wait for it.
     async fn grow(&mut self, on_grown: &mut impl FnMut(u64)) -> Result<End, LocalnetError> {
-        let (started_at, mut recorded_at, mut reported_progress) =
-            (Instant::now(), Instant::now(), 0);
+        let started_at = Instant::now();
+        let mut recorded_at = Instant::now();
+        let mut reported_progress = 0;
         loop {
             let growth = self.miner.status().await?.height.0.saturating_sub(self.start_height.0);
             on_grown(growth.min(self.params.blocks));
@@ -320,11 +321,10 @@ impl SelfishMining<'_> {
     /// For each block of the main chain up to `last_height`, in ascending order, whether the
     /// attacker found it.
     async fn main_chain_ownership(&self, last_height: Height) -> Result<Vec<bool>, LocalnetError> {
-        let (client, name) = (
-            self.target.client(self.target.merchant_peer),
-            self.target.name(self.target.merchant_peer),
-        );
-        let (mut ownership, mut before) = (Vec::new(), Some(last_height.0 + 1));
+        let client = self.target.client(self.target.merchant_peer);
+        let name = self.target.name(self.target.merchant_peer);
+        let mut ownership = Vec::new();
+        let mut before = Some(last_height.0 + 1);
         loop {
             let page = client.chain(ChainQuery { before, limit: Some(PAGE_BLOCKS) }).await;
             let page = page.map_err(|error| LocalnetError::api(name, error))?;

@@ -37,7 +37,8 @@ pub fn connect() -> BenchReport {
         payment_rates.push(PAYMENTS as f64 / connect_time.as_secs_f64());
         state = next;
     }
-    let (value, reference) = (median(payment_rates), median(signature_rates));
+    let value = median(payment_rates);
+    let reference = median(signature_rates);
     BenchReport {
         name: "connect",
         value,

@@ -124,7 +124,8 @@ async fn search(mode: FindMode, duration: Duration, clients: &[Client]) -> Searc
         }
     };
     let mut searches: FuturesUnordered<_> = (0..count).map(search_once).collect();
-    let (mut latencies, mut found_count) = (Vec::with_capacity(count), 0);
+    let mut latencies = Vec::with_capacity(count);
+    let mut found_count = 0;
     while let Some((is_found, latency)) = searches.next().await {
         found_count += usize::from(is_found);
         latencies.push(latency);

@@ -72,9 +72,10 @@ fn memory(outcome: &Outcome) -> BenchReport {
 
 /// Compares the cost of a message among 100,000 peers with the cost of a message among 1,000 peers.
 fn growth() -> BenchReport {
-    let (small, large) = (replicas(1_000, 100, SEED), replicas(100_000, 5, SEED));
-    let (small_cost, large_cost) =
-        (1e9 / small.cost.delivered_per_second, 1e9 / large.cost.delivered_per_second);
+    let small = replicas(1_000, 100, SEED);
+    let large = replicas(100_000, 5, SEED);
+    let small_cost = 1e9 / small.cost.delivered_per_second;
+    let large_cost = 1e9 / large.cost.delivered_per_second;
     BenchReport {
         name: "simulate, growth",
         value: large_cost,

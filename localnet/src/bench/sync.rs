@@ -93,8 +93,8 @@ pub async fn sync(size: SyncSize, program: &Path) -> Result<BenchReport, Localne
     }
     let sync_time = started_at.elapsed();
     let payments = (size.full * size.payments) as f64;
-    let (value, reference) =
-        (payments / sync_time.as_secs_f64(), payments / connect_time.as_secs_f64());
+    let value = payments / sync_time.as_secs_f64();
+    let reference = payments / connect_time.as_secs_f64();
     Ok(BenchReport {
         name: "sync",
         value,

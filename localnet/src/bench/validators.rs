@@ -99,7 +99,8 @@ fn throughput_report(value: f64, limit: f64) -> BenchReport {
 }
 
 fn latency_report((p50, p99): (Duration, Duration), rate: f64) -> BenchReport {
-    let (value, p99) = (p50.as_secs_f64() * 1e3, p99.as_secs_f64() * 1e3);
+    let value = p50.as_secs_f64() * 1e3;
+    let p99 = p99.as_secs_f64() * 1e3;
     BenchReport {
         name: "agree-latency",
         value,
@@ -199,7 +200,9 @@ impl ValidatorGroup {
             keys.push(SecretKey::from_bytes(*identity.secret()).public());
         }
         let genesis = genesis(&owner, &keys);
-        let (mut nodes, mut clients, mut bootstrap) = (Vec::new(), Vec::new(), Vec::new());
+        let mut nodes = Vec::new();
+        let mut clients = Vec::new();
+        let mut bootstrap = Vec::new();
         for (index, folder) in folders.iter().enumerate() {
             let behaviour =
                 adversary.filter(|(faulty, _)| *faulty == index).map(|(_, name)| name.to_owned());
@@ -370,7 +373,8 @@ async fn submit(client: &Client, payments: &[Tx]) -> Result<(), LocalnetError> {
 
 /// Records how the number of confirmed payments grows, until the task is aborted.
 async fn watch_chain(client: Client, sender: watch::Sender<Progress>) {
-    let (mut height, mut total) = (0, 0);
+    let mut height = 0;
+    let mut total = 0;
     loop {
         tokio::time::sleep(TICK).await;
         let Ok(status) = client.status().await else { continue };

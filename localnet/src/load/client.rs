@@ -221,7 +221,8 @@ impl LoadContext {
     /// Builds payment `number`, which spends the selected coins. Returns the payment and its
     /// outputs.
     fn payment(&self, number: u64, selected: &SelectedCoins) -> (Tx, CreatedCoins) {
-        let (payer_count, payer) = (self.payers.len(), selected.wallet());
+        let payer_count = self.payers.len();
+        let payer = selected.wallet();
         let (from, secret) = &self.payers[payer];
         // The other wallets are paid in turn. A single wallet pays itself.
         let offset = if payer_count > 1 { 1 + number as usize % (payer_count - 1) } else { 0 };

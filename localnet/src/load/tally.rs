@@ -176,7 +176,8 @@ mod tests {
     }
 
     fn plan() -> LoadPlan {
-        let (duration, settle) = (Duration::from_secs(2), Duration::ZERO);
+        let duration = Duration::from_secs(2);
+        let settle = Duration::ZERO;
         LoadPlan { rate: 2.0, duration, clients: 1, amount: Amount(5), fee: Amount(1), settle }
     }
 
@@ -189,7 +190,8 @@ mod tests {
 
     #[test]
     fn every_payment_is_counted_once_and_never_as_accepted_if_its_result_is_unknown() {
-        let (mut tally, due) = (LoadTally::new(), Instant::now());
+        let mut tally = LoadTally::new();
+        let due = Instant::now();
         let at = due + Duration::from_millis(30);
         count(&mut tally, due, SubmissionResult::Accepted { id: id(1), peer: 0, at });
         count(&mut tally, due, SubmissionResult::Unknown { id: id(2) });
@@ -215,7 +217,8 @@ mod tests {
 
     #[test]
     fn payments_of_a_disconnected_block_are_unconfirmed_again() {
-        let (mut tally, due) = (LoadTally::new(), Instant::now());
+        let mut tally = LoadTally::new();
+        let due = Instant::now();
         tally.apply_step(&ChainStep::Connected { ids: vec![id(1)], at: due });
         count(&mut tally, due, SubmissionResult::Accepted { id: id(1), peer: 0, at: due });
         assert!(

@@ -99,7 +99,8 @@ impl MeasuredSpan {
         to: &Counters,
     ) -> Self {
         let seconds = to.at - from.at;
-        let (blocks, payments) = (to.blocks - from.blocks, to.payments - from.payments);
+        let blocks = to.blocks - from.blocks;
+        let payments = to.payments - from.payments;
         let sent = |(kind, count): (&String, &MessageCount)| {
             let before = from.sent.get(kind).copied().unwrap_or_default();
             SentMessages {

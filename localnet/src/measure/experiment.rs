@@ -78,7 +78,8 @@ impl Runner for RealPeers {
         stop: &AtomicBool,
     ) -> Result<Option<(RunRecord, RunCost)>, String> {
         let started_at = Instant::now();
-        let (mut knee_rate, mut curve) = (None, Vec::new());
+        let mut knee_rate = None;
+        let mut curve = Vec::new();
         if let Some((knee, scenario)) = experiment.knee.as_ref().zip(cell.scenario()) {
             let first_rate = scenario.load.as_ref().and_then(|load| load.rate).unwrap_or(1.0);
             knee_rate = find_knee(knee, first_rate, |rate| {

@@ -96,14 +96,16 @@ async fn run_queries(
     wait_found(mode, &clients, workload).await;
     // Measure the background traffic, which is not caused by queries, in messages and bytes per
     // second.
-    let (idle_from, idle_started_at) = (traffic_when_idle(mode, &clients).await?, Instant::now());
+    let idle_from = traffic_when_idle(mode, &clients).await?;
+    let idle_started_at = Instant::now();
     tokio::time::sleep(IDLE_TIME).await;
-    let (before, cpu_before) = (sent(&clients).await?, cpu_seconds(network));
+    let before = sent(&clients).await?;
+    let cpu_before = cpu_seconds(network);
     let idle = total(&difference(&idle_from, &before), idle_started_at.elapsed().as_secs_f64());
     let started_at = Instant::now();
     let answers = send_queries(mode, &clients, workload).await;
-    let (after, seconds) =
-        (traffic_when_idle(mode, &clients).await?, started_at.elapsed().as_secs_f64());
+    let after = traffic_when_idle(mode, &clients).await?;
+    let seconds = started_at.elapsed().as_secs_f64();
     let cpu_seconds = cpu_seconds(network) - cpu_before;
     let ids: Vec<String> = network.peers().iter().map(|entry| entry.peer_id.to_string()).collect();
     let successful: Vec<SuccessfulQuery> = workload
@@ -128,7 +130,8 @@ async fn run_queries(
         }
     };
     let peers = clients.len() as f64;
-    let (queries, peer_seconds) = (workload.asks.len().max(1) as f64, seconds * peers);
+    let queries = workload.asks.len().max(1) as f64;
+    let peer_seconds = seconds * peers;
     figures.extend([
         ("messages_per_question", messages / queries),
         ("bytes_per_question", bytes / queries),
@@ -193,7 +196,8 @@ async fn send_queries(
     let started_at = Instant::now();
     let query = |(number, (requester, rank)): (usize, &(PeerId, u32))| {
         let due = started_at + Duration::from_secs(1) * number as u32 / RATE;
-        let (client, request) = (&clients[requester.0 as usize], request(mode, *rank));
+        let client = &clients[requester.0 as usize];
+        let request = request(mode, *rank);
         async move {
             tokio::time::sleep_until(due.into()).await;
             let answer = client.find(&request).await;

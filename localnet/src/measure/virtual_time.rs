@@ -53,7 +53,8 @@ fn height(world: &World<Trial>) -> u64 {
 }
 
 fn sample(world: &World<Trial>) -> Counters {
-    let (net, trial) = (world.net(), world.experiment());
+    let net = world.net();
+    let trial = world.experiment();
     let sent = net
         .counters()
         .traffic

@@ -207,8 +207,9 @@ async fn observe(
 ) -> Result<Observed, LocalnetError> {
     let clients: Vec<Client> =
         (0..network.peers().len()).map(|index| network.client(index)).collect();
-    let (warm_up, span, settle) =
-        (window.warm_up.duration(), window.duration.duration(), window.settle.duration());
+    let warm_up = window.warm_up.duration();
+    let span = window.duration.duration();
+    let settle = window.settle.duration();
     // Keep the sender alive: without a sender, the load would stop at once.
     let (_stop_sender, stop) = watch::channel(false);
     if layout.rate > 0.0 && !warm_up.is_zero() {
@@ -216,7 +217,8 @@ async fn observe(
     } else {
         tokio::time::sleep(warm_up).await;
     }
-    let (origin, has_begun) = (Instant::now(), Notify::new());
+    let origin = Instant::now();
+    let has_begun = Notify::new();
     let take_sample = async || -> Result<Sample, LocalnetError> {
         let counters = sample(network, &clients, origin).await?;
         Ok(Sample { counters, height: height(network).await?, cpu_seconds: cpu_seconds(network) })
@@ -226,7 +228,8 @@ async fn observe(
         let (from, ()) = tokio::join!(take_sample(), tokio::time::sleep(span));
         Ok((from?, take_sample().await?))
     };
-    let (mut began_at, mut confirmed) = (None, Vec::new());
+    let mut began_at = None;
+    let mut confirmed = Vec::new();
     // A load first splits coins for its clients. The window begins with its first payment.
     let on_progress = |progress: LoadProgress| {
         has_begun.notify_one();
@@ -255,8 +258,10 @@ impl Observed {
         mining_rate: f64,
         energy: &EnergyModel,
     ) -> Measured {
-        let (from, to) = (&self.from.counters, &self.to.counters);
-        let (seconds, cpu_seconds) = (to.at - from.at, self.to.cpu_seconds - self.from.cpu_seconds);
+        let from = &self.from.counters;
+        let to = &self.to.counters;
+        let seconds = to.at - from.at;
+        let cpu_seconds = self.to.cpu_seconds - self.from.cpu_seconds;
         let sent = difference(&from.sent, &to.sent);
         let messages = sent.values().map(|count| count.messages).sum::<u64>() as f64;
         let bytes = sent.values().map(|count| count.bytes).sum::<u64>() as f64;
@@ -311,7 +316,8 @@ impl Observed {
         ];
         let mut figures = BTreeMap::from_iter(self.memory_peak.map(|peak| ("memory_peak", peak)));
         if let Some(report) = &self.report {
-            let (accepted, span) = (report.accepted as f64, report.duration_ms as f64 / 1_000.0);
+            let accepted = report.accepted as f64;
+            let span = report.duration_ms as f64 / 1_000.0;
             figures.insert("payments_per_second", carried_per_second(&self.confirmed, span));
             ratios.push(("offered_per_second", accepted, span));
             ratios.push((

@@ -132,7 +132,8 @@ impl Network {
             update(&mut config, &node_config(&self.manifest, index), node_config(&new, index));
             save_config(&path, &config)?;
         }
-        let (pending, path) = (self.dir.join(PENDING), self.dir.join(MANIFEST));
+        let pending = self.dir.join(PENDING);
+        let path = self.dir.join(MANIFEST);
         fs::rename(&pending, &path).map_err(|error| LocalnetError::io(&path, error))?;
         self.manifest = new;
         Ok(())
@@ -320,7 +321,8 @@ mod tests {
         network.follow_ports().expect("nothing has changed");
         assert_eq!(config(&network, 0), before);
         let mut manifest = network.manifest.clone();
-        (manifest.peers[1].port, manifest.peers[1].api_port) = (1_111, 2_222);
+        manifest.peers[1].port = 1_111;
+        manifest.peers[1].api_port = 2_222;
         manifest.save(&network.dir.join(MANIFEST)).expect("a writable directory");
         let parse = |text: &str| text.parse::<Multiaddr>().expect("a valid address");
         let at_home = format!("/ip4/192.0.2.1/tcp/5/p2p/{}", manifest.peers[1].peer_id);
@@ -337,7 +339,8 @@ mod tests {
 
         let network = Network::open(&network.dir, Path::new("unused")).expect("the network exists");
         network.follow_ports().expect("a writable directory");
-        let (first, second) = (config(&network, 0), config(&network, 1));
+        let first = config(&network, 0);
+        let second = config(&network, 1);
         let listen: Vec<String> = second.listen.iter().map(ToString::to_string).collect();
         assert_eq!((listen[0].as_str(), second.api.port()), ("/ip4/0.0.0.0/tcp/1111", 2_222));
         assert_eq!(listen[1..], ["/ip4/127.0.0.1/tcp/7"]);

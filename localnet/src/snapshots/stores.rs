@@ -29,7 +29,8 @@ impl Network {
         for (index, entry) in self.peers().iter().enumerate() {
             saved.extend(self.open_store(index, saved_store(folder, entry), Store::preview)?);
         }
-        let (mut blocks, mut payments) = (BTreeMap::new(), BTreeSet::new());
+        let mut blocks = BTreeMap::new();
+        let mut payments = BTreeSet::new();
         for index in self.indices() {
             // A damaged store must not prevent the return that replaces it.
             let Ok(Some(store)) =
@@ -108,8 +109,9 @@ struct PeerStore {
 
 impl PeerStore {
     fn read(store: Store, path: &Path) -> Result<Self, StoreError> {
-        let (mut acknowledged, mut blocks, mut contacts) =
-            (BTreeSet::new(), BTreeSet::new(), Vec::new());
+        let mut acknowledged = BTreeSet::new();
+        let mut blocks = BTreeSet::new();
+        let mut contacts = Vec::new();
         for record in store.hot()? {
             match record? {
                 (key, Record::Neighbours(_)) => contacts.push(key),

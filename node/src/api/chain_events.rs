@@ -59,7 +59,8 @@ pub(super) async fn stream(
     address: Option<Address>,
 ) -> Result<impl Stream<Item = Result<Event, Infallible>>, Failure> {
     // Subscribed before the first look at the chain, so that no new block is missed.
-    let (events, stop) = (api.handle.subscribe(), api.stop.clone());
+    let events = api.handle.subscribe();
+    let stop = api.stop.clone();
     let dropped = find_dropped(&api, after).await?;
     let after = dropped.back().map(|block| BlockRef::Id(block.header().parent)).or(after);
     let find = move |view: &View<'_>| match (&view.chain_view, after) {
@@ -88,10 +89,8 @@ pub(super) async fn stream(
     }
     Ok(stream::unfold(reader, |mut reader| async move {
         let event = reader.next().await?;
-        let (id, data) = (
-            reader.last.to_string(),
-            serde_json::to_string(&event).expect("events can be serialised"),
-        );
+        let id = reader.last.to_string();
+        let data = serde_json::to_string(&event).expect("events can be serialised");
         Some((Ok(Event::default().event(event.name()).id(id).data(data)), reader))
     }))
 }
@@ -151,7 +150,8 @@ impl Reader {
     /// Reads a block, which may still be on its way to the disk.
     async fn body(&self, position: BlockPosition) -> Option<Block> {
         for _ in 0..ATTEMPTS_MAX {
-            let (archive, position) = (self.api.handle.archive(), position.clone());
+            let archive = self.api.handle.archive();
+            let position = position.clone();
             if let Some(block) = self.api.read(move || position.body(&*archive)).await.ok()? {
                 return Some(block);
             }
@@ -184,7 +184,8 @@ impl Reader {
 /// The blocks from `after` down to one that the peer knows, if a return to a snapshot has dropped
 /// them.
 async fn find_dropped(api: &Api, after: Option<BlockRef>) -> Result<VecDeque<Block>, Failure> {
-    let (mut dropped, mut next) = (VecDeque::new(), after);
+    let mut dropped = VecDeque::new();
+    let mut next = after;
     let Some(folder) = api.handle.archive().folder().map(|folder| folder.join(DROPPED)) else {
         return Ok(dropped);
     };

@@ -179,7 +179,8 @@ impl History {
         count_max: usize,
     ) -> Result<Vec<(TxPlace, BlockId)>, redb::Error> {
         let transaction = self.database.begin_read()?;
-        let (entries, blocks) = (transaction.open_table(ENTRIES)?, transaction.open_table(BLOCKS)?);
+        let entries = transaction.open_table(ENTRIES)?;
+        let blocks = transaction.open_table(BLOCKS)?;
         let first = key(address, TxPlace { height: Height(0), index: 0 });
         let end =
             key(address, before.unwrap_or(TxPlace { height: Height(u64::MAX), index: u32::MAX }));
@@ -196,7 +197,8 @@ impl History {
 
 /// Indexes further blocks of the main chain. Returns the last one, or `None` if there may be more.
 pub(super) async fn extend(api: &Api) -> Result<Option<BlockId>, Failure> {
-    let (index, archive) = (Arc::clone(&api.history), api.handle.archive());
+    let index = Arc::clone(&api.history);
+    let archive = api.handle.archive();
     let open = move || {
         if index.get().is_none() {
             let path = archive.folder().map(|folder| folder.join(FILE));
@@ -211,7 +213,8 @@ pub(super) async fn extend(api: &Api) -> Result<Option<BlockId>, Failure> {
         ChainView::Light(_) => Err(Failure::light("the contents of blocks")),
     });
     let next = next.await??;
-    let (index, archive) = (Arc::clone(&api.history), api.handle.archive());
+    let index = Arc::clone(&api.history);
+    let archive = api.handle.archive();
     api.scan(move || {
         let index = index.get().expect("the index was opened");
         Ok(if index.extend(&next, &*archive)? { None } else { index.last()? })
@@ -228,7 +231,8 @@ pub(super) async fn page(
     before: Option<TxPlace>,
     count_max: usize,
 ) -> Result<Option<(Vec<HistoryEntry>, Option<TxPlace>)>, Failure> {
-    let (index, archive) = (Arc::clone(&api.history), api.handle.archive());
+    let index = Arc::clone(&api.history);
+    let archive = api.handle.archive();
     let genesis = |view: &View<'_>| (view.chain.block().clone(), view.chain.genesis().time_unix_ms);
     let (genesis, start) = api.handle.query(genesis).await?;
     let read = move || {
@@ -240,7 +244,8 @@ pub(super) async fn page(
         let has_more = places.len() > count_max;
         places.truncate(count_max);
         let next = places.last().filter(|_| has_more).map(|(place, _)| *place);
-        let (mut entries, mut block) = (Vec::new(), genesis.clone());
+        let mut entries = Vec::new();
+        let mut block = genesis.clone();
         for (place, id) in places {
             if block.id() != id {
                 let read =
@@ -279,7 +284,8 @@ fn key(address: &Address, place: TxPlace) -> EntryKey {
 }
 
 fn place(key: &EntryKey) -> TxPlace {
-    let (mut height, mut index) = ([0; 8], [0; 4]);
+    let mut height = [0; 8];
+    let mut index = [0; 4];
     height.copy_from_slice(&key[20..28]);
     index.copy_from_slice(&key[28..]);
     TxPlace { height: Height(u64::from_be_bytes(height)), index: u32::from_be_bytes(index) }

@@ -57,7 +57,8 @@ impl BlockPosition {
 
     /// The main chain's blocks below the height `before`, newest first.
     pub(super) fn newest(view: &View<'_>, before: Option<Height>, limit: usize) -> Vec<Self> {
-        let (tip, tip_height) = (view.tip(), view.height());
+        let tip = view.tip();
+        let tip_height = view.height();
         let first = match before {
             Some(Height(0)) => None,
             Some(Height(height)) if height <= tip_height.0 => {

@@ -67,8 +67,9 @@ pub(super) async fn serve_with_limit(
             (stream, _) = Listener::accept(&mut listener) => stream,
             () = &mut stop => break,
         };
-        let (server, stopped, connected) =
-            (Arc::clone(&server), stopped.clone(), connected.clone());
+        let server = Arc::clone(&server);
+        let stopped = stopped.clone();
+        let connected = connected.clone();
         tokio::spawn(async move {
             server.serve_connection(stream, stopped, header_time_max).await;
             drop(connected);

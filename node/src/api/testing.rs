@@ -488,7 +488,8 @@ pub(super) async fn call(
         headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
     let request = request.body(body).expect("a request");
     let response = app.clone().oneshot(request).await.expect("the router always answers");
-    let (status, headers) = (response.status(), response.headers().clone());
+    let status = response.status();
+    let headers = response.headers().clone();
     let bytes = axum::body::to_bytes(response.into_body(), usize::MAX).await.expect("a whole body");
     let body = serde_json::from_slice(&bytes)
         .unwrap_or_else(|_| Value::String(String::from_utf8_lossy(&bytes).into_owned()));

@@ -26,7 +26,8 @@ use crate::handle::{ChainView, FullChainView, PeerInfo, View};
 
 pub(super) fn status(view: &View<'_>) -> Status {
     let node = view.node;
-    let (tip, height) = (view.tip(), view.height());
+    let tip = view.tip();
+    let height = view.height();
     let (mempool, supply) = match &view.chain_view {
         ChainView::Full(full) => {
             (mempool_size(full.mempool), (!full.is_loading).then(|| full.state.supply()))
@@ -383,13 +384,11 @@ pub(super) fn address(
         let amounts = coins.iter().filter(|coin| keep(coin)).map(|coin| coin.amount);
         Amount::checked_sum(amounts).expect("the supply fits into an amount")
     };
-    let (balance, spendable, immature, pending_in, pending_out) = (
-        sum(&|coin| !coin.pending),
-        sum(&|coin| !coin.pending && coin.mature && !coin.spent_by_pending),
-        sum(&|coin| !coin.pending && !coin.mature),
-        sum(&|coin| coin.pending && !coin.spent_by_pending),
-        sum(&|coin| !coin.pending && coin.spent_by_pending),
-    );
+    let balance = sum(&|coin| !coin.pending);
+    let spendable = sum(&|coin| !coin.pending && coin.mature && !coin.spent_by_pending);
+    let immature = sum(&|coin| !coin.pending && !coin.mature);
+    let pending_in = sum(&|coin| coin.pending && !coin.spent_by_pending);
+    let pending_out = sum(&|coin| !coin.pending && coin.spent_by_pending);
     let stake = rules.stake.map(|_| StakeInfo {
         locked: state.stake_of(&address),
         counting: state.eligible_stake(&address),
@@ -400,7 +399,8 @@ pub(super) fn address(
     coins.sort_unstable_by_key(|coin| (Reverse(coin.amount), coin.tx, coin.index));
     let coins_total = coins.len() as u64;
     let coins = coins.into_iter().skip(page.start).take(page.len()).collect();
-    let (height, tip) = (state.height(), state.tip());
+    let height = state.height();
+    let tip = state.tip();
     AddressInfo {
         address,
         balance,
@@ -458,7 +458,8 @@ pub(crate) fn violation(chain: &Chain, violation: &SafetyViolation) -> Violation
     };
     let block = |header: &SharedHeader| {
         let certificate = header.seal.certificate().cloned().unwrap_or_default();
-        let (view, votes) = (certificate.view(), certificate.votes().iter().map(vote).collect());
+        let view = certificate.view();
+        let votes = certificate.votes().iter().map(vote).collect();
         CertifiedBlock { id: header.id(), parent: header.parent, view, votes }
     };
     ViolationInfo {

@@ -31,7 +31,8 @@ pub fn format_hash_rate(rate: u64) -> String {
     let [.., largest] = UNITS;
     let fitting = UNITS.into_iter().find(|&(_, unit)| thousandths(unit) < 1_000_000);
     let (letter, unit) = fitting.unwrap_or(largest);
-    let (whole, fraction) = (thousandths(unit) / 1000, thousandths(unit) % 1000);
+    let whole = thousandths(unit) / 1000;
+    let fraction = thousandths(unit) % 1000;
     let text = format!("{whole}.{fraction:03}");
     format!("{}{letter}", text.trim_end_matches('0').trim_end_matches('.'))
 }

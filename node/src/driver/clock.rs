@@ -154,7 +154,8 @@ mod tests {
     #[test]
     fn a_clock_that_is_set_back_runs_on_until_the_wall_clock_has_caught_up() {
         let mut clock = Clock::start(GENESIS_UNIX_MS);
-        let (start, genesis) = (clock.read_at, clock.genesis);
+        let start = clock.read_at;
+        let genesis = clock.genesis;
         // Seconds since the start, what the wall clock shows then, and the expected time, in
         // seconds since the genesis.
         let cases = [
@@ -179,7 +180,8 @@ mod tests {
     #[test]
     fn a_clock_before_the_genesis_runs_too() {
         let mut clock = Clock::start(GENESIS_UNIX_MS);
-        let (instant, wall) = (clock.read_at, clock.genesis - Duration::from_secs(86_400));
+        let instant = clock.read_at;
+        let wall = clock.genesis - Duration::from_secs(86_400);
         assert_eq!(clock.advance(instant, wall), Duration::from_secs(86_400));
         let lead = clock.advance(instant + Duration::from_secs(40), wall + Duration::from_secs(40));
         assert_eq!((clock.now, lead), (Time::from_secs(30), Duration::from_secs(86_390)));
@@ -237,7 +239,8 @@ mod tests {
         let wait = |now: u64| clock_wait(&chain, &tree, &tip, Time::from_secs(now));
         let ahead_ms = |now| wait(now).map(|wait| wait.ahead_ms);
         assert_eq!([10, 72, 75, 110].map(ahead_ms), [Some(94_000), Some(32_000), None, None]);
-        let (earlier, later) = (wait(10).expect("a wait"), wait(60).expect("a wait"));
+        let earlier = wait(10).expect("a wait");
+        let later = wait(60).expect("a wait");
         let difference = earlier.until_unix_ms - later.until_unix_ms;
         assert!((40_000..=50_000).contains(&difference), "{difference}");
     }

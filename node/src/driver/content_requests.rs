@@ -78,12 +78,10 @@ impl Engine {
             }
             ContentRequest::Find { backend: SearchBackend::Libp2p, question, wanted, reply } => {
                 let key = search_key(&question).into();
-                let (hits, cost, asked, ends_at) = (
-                    Vec::new(),
-                    Cost::default(),
-                    BTreeSet::new(),
-                    Instant::now() + LIBP2P_SEARCH_TIME,
-                );
+                let hits = Vec::new();
+                let cost = Cost::default();
+                let asked = BTreeSet::new();
+                let ends_at = Instant::now() + LIBP2P_SEARCH_TIME;
                 let search = Libp2pSearch {
                     question,
                     wanted: wanted.max(1),
@@ -210,8 +208,8 @@ impl Engine {
             search.ends_at = Instant::now();
         }
         let found = search.hits.iter().filter(|hit| hit.holder != own).count();
-        let (question, wanted) =
-            (search.question.clone(), search.wanted.saturating_sub(found as u16));
+        let question = search.question.clone();
+        let wanted = search.wanted.saturating_sub(found as u16);
         let whom = self.nodes(providers);
         self.command(Command::Discovery(DiscoveryCommand::AskUntil {
             query: QueryId(query),

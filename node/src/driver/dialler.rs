@@ -242,7 +242,8 @@ mod tests {
 
     #[test]
     fn frames_wait_for_one_dial_and_a_peer_that_cannot_be_dialled_is_dead() {
-        let (now, [peer]) = (Instant::now(), peers());
+        let now = Instant::now();
+        let [peer] = peers();
         let mut dialler = Dialler::new(now, true, 64, BTreeSet::new());
         assert!(dialler.queue(now, peer, &frame()));
         assert!(dialler.on_dial_failed(&peer, false));
@@ -253,7 +254,8 @@ mod tests {
 
     #[test]
     fn a_dial_without_a_result_is_forgotten() {
-        let (now, [peer]) = (Instant::now(), peers());
+        let now = Instant::now();
+        let [peer] = peers();
         let mut dialler = Dialler::new(now, true, 64, BTreeSet::new());
         dialler.queue(now, peer, &frame());
         dialler.tick(now + DIAL_TIME_MAX);
@@ -262,7 +264,8 @@ mod tests {
 
     #[test]
     fn a_peer_that_a_limit_refuses_is_not_dead_and_is_dialled_again_while_its_request_is_open() {
-        let (now, [peer]) = (Instant::now(), peers());
+        let now = Instant::now();
+        let [peer] = peers();
         let mut dialler = Dialler::new(now, true, 64, BTreeSet::new());
         dialler.queue(now, peer, &frame());
         assert!(!dialler.on_dial_failed(&peer, true));
@@ -275,7 +278,8 @@ mod tests {
 
     #[test]
     fn the_least_recently_used_connections_make_room_but_neighbours_and_validators_stay() {
-        let (now, [neighbour, validator, used, inbound, dialled]) = (Instant::now(), peers());
+        let now = Instant::now();
+        let [neighbour, validator, used, inbound, dialled] = peers();
         let second = Duration::from_secs(1);
         // Up to four connections stay open.
         let mut dialler = Dialler::new(now, true, 6, [validator].into());
@@ -293,7 +297,8 @@ mod tests {
 
     #[test]
     fn timeouts_follow_the_round_trips_of_nine_tenths_of_the_peers() {
-        let (now, peers) = (Instant::now(), peers::<10>());
+        let now = Instant::now();
+        let peers = peers::<10>();
         let mut dialler = Dialler::new(now, true, 64, BTreeSet::new());
         for peer in peers {
             dialler.on_up(now, peer, true);

@@ -141,7 +141,8 @@ impl Engine {
     }
 
     fn share_block(&mut self, block: &Block) {
-        let (now, own) = (Instant::now(), self.peer_table.own().id);
+        let now = Instant::now();
+        let own = self.peer_table.own().id;
         let sharing = &mut self.ledger_sharing;
         let memory =
             if sharing.peers.len() >= LARGE_NETWORK { PEER_MEMORY } else { Duration::ZERO };
@@ -215,7 +216,8 @@ mod tests {
 
     #[test]
     fn after_a_burst_one_item_is_shared_in_each_interval_and_the_newest_first() {
-        let (mut backlog, start) = (Backlog::default(), Instant::now());
+        let mut backlog = Backlog::default();
+        let start = Instant::now();
         let mut shared_at = |secs: u32| {
             (0..1_000).for_each(|bytes| {
                 backlog.push(Bytes::ZERO, Item::new(Bytes::ZERO, "block", "", bytes).ok())
@@ -231,7 +233,8 @@ mod tests {
 
     /// By item: which of `count` peers that know each other hold it.
     fn holders(count: u8) -> Vec<Vec<u8>> {
-        let (id, now) = (|number: u8| Id::of(&[number]), Instant::now());
+        let id = |number: u8| Id::of(&[number]);
+        let now = Instant::now();
         let others =
             |own| (0..count).filter(|other| *other != own).map(|other| (id(other), now)).collect();
         let peers: Vec<_> = (0..count)
@@ -249,7 +252,8 @@ mod tests {
 
     #[test]
     fn each_item_has_three_holders_and_all_peers_hold_about_equally_many() {
-        let (all, few) = (holders(20), holders(5));
+        let all = holders(20);
+        let few = holders(5);
         assert!(all.iter().all(|holders| holders.len() == HOLDERS));
         // 150 each on average. Four standard deviations of a binomial with n = 1,000 and p = 0.15
         // are 45.

@@ -131,7 +131,8 @@ impl Engine {
                 |key| self.pending_queries.values().any(|query| query.reads_in_chord(key));
             self.traffic.on_sent(message, to.len(), frame.len(), is_searched);
         }
-        let (now, mut connected) = (Instant::now(), Vec::new());
+        let now = Instant::now();
+        let mut connected = Vec::new();
         for &handle in to {
             if let Some(peer) = self.peer_table.connected_peer(handle) {
                 self.dialler.on_used(now, &peer);
@@ -166,7 +167,8 @@ impl Engine {
         {
             self.dialler.on_used(Instant::now(), &peer);
         }
-        let (mut count, mut fault) = (0, None);
+        let mut count = 0;
+        let mut fault = None;
         let own = self.peer_table.own();
         let message = message.map(&mut |contact| {
             count += 1;

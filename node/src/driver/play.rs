@@ -195,7 +195,8 @@ impl Engine {
                 payments,
                 to,
             })?;
-            let (id, height) = (block.id(), block.height());
+            let id = block.id();
+            let height = block.height();
             self.play_command(play::Command::AddBlock(block));
             let status = self.replica()?.tree().get(&id).map(BlockNode::status);
             if !matches!(status, Some(BlockStatus::Body | BlockStatus::Valid)) {

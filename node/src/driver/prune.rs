@@ -25,7 +25,8 @@ impl Engine {
     /// Deletes the next old blocks, if the node prunes.
     pub(super) fn prune(&mut self) -> Result<(), EngineError> {
         let ChainNode::Full(replica) = self.host.protocol().chain_node() else { return Ok(()) };
-        let (tree, state) = (replica.tree(), replica.state());
+        let tree = replica.tree();
+        let state = replica.state();
         let Some(snapshot) = state.snapshot().filter(|_| self.parts.prune) else { return Ok(()) };
         let Some(last) = last_prunable(tree, &snapshot.tip(), &state.tip()) else { return Ok(()) };
         let id_at = |height| {
@@ -38,7 +39,8 @@ impl Engine {
             None => {
                 // Blocks are pruned in order, so the lowest block on disk follows the last pruned
                 // one.
-                let (mut low, mut high) = (0, last);
+                let mut low = 0;
+                let mut high = last;
                 while low < high {
                     let middle = (low + high).div_ceil(2);
                     let is_pruned =
@@ -63,7 +65,8 @@ impl Engine {
     /// pruned it, the node would otherwise wait without a word.
     pub(super) fn log_missing(&mut self, peer: &PeerId, missing: &[BlockId]) {
         let ChainNode::Full(replica) = self.host.protocol().chain_node() else { return };
-        let (tree, next) = (replica.tree(), replica.state().height().next());
+        let tree = replica.tree();
+        let next = replica.state().height().next();
         let is_far_behind = tree.best_header().height().0 > next.0 + NEW_BLOCKS;
         let is_next = |id: &BlockId| tree.get(id).is_some_and(|node| node.height() == next);
         let is_logged =
@@ -93,7 +96,8 @@ fn last_prunable(tree: &BlockTree, snapshot: &BlockId, tip: &BlockId) -> Option<
 
 /// The block `kept` and all descendants of its parent on other branches.
 fn descendants_but(tree: &BlockTree, parent: BlockId, kept: BlockId) -> Vec<BlockId> {
-    let (mut found, mut next) = (vec![kept], VecDeque::from([parent]));
+    let mut found = vec![kept];
+    let mut next = VecDeque::from([parent]);
     while let Some(id) = next.pop_front() {
         let children = tree.children(&id).map(|child| child.id()).filter(|child| *child != kept);
         next.extend(children.inspect(|child| found.push(*child)));
@@ -117,7 +121,9 @@ mod tests {
         let add = move |tree: &mut BlockTree, parent: BlockId, nonce| {
             let height = tree.get(&parent).expect("the parent is known").height().next();
             let seal = Seal::Work { target: synod_ledger::CompactTarget::MAX, nonce };
-            let (chain, root, time) = (chain.rules().chain, Bytes::ZERO, Time::from_secs(height.0));
+            let chain = chain.rules().chain;
+            let root = Bytes::ZERO;
+            let time = Time::from_secs(height.0);
             let header = Header { chain, parent, height, time, root, seal };
             tree.insert(header, U256::from(1)).expect("the parent is known").id
         };
@@ -132,7 +138,8 @@ mod tests {
         };
         let genesis = tree.best_header().id();
         let fork = grow(&mut tree, genesis, KEPT_BLOCKS + 10, 0);
-        let (snapshot, tip) = (grow(&mut tree, fork, 5, 1), grow(&mut tree, fork, 500, 2));
+        let snapshot = grow(&mut tree, fork, 5, 1);
+        let tip = grow(&mut tree, fork, 500, 2);
         assert_eq!(last_prunable(&tree, &fork, &tip), Some(10));
         assert_eq!(last_prunable(&tree, &snapshot, &tip), Some(10));
         assert_eq!(last_prunable(&tree, &tip, &tip), Some(510));
@@ -145,8 +152,10 @@ mod tests {
         let genesis = tree.best_header().id();
         let mut child = |parent, nonce| add(&mut tree, parent, nonce);
         let kept = child(genesis, 0);
-        let (first, second) = (child(genesis, 1), child(kept, 0));
-        let (third, fourth) = (child(first, 1), child(first, 2));
+        let first = child(genesis, 1);
+        let second = child(kept, 0);
+        let third = child(first, 1);
+        let fourth = child(first, 2);
         assert_eq!(descendants_but(&tree, genesis, kept), [kept, first, third, fourth]);
         assert_eq!(descendants_but(&tree, kept, second), [second]);
     }

@@ -177,7 +177,8 @@ impl Engine {
                     self.host.protocol().chain_node().chain(),
                     &violation,
                 );
-                let (height, blocks) = (violation.height.0, &info.blocks);
+                let height = violation.height.0;
+                let blocks = &info.blocks;
                 tracing::error!(height, ?blocks, "two blocks of one height are certified");
                 self.parts.handle.publish(ApiEvent::Violation(info));
             }

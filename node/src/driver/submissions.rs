@@ -48,7 +48,8 @@ mod tests {
 
     #[test]
     fn of_equal_payments_that_wait_together_the_first_accepted_one_is_new() {
-        let (id, other) = (TxId(Bytes([1; 32])), TxId(Bytes([2; 32])));
+        let id = TxId(Bytes([1; 32]));
+        let other = TxId(Bytes([2; 32]));
         let mut submissions = Submissions::default();
         let answers = [(0, id), (1, id), (2, id), (3, other)].map(|(ticket, id)| {
             let (reply, answer) = oneshot::channel();

@@ -61,13 +61,15 @@ fn waiting_added(replica: &Replica) -> Option<WaitingInfo> {
 }
 
 fn waiting_votes(replica: &Replica, host: &HostState<'_>) -> Option<WaitingInfo> {
-    let (agreement, params) = (replica.agreement()?, replica.chain().pbft()?.params());
+    let agreement = replica.agreement()?;
+    let params = replica.chain().pbft()?.params();
     let validators = &agreement.rules().validators;
     let is_validator = agreement.my_id().is_some();
     let connected = replica.connected_validators().len() + usize::from(is_validator);
     // Other peers need no connection to a validator, because blocks are gossiped.
     if is_validator && connected < validators.quorum() {
-        let (all, quorum) = (params.validators.len(), validators.quorum());
+        let all = params.validators.len();
+        let quorum = validators.quorum();
         let message =
             format!("no quorum: {connected} of {all} validators connected, {quorum} needed");
         return Some(WaitingInfo::new(WaitingFor::Quorum, message));

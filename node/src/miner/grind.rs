@@ -108,7 +108,8 @@ pub struct BenchRates {
 /// both alike. The rates are those of the median slices.
 pub fn bench(duration: Duration) -> BenchRates {
     let mut grind = Grind::new(&[7; 80], &[0; 32]);
-    let (mut midstate, mut bare) = (Vec::new(), Vec::new());
+    let mut midstate = Vec::new();
+    let mut bare = Vec::new();
     let begin = Instant::now();
     while bare.is_empty() || begin.elapsed() < duration {
         let start = Instant::now();

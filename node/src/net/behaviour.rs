@@ -356,7 +356,8 @@ mod tests {
             send_back_addr: address.clone(),
         };
         for number in 0..30 {
-            let (peer_id, connection_id) = (PeerId::random(), ConnectionId::new_unchecked(number));
+            let peer_id = PeerId::random();
+            let connection_id = ConnectionId::new_unchecked(number);
             let _handler = gossipsub.handle_established_inbound_connection(
                 connection_id,
                 peer_id,

@@ -80,7 +80,8 @@ mod tests {
     use crate::net::{MessageId, Topic};
 
     fn gossip(number: u8) -> NetEvent {
-        let (id, source) = (MessageId::new(&[number]), PeerId::random());
+        let id = MessageId::new(&[number]);
+        let source = PeerId::random();
         NetEvent::Gossip { id, source, topic: Topic::Blocks, bytes: vec![number] }
     }
 

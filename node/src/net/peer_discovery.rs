@@ -136,7 +136,8 @@ mod tests {
 
     #[tokio::test]
     async fn bootstrap_addresses_are_dialled_less_and_less_often_until_a_peer_is_up() {
-        let (local, other) = (PeerId::random(), PeerId::random());
+        let local = PeerId::random();
+        let other = PeerId::random();
         let address_of =
             |peer| format!("/ip4/127.0.0.1/tcp/1/p2p/{peer}").parse().expect("an address");
         let unnamed = "/ip4/127.0.0.1/tcp/2".parse().expect("an address");

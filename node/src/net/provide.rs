@@ -184,7 +184,8 @@ impl Task {
         for peer in new {
             // libp2p tells the addresses in a record only to a dial, and only while the lookup
             // runs.
-            let (kad, dial) = (&mut self.swarm.behaviour_mut().kad, ConnectionId::new_unchecked(0));
+            let kad = &mut self.swarm.behaviour_mut().kad;
+            let dial = ConnectionId::new_unchecked(0);
             let addresses =
                 kad.handle_pending_outbound_connection(dial, Some(peer), &[], Endpoint::Dialer);
             let stored = kad
@@ -221,7 +222,8 @@ mod tests {
 
     #[test]
     fn new_keys_go_first_until_an_old_one_is_about_to_expire() {
-        let (now, [old, new, newer]) = (Instant::now(), [1, 2, 3].map(|byte| Bytes([byte; 32])));
+        let now = Instant::now();
+        let [old, new, newer] = [1, 2, 3].map(|byte| Bytes([byte; 32]));
         let mut queries = Queries::new(now);
         queries.provided.extend([old, new, newer].map(|key| (key, 1)));
         queries.due.insert((now, old));

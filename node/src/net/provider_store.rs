@@ -142,7 +142,8 @@ mod tests {
 
     #[test]
     fn a_full_store_takes_new_records_and_expired_ones_are_swept_out() {
-        let (mut store, provider) = (ProviderStore::new(&PeerId::random()), PeerId::random());
+        let mut store = ProviderStore::new(&PeerId::random());
+        let provider = PeerId::random();
         let last = synod_dht::overlay::STORED_MAX as u32;
         (0..=last).for_each(|key| add(&mut store, key, provider));
         assert_eq!(store.providers(&RecordKey::new(&last.to_le_bytes()))[0].provider, provider);

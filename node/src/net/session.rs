@@ -130,8 +130,9 @@ impl Session {
             Ok(streams) => streams,
             Err(end) => return (peer, end),
         };
-        let (events, metrics, table) =
-            (self.events.clone(), self.metrics.clone(), self.table.clone());
+        let events = self.events.clone();
+        let metrics = self.metrics.clone();
+        let table = self.table.clone();
         // The network task must know first, because the engine may answer the event with a frame at
         // once.
         let _ = self.up_notifications.send(peer);

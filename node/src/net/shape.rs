@@ -379,8 +379,8 @@ fn transmission_time(bytes: usize, bytes_per_s: u64) -> Duration {
 }
 
 fn random_delay(shape: &Shape, rng: &mut Rng) -> Duration {
-    let (delay_us, jitter_us) =
-        (capped_delay(shape.delay_ms) * 1_000, capped_delay(shape.jitter_ms) * 1_000);
+    let delay_us = capped_delay(shape.delay_ms) * 1_000;
+    let jitter_us = capped_delay(shape.jitter_ms) * 1_000;
     Duration::from_micros((delay_us + rng.below(2 * jitter_us + 1)).saturating_sub(jitter_us))
 }
 

@@ -100,10 +100,8 @@ fn jitter_shortens_and_lengthens_the_delay() {
     let mut rng = Rng::new(1, 0, "jitter");
     let shape = Shape { delay_ms: 80, jitter_ms: 50, ..Shape::default() };
     let drawn: Vec<_> = (0..1_000).map(|_| random_delay(&shape, &mut rng).as_millis()).collect();
-    let (minimum, maximum) = (
-        drawn.iter().min().expect("it is not empty"),
-        drawn.iter().max().expect("it is not empty"),
-    );
+    let minimum = drawn.iter().min().expect("it is not empty");
+    let maximum = drawn.iter().max().expect("it is not empty");
     assert!((30..35).contains(minimum) && (125..=130).contains(maximum), "{minimum} to {maximum}");
     let less_than_jitter = Shape { delay_ms: 10, ..shape };
     let has_zero = (0..1_000).any(|_| random_delay(&less_than_jitter, &mut rng) == Duration::ZERO);
@@ -221,13 +219,15 @@ fn faults_still_apply_after_one_of_two_streams_from_an_address_closes() {
         send_back_addr: "/ip4/127.0.0.1/tcp/7".parse().expect("the address is valid"),
     };
     for remaining in [0, 1] {
-        let (links, peer) = (Links::new(1), PeerId::random());
+        let links = Links::new(1);
+        let peer = PeerId::random();
         let mut streams = [0, 1].map(|_| Some(links.wrap((), &point)));
         // The handshakes can end in either order.
         let mut bound = [0, 1].map(|_| links.bind(&peer, &point));
         assert!(bound.iter().all(Option::is_some) && links.bind(&peer, &point).is_none());
         // Close the other connection. The link that was assigned to it is the remaining stream's.
-        (streams[1 - remaining], bound[1 - remaining]) = (None, None);
+        streams[1 - remaining] = None;
+        bound[1 - remaining] = None;
         links.replace(Faults { cut: [peer].into(), ..Faults::default() });
         let stream = streams[remaining].as_ref().expect("only the other stream was closed");
         assert!(stream.link.is_stopped(), "{remaining}");

@@ -22,7 +22,8 @@ impl Task {
             return;
         };
         // Gossipsub only reads the remote address.
-        let (local_addr, send_back_addr) = (connection.address.clone(), connection.address.clone());
+        let local_addr = connection.address.clone();
+        let send_back_addr = connection.address.clone();
         let event = FromSwarm::ConnectionEstablished(ConnectionEstablished {
             peer_id: peer,
             connection_id: *id,

@@ -302,7 +302,8 @@ impl Task {
         else {
             return;
         };
-        let (address, outbound) = (connection.address.clone(), connection.outbound);
+        let address = connection.address.clone();
+        let outbound = connection.outbound;
         let known = self.peers.peers.get_mut(peer).expect("a connection's peer is known");
         if known.kind != Kind::Peer || !known.is_persistent || known.session_runs {
             return;
@@ -393,7 +394,8 @@ impl Task {
     }
 
     fn on_tick(&mut self, now: Instant) {
-        let (mut expired, silence_max) = (Vec::new(), SILENT_PINGS_MAX * self.config.ping_interval);
+        let mut expired = Vec::new();
+        let silence_max = SILENT_PINGS_MAX * self.config.ping_interval;
         for (id, connection) in &self.peers.connections {
             let is_unresponsive = connection
                 .last_pong_at

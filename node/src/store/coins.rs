@@ -40,7 +40,8 @@ impl Store {
         let transaction = self.begin()?;
         {
             let mut records = transaction.open_table(RECORDS).map_err(storage)?;
-            let (first, last) = (coin_key([0; 32]).to_bytes(), coin_key([u8::MAX; 32]).to_bytes());
+            let first = coin_key([0; 32]).to_bytes();
+            let last = coin_key([u8::MAX; 32]).to_bytes();
             let coins = records.range::<&[u8; 33]>(&first..=&last).map_err(storage)?;
             let blocks = coins.map(|entry| {
                 let (key, record) = entry.map_err(storage)?;

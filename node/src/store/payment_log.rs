@@ -213,8 +213,8 @@ mod tests {
         for round in 0..100 {
             let mut writes = Vec::new();
             for _ in 0..rng.below(if round % 10 == 0 { 300 } else { 10 }) {
-                let (key, len_max) =
-                    (key(rng.below(256)), if rng.below(50) == 0 { 40_000 } else { 400 });
+                let key = key(rng.below(256));
+                let len_max = if rng.below(50) == 0 { 40_000 } else { 400 };
                 if rng.below(2) == 0 {
                     model.remove(&key);
                     writes.push(Write::Delete { key });

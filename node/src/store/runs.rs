@@ -285,7 +285,8 @@ impl<'a, const N: usize> Source<'a, N> {
                 self.entry.start = self.entry.end;
                 return Ok(());
             };
-            (self.block, self.entry) = (block?, 0..0);
+            self.block = block?;
+            self.entry = 0..0;
         }
         let start = self.entry.end;
         let mut rest = &self.block[start..];

@@ -125,7 +125,8 @@ fn a_corrupt_record_is_reported_with_its_key() {
 #[test]
 fn a_transaction_is_found_in_every_block_that_contains_it() {
     let store = new_store();
-    let (tx, other) = (Bytes([4; 32]), Bytes([5; 32]));
+    let tx = Bytes([4; 32]);
+    let other = Bytes([5; 32]);
     let index = |tx, block, position| Write::Index { tx, block: Bytes([block; 32]), position };
     store
         .commit(&[index(tx, 9, 1), index(tx, 0, 2), index(other, 3, 3), index(tx, 0xff, 4)])
@@ -162,7 +163,8 @@ fn another_peers_store_is_refused() {
     let (_folder, path) = folder_with_store();
     let other = StoreIdentity { peer: Bytes([1; 32]), ..identity() };
     let refusal = Store::open(&path, &other).expect_err("the store must be refused");
-    let (expected, got) = (Bytes([1; 32]), Bytes([8; 32]));
+    let expected = Bytes([1; 32]);
+    let got = Bytes([8; 32]);
     assert!(
         matches!(refusal, StoreError::OtherPeer { expected: e, got: g } if e == expected && g == got),
         "{refusal:?}"
@@ -272,7 +274,8 @@ fn a_page_of_zeros_is_reported_as_damage_when_the_store_is_opened_or_the_page_is
     store.commit(&writes).expect("committed");
     drop(store);
     let whole = fs::read(&path).expect("read");
-    let (mut refused, mut damaged) = (0, 0);
+    let mut refused = 0;
+    let mut damaged = 0;
     for page in 0..whole.len().div_ceil(4_096) {
         let mut bytes = whole.clone();
         let end = bytes.len().min((page + 1) * 4_096);

@@ -60,7 +60,8 @@ impl Store {
         last: &Bytes<32>,
         mut visit: impl FnMut(Bytes<32>, Bytes<32>, u32) -> bool,
     ) -> Result<(), StoreError> {
-        let (first, last) = (name(first, &Bytes::ZERO), name(last, &Bytes([u8::MAX; 32])));
+        let first = name(first, &Bytes::ZERO);
+        let last = name(last, &Bytes([u8::MAX; 32]));
         let mut visit = |name: &Name, position| {
             let (ids, _) = name.as_chunks();
             *name <= last && visit(Bytes(ids[0]), Bytes(ids[1]), position)
@@ -117,7 +118,8 @@ mod tests {
 
     #[test]
     fn old_and_new_entries_are_one_ordered_map() {
-        let (store, mut rng) = (new_store(), rng(1));
+        let store = new_store();
+        let mut rng = rng(1);
         let mut model: BTreeMap<Bytes<32>, Vec<(Bytes<32>, u32)>> = BTreeMap::new();
         // All blocks have the first transaction, so its entries fill more than one page.
         let shared = Bytes([0x80; 32]);

@@ -93,7 +93,8 @@ fn each_mode_brings_a_block_by_its_own_messages() {
         (RelayMode::Compact, false, &["compact_block", "get_block_payments", "block_payments"]),
     ];
     for (mode, has_payment, expected) in cases {
-        let (mut miner, mut receiver) = (peer(mode, 10_000), peer(mode, 10_000));
+        let mut miner = peer(mode, 10_000);
+        let mut receiver = peer(mode, 10_000);
         if has_payment {
             step(&mut receiver, Input::Command(submit()));
         }
@@ -107,7 +108,8 @@ fn each_mode_brings_a_block_by_its_own_messages() {
 
 #[test]
 fn a_block_is_requested_from_the_first_neighbour_that_announces_it() {
-    let (mut miner, mut receiver) = (peer(RelayMode::Announce, 0), peer(RelayMode::Announce, 0));
+    let mut miner = peer(RelayMode::Announce, 0);
+    let mut receiver = peer(RelayMode::Announce, 0);
     let announcement = mine(&mut miner);
     assert_eq!(kinds(&receive(&mut receiver, announcement.clone())), ["get_block"]);
     assert_eq!(receive(&mut receiver, announcement.clone()), []);
@@ -116,7 +118,8 @@ fn a_block_is_requested_from_the_first_neighbour_that_announces_it() {
 
 #[test]
 fn a_compact_block_with_wrong_payments_is_requested_whole() {
-    let (mut miner, mut receiver) = (peer(RelayMode::Compact, 0), peer(RelayMode::Compact, 0));
+    let mut miner = peer(RelayMode::Compact, 0);
+    let mut receiver = peer(RelayMode::Compact, 0);
     let compact = mine(&mut miner);
     let nothing = Message::Payments(compact.block_id(), Vec::new());
     assert_eq!(kinds(&receive(&mut receiver, compact)), ["get_block_payments"]);

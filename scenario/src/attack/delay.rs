@@ -142,7 +142,8 @@ impl<'a> DoubleSpend<'a> {
     /// `Some(false)` if the attacker gives up. Returns `None` before the merchant has handed over
     /// the goods and while the race is undecided.
     fn decision(&self) -> Option<bool> {
-        let (honest, attacker) = (self.honest_height, self.attacker.height());
+        let honest = self.honest_height;
+        let attacker = self.attacker.height();
         assert!(
             honest.max(attacker) < BLOCKS_MAX as u64,
             "the race exceeds the maximum chain length"
@@ -202,7 +203,8 @@ mod tests {
     #[test]
     fn only_delayed_blocks_become_stale() {
         assert_eq!(stale_blocks(0.0), 0);
-        let (few, many) = (stale_blocks(0.05), stale_blocks(0.5));
+        let few = stale_blocks(0.05);
+        let many = stale_blocks(0.5);
         assert!(0 < few && few < many, "{few}, {many}");
     }
 

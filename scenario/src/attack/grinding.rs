@@ -233,7 +233,8 @@ impl GrindingGrid {
 }
 
 fn cell(setup: Setup, own_blocks: &[u64], blocks: u64) -> GrindingCell {
-    let (own, all) = (own_blocks.iter().sum::<u64>(), own_blocks.len() as u64 * blocks);
+    let own = own_blocks.iter().sum::<u64>();
+    let all = own_blocks.len() as u64 * blocks;
     let pairs: Vec<(f64, f64)> =
         own_blocks.iter().map(|own| (*own as f64, blocks as f64)).collect();
     let share = setup.stake as f64 / STAKE as f64;
@@ -375,7 +376,8 @@ impl Race {
             difficulty: self.pos.params().difficulty,
             signature: Signature::NONE,
         };
-        let (height, time) = (parent.height.next(), Time::from_secs(second));
+        let height = parent.height.next();
+        let time = Time::from_secs(second);
         SharedHeader::from(Header {
             parent: parent.id(),
             height,
@@ -459,8 +461,8 @@ impl Race {
         if self.setup.lottery == Lottery::Parent || !header.height.0.is_multiple_of(epoch_blocks) {
             return 0;
         }
-        let (seed, epoch_secs) =
-            (self.pos.seed_of_epoch(&self.tree, header), epoch_blocks * BLOCK_SECS);
+        let seed = self.pos.seed_of_epoch(&self.tree, header);
+        let epoch_secs = epoch_blocks * BLOCK_SECS;
         let seconds = second + epoch_secs..second + 2 * epoch_secs;
         seconds.filter(|second| self.has_won(&self.attacker, &seed, *second)).count()
     }
@@ -478,7 +480,8 @@ impl Race {
             return;
         }
         let first = winners[self.rng.below(winners.len() as u64) as usize];
-        let (parent, variant) = (self.public.clone(), self.rng.next_u64());
+        let parent = self.public.clone();
+        let variant = self.rng.next_u64();
         self.public = self.child(&parent, first, second, variant);
         self.insert(&self.public.clone());
         self.add_tip(self.public.clone());

@@ -16,11 +16,15 @@ pub(super) fn run_in_order<T: Sync, R: Send>(
     work: impl Fn(&T) -> R + Sync,
     mut on_result: impl FnMut(&T, R) -> Watch,
 ) -> Watch {
-    let (next, is_over) = (AtomicUsize::new(0), AtomicBool::new(false));
+    let next = AtomicUsize::new(0);
+    let is_over = AtomicBool::new(false);
     let (sender, receiver) = mpsc::channel();
     std::thread::scope(|scope| {
         for _ in 0..threads.max(1) {
-            let (sender, next, is_over, work) = (sender.clone(), &next, &is_over, &work);
+            let sender = sender.clone();
+            let next = &next;
+            let is_over = &is_over;
+            let work = &work;
             scope.spawn(move || {
                 while !is_over.load(Ordering::Relaxed) {
                     let index = next.fetch_add(1, Ordering::Relaxed);

@@ -274,9 +274,11 @@ fn seed_of(grid_seed: u64, power: Power, run_index: u64) -> u64 {
 }
 
 fn cell(power: Power, mined: &[Mined], joint_significance: f64) -> SelfishMiningCell {
-    let (alpha, gamma) = (power.pool as f64 / PARTS as f64, power.gamma as f64 / PARTS as f64);
+    let alpha = power.pool as f64 / PARTS as f64;
+    let gamma = power.gamma as f64 / PARTS as f64;
     let sum = |of: fn(&Mined) -> u64| mined.iter().map(of).sum::<u64>();
-    let (pool_main, others_main) = (sum(|mined| mined.pool_main), sum(|mined| mined.others_main));
+    let pool_main = sum(|mined| mined.pool_main);
+    let others_main = sum(|mined| mined.others_main);
     let interval_together = interval(mined, joint_significance);
     SelfishMiningCell {
         alpha,

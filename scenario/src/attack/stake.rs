@@ -424,7 +424,8 @@ impl CellPlan {
             Branches::Secret => None,
         };
         loop {
-            let (public_height, secret_height) = (merchant.height(), secret.height());
+            let public_height = merchant.height();
+            let secret_height = secret.height();
             assert!(
                 public_height.max(secret_height) < BLOCKS_MAX as u64,
                 "the race exceeds the maximum chain length"

@@ -419,8 +419,8 @@ impl AttackParams {
     }
 
     fn expected(&self, strategy: Strategy) -> Option<f64> {
-        let (share, merchant) =
-            (self.attacker as f64 / PARTS as f64, self.merchant as f64 / PARTS as f64);
+        let share = self.attacker as f64 / PARTS as f64;
+        let merchant = self.merchant as f64 / PARTS as f64;
         match strategy {
             Strategy::Eclipse => {
                 Some(theory::eclipse(share, merchant, self.confirmations, self.span))

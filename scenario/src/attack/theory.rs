@@ -90,10 +90,8 @@ pub fn success_with_delay(params: &DuelParams, delay: f64) -> f64 {
     let Some(behind) = params.confirmations.checked_sub(params.in_hand) else { return 1.0 };
     // The distributions of the number of blocks that the attacker finds before delivery, while no
     // honest block is in transit and while one is.
-    let (between, in_transit) = (
-        attack.chances(behind),
-        poisson(attack.share * delay * params.confirmations as f64, behind),
-    );
+    let between = attack.chances(behind);
+    let in_transit = poisson(attack.share * delay * params.confirmations as f64, behind);
     let win_chances = WinChances::solve(attack.share, delay, params.behind_max);
     let lost = (0..=behind as usize).map(|found| {
         let chance: f64 = (0..=found).map(|first| between[first] * in_transit[found - first]).sum();
@@ -110,7 +108,8 @@ pub fn catch_up(share: f64, behind: i64, behind_max: Option<u64>) -> f64 {
     if behind < 0 {
         return 1.0;
     }
-    let (missing, log_r) = ((behind + 1) as f64, (share / (1.0 - share)).ln());
+    let missing = (behind + 1) as f64;
+    let log_r = (share / (1.0 - share)).ln();
     let Some(behind_max) = behind_max else { return (missing * log_r).exp().min(1.0) };
     if behind as u64 >= behind_max {
         return 0.0;
@@ -148,7 +147,8 @@ pub fn confirmations(wait: Wait, share: f64, risk: f64) -> Option<u64> {
     let upper_bound = powers_of_two.chain([CONFIRMATIONS_MAX]).find(|number| is_enough(*number))?;
     // The probability decreases with each confirmation, so a binary search finds the smallest
     // number.
-    let (mut low, mut high) = (0, upper_bound);
+    let mut low = 0;
+    let mut high = upper_bound;
     while low < high {
         let middle = low.midpoint(high);
         if is_enough(middle) {
@@ -171,8 +171,8 @@ pub const CONFIRMATIONS_MAX: u64 = 100_000;
 pub fn eclipse(share: f64, merchant: f64, confirmations: u64, span: f64) -> f64 {
     // The mean numbers of blocks on the two sides. Rounding may make the remaining share slightly
     // negative.
-    let (merchant_mean, others_mean) =
-        ((share + merchant) * span, (1.0 - share - merchant).max(0.0) * span);
+    let merchant_mean = (share + merchant) * span;
+    let others_mean = (1.0 - share - merchant).max(0.0) * span;
     // More blocks than this, at least twelve standard deviations above the mean, have a negligible
     // probability.
     let upto = (merchant_mean + 12.0 * merchant_mean.sqrt() + 30.0).ceil() as u64;
@@ -255,7 +255,8 @@ pub fn depths(params: &DuelParams, min: f64) -> Vec<f64> {
             }
         }
         chance -= won;
-        (deficits, won) = (next_deficits, 0.0);
+        deficits = next_deficits;
+        won = 0.0;
     }
     depths
 }

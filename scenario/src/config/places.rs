@@ -135,7 +135,8 @@ impl PlaceConfig {
         peers: u32,
         mut rng: Rng,
     ) -> impl Iterator<Item = (u32, u32)> + 'a {
-        let (count, linked) = (self.links as usize, if self.complete { own } else { &[] });
+        let count = self.links as usize;
+        let linked = if self.complete { own } else { &[] };
         let mut others: Vec<u32> = (0..peers).collect();
         let random = own.iter().flat_map(move |&peer| {
             // A partial shuffle (Fisher and Yates). It draws one more peer, in case that this peer

@@ -188,7 +188,8 @@ impl LimitsConfig {
                 return Err(ScenarioError::field(field, "at least 1", got));
             }
         }
-        let (bodies_max, orphans_max) = (self.bodies as usize, self.orphans as usize);
+        let bodies_max = self.bodies as usize;
+        let orphans_max = self.orphans as usize;
         let mut limits = Limits { bodies_max, orphans_max, ..Limits::default() };
         limits.mempool.payments_max = self.payments as usize;
         Ok(limits)
@@ -209,8 +210,8 @@ impl ChurnConfig {
             }
             other => other,
         })?;
-        let (from, until) =
-            (Time(self.from.nanos()), self.until.map_or(FOREVER, |until| Time(until.nanos())));
+        let from = Time(self.from.nanos());
+        let until = self.until.map_or(FOREVER, |until| Time(until.nanos()));
         if until <= from {
             let expected = format!("a time after `from`, which is {}", self.from);
             return Err(ScenarioError::field("until", expected, self.until.unwrap_or_default()));

@@ -108,7 +108,8 @@ fn empty_block(
     extra: u64,
     secret: Option<&SecretKey>,
 ) -> Block {
-    let (chain, height) = (parent.chain, parent.height.next());
+    let chain = parent.chain;
+    let height = parent.height.next();
     let coinbase = Coinbase { chain, height, extra, outputs: Vec::new() };
     let root = Block::root_of(&coinbase, &[]);
     let header = Header { chain, parent: parent.id(), height, time, root, seal };

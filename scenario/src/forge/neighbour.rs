@@ -38,13 +38,16 @@ impl CheapBranch {
     /// Returns `None` if the peer's chain is too short: a replica takes branches that are at most
     /// [`BLOCKS_BEHIND_MAX`] blocks behind.
     pub(crate) fn new(peer: PeerId, replica: &Replica, draw: u64) -> Option<Self> {
-        let (tree, rule) = (replica.tree(), replica.chain().rule());
+        let tree = replica.tree();
+        let rule = replica.chain().rule();
         replica.chain().pow()?;
         let tip = tree.get(&replica.tip())?;
         let weight_min = weight_min(replica, tip);
         let mut originals: Vec<&SharedHeader> = tree.ancestry(&tip.id()).collect();
         originals.reverse();
-        let (mut parent, mut headers, mut weight) = (replica.chain().id(), Vec::new(), U256::ZERO);
+        let mut parent = replica.chain().id();
+        let mut headers = Vec::new();
+        let mut weight = U256::ZERO;
         for original in originals.into_iter().skip(1).take(HEADERS_MAX) {
             let total = weight + rule.weight(original);
             if total >= weight_min {
@@ -62,7 +65,8 @@ impl CheapBranch {
 
     /// The claim that makes the replica ask for the headers, and the answer.
     pub(crate) fn messages(&self) -> [Message; 2] {
-        let (tip, work) = (BlockId(Bytes([1; 32])), Bytes([u8::MAX; 32]));
+        let tip = BlockId(Bytes([1; 32]));
+        let work = Bytes([u8::MAX; 32]);
         [
             Message::Tip(ChainTip { tip, height: Height(u64::MAX), work }),
             Message::Headers(self.headers.clone()),

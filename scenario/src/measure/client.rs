@@ -71,8 +71,10 @@ pub(super) fn set_figures(
     let blocks_above = trial.plan().confirmations.max(1) as usize - 1;
     let is_proposed = trial.chain().about().is_final();
     let phases_of = |id: &TxId| {
-        let (payment, height) = (trial.acknowledged().get(id)?, *heights.get(id)?);
-        let (block, confirming) = (main.get(height)?, main.get(height + blocks_above)?);
+        let payment = trial.acknowledged().get(id)?;
+        let height = *heights.get(id)?;
+        let block = main.get(height)?;
+        let confirming = main.get(height + blocks_above)?;
         let made = if is_proposed { block.stamp.min(block.at) } else { block.at };
         let ends = [payment.at, made, block.arrival(payment.by)?, confirming.arrival(payment.by)?];
         // Clocks, and the rounding of a header's time, can put the end of a phase before its

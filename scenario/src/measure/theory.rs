@@ -38,7 +38,8 @@ pub(super) fn set_figures(
     sent: &SentByKind,
     (votes, blocks): (f64, f64),
 ) {
-    let (about, votes_theory) = (plan.chain.about(), plan.chain.rule().votes_per_block());
+    let about = plan.chain.about();
+    let votes_theory = plan.chain.rule().votes_per_block();
     if about.is_final() {
         figures.set("messages_to_decide", ratio(votes, blocks));
         figures.set("messages_to_decide_theory", votes_theory);

@@ -23,7 +23,8 @@ impl Oracles {
     ) -> CheckResult {
         let describe = |id: BlockId| format!("block {:?} at peer {}", id.0, peer.0);
         for node in host.replica().tree().iter() {
-            let (id, status) = (node.id(), node.status());
+            let id = node.id();
+            let status = node.status();
             self.check_certificate(peer, node)?;
             let is_valid = match status {
                 BlockStatus::Valid => true,
@@ -159,12 +160,14 @@ impl Oracles {
         if !replica.is_settled() {
             return Ok(());
         }
-        let (tree, tip) = (replica.tree(), replica.tip());
+        let tree = replica.tree();
+        let tip = replica.tip();
         let tip_work = self.work_of(tree, tip);
         for node in tree.iter().filter(|node| has_body(node.status())) {
             let work = self.work_of(tree, node.id());
             if work > tip_work && is_complete(tree, node) {
-                let (id, peer) = (node.id().0, peer.0);
+                let id = node.id().0;
+                let peer = peer.0;
                 let reason = format!(
                     "peer {peer} stays on {:?} with work {tip_work}, but has {id:?} with work \
                      {work}",

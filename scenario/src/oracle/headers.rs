@@ -227,7 +227,8 @@ pub(crate) fn median(chain: &[HeaderSummary]) -> Time {
 
 /// Expands a compact target: three bytes, shifted by the first byte minus three.
 fn from_compact(compact: u32) -> Wide {
-    let (bytes, digits) = (compact >> 24, Wide::from(compact & 0x00ff_ffff));
+    let bytes = compact >> 24;
+    let digits = Wide::from(compact & 0x00ff_ffff);
     if bytes >= 3 {
         digits << (8 * (bytes as usize - 3))
     } else {

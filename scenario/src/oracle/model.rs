@@ -208,10 +208,8 @@ impl Model {
             ));
         }
         let (coins, supply, slashed_owners) = self.apply(parent, block, height)?;
-        let (work, summary) = (
-            self.blocks[parent].work + self.weight(block.shared_header()),
-            HeaderSummary::of(header),
-        );
+        let work = self.blocks[parent].work + self.weight(block.shared_header());
+        let summary = HeaderSummary::of(header);
         self.blocks.push(ModelBlock {
             block: block.clone(),
             parent,
@@ -309,7 +307,9 @@ impl Model {
         height: u64,
         coins: &mut BTreeMap<OutPoint, ModelCoin>,
     ) -> Result<(Vec<Bytes<20>>, u64, u64), Violation> {
-        let (mut slashed_owners, mut lost_sum, mut reward) = (Vec::new(), 0, 0);
+        let mut slashed_owners = Vec::new();
+        let mut lost_sum = 0;
+        let mut reward = 0;
         for (index, evidence) in block.evidence().iter().enumerate() {
             let wrong = |reason: String| (Oracle::Block, format!("evidence {index}: {reason}"));
             let Rule::Stake((params, ..)) = &self.rule else {

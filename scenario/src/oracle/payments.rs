@@ -23,7 +23,8 @@ impl Oracles {
         peer: PeerId,
         host: &Peer,
     ) -> CheckResult {
-        let (pool, tip) = (host.replica().mempool(), host.replica().tip());
+        let pool = host.replica().mempool();
+        let tip = host.replica().tip();
         let Some(tip) = self.model.find(&tip) else { return Ok(()) };
         let path = self.model.path(tip);
         let may_be_forgotten =

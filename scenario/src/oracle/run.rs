@@ -188,7 +188,8 @@ struct OracleRun<'a, G> {
 }
 
 fn report(world: &World<Trial>, verdict: Verdict) -> RunReport {
-    let (net, trial) = (world.net(), world.experiment());
+    let net = world.net();
+    let trial = world.experiment();
     let observed = trial.observed();
     let peer_count = net.len() as u32;
     // The sender of forged items is none of the peers.
@@ -214,7 +215,8 @@ fn report(world: &World<Trial>, verdict: Verdict) -> RunReport {
 
 /// The notable events of a run and their numbers.
 fn notable_events(world: &World<Trial>) -> BTreeMap<&'static str, u64> {
-    let (net, trial) = (world.net(), world.experiment());
+    let net = world.net();
+    let trial = world.experiment();
     let observed = trial.observed();
     let mut heights: BTreeMap<u64, u64> = BTreeMap::new();
     for block in &observed.found()[1..] {
@@ -227,7 +229,8 @@ fn notable_events(world: &World<Trial>) -> BTreeMap<&'static str, u64> {
     // State transfers: blocks that peers requested, and certified decisions that validators had
     // missed.
     let received = |kind| net.counters().traffic.of(kind).received.messages;
-    let (starts, peer_count) = (net.stats().starts, net.len() as u64);
+    let starts = net.stats().starts;
+    let peer_count = net.len() as u64;
     met.extend([
         ("crashes", net.stats().crashes),
         ("forks", heights.values().filter(|count| **count > 1).count() as u64),
@@ -243,7 +246,8 @@ fn notable_events(world: &World<Trial>) -> BTreeMap<&'static str, u64> {
 
 /// The number of peers whose stakes are slashed in the chain of the most common tip.
 fn slashed_stakes(world: &World<Trial>) -> u64 {
-    let (net, tip) = (world.net(), world.experiment().observed().common_tip().id);
+    let net = world.net();
+    let tip = world.experiment().observed().common_tip().id;
     let mut replicas = net.peers().filter_map(|peer| net.protocol(peer)).map(Peer::replica);
     let Some(replica) = replicas.find(|replica| replica.tip() == tip) else { return 0 };
     net.peers()
@@ -332,10 +336,12 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
         let mut peers = honest(self.world).collect::<Vec<_>>().into_iter().cycle();
         let mut has_paid = false;
         for _ in 0..PAYMENT_ATTEMPTS {
-            let (first_view, (trial, net)) = (highest_view(self.world), self.world.parts_mut());
+            let first_view = highest_view(self.world);
+            let (trial, net) = self.world.parts_mut();
             let Some(tx) = peers.next().and_then(|peer| trial.pay_at(net, peer)) else { continue };
             has_paid = true;
-            let (until, payment) = (self.now() + time_limit, tx.clone());
+            let until = self.now() + time_limit;
+            let payment = tx.clone();
             let is_done = move |oracles: &Oracles, world: &World<Trial>| {
                 oracles.is_everywhere(world, &payment)
                     || oracles.cannot_be_confirmed(world, &payment)
@@ -453,7 +459,8 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
         while !is_idle(self.world) && self.now() < deadline {
             self.run_to(self.now() + SETTLE_TIME)?;
         }
-        let (oracles, world) = (&mut self.oracles, &*self.world);
+        let oracles = &mut self.oracles;
+        let world = &*self.world;
         catch_panic(|| oracles.check_final(world))
     }
 
@@ -483,7 +490,8 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
         {
             return self.check();
         }
-        let (oracles, world) = (&mut self.oracles, &*self.world);
+        let oracles = &mut self.oracles;
+        let world = &*self.world;
         catch_panic(|| oracles.check_final(world))
     }
 
@@ -521,7 +529,8 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
     }
 
     fn check(&mut self) -> CheckResult {
-        let (oracles, world) = (&mut self.oracles, &*self.world);
+        let oracles = &mut self.oracles;
+        let world = &*self.world;
         catch_panic(|| oracles.check(world))
     }
 }

@@ -37,7 +37,9 @@ impl CertificateChecker {
         let Seal::Agreed { certificate } = &header.seal else {
             return Err(format!("a seal of the wrong kind: {:?}", header.seal));
         };
-        let (view, height, id) = (certificate.view(), header.height, header.id());
+        let view = certificate.view();
+        let height = header.height;
+        let id = header.id();
         let message = commit_digest(self.chain, view, height, id);
         let mut voters = BTreeSet::new();
         for (validator, signature) in certificate.votes() {
@@ -77,8 +79,8 @@ impl CertificateChecker {
         if *first_id == id {
             return Ok(());
         }
-        let (first, second) =
-            (CertifiedBlock(*first_id, first_certificate), CertifiedBlock(id, certificate));
+        let first = CertifiedBlock(*first_id, first_certificate);
+        let second = CertifiedBlock(id, certificate);
         Err(format!("two blocks are agreed on at height {}: {first}; and {second}", header.height))
     }
 }
@@ -131,7 +133,8 @@ mod tests {
     /// A header whose certificate names `view`, while its voters signed for `signed_view`.
     fn header(root: u8, voters: &[u8], view: u64, signed_view: u64) -> Header {
         let seal = Seal::Agreed { certificate: Certificate::none() };
-        let (parent, root) = (BlockId(Bytes([1; 32])), Bytes([root; 32]));
+        let parent = BlockId(Bytes([1; 32]));
+        let root = Bytes([root; 32]);
         let header = Header { chain: CHAIN, parent, height: Height(5), time: Time(9), root, seal };
         let message = commit_digest(CHAIN, signed_view, header.height, header.id());
         let vote = |validator: &u8| {

@@ -273,7 +273,8 @@ impl<P: ChordProtocol> Ring<P> {
 
     /// [`Ring::build`] with any protocol.
     pub fn build_with_protocol(config: RingConfig, settle_time: Duration) -> Self {
-        let (peers, doubling) = (config.peers, config.doubling);
+        let peers = config.peers;
+        let doubling = config.doubling;
         let mut ring = Self::with_protocol(config);
         let start_delay = |peer: u32| doubling.mul_f64(f64::from(peer + 1).log2());
         for peer in 0..peers {
@@ -399,7 +400,8 @@ impl<P: ChordProtocol> Ring<P> {
     /// is the first node at or after the node's id plus a power of two.
     pub fn wrong_fingers(&self) -> (usize, usize) {
         let live = self.live();
-        let (mut missing_count, mut expected_count) = (0, 0);
+        let mut missing_count = 0;
+        let mut expected_count = 0;
         for node in &live {
             let Some(peer) = self.net().protocol(node.peer).map(Borrow::<Chord>::borrow) else {
                 continue;

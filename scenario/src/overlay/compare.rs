@@ -211,7 +211,8 @@ pub fn measure_with(
         "the parameters must be valid"
     );
     let script = Script::draw(config, settings);
-    let (hop_wait, ttl_max) = (settings.timeout / 2, settings.ttl);
+    let hop_wait = settings.timeout / 2;
+    let ttl_max = settings.ttl;
     match config.mode {
         Mode::Chord => run_script(&script, ChordNetwork::build(config, settings), is_stopped),
         Mode::Flood => {
@@ -256,8 +257,8 @@ pub fn measure_with(
             run_script(&script, network, is_stopped)
         }
         Mode::Superpeer => {
-            let (search, redundancy) =
-                (config.search_config(SearchKind::Superpeer), settings.replicas.into());
+            let search = config.search_config(SearchKind::Superpeer);
+            let redundancy = settings.replicas.into();
             let adjust =
                 move |params| superpeer::Params { hop_wait, redundancy, ttl_max, ..params };
             let world = search.superpeer_world(&script.content, adjust);
@@ -319,7 +320,8 @@ fn run_script<N: ComparedNetwork>(
         Some(())
     };
     run_until(&mut network, queries_start)?;
-    let (before, store_traffic) = (Totals::of(&network), network.sent(&[STORE_KIND]));
+    let before = Totals::of(&network);
+    let store_traffic = network.sent(&[STORE_KIND]);
     run_until(&mut network, queries_start + SPAN)?;
     let after = Totals::of(&network);
 
@@ -328,7 +330,8 @@ fn run_script<N: ComparedNetwork>(
     let mut millis: Vec<f64> =
         first_hits.iter().map(|hit| hit.took.as_secs_f64() * 1_000.0).collect();
     millis.sort_unstable_by(f64::total_cmp);
-    let (asked, found) = (script.queries.len() as u64, first_hits.len() as u64);
+    let asked = script.queries.len() as u64;
+    let found = first_hits.len() as u64;
     let per_query = |count: u64| count as f64 / (asked as f64).max(1.0);
     let upkeep =
         difference(difference(after.all, before.all), difference(after.queries, before.queries));

@@ -69,7 +69,8 @@ pub(super) fn faults(
     let mut absent = Vec::new();
     if generator.sampler.one_in(4) {
         absent = generator.sampler.random_peers(peers, peers - 1);
-        let (at, peers) = (generator.time(), PeerSelection::of(absent.clone()));
+        let at = generator.time();
+        let peers = PeerSelection::of(absent.clone());
         generator.actions.push(Action::Start { at, peers });
     }
     let mut actions = generator.actions;
@@ -86,8 +87,9 @@ fn misbehaviour(sampler: &mut Sampler, config: &FaultConfig) -> Vec<Action> {
     }
     let mut generator = FaultGenerator { sampler, config, actions: Vec::new() };
     generator.repeat(3, |this| {
-        let ((at, end), peers, behaviour) =
-            (this.times(), this.group(), this.sampler.one_of(this.config.behaviours));
+        let (at, end) = this.times();
+        let peers = this.group();
+        let behaviour = this.sampler.one_of(this.config.behaviours);
         this.actions.push(Action::Turn { at, peers: peers.clone(), behaviour });
         if this.sampler.one_in(2) {
             this.actions.push(Action::Turn { at: end, peers, behaviour: PeerBehaviour::Honest });
@@ -226,8 +228,8 @@ impl FaultGenerator<'_> {
     /// A random time and a later one, both before the network heals.
     fn times(&mut self) -> (Span, Span) {
         let first = self.time();
-        let (time_unit, units_max) =
-            (self.config.time_unit.nanos(), self.sampler.one_of(&[1, 4, 12]));
+        let time_unit = self.config.time_unit.nanos();
+        let units_max = self.sampler.one_of(&[1, 4, 12]);
         let length = self.sampler.within(1..=time_unit * units_max);
         let last = time_unit * self.config.heal_after - 1;
         (first, Span::from_nanos((first.nanos() + length).min(last)))
@@ -259,7 +261,8 @@ impl FaultGenerator<'_> {
             let (ahead, behind) =
                 if is_ahead { (offset, Span::ZERO) } else { (Span::ZERO, offset) };
             let drift_ppm = this.sampler.one_of(this.config.drifts);
-            let (at, peers) = (this.time(), this.group());
+            let at = this.time();
+            let peers = this.group();
             this.actions.push(Action::Clock { at, peers, ahead, behind, drift_ppm });
         });
     }
@@ -278,7 +281,8 @@ impl FaultGenerator<'_> {
             let is_ahead = this.sampler.one_in(2);
             let (ahead, behind) =
                 if is_ahead { (offset, Span::ZERO) } else { (Span::ZERO, offset) };
-            let ((at, end), peers) = (this.times(), this.group());
+            let (at, end) = this.times();
+            let peers = this.group();
             this.actions.push(Action::Clock {
                 at,
                 peers: peers.clone(),
@@ -301,7 +305,8 @@ impl FaultGenerator<'_> {
     /// Crashes the same peers many times in short intervals. Some crashes come between a vote and
     /// its effect.
     fn crash_loop(&mut self) {
-        let (start, peers) = (self.time(), self.group());
+        let start = self.time();
+        let peers = self.group();
         let interval = self.config.time_unit.nanos() / self.sampler.one_of(&[1, 4, 16]);
         let last = self.config.time_unit.nanos() * self.config.heal_after - 1;
         for number in 0..self.sampler.within(4..=16) {
@@ -318,7 +323,8 @@ impl FaultGenerator<'_> {
 
     fn crashes(&mut self) {
         self.repeat(5, |this| {
-            let ((at, end), peers) = (this.times(), this.group());
+            let (at, end) = this.times();
+            let peers = this.group();
             let tail = this.sampler.one_of(&[Tail::Kept, Tail::Lost]);
             this.actions.push(Action::Crash { at, peers: peers.clone(), tail });
             // Some peers stay down until the network heals.
@@ -330,7 +336,8 @@ impl FaultGenerator<'_> {
 
     fn cuts(&mut self) {
         self.repeat(3, |this| {
-            let ((at, end), peers) = (this.times(), this.group());
+            let (at, end) = this.times();
+            let peers = this.group();
             let direction = this.sampler.one_of(&[
                 Direction::Both,
                 Direction::Both,
@@ -350,16 +357,19 @@ impl FaultGenerator<'_> {
 
     fn forgeries(&mut self) {
         self.repeat(12, |this| {
-            let (at, peers, what) =
-                (this.time(), this.group(), this.sampler.one_of(this.config.forgeries));
+            let at = this.time();
+            let peers = this.group();
+            let what = this.sampler.one_of(this.config.forgeries);
             this.actions.push(Action::Forge { at, peers, what });
         });
     }
 
     fn omissions(&mut self) {
         self.repeat(3, |this| {
-            let ((at, end), peers) = (this.times(), this.group());
-            let (sent, received) = (this.sampler.percent(0..=100), this.sampler.percent(0..=100));
+            let (at, end) = this.times();
+            let peers = this.group();
+            let sent = this.sampler.percent(0..=100);
+            let received = this.sampler.percent(0..=100);
             this.actions.push(Action::Omit { at, peers: peers.clone(), sent, received });
             this.actions.push(Action::Omit { at: end, peers, sent: 0.0, received: 0.0 });
         });
@@ -367,7 +377,8 @@ impl FaultGenerator<'_> {
 
     fn pauses(&mut self) {
         self.repeat(3, |this| {
-            let ((at, end), peers) = (this.times(), this.group());
+            let (at, end) = this.times();
+            let peers = this.group();
             this.actions.push(Action::Pause { at, peers: peers.clone() });
             this.actions.push(Action::Resume { at: end, peers });
         });
@@ -375,14 +386,17 @@ impl FaultGenerator<'_> {
 
     fn rewards(&mut self) {
         self.repeat(8, |this| {
-            let (at, peers, max) = (this.time(), this.group(), this.sampler.within(1..=4) as u32);
+            let at = this.time();
+            let peers = this.group();
+            let max = this.sampler.within(1..=4) as u32;
             this.actions.push(Action::Reap { at, peers, most: max });
         });
     }
 
     fn wipes(&mut self) {
         self.repeat(2, |this| {
-            let ((at, end), mut peers) = (this.times(), this.peers());
+            let (at, end) = this.times();
+            let mut peers = this.peers();
             if let Some(wipeable) = &this.config.wipeable {
                 peers.retain(|peer| wipeable.contains(peer));
             }

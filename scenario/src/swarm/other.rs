@@ -23,7 +23,8 @@ pub(super) fn draw(name: &str, seed: u64) -> Scenario {
     let engine = EngineType::named(name).expect("the program has added the engine");
     let mut scenario = if engine.about().is_final() { pbft::draw(seed) } else { pos::draw(seed) };
     let sampler = &mut Sampler::new(seed, "swarm, added");
-    let (peers, time_unit) = (scenario.peers, scenario.chain.block_time);
+    let peers = scenario.peers;
+    let time_unit = scenario.chain.block_time;
     let validators = peers - sampler.within(0..=u64::from(peers / 4)) as u32;
     let mut faulty = sampler.random_peers(validators, validators);
     faulty.truncate(if sampler.one_in(4) {

@@ -123,8 +123,8 @@ fn beyond_f(sampler: &mut Sampler, validators: u32) -> (Vec<AdversaryConfig>, Ve
     let wipeable = sampler.random_peers(validators, faulty_max(validators as usize) as u32);
     let others: Vec<PeerId> =
         (0..validators).map(PeerId).filter(|peer| !wipeable.contains(peer)).collect();
-    let (peers, behaviour) =
-        (PeerSelection::of([sampler.one_of(&others)]), sampler.one_of(&ADVERSARIES));
+    let peers = PeerSelection::of([sampler.one_of(&others)]);
+    let behaviour = sampler.one_of(&ADVERSARIES);
     (vec![AdversaryConfig { peers, behaviour }], wipeable)
 }
 

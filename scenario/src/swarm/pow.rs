@@ -245,7 +245,9 @@ pub(super) fn links(sampler: &mut Sampler, block_time: Span) -> Links {
     };
     let mut rarely =
         |range: RangeInclusive<u64>| if sampler.one_in(3) { sampler.percent(range) } else { 0.0 };
-    let (loss, duplicate, reorder) = (rarely(1..=8), rarely(1..=30), rarely(1..=50));
+    let loss = rarely(1..=8);
+    let duplicate = rarely(1..=30);
+    let reorder = rarely(1..=50);
     let jitter = sampler
         .one_in(2)
         .then(|| Distribution::Exponential { mean: Span::from_nanos(typical.nanos() / 4) });

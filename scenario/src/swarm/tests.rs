@@ -35,7 +35,8 @@ const PBFT_REGRESSIONS: [u64; 7] = [12, 235, 415, 456, 2_059, 2_074, 2_938];
 /// Runs seeds, none of which may fail. Returns the number of runs in which each notable event
 /// occurred.
 fn run_all(engine: Swarm, seeds: Range<u64>) -> BTreeMap<&'static str, u64> {
-    let (mut failures, mut occurrences) = (Vec::new(), BTreeMap::new());
+    let mut failures = Vec::new();
+    let mut occurrences = BTreeMap::new();
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     run_seeds(engine, seeds, cores, |run| {
         if !run.report.verdict.is_pass() {

@@ -94,12 +94,14 @@ mod tests {
         plan.load =
             Load { rate: 0.0, clients: Some(clients), arrivals: Arrivals::Constant, ..plan.load };
         plan.confirmations = 2;
-        (plan.load.until, plan.stop.time) = (Time::from_secs(1_300), Time::from_secs(1_600));
+        plan.load.until = Time::from_secs(1_300);
+        plan.stop.time = Time::from_secs(1_600);
         plan
     }
 
     fn run(plan: Plan) -> (Measured, synod_sim::World<Trial>) {
-        let (from, until) = (Time::from_secs(300), Time::from_secs(1_300));
+        let from = Time::from_secs(300);
+        let until = Time::from_secs(1_300);
         let params =
             MeasureParams { from, until, attacker_share: 0.1, risk: 0.001, joules_per_hash: 0.0 };
         measure(plan, &params, |_| Watch::GoOn)

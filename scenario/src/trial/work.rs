@@ -49,7 +49,8 @@ pub(super) fn of_effect(replica: &Replica, effect: &Effect<Peer>) -> Work {
             made,
             checked,
         }))) => {
-            (work.signed, work.verified) = (u64::from(*made), u64::from(*checked));
+            work.signed = u64::from(*made);
+            work.verified = u64::from(*checked);
         }
         Effect::Persist {
             record: Record::Replica(synod_consensus::Record::Body(block)), ..

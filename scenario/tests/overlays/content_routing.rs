@@ -301,7 +301,8 @@ fn a_hundred_peers_that_start_at_once_form_one_ring_and_each_sends_no_more_than_
         let net = network.0.net();
         net.peers().map(|peer| net.traffic(peer).sent.messages).sum::<u64>() / u64::from(peers)
     };
-    let (few, many) = (messages_per_peer(10), messages_per_peer(100));
+    let few = messages_per_peer(10);
+    let many = messages_per_peer(100);
     assert!(many <= 2 * few, "{few} and {many} messages a peer");
 }
 
@@ -472,7 +473,8 @@ fn after_hours_of_load_searches_succeed_as_at_first_and_the_tables_have_stopped_
     let mut network = Network::starting(PEERS, false);
     network.run(40 * SECOND);
     let old = network.add(7, "old file");
-    let (mut number, mut keys_by_hour) = (0_u32, vec![]);
+    let mut number = 0_u32;
+    let mut keys_by_hour = vec![];
     for hour in
         1..=std::env::var("SYNOD_OVERLAY_HOURS").map_or(2, |hours| hours.parse().expect("a number"))
     {

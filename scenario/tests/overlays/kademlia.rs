@@ -112,7 +112,8 @@ fn an_entry_survives_until_its_last_replica_is_lost_and_returns_with_its_publish
     let mut config = NetworkConfig::new(7, 40);
     config.params.request_time = Duration::from_secs(1);
     let mut network = Network::build(config);
-    let (publisher, key) = (network.random_peer().expect("a peer is online"), network.random_key());
+    let publisher = network.random_peer().expect("a peer is online");
+    let key = network.random_key();
     let of_three_replicas = |needed| Quorum::new(needed, 3).expect("the quorum is valid");
     network.put(publisher, key, b"value".to_vec(), of_three_replicas(3));
     network.run_for(Duration::from_secs(10));

@@ -55,7 +55,8 @@ fn attackers_that_give_up_early_succeed_as_often_as_theory_predicts() {
         let interval =
             if cell.is_untested { "untested".into() } else { show(cell.interval_together) };
         let depth = cell.depth_mean.unwrap_or_default();
-        let (spent, lost) = (cell.attacker_blocks_mean, cell.attacker_blocks_lost_mean);
+        let spent = cell.attacker_blocks_mean;
+        let lost = cell.attacker_blocks_lost_mean;
         println!(
             "| {share:.2} | {confirmations} | {expected_without_end:.4} | {expected:.4} | {runs} \
              | {successes} | {interval} | {depth:.2} | {spent:.2} | {lost:.2} |"
@@ -103,7 +104,8 @@ fn delays_between_honest_miners_make_double_spends_more_likely() {
     for cell in &report.cells {
         let DoubleSpendCell { share, confirmations, delay, runs, successes, expected, .. } = cell;
         let interval = show(cell.interval_together);
-        let (found, stale) = (cell.honest_blocks_mean, cell.honest_blocks_stale_mean);
+        let found = cell.honest_blocks_mean;
+        let stale = cell.honest_blocks_stale_mean;
         println!(
             "| {share:.2} | {confirmations} | {delay:.3} | {expected:.4} | {runs} | {successes} | \
              {interval} | {found:.2} | {stale:.2} |"
@@ -138,8 +140,8 @@ fn selfish_pools_earn_the_revenue_of_eyal_and_sirers_equation_8() {
     );
     for cell in &report.cells {
         let selfish::SelfishMiningCell { alpha, gamma, expected, revenue, gain, .. } = cell;
-        let (main, found) =
-            (cell.pool_main + cell.others_main, cell.pool_found + cell.others_found);
+        let main = cell.pool_main + cell.others_main;
+        let found = cell.pool_found + cell.others_found;
         let interval = show(cell.interval_together);
         println!(
             "| {gamma:.1} | {alpha:.3} | {expected:.4} | {revenue:.4} | {interval} | {main} | \
@@ -151,7 +153,9 @@ fn selfish_pools_earn_the_revenue_of_eyal_and_sirers_equation_8() {
     // A sample cannot decide at the threshold itself, which is 1/3 for γ = 0 and 1/4 for γ = 0.5.
     // With γ = 1 there is no threshold.
     let gains: Vec<Gain> = report.cells.iter().map(|cell| cell.gain).collect();
-    let (less, undecided, more) = (Gain::Less, Gain::Undecided, Gain::More);
+    let less = Gain::Less;
+    let undecided = Gain::Undecided;
+    let more = Gain::More;
     assert_eq!(
         gains,
         [less, less, undecided, more, undecided, more, more, more, more, more, more, more]

@@ -66,7 +66,8 @@ fn path_lengths_have_the_published_mean_and_a_binomial_distribution() {
         }
         let interval = mean(&paths, SIGNIFICANCE / PATHS.len() as f64);
         paths.sort_by(f64::total_cmp);
-        let (low, high) = (paths[paths.len() / 100], paths[paths.len() * 99 / 100]);
+        let low = paths[paths.len() / 100];
+        let high = paths[paths.len() * 99 / 100];
         println!(
             "| {peers} | {} | {} | {published} | {} | {low}, {high} |",
             rings * sample_multiplier(),
@@ -204,7 +205,8 @@ fn virtual_nodes_balance_the_load() {
         loads.sort_unstable();
         let percentile =
             |hundredth: usize| loads[(loads.len() - 1) * hundredth / 100] as f64 / KEYS as f64;
-        let (low, high) = (percentile(1), percentile(99));
+        let low = percentile(1);
+        let high = percentile(99);
         println!("| {nodes} | {virtual_nodes} | {published:?} | {low:.2} | {high:.2} |");
         assert!(
             (low - published.0).abs() <= tolerance.0,

@@ -98,9 +98,10 @@ impl Churn {
     }
 
     fn run(mut self, rate: f64) -> LookupCounts {
-        let (mut now, mut next_lookup) = (Duration::ZERO, Duration::ZERO);
-        let (mut next_join, mut next_failure) =
-            (self.draw_interval(rate), self.draw_interval(rate));
+        let mut now = Duration::ZERO;
+        let mut next_lookup = Duration::ZERO;
+        let mut next_join = self.draw_interval(rate);
+        let mut next_failure = self.draw_interval(rate);
         while now < SPAN || !self.outstanding.is_empty() {
             let next = next_join.min(next_failure).min(next_lookup).min(now + STEP);
             self.ring.run_for(next - now);

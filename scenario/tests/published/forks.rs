@@ -131,7 +131,8 @@ impl Forks {
 
     fn print(&self, interval: f64, median: f64, significance: f64) {
         let Self { heights, forked, integral } = self;
-        let (expected, measured) = (self.expected(interval), show(self.measured(significance)));
+        let expected = self.expected(interval);
+        let measured = show(self.measured(significance));
         println!(
             "| {interval} s | {median:.3} s | {integral:.3} s | {expected:.4} | {forked} of \
              {heights} | {measured} |"
@@ -153,7 +154,8 @@ fn the_fork_rate_matches_the_model_of_decker_and_wattenhofer() {
         let forks =
             Forks::of(seed, 2_000 * sample_multiplier(), Duration::from_secs(interval), median);
         forks.print(interval as f64, median, significance);
-        let (expected, measured) = (forks.expected(interval as f64), forks.measured(significance));
+        let expected = forks.expected(interval as f64);
+        let measured = forks.measured(significance);
         assert!(
             measured.contains(expected),
             "{interval} s, links of {median} s: {expected} is not in {measured:?}"

@@ -22,7 +22,8 @@ const ROUND_TRIP: f64 = 0.1;
 
 fn network(peers: u32, k: u8, alpha: u8) -> Network {
     let mut config = NetworkConfig::new(SEED, peers);
-    (config.params.k, config.params.alpha) = (k, alpha);
+    config.params.k = k;
+    config.params.alpha = alpha;
     Network::build(config)
 }
 
@@ -85,10 +86,8 @@ fn lookups_send_little_more_than_k_requests_and_take_at_most_log2_n_plus_one_hop
     );
     for (peers, others) in SIZES {
         let answers = lookups(&mut network(peers, 20, 3), 400 * sample_multiplier());
-        let (requests, hops) = (
-            mean_cost(&answers, significance, |cost| cost.messages),
-            mean_cost(&answers, significance, |cost| cost.hops),
-        );
+        let requests = mean_cost(&answers, significance, |cost| cost.messages);
+        let hops = mean_cost(&answers, significance, |cost| cost.hops);
         println!(
             "| {peers} | {} | {} | {} | {} |",
             show(others),
@@ -136,10 +135,8 @@ fn a_larger_alpha_or_k_needs_more_requests_and_a_larger_k_saves_hops() {
     let mut rows = Vec::new();
     for (k, alpha) in [(20, 1), (20, 3), (20, 10), (5, 3), (10, 3)] {
         let answers = unchecked_lookups(&mut network(PEERS, k, alpha), 300 * sample_multiplier());
-        let (requests, hops) = (
-            mean_cost(&answers, significance, |cost| cost.messages),
-            mean_cost(&answers, significance, |cost| cost.hops),
-        );
+        let requests = mean_cost(&answers, significance, |cost| cost.messages);
+        let hops = mean_cost(&answers, significance, |cost| cost.hops);
         let steps = steps(&answers, significance);
         println!("| {k} | {alpha} | {} | {} | {} |", show(requests), show(hops), show(steps));
         rows.push((requests, hops, steps));
@@ -202,10 +199,8 @@ fn lookups_find_the_closest_online_node_after_half_of_the_nodes_fail_and_a_large
         let correct = answers.iter().filter(is_correct).count() as u64;
         let completed: Vec<CompletedRequest> =
             answers.into_iter().map(|(_, completed)| completed).collect();
-        let (requests, timeouts) = (
-            mean_cost(&completed, significance, |cost| cost.messages),
-            mean_cost(&completed, significance, |cost| cost.timeouts),
-        );
+        let requests = mean_cost(&completed, significance, |cost| cost.messages);
+        let timeouts = mean_cost(&completed, significance, |cost| cost.timeouts);
         let seconds = steps(&completed, significance);
         let seconds = Interval { low: seconds.low * ROUND_TRIP, high: seconds.high * ROUND_TRIP };
         println!(
@@ -221,7 +216,8 @@ fn lookups_find_the_closest_online_node_after_half_of_the_nodes_fail_and_a_large
         assert!(timeouts.low > 0.0, "some requests must go to failed nodes");
         durations.push(seconds);
     }
-    let (alpha_1, alpha_10) = (durations[1], durations[3]);
+    let alpha_1 = durations[1];
+    let alpha_10 = durations[3];
     assert!(
         alpha_1.low > alpha_10.high,
         "α = 10 must take less time than α = 1: {alpha_10:?}, {alpha_1:?}"
@@ -237,14 +233,15 @@ fn lookups_find_the_closest_online_node_after_half_of_the_nodes_fail_and_a_large
 fn contacts_have_been_online_longer_than_the_average_node_and_more_of_them_stay() {
     const PEERS: u32 = 150;
     let runs = 6 * sample_multiplier();
-    let (mut uptime_ratios, mut stay_ratios) = (Vec::new(), Vec::new());
+    let mut uptime_ratios = Vec::new();
+    let mut stay_ratios = Vec::new();
     for seed in 0..runs {
         let (uptime_ratio, stay_ratio) = contact_advantage(seed, PEERS);
         uptime_ratios.push(uptime_ratio);
         stay_ratios.push(stay_ratio);
     }
-    let (uptime, stay) =
-        (mean(&uptime_ratios, SIGNIFICANCE / 2.0), mean(&stay_ratios, SIGNIFICANCE / 2.0));
+    let uptime = mean(&uptime_ratios, SIGNIFICANCE / 2.0);
+    let stay = mean(&stay_ratios, SIGNIFICANCE / 2.0);
     println!(
         "\nuptime of contacts relative to all nodes: {}; share online an hour later relative to \
          all nodes: {}",
@@ -274,8 +271,8 @@ fn contact_advantage(seed: u64, peers: u32) -> (f64, f64) {
     config.params.k = 5;
     let mut network = Network::build(config);
     let start = network.net().now();
-    let (sampled_at, end) =
-        (start + Duration::from_secs(4 * 3_600), start + Duration::from_secs(5 * 3_600));
+    let sampled_at = start + Duration::from_secs(4 * 3_600);
+    let end = start + Duration::from_secs(5 * 3_600);
     let mut events: Vec<(Time, PeerId, ChurnEvent)> = Vec::new();
     for peer in network.net().peers() {
         let schedule = churn.process(start, Rng::new(seed, u64::from(peer.0), "churn"));
@@ -287,7 +284,9 @@ fn contact_advantage(seed: u64, peers: u32) -> (f64, f64) {
     }
     events.sort();
     let mut up_since = vec![Some(start); peers as usize];
-    let (mut contacts, mut all, mut uptime_ratio) = (Vec::new(), Vec::new(), 0.0);
+    let mut contacts = Vec::new();
+    let mut all = Vec::new();
+    let mut uptime_ratio = 0.0;
     for (at, peer, event) in events {
         if at >= sampled_at && all.is_empty() {
             network.run_for(sampled_at.since(network.net().now()));

@@ -79,7 +79,8 @@ impl Experiment for RumourExperiment {
 
     fn params(&mut self, _: &NetOf<Self>, peer: PeerId) -> Params {
         let rng = Rng::new(SEED, u64::from(peer.0), "rumour");
-        let (interest, mode) = (self.interest, Mode::Push);
+        let interest = self.interest;
+        let mode = Mode::Push;
         let view_max = synod_dht::gossip::NEIGHBOURS_MAX;
         let base = Params::new(peer, rng);
         Params {
@@ -207,7 +208,8 @@ fn push_gossip_reaches_all_peers_in_about_log2_n_plus_ln_n_rounds() {
             interval.meets(&bounds),
             "{peers} peers: the mean rounds {interval:?} are outside {bounds:?}"
         );
-        let (width, width_max) = (interval.high - interval.low, bounds.high - bounds.low);
+        let width = interval.high - interval.low;
+        let width_max = bounds.high - bounds.low;
         assert!(
             width < width_max,
             "{peers} peers: the confidence interval must be narrower than the bounds: {interval:?}"
@@ -241,8 +243,8 @@ fn residue_and_traffic_match_the_equation_of_demers_et_al() {
         let residues: Vec<f64> = spreads.iter().map(residue_of).collect();
         let traffics: Vec<f64> =
             spreads.iter().map(|spread| spread.messages as f64 / f64::from(SITES)).collect();
-        let (measured_residue, measured_traffic) =
-            (mean(&residues, significance), mean(&traffics, significance));
+        let measured_residue = mean(&residues, significance);
+        let measured_traffic = mean(&traffics, significance);
         println!(
             "| {k} | {residue} | {} | {traffic} | {} |",
             show(measured_residue),

@@ -110,7 +110,8 @@ fn a_flood_that_reaches_all_peers_costs_twice_the_links_minus_the_peers_plus_one
         // diameter.
         let peers = if matches!(topology, Topology::Ring { .. }) { 200 } else { 500 };
         let graph = graph(peers, &topology);
-        let (links, expected) = (graph.link_count(), 2 * graph.link_count() - u64::from(peers) + 1);
+        let links = graph.link_count();
+        let expected = 2 * graph.link_count() - u64::from(peers) + 1;
         let (cost, hits) = floods(graph, &[0, 7, 99], TTL_MAX);
         println!("| {name} | {peers} | {links} | {expected} | {cost} | {} |", hits[0]);
         assert_eq!(cost, expected as f64, "{name}");
@@ -297,10 +298,8 @@ fn an_expanding_ring_costs_less_than_a_flood_and_random_walks_cost_least_if_copi
         ];
         let measured = strategies.map(|(name, strategy, queries)| {
             let measured = measure(&strategy, peers_per_copy, queries * sample_multiplier() as u32);
-            let (messages, hops) = (
-                mean(&measured.messages, SIGNIFICANCE / 6.0),
-                mean(&measured.hops, SIGNIFICANCE / 6.0),
-            );
+            let messages = mean(&measured.messages, SIGNIFICANCE / 6.0);
+            let hops = mean(&measured.hops, SIGNIFICANCE / 6.0);
             let success_rate = measured.success_rate;
             println!(
                 "| 1 in {peers_per_copy} | {name} | {} | {} | {success_rate:.2} |",

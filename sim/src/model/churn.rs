@@ -53,7 +53,8 @@ impl Churn {
     /// Checks the distributions and compiles them.
     pub fn compile(&self) -> Result<ChurnModel, ModelError> {
         self.check()?;
-        let (session, gap) = (self.sessions.mean_secs(), self.gaps.mean_secs());
+        let session = self.sessions.mean_secs();
+        let gap = self.gaps.mean_secs();
         Ok(ChurnModel(Arc::new(Periods {
             sessions: QuantileTable::new(&self.sessions)?,
             gaps: QuantileTable::new(&self.gaps)?,
@@ -203,7 +204,8 @@ mod tests {
         let peers = 20_000_u32;
         for churn in churns() {
             let model = churn.compile().expect("the churn is valid");
-            let (session, gap) = (churn.sessions.mean_secs(), churn.gaps.mean_secs());
+            let session = churn.sessions.mean_secs();
+            let gap = churn.gaps.mean_secs();
             let expected = session / (session + gap) * f64::from(peers);
             let instants =
                 [Time::ZERO, Time::from_secs(600), Time::from_secs(5_000), Time::from_secs(40_000)];

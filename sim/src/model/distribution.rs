@@ -195,7 +195,8 @@ impl Distribution {
                 scale.secs() * power_quantile(ratio, shape - 1.0, p)
             }
             Self::Uniform { least: min, most: max } => {
-                let (min_squared, max_squared) = (min.secs().powi(2), max.secs().powi(2));
+                let min_squared = min.secs().powi(2);
+                let max_squared = max.secs().powi(2);
                 (min_squared + p * (max_squared - min_squared)).sqrt()
             }
             Self::Weibull { scale, shape } => {

@@ -282,7 +282,8 @@ impl LinkModel {
     #[inline]
     pub fn base_latency(&self, one: LinkEnd, other: LinkEnd) -> u64 {
         let sample = |quantiles: &QuantileTable| {
-            let (low, high) = (one.peer.min(other.peer), one.peer.max(other.peer));
+            let low = one.peer.min(other.peer);
+            let high = one.peer.max(other.peer);
             quantiles.sample(self.rng.get(u64::from(high) << 32 | u64::from(low)))
         };
         match &self.latency {

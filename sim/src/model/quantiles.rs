@@ -41,7 +41,8 @@ impl QuantileTable {
         if !(EXACT_BINS..BINS - EXACT_BINS).contains(&bin) {
             return self.exact(random);
         }
-        let (low, high) = (self.knots[bin], self.knots[bin + 1]);
+        let low = self.knots[bin];
+        let high = self.knots[bin + 1];
         // The bits below the bin's number are the position within the bin, as a fraction of 2^64.
         let offset = u128::from(high - low) * u128::from(random << BITS);
         low + (offset >> 64) as u64

@@ -63,7 +63,8 @@ fn parse_nanos(text: &str) -> Option<u64> {
     if let Some(number) = Decimal::parse(text) {
         return number.exact(1).filter(|number| *number == 0);
     }
-    let (mut sum, mut rest) = (0_u64, text);
+    let mut sum = 0_u64;
+    let mut rest = text;
     loop {
         let (number, after) = Decimal::split(rest)?;
         let end = after.find(|letter: char| !letter.is_alphabetic()).unwrap_or(after.len());

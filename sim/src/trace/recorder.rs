@@ -157,8 +157,8 @@ impl TraceRecorder {
     pub(crate) fn step<P: Protocol>(&mut self, at: Time, peer: u32, input: &Input<P>, bytes: u32) {
         match input {
             Input::Command(command) => {
-                let (name, text) =
-                    (|| variant_name(command, "command"), || truncated(command, TEXT_MAX));
+                let name = || variant_name(command, "command");
+                let text = || truncated(command, TEXT_MAX);
                 self.record(at, peer, TraceEventKind::Command, Cause::None, &name, &text);
             }
             Input::Message { from, message } => {
@@ -185,7 +185,8 @@ impl TraceRecorder {
                 );
             }
             Input::Timer(timer) => {
-                let (name, text) = (|| variant_name(timer, "timer"), || truncated(timer, TEXT_MAX));
+                let name = || variant_name(timer, "timer");
+                let text = || truncated(timer, TEXT_MAX);
                 self.record(at, peer, TraceEventKind::Timer, Cause::None, &name, &text);
             }
         }

@@ -26,7 +26,8 @@ pub fn shiviz_log(recorder: &TraceRecorder, names: impl Fn(PeerId) -> String) ->
         log.push_str(&hosts[index]);
         log.push(' ');
         push_clock(event, &hosts, &mut log);
-        let (title, text) = (event.title(&names), &event.text);
+        let title = event.title(&names);
+        let text = &event.text;
         let line = if text.is_empty() { title } else { format!("{title}: {text}") };
         let line = line.replace(char::is_control, " ");
         writeln!(log, "\n{} {line}", event.at).expect("writing to a string succeeds");

@@ -44,8 +44,9 @@ fn shown(world: &World<TestExperiment>) -> Vec<String> {
             .cause
             .map(|cause| format!(" after {}", cause as i64 - first as i64))
             .unwrap_or_default();
-        let (step, at, title) =
-            (event.step - first, event.at.as_millis() - 1_000, event.title(names));
+        let step = event.step - first;
+        let at = event.at.as_millis() - 1_000;
+        let title = event.title(names);
         format!("{step} {at} ms {:?} {title}{cause}", event.peer)
     };
     events.map(show).collect()
@@ -155,7 +156,8 @@ fn a_filter_selects_events_by_peer_kind_and_time_and_limits_their_number() {
     let kinds =
         TraceFilter { kinds: vec!["ping".to_owned(), "up".to_owned()], ..TraceFilter::default() };
     check(kinds, &|event| ["ping", "up"].contains(&event.name.as_str()));
-    let (from, until) = (Time::from_millis(1_050), Time::from_millis(1_100));
+    let from = Time::from_millis(1_050);
+    let until = Time::from_millis(1_100);
     check(TraceFilter { from, until, ..TraceFilter::default() }, &|event| {
         (from..=until).contains(&event.at)
     });

@@ -49,8 +49,10 @@ impl RealNetwork {
             &command,
             &command.nodes().iter().map(|node| name(*node)).collect::<Vec<_>>().join(","),
         )?;
-        let (text, line) = (command.text(name), Some((self.command_line)(&arguments)));
-        let (time_ms, action) = (self.now_ms(), command.action(self.now_ms()));
+        let text = command.text(name);
+        let line = Some((self.command_line)(&arguments));
+        let time_ms = self.now_ms();
+        let action = command.action(self.now_ms());
         let note = Note::Command { text, line, action };
         // These take a while, and the page shows them meanwhile. Others are shown if they have
         // worked.
@@ -119,8 +121,8 @@ impl RealNetwork {
             let mut arguments = arguments.to_vec();
             arguments.insert(1, format!("--mode={}", mode.name()).into());
             let answer = self.run(&arguments).await;
-            let (ended_ms, mut merged) =
-                (self.now_ms() + SEARCH_TAIL_MS, self.merged_ms.subscribe());
+            let ended_ms = self.now_ms() + SEARCH_TAIL_MS;
+            let mut merged = self.merged_ms.subscribe();
             let sent = answer
                 .as_ref()
                 .ok()

@@ -94,7 +94,8 @@ impl RealNetwork {
         let journal = journal_path(self.network.dir());
         let read_journal = || std::fs::read_to_string(&journal).unwrap_or_default();
         let mut told = read_journal();
-        let (mut delay_ms, mut until_ms) = (*MERGE_DELAY_MS.start(), self.now_ms());
+        let mut delay_ms = *MERGE_DELAY_MS.start();
+        let mut until_ms = self.now_ms();
         loop {
             sleep(TICK).await;
             let oldest =

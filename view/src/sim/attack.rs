@@ -63,7 +63,8 @@ impl Attack {
             ));
         }
         let total = plan.power.iter().sum::<u64>() as f64;
-        let (mut attackers, mut reached) = (Vec::new(), 0.0);
+        let mut attackers = Vec::new();
+        let mut reached = 0.0;
         for (peer, power) in
             (0..).map(PeerId).zip(&plan.power).skip(1).collect::<Vec<_>>().into_iter().rev()
         {
@@ -95,7 +96,8 @@ impl Attack {
         let step =
             if self.current.is_some() { self.race(world.net_mut()) } else { self.begin(world) };
         if let Some((text, is_undone)) = step {
-            (self.step.text, self.step.is_undone) = (text, is_undone);
+            self.step.text = text;
+            self.step.is_undone = is_undone;
             recorder.lock().traced.extend([self.step.payment, self.step.rival]);
             recorder.feed().note(millis(world.net().now()), &Note::Attack(self.step.clone()));
         }
@@ -131,7 +133,8 @@ impl Attack {
         let links: Vec<_> = net.peers().map(|peer| (peer, hub(&peer))).filter(is_new).collect();
         links.iter().for_each(|(peer, hub)| net.connect(*peer, *hub));
         let cut = Some(net.cut(&self.attackers, Direction::Both, Some(Duration::ZERO)));
-        (self.step.payment, self.step.rival) = (short_id(payment.id().0), short_id(rival.id().0));
+        self.step.payment = short_id(payment.id().0);
+        self.step.rival = short_id(rival.id().0);
         self.current =
             Some(Try { payment: payment.id(), rival: rival.id(), cut, links, is_delivered: false });
         for (peer, tx) in [(MERCHANT, payment), (leader, rival)] {
@@ -151,7 +154,8 @@ impl Attack {
 
     fn race(&mut self, net: &mut NetOf<Trial>) -> Option<(String, Option<bool>)> {
         let current = self.current.as_mut()?;
-        let (merchant, attacker) = (replica(net, MERCHANT)?, replica(net, self.attackers[0])?);
+        let merchant = replica(net, MERCHANT)?;
+        let attacker = replica(net, self.attackers[0])?;
         let [public, secret] = [merchant, attacker]
             .map(|it| it.tree().get(&it.tip()).expect("the tip is in the tree"));
         let status = merchant.tx_status(&current.payment);
@@ -161,7 +165,8 @@ impl Attack {
             }
             let is_undone = current.is_delivered && !matches!(status, Some(TxStatus::Confirmed(_)));
             current.links.iter().for_each(|(peer, hub)| net.disconnect(*peer, *hub));
-            (self.current, self.tries_left) = (None, self.tries_left - 1);
+            self.current = None;
+            self.tries_left = self.tries_left - 1;
             let text = match is_undone {
                 true => {
                     "the attack has succeeded: the merchant has neither the goods nor the payment"

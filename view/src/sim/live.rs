@@ -50,7 +50,8 @@ impl LiveRun {
         let (commands, received) = mpsc::channel::<(Command, oneshot::Sender<Answer>)>();
         let feed = recorder.feed().clone();
         std::thread::spawn(move || {
-            let (speed, readers) = (speed(&plan), recorder.feed().readers());
+            let speed = speed(&plan);
+            let readers = recorder.feed().readers();
             let mut world = if has_oracles { oracle::world(plan) } else { Trial::world(plan) };
             let oracles = has_oracles
                 .then(|| Oracles::new(&Arc::new(Plan::clone(world.experiment().plan()))));
@@ -98,8 +99,10 @@ impl Simulation {
     /// Advances the run by the time of one tick, or as far as it gets in that time.
     fn step(&mut self) {
         let plan = self.world.experiment().plan();
-        let (end, look) = (plan.stop.time, plan.chain.block_time() / LOOKS_PER_BLOCK);
-        let (target, started_at) = (end.min(self.now() + TICK.mul_f64(self.speed)), Instant::now());
+        let end = plan.stop.time;
+        let look = plan.chain.block_time() / LOOKS_PER_BLOCK;
+        let target = end.min(self.now() + TICK.mul_f64(self.speed));
+        let started_at = Instant::now();
         while self.now() < target && started_at.elapsed() < TICK {
             let until = if self.attack.is_some() { target.min(self.now() + look) } else { target };
             let ending = match advance(&mut self.world, until, EVENTS_MAX) {

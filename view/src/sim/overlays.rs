@@ -111,7 +111,8 @@ impl Overlays {
         });
         (0..peers).for_each(|peer| world.net_mut().start(Time::ZERO, PeerId(peer)));
         world.run(Time::ZERO + HEAD_START, u64::MAX);
-        let (feed, tables) = (feed.clone(), vec![String::new(); peers as usize]);
+        let feed = feed.clone();
+        let tables = vec![String::new(); peers as usize];
         Some(Self {
             world,
             feed,
@@ -155,8 +156,8 @@ impl Overlays {
 
     /// Searches by each mode, and records the results at the time `at` of the chain.
     pub(super) fn search(&mut self, at: Time, node: usize, words: &str) -> Result<(), String> {
-        let (question, peer) =
-            (Question::words(words).map_err(|error| error.to_string())?, PeerId(node as u32));
+        let question = Question::words(words).map_err(|error| error.to_string())?;
+        let peer = PeerId(node as u32);
         let quorum = Quorum::new(1, 3).expect("one of three is a quorum");
         for mode in modes(self.tables.len()) {
             let how = match mode {
@@ -172,9 +173,11 @@ impl Overlays {
             self.searches += 1;
             *self.path.lock().unwrap_or_else(PoisonError::into_inner) =
                 Some(Path::new(node, mode, &question));
-            let ((hosts, net), query) = (self.world.parts_mut(), QueryId(self.searches));
+            let (hosts, net) = self.world.parts_mut();
+            let query = QueryId(self.searches);
             let started_at = net.now();
-            (hosts.query, hosts.found) = (query, None);
+            hosts.query = query;
+            hosts.found = None;
             net.command(
                 started_at,
                 peer,
@@ -250,8 +253,8 @@ impl Overlays {
                 ("successor", nodes(chord.successors())),
                 ("superpeer", nodes(&superpeer.superpeers())),
             ]);
-            let (keys, is_superpeer) =
-                ((chord.keys().count() + kademlia.keys().count()) as u64, superpeer.is_superpeer());
+            let keys = (chord.keys().count() + kademlia.keys().count()) as u64;
+            let is_superpeer = superpeer.is_superpeer();
             // Neighbours for floods change all the time, and are no reason for a record.
             let text = format!(
                 "{:?}",
@@ -300,7 +303,8 @@ impl Experiment for Hosts {
         // A restarted node must not repeat its random numbers.
         let rng =
             |purpose| Rng::new(self.seed, u64::from(peer.0) | net.stats().starts << 32, purpose);
-        let (sampling, time_out) = (|| Some(Sampling::new(Vec::new())), Duration::from_secs(2));
+        let sampling = || Some(Sampling::new(Vec::new()));
+        let time_out = Duration::from_secs(2);
         let election = Election::ByCapacity(ElectionRule {
             uptime_min: Duration::ZERO,
             ..ElectionRule::DEFAULT

@@ -77,7 +77,8 @@ fn a_block_and_each_of_its_payments_can_be_proven() {
 #[test]
 fn a_forged_proof_is_refused() {
     let (node, blocks, _) = light_with_three_blocks();
-    let (id, root) = (blocks[1].id(), blocks[1].header().root);
+    let id = blocks[1].id();
+    let root = blocks[1].header().root;
     let valid = proof(&blocks[1], 0);
     let tx = &blocks[1].payments()[0];
     let refused = Err(LightError::Proof { expected: root });
@@ -119,7 +120,8 @@ fn a_block_with_another_blocks_body_is_refused() {
         body.coinbase().clone(),
         body.payments().to_vec(),
     );
-    let (expected, got) = (blocks[2].header().root, body.header().root);
+    let expected = blocks[2].header().root;
+    let got = body.header().root;
     assert_eq!(node.peer.check_block(&mixed), Err(LightError::Root { expected, got }));
     let fewer = Block::new(
         body.shared_header().clone(),

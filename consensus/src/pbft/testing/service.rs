@@ -144,7 +144,8 @@ impl TestService {
 
     /// Executes a decided proposal. If it was executed before a restart, it is only acknowledged.
     pub(crate) fn commit(&mut self, proposal: TestProposal) -> Vec<Command<TestProposal>> {
-        let (height, id) = (proposal.height, proposal.id());
+        let height = proposal.height;
+        let id = proposal.id();
         if height.0 as usize <= self.chain.len() {
             assert_eq!(
                 self.chain[height.0 as usize - 1].id(),

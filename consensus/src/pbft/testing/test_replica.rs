@@ -64,7 +64,9 @@ impl TestReplica {
         validator: usize,
         letters: [char; N],
     ) -> (Self, [TestProposal; N]) {
-        let (mut replica, mut height, mut parent) = (Self::new(validator), 0, GENESIS);
+        let mut replica = Self::new(validator);
+        let mut height = 0;
+        let mut parent = GENESIS;
         let proposals = letters.map(|letter| {
             height += 1;
             let proposal = replica.named_proposal(letter, height, parent);
@@ -99,7 +101,8 @@ impl TestReplica {
             letters,
         };
         for peer in (0..4).filter(|peer| *peer != validator) {
-            let (peer, validator) = (PeerId(peer as u32), ValidatorId(peer as u8));
+            let validator = ValidatorId(peer as u8);
+            let peer = PeerId(peer as u32);
             replica.step(Input::PeerUp(peer));
             replica.command(Command::Authenticated { peer, validator });
         }
@@ -208,7 +211,8 @@ impl TestReplica {
 
     /// The decision for a proposal, with commits of validators 0, 1 and 2.
     pub(crate) fn decision(&self, proposal: &TestProposal) -> Decision {
-        let (height, id) = (proposal.height, proposal.id());
+        let height = proposal.height;
+        let id = proposal.id();
         let vote =
             |by: usize| (by as u8, self.sign(by, Commit { view: View(0), height, id }).signature());
         Decision { height, id, certificate: Certificate::new(0, [0, 1, 2].map(vote).to_vec()) }
@@ -337,7 +341,8 @@ impl TestReplica {
         match event {
             Event::Behind(decision) => format!("behind {}", decision.height.0),
             Event::Committed { proposal, certificate } => {
-                let (height, id) = (proposal.height, proposal.id());
+                let height = proposal.height;
+                let id = proposal.id();
                 assert!(
                     self.rules.is_certified(height, id, certificate),
                     "a decision has an invalid certificate"

@@ -124,7 +124,8 @@ fn a_recovery_point_is_stored_returned_and_makes_earlier_view_changes_void() {
     let point = |replica: &TestReplica, height| {
         Message::RecoveryPoint(replica.sign(2, RecoveryPoint { height: Height(height) }))
     };
-    let (first, second) = (point(&replica, 40), point(&replica, 33));
+    let first = point(&replica, 40);
+    let second = point(&replica, 33);
     assert_eq!(
         replica.receive(1, first.clone()),
         ["disk: recovery point 40 of 2"],

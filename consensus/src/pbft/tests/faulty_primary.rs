@@ -130,7 +130,8 @@ fn the_view_timeout_shrinks_after_progress() {
 fn a_network_slower_than_the_first_timeout_does_not_change_views_at_every_decision() {
     let mut cluster = Cluster::new(4, 1);
     // A decision takes three message delays, up to 750 ms. The first timeout is 500 ms.
-    (cluster.conditions.delay_ms_min, cluster.conditions.delay_ms_max) = (200, 250);
+    cluster.conditions.delay_ms_min = 200;
+    cluster.conditions.delay_ms_max = 250;
     for request in 1..=64 {
         cluster.execute(request, &[0, 1, 2, 3], 20_000);
     }

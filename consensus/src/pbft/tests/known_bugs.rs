@@ -84,7 +84,8 @@ fn a_second_new_view_message_for_a_view_is_ignored() {
         let orders = orders.collect();
         Message::NewView(replica.sign(1, NewView { view: View(1), changes, orders }))
     };
-    let (first, second) = (new_view(&a_prepared), new_view(&nothing_prepared));
+    let first = new_view(&a_prepared);
+    let second = new_view(&nothing_prepared);
     assert_eq!(replica.receive(1, first), ["disk: active in v1", "v1 led by 1", "1: fetch A1"]);
     assert_eq!(replica.receive(1, second), Vec::<&str>::new());
     replica.receive(1, Message::Proposal(a.clone()));
@@ -96,7 +97,8 @@ fn a_second_new_view_message_for_a_view_is_ignored() {
 fn two_quorums_share_an_honest_replica_for_every_number_of_validators() {
     for count in VALIDATORS_MIN..=VALIDATORS_MAX {
         let validators = rules(count).validators;
-        let (faulty, quorum) = (validators.faulty_max(), validators.quorum());
+        let faulty = validators.faulty_max();
+        let quorum = validators.quorum();
         assert!(
             2 * quorum > count + faulty,
             "n = {count}: two quorums may share only faulty replicas"
@@ -147,7 +149,8 @@ fn a_restarted_replica_does_not_contradict_votes_that_it_sent() {
         let has_sent_commit = replica.prepare(2, 0, &a).contains(&"all: commit v0 A1".to_string());
         let mut replica = replica.restart();
         let change = || change(1, genesis());
-        let (change_of_2, change_of_3) = (replica.sign(2, change()), replica.sign(3, change()));
+        let change_of_2 = replica.sign(2, change());
+        let change_of_3 = replica.sign(3, change());
         replica.receive(2, Message::ViewChange(change_of_2));
         let effects = replica.receive(3, Message::ViewChange(change_of_3));
         let is_a_in_change = effects.contains(&"all: view change 1 with [\"v0 A1\"]".to_string());
@@ -201,7 +204,8 @@ fn log_and_disk_stay_small_with_f_silent_replicas() {
             [&[Behaviour::Honest], vec![Behaviour::Silent; silent_count].as_slice()].concat();
         let mut cluster = Cluster::with_behaviours(count, &behaviours, 1);
         let honest = cluster.honest();
-        let (mut slots, mut records) = (0, 0);
+        let mut slots = 0;
+        let mut records = 0;
         for request in 1..=heights {
             cluster.execute(request, &honest, 2_000);
             for node in &honest {
@@ -209,7 +213,8 @@ fn log_and_disk_stay_small_with_f_silent_replicas() {
                 records = records.max(cluster.nodes[*node].disk.len());
             }
             if request == heights / 4 {
-                (slots, records) = (0, 0); // Only the sizes after the first quarter count.
+                slots = 0;
+                records = 0; // Only the sizes after the first quarter count.
             }
         }
         cluster.run_for(1_000);
@@ -232,7 +237,8 @@ fn log_and_disk_stay_small_with_f_silent_replicas() {
 #[test]
 fn a_replica_that_is_behind_ignores_pre_prepares_below_the_base_of_the_view() {
     let mut replica = TestReplica::new(3);
-    let (a, z) = (test_proposal('A', 1, GENESIS), test_proposal('Z', 5, GENESIS));
+    let a = test_proposal('A', 1, GENESIS);
+    let z = test_proposal('Z', 5, GENESIS);
     let change = change(1, replica.decision(&z));
     let changes = (0..3).map(|by| replica.sign(by, change.clone())).collect();
     assert_eq!(replica.new_view(changes), ["disk: active in v1", "v1 led by 1"]);
@@ -244,7 +250,8 @@ fn a_replica_that_is_behind_ignores_pre_prepares_below_the_base_of_the_view() {
 #[test]
 fn a_new_view_chooses_the_latest_certificate_and_drops_what_does_not_continue_it() {
     let replica = TestReplica::new(1);
-    let (a, x) = (test_proposal('A', 1, GENESIS), test_proposal('X', 1, GENESIS));
+    let a = test_proposal('A', 1, GENESIS);
+    let x = test_proposal('X', 1, GENESIS);
     let b = test_proposal('B', 2, a.id());
     let with_prepared =
         |prepared| ViewChange { view: View(5), base: Decision::genesis(GENESIS), prepared };
@@ -294,8 +301,8 @@ fn the_primary_of_a_new_view_stores_the_proposals_before_it_orders_them() {
         prepared: vec![replica.prepared_certificate(0, &a, &[2, 3])],
         ..nothing_prepared.clone()
     };
-    let (change_of_0, change_of_2) =
-        (replica.sign(0, a_prepared), replica.sign(2, nothing_prepared));
+    let change_of_0 = replica.sign(0, a_prepared);
+    let change_of_2 = replica.sign(2, nothing_prepared);
     assert_eq!(replica.receive(0, Message::ViewChange(change_of_0)), Vec::<&str>::new());
     let effects = replica.receive(2, Message::ViewChange(change_of_2));
     assert_eq!(effects, ["disk: changing to v1", "all: view change 1 with []", "2: fetch A1"]);

@@ -285,7 +285,8 @@ impl VoteModel {
 
     /// Whether a replica may vote for a block in a view that it is in.
     fn may_vote(&self, state: &State, by: usize, view: usize, block: Block) -> bool {
-        let (replica, index) = (&state[by], block.height_index());
+        let replica = &state[by];
+        let index = block.height_index();
         if replica.votes[view][index].is_some()
             || (by != view && !self.is_ordered(state, view, block))
         {

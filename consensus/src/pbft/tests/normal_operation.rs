@@ -25,7 +25,8 @@ fn requests_are_proposed_in_batches_and_several_heights_are_in_flight() {
 #[test]
 fn executed_proposals_and_votes_leave_the_log_before_the_next_checkpoint() {
     let mut wide_settings = settings();
-    (wide_settings.checkpoint_interval, wide_settings.window) = (100, 200);
+    wide_settings.checkpoint_interval = 100;
+    wide_settings.window = 200;
     let nodes = (0..4).map(|validator| (validator, Behaviour::Honest)).collect();
     let mut cluster = Cluster::with_nodes(4, nodes, wide_settings, 1);
     for request in 1..=99 {

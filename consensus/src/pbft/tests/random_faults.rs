@@ -151,7 +151,10 @@ fn random_faults_cause_no_fork_and_all_requests_are_executed_after_the_faults_en
     let range = range
         .and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?))
         .unwrap_or(SEEDS);
-    let (mut view_changes, mut state_transfers, mut restarts, mut disk_losses) = (0, 0, 0, 0);
+    let mut view_changes = 0;
+    let mut state_transfers = 0;
+    let mut restarts = 0;
+    let mut disk_losses = 0;
     for seed in range.clone() {
         std::println!("SYNOD_PBFT_SEEDS={seed}..{}", seed + 1);
         let counts = run(seed);

@@ -247,7 +247,8 @@ fn a_primary_cannot_delay_a_request_forever_by_revealing_old_decisions_one_by_on
     for pair in proposals.windows(2) {
         // The primary reveals that the next height is decided, but sends only the proposal of the
         // current height.
-        let (current, next) = (replica.decision(&pair[0]), replica.decision(&pair[1]));
+        let current = replica.decision(&pair[0]);
+        let next = replica.decision(&pair[1]);
         replica.receive(0, Message::Decided { base: next, proposal: None });
         replica.receive(0, Message::Decided { base: current, proposal: Some(pair[0].clone()) });
         replica.command(Command::Executed { height: pair[0].height, id: pair[0].id() });
@@ -381,7 +382,8 @@ fn a_restarted_replica_keeps_its_votes_and_prepared_certificates() {
 #[test]
 fn each_invalid_message_is_rejected_with_its_own_reason() {
     let (mut replica, proposals) = TestReplica::with_chain(3, ['A', 'B']);
-    let (a, b) = (&proposals[0], &proposals[1]);
+    let a = &proposals[0];
+    let b = &proposals[1];
     let order = TestReplica::order(0, a);
     let commit = Commit { view: View(0), height: Height(1), id: a.id() };
     let unsigned = |by: u8| Signed::from_parts(commit, ValidatorId(by), Signature::NONE);

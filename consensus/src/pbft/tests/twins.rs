@@ -80,7 +80,8 @@ fn two_replicas_with_the_same_key_cannot_cause_a_fork() {
         .ok()
         .and_then(|count| count.parse().ok())
         .unwrap_or(SCENARIOS);
-    let (mut with_view_changes, count) = (0_u64, all.min(count));
+    let mut with_view_changes = 0_u64;
+    let count = all.min(count);
     for number in 0..count {
         // 40,503 is coprime to the number of all scenarios, so none repeats, and the chosen ones
         // are spread evenly.

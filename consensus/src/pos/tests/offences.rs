@@ -13,7 +13,8 @@ use super::*;
 /// that are otherwise equal.
 fn header(pos: &PosRule, parent: &Header, wallet: u8, second: u64, content: u8) -> Header {
     let seal = pos.unsigned_seal(&key(wallet), 1);
-    let (height, root) = (parent.height.next(), Bytes([content; 32]));
+    let height = parent.height.next();
+    let root = Bytes([content; 32]);
     let header = Header {
         parent: parent.id(),
         height,
@@ -52,8 +53,8 @@ impl RandomTree {
             .expect("the block is in the tree")
             .header()
             .clone();
-        let (second, content) =
-            (parent.time.as_secs() + 1 + self.rng.below(5), self.rng.below(256) as u8);
+        let second = parent.time.as_secs() + 1 + self.rng.below(5);
+        let content = self.rng.below(256) as u8;
         (wallet, header(&self.pos, &parent, wallet, second, content))
     }
 

@@ -61,7 +61,8 @@ impl Branch {
     fn header(&self, user: u8, time_secs: u64, root: Bytes<32>) -> Header {
         let seal =
             Seal::Stake { key: key(user).public(), difficulty: 256, signature: Signature::NONE };
-        let (height, time) = (self.header.height.next(), Time::from_secs(time_secs));
+        let height = self.header.height.next();
+        let time = Time::from_secs(time_secs);
         let header =
             Header { parent: self.header.id(), height, time, root, seal, ..self.header.clone() };
         header.signed(&key(user))
@@ -136,8 +137,8 @@ fn mint(node: &mut TestReplica) -> Block {
 #[test]
 fn evidence_of_two_blocks_at_one_height_is_sent_to_all_and_slashes_the_stake_in_the_next_block() {
     let (branch, mut node) = branch_and_replica(Some(2));
-    let (first, second) =
-        (branch.next_block(1, 990, 0, vec![]), branch.next_block(1, 991, 0, vec![]));
+    let first = branch.next_block(1, 990, 0, vec![]);
+    let second = branch.next_block(1, 991, 0, vec![]);
     assert_eq!(evidence_effects(&node.gossip_block(P1, &first)), [] as [&str; 0]);
     let effects = node.gossip_block(P2, &second);
     assert_eq!(
@@ -173,8 +174,8 @@ fn received_evidence_is_forwarded_to_the_other_neighbours_once() {
 #[test]
 fn invalid_evidence_is_rejected_and_unusable_evidence_is_ignored() {
     let (branch, mut node) = branch_and_replica(None);
-    let (first, second) =
-        (branch.next_block(1, 990, 0, vec![]), branch.next_block(1, 991, 0, vec![]));
+    let first = branch.next_block(1, 990, 0, vec![]);
+    let second = branch.next_block(1, 991, 0, vec![]);
     let forged = Header { root: Bytes([7; 32]), ..first.header().clone() };
     let foreign = Header { chain: synod_ledger::ChainId(Bytes([9; 8])), ..second.header().clone() };
     let first_and = |header: Header| message(&Evidence::new(first.header().clone(), header));
@@ -234,8 +235,8 @@ fn the_evidence_of_a_disconnected_block_is_used_again() {
 #[test]
 fn unused_evidence_is_found_again_after_a_restart() {
     let (branch, mut node) = branch_and_replica(Some(2));
-    let (first, second) =
-        (branch.next_block(1, 990, 0, vec![]), branch.next_block(1, 991, 1, vec![]));
+    let first = branch.next_block(1, 990, 0, vec![]);
+    let second = branch.next_block(1, 991, 1, vec![]);
     node.gossip_block(P1, &first);
     node.gossip_block(P1, &second);
     let mut restarted =
@@ -285,7 +286,8 @@ fn a_block_without_stake_is_rejected_however_far_below_the_tip_it_begins_a_branc
 #[test]
 fn a_block_whose_stake_is_unknown_is_neither_stored_nor_forwarded() {
     let chain = chain(true);
-    let (mut ours, mut side) = (Branch::new(&chain), Branch::new(&chain));
+    let mut ours = Branch::new(&chain);
+    let mut side = Branch::new(&chain);
     let mut node = replica(&chain, None);
     node.gossip_blocks(P1, &(980..986).map(|secs| ours.append(1, secs)).collect::<Vec<_>>());
     let side_blocks: Vec<Block> = (980..983).map(|secs| side.append(2, secs)).collect();
@@ -313,7 +315,8 @@ fn offer_headers(node: &mut TestReplica, from: PeerId, blocks: &[Block]) -> (boo
 #[test]
 fn a_branch_that_begins_too_far_below_the_tip_is_refused_and_the_user_is_told_once() {
     let chain = chain(true);
-    let (mut ours, mut fork) = (Branch::new(&chain), Branch::new(&chain));
+    let mut ours = Branch::new(&chain);
+    let mut fork = Branch::new(&chain);
     let seconds = 1..=STAKE_HISTORY_BLOCKS as u64 + 1;
     let blocks: Vec<Block> = seconds.clone().map(|secs| ours.append(1, secs)).collect();
     let other_blocks: Vec<Block> = seconds.map(|secs| fork.append(2, secs)).collect();
@@ -331,7 +334,8 @@ fn a_branch_that_begins_too_far_below_the_tip_is_refused_and_the_user_is_told_on
 #[test]
 fn headers_of_a_branch_that_does_not_beat_ours_are_not_stored() {
     let chain = chain(true);
-    let (mut ours, mut fork) = (Branch::new(&chain), Branch::new(&chain));
+    let mut ours = Branch::new(&chain);
+    let mut fork = Branch::new(&chain);
     let mut node = replica(&chain, None);
     node.gossip_blocks(P1, &[ours.append(1, 980), ours.append(1, 981)]);
     let blocks: Vec<Block> = (980..983).map(|secs| fork.append(2, secs)).collect();

@@ -22,7 +22,8 @@ fn has_effect(effects: &[String], prefix: &str) -> bool {
 #[test]
 fn a_heavier_branch_whose_blocks_are_withheld_does_not_stop_the_download_of_others() {
     let chain = chain(true);
-    let (mut honest, mut withheld) = (Branch::new(&chain), Branch::new(&chain));
+    let mut honest = Branch::new(&chain);
+    let mut withheld = Branch::new(&chain);
     let honest_blocks =
         [(1, 900), (2, 901), (1, 902)].map(|(user, secs)| honest.append(user, secs));
     let withheld_blocks: Vec<Block> = (800..809).map(|secs| withheld.append(3, secs)).collect();
@@ -68,7 +69,8 @@ fn pass_a_minute(node: &mut TestReplica) {
 /// by now.
 fn replica_with_withheld_blocks() -> (TestReplica, Vec<Block>) {
     let chain = chain(true);
-    let (mut ours, mut branch_of_p1) = (Branch::new(&chain), Branch::new(&chain));
+    let mut ours = Branch::new(&chain);
+    let mut branch_of_p1 = Branch::new(&chain);
     let p1_blocks: Vec<Block> = (800..808).map(|secs| branch_of_p1.append(3, secs)).collect();
     let mut node = replica(&chain, None);
     node.name_all("p1b", &p1_blocks);

@@ -93,7 +93,8 @@ fn a_longer_branch_returns_the_payments_of_the_old_one() {
 fn a_wallet_signs_no_two_blocks_of_one_height() {
     let chain = for_play(&staking::chain(true));
     let node = |user| TestReplica::new(Params { signer: Some(key(user)), ..params(&chain, None) });
-    let (mut first, mut second) = (node(1), node(2));
+    let mut first = node(1);
+    let mut second = node(2);
     assert!(first.timers.is_empty(), "no stake waits for its second: {:?}", first.timers);
     let block = mine(&mut first, chain.id(), &[]).expect("a block");
     assert_eq!(first.peer.tip(), block.id());

@@ -74,7 +74,8 @@ fn snapshot_height(node: &TestReplica) -> Height {
 #[test]
 fn coins_on_disk_equal_those_in_memory_after_each_block_and_after_each_restart() {
     let chain = chain();
-    let (mut node, mut branch) = (node(&chain), Branch::new(&chain));
+    let mut node = node(&chain);
+    let mut branch = Branch::new(&chain);
     for index in 0..30 {
         let first = payment(&chain, index);
         // Spends the change in the same block.
@@ -110,7 +111,8 @@ fn a_restart_reads_few_blocks_even_if_they_are_empty() {
 #[test]
 fn a_disk_of_an_earlier_release_gets_its_snapshot_while_the_blocks_are_connected_again() {
     let chain = chain();
-    let (mut old, mut branch) = (TestReplica::on(&chain), Branch::new(&chain));
+    let mut old = TestReplica::on(&chain);
+    let mut branch = Branch::new(&chain);
     let blocks: Vec<Block> =
         (0..20).map(|index| branch.append(&[payment(&chain, index)])).collect();
     deliver(&mut old, &blocks);
@@ -152,7 +154,8 @@ fn only_the_last_two_states_stay_in_memory_and_undo_data_replaces_the_others() {
 #[test]
 fn a_reorganisation_may_begin_below_the_snapshot() {
     let chain = chain();
-    let (mut node, mut first) = (node(&chain), Branch::new(&chain));
+    let mut node = node(&chain);
+    let mut first = Branch::new(&chain);
     let mut second = first.fork(1);
     let payments: Vec<Tx> = (0..12).map(|index| payment(&chain, index)).collect();
     for tx in &payments {
@@ -192,7 +195,8 @@ fn payments_wait_for_their_coins_in_order() {
     assert_eq!(accepted, ["accepted first", "accepted second"]);
     node.answer_loads();
     // A coin that does not exist is an error, not a bug.
-    let (mut missing, amount) = (coin(chain.state(), 1, 1), Amount(10));
+    let mut missing = coin(chain.state(), 1, 1);
+    let amount = Amount(10);
     missing.0.index += 1_000;
     node.submit(&pay(&chain, 1, missing, 2, amount.0));
     assert!(node.answer_load().iter().any(|text| text.starts_with("refused")));
@@ -203,7 +207,8 @@ fn payments_wait_for_their_coins_in_order() {
 fn coins_with_the_same_key_are_read_at_once() {
     let chain = chain();
     let mut node = node(&chain);
-    let (real, owner) = (coin(chain.state(), 1, 0), key(1));
+    let real = coin(chain.state(), 1, 0);
+    let owner = key(1);
     let mut builder = PaymentBuilder::new(chain.rules().chain).spend(real.0, real.1, &owner);
     for end in 0..20 {
         let mut invented = real.0;
@@ -243,7 +248,8 @@ fn payments_with_invented_coins_take_bounded_memory() {
 #[test]
 fn a_block_may_name_coins_that_do_not_exist() {
     let chain = chain();
-    let (mut node, branch) = (node(&chain), Branch::new(&chain));
+    let mut node = node(&chain);
+    let branch = Branch::new(&chain);
     let first = payment(&chain, 0);
     let mut missing = output_coin(&first, 1, chain.state());
     missing.0.index = 7;
@@ -261,7 +267,8 @@ fn a_block_may_name_coins_that_do_not_exist() {
 #[test]
 fn a_payment_of_the_user_is_still_confirmed_after_a_restart() {
     let chain = chain();
-    let (mut node, mut branch) = (node(&chain), Branch::new(&chain));
+    let mut node = node(&chain);
+    let mut branch = Branch::new(&chain);
     let tx = payment(&chain, 0);
     node.submit(&tx);
     node.answer_loads();
@@ -307,7 +314,8 @@ fn a_payment_may_lose_its_parent_just_before_it_is_checked() {
 #[test]
 fn a_replica_whose_old_blocks_were_pruned_says_so_and_stays_on_its_branch() {
     let chain = chain();
-    let (mut node, mut branch) = (node(&chain), Branch::new(&chain));
+    let mut node = node(&chain);
+    let mut branch = Branch::new(&chain);
     let other = branch.fork(1).append_empty(13);
     let blocks: Vec<Block> =
         (0..12).map(|index| branch.append(&[payment(&chain, index)])).collect();
@@ -331,7 +339,8 @@ fn a_replica_whose_old_blocks_were_pruned_says_so_and_stays_on_its_branch() {
 #[test]
 fn a_late_answer_about_a_pruned_block_does_not_invalidate_the_own_branch() {
     let chain = chain();
-    let (mut node, mut branch) = (node(&chain), Branch::new(&chain));
+    let mut node = node(&chain);
+    let mut branch = Branch::new(&chain);
     let other = branch.fork(1).append_empty(13);
     let blocks: Vec<Block> =
         (0..12).map(|index| branch.append(&[payment(&chain, index)])).collect();
@@ -357,7 +366,8 @@ fn a_late_answer_about_a_pruned_block_does_not_invalidate_the_own_branch() {
 #[test]
 fn a_payment_that_returned_from_below_the_snapshot_is_offered_again_after_a_restart() {
     let chain = chain();
-    let (mut node, mut first) = (node(&chain), Branch::new(&chain));
+    let mut node = node(&chain);
+    let mut first = Branch::new(&chain);
     let mut second = first.fork(1);
     let tx = payment(&chain, 0);
     node.submit(&tx);

@@ -21,7 +21,8 @@ fn follows_the_best_chain<P: Tested>() {
     // No block is new, so a download must begin without the announcement of one.
     network.run_secs(600);
     assert_eq!(network.centre.headers().tree.best_header().id(), blocks[299].id());
-    let (first, second) = (branch.append_empty(2), fork.clone().append_empty(3));
+    let first = branch.append_empty(2);
+    let second = fork.clone().append_empty(3);
     for (blocks, best) in [(&first, first[1].id()), (&second, second[2].id())] {
         network
             .neighbours

@@ -95,7 +95,8 @@ fn a_join_fails_if_no_contact_finds_the_successor() {
 fn a_new_first_successor_replaces_a_finger_at_the_same_distance() {
     let mut host = TestHost::member();
     host.receive(120, Message::Between { node: node(118) });
-    let (number, successors) = (host.last_number(), nodes(&[120, 160, 220]));
+    let number = host.last_number();
+    let successors = nodes(&[120, 160, 220]);
     host.receive(
         118,
         Message::Stable { number, version: 3, predecessor: Some(node(100)), successors },

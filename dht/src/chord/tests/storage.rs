@@ -185,7 +185,8 @@ fn invalid_entries_are_rejected() {
 fn the_entries_of_many_publishers_are_read_and_handed_over_in_pages() {
     let mut host = member_with_keys(&[]);
     let all: Vec<Entry> = (0..=ENTRIES_MAX as u8).map(|publisher| entry(publisher, 1)).collect();
-    let (first, second) = (all[..ENTRIES_MAX].to_vec(), all[ENTRIES_MAX..].to_vec());
+    let first = all[..ENTRIES_MAX].to_vec();
+    let second = all[ENTRIES_MAX..].to_vec();
     all.chunks(ENTRIES_MAX).for_each(|page| drop(host.receive(9, store(1, 60, page.to_vec()))));
     let fetched = |entries| [sent(9, &Message::Fetched { number: 1, entries })];
     assert_eq!(host.receive(9, Message::Fetch { number: 1, key: id(60) }), fetched(first.clone()));

@@ -9,7 +9,8 @@ use crate::testing::assert_encodings;
 /// Returns an encoded identifier: its length, followed by its bytes.
 fn id_bytes(position: u8) -> Vec<u8> {
     let mut bytes = vec![0; 33];
-    (bytes[0], bytes[1]) = (32, position);
+    bytes[0] = 32;
+    bytes[1] = position;
     bytes
 }
 
@@ -26,7 +27,8 @@ fn every_message() -> Vec<(Message, &'static str, Vec<u8>)> {
     let entry_bytes = [id_bytes(9), vec![2, 2, 5, 6]].concat();
     let join = |parts: &[&[u8]]| parts.concat();
     // The encoded node and key of the messages.
-    let (n, k) = (node_bytes(7), id_bytes(3));
+    let n = node_bytes(7);
+    let k = id_bytes(3);
     // 300 is encoded as 251 and two bytes, `long` as 253 and eight bytes, the least significant
     // byte first.
     let long = 0x0102_0304_0506_0708_u64;

@@ -61,7 +61,8 @@ fn a_node_joins_by_looking_up_itself_and_then_refreshes_all_farther_buckets() {
         panic!("the node must have joined")
     };
     assert_eq!(*cost, Cost { hops: 2, messages: 3, asked: 3, timeouts: 0 });
-    let (mut request, mut refreshed) = (4, 0);
+    let mut request = 4;
+    let mut refreshed = 0;
     let mut waiting: Vec<u32> = first;
     while !waiting.is_empty() {
         let from = waiting.remove(0) as u8;

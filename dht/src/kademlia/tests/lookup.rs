@@ -197,7 +197,9 @@ fn a_lookup_fails_after_the_maximum_number_of_requests() {
     // are ever closer.
     let mut rng = Rng::new(1, 0, "liars");
     let mut unanswered = vec![(1, PeerId(1))];
-    let (mut last_request, mut shared_bits, mut result) = (1, 8, None);
+    let mut last_request = 1;
+    let mut shared_bits = 8;
+    let mut result = None;
     while let Some((request, from)) = unanswered.pop() {
         shared_bits = (shared_bits + 1).min(250);
         let mut list: Vec<Node> = (0..20)

@@ -377,10 +377,8 @@ fn hits_that_do_not_match_the_question_or_name_another_holder_are_rejected() {
 
 #[test]
 fn messages_have_fixed_encodings_and_kinds() {
-    let (fox, eight) = (
-        [hash_bytes(7), b"\x03fox\x03fox\x64".to_vec()].concat(),
-        [hash_bytes(8), vec![8]].concat(),
-    );
+    let fox = [hash_bytes(7), b"\x03fox\x03fox\x64".to_vec()].concat();
+    let eight = [hash_bytes(8), vec![8]].concat();
     let join = |parts: &[&[u8]]| parts.concat();
     let entry = vec![Descriptor { peer: node(8), age: 2 }];
     let table = [
@@ -405,8 +403,8 @@ fn messages_have_fixed_encodings_and_kinds() {
 #[test]
 fn bytes_max_is_the_length_of_the_longest_message() {
     let node = Node { id: crate::Id::MAX, peer: PeerId(u32::MAX) };
-    let (name, words) =
-        ("n".repeat(NAME_BYTES_MAX), "w".repeat(WORDS_BYTES_MAX - NAME_BYTES_MAX - 1));
+    let name = "n".repeat(NAME_BYTES_MAX);
+    let words = "w".repeat(WORDS_BYTES_MAX - NAME_BYTES_MAX - 1);
     let item = crate::search::Item::new(Bytes::ZERO, &name, &words, u64::MAX).expect("an item");
     let hits = vec![Hit { item, holder: node }; HITS_MAX];
     let longest: Message = Message::Hit { id: u64::MAX, hops: u16::MAX, hits };

@@ -256,10 +256,8 @@ fn clients_beyond_the_limit_are_rejected() {
 
 #[test]
 fn messages_have_fixed_encodings_and_kinds() {
-    let (fox, eight) = (
-        [hash_bytes(7), b"\x03fox\x03fox\x64".to_vec()].concat(),
-        [hash_bytes(8), vec![8]].concat(),
-    );
+    let fox = [hash_bytes(7), b"\x03fox\x03fox\x64".to_vec()].concat();
+    let eight = [hash_bytes(8), vec![8]].concat();
     let join = |parts: &[&[u8]]| parts.concat();
     let hits = vec![Hit { item: item(7, "fox"), holder: node(8) }];
     let table = [

@@ -31,7 +31,8 @@ impl Superpeer {
     pub(super) fn on_leaf_heartbeat(&mut self, now: Time, out: &mut Out<Self>) {
         let heartbeat = self.params.beat;
         let Role::Leaf(attachments) = &mut self.role else { return };
-        let (mut silent, mut unregistered) = (Vec::new(), Vec::new());
+        let mut silent = Vec::new();
+        let mut unregistered = Vec::new();
         for Attachment { node, last_heard, is_accepted, is_registered } in attachments {
             if is_silent(now, *last_heard, *is_accepted, heartbeat) {
                 silent.push(node.peer);
@@ -123,8 +124,9 @@ impl Superpeer {
             return out.send(from, Message::Leave);
         };
         let is_new = !attachment.is_accepted;
-        (attachment.last_heard, attachment.is_accepted, attachment.is_registered) =
-            (now, true, digest == own_digest);
+        attachment.last_heard = now;
+        attachment.is_accepted = true;
+        attachment.is_registered = digest == own_digest;
         self.promote_at = None;
         if is_new {
             out.set(Timer::Beat, self.heartbeats.next_tick(now));

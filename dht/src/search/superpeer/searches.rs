@@ -74,7 +74,8 @@ impl Superpeer {
             Role::Superpeer(superpeer) => {
                 let hits = superpeer.catalogue.hits(&search.question);
                 search.report_hits(own, own.peer, hits, 0, out);
-                (search.state.superpeer, search.state.is_acknowledged) = (None, true);
+                search.state.superpeer = None;
+                search.state.is_acknowledged = true;
                 let to: Vec<PeerId> =
                     superpeer.accepted_neighbours().map(|node| node.peer).collect();
                 search.cost.messages += to.len() as u32;

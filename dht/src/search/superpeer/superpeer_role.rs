@@ -196,14 +196,17 @@ impl Superpeer {
             out.reject(from, Reject::Unsolicited);
             return out.send(from, Message::Leave);
         };
-        (neighbour.last_heard, neighbour.is_accepted, neighbour.capacity, neighbour.free) =
-            (now, true, capacity, free);
+        neighbour.last_heard = now;
+        neighbour.is_accepted = true;
+        neighbour.capacity = capacity;
+        neighbour.free = free;
     }
 
     /// Asks random known superpeers to be neighbours, `count` at most.
     pub(super) fn link_superpeers(&mut self, now: Time, count: usize, out: &mut Out<Self>) {
         let own = self.params.own;
-        let (capacity, free) = (self.params.capacity, self.free_slots());
+        let capacity = self.params.capacity;
+        let free = self.free_slots();
         let Role::Superpeer(superpeer) = &mut self.role else { return };
         let room = (2 * self.params.degree).saturating_sub(superpeer.neighbours.len());
         let is_new = |node: &&Node| {

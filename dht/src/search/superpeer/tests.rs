@@ -91,7 +91,8 @@ fn a_leaf_attaches_to_two_superpeers_and_registers_its_items_with_both() {
     assert_eq!((to.len(), message), (2, &attach(0, false, vec![item(7, "fox")])));
     // The digest of a single item is the beginning of its hash.
     let digest = u64::from_le_bytes([7; 8]);
-    let (first, second) = (to[0], to[1]);
+    let first = to[0];
+    let second = to[1];
     assert!(
         peer.superpeers().is_empty(),
         "superpeers that have not accepted the leaf must not be listed"
@@ -154,7 +155,8 @@ fn a_leaf_sends_its_query_to_another_superpeer_if_the_first_does_not_answer() {
     assert_eq!(out[0], (first.clone(), Message::Leave));
     let Some((second, Message::Query { id, .. })) = out.last() else { panic!("{out:?}") };
     assert_ne!(first, second);
-    let (id, second) = (*id, second[0]);
+    let id = *id;
+    let second = second[0];
     let out =
         step(&mut peer, NOW, message_from(second, Message::Hit { id, hops: 0, hits: vec![] }));
     assert_eq!(
@@ -326,8 +328,9 @@ fn promotion_delay(capacity: u32, start: Time) -> u64 {
 fn a_leaf_without_superpeers_is_promoted_sooner_if_it_has_more_capacity_and_a_longer_uptime() {
     let early = NOW + ElectionRule::DEFAULT.claim_wait;
     let late = NOW + ElectionRule::DEFAULT.uptime_min;
-    let (capable, young, weak) =
-        (promotion_delay(100, late), promotion_delay(100, early), promotion_delay(1, late));
+    let capable = promotion_delay(100, late);
+    let young = promotion_delay(100, early);
+    let weak = promotion_delay(1, late);
     // From 1, 4 and 13 times `claim_wait` to twice as long.
     assert!((5..=10).contains(&capable), "{capable}");
     assert!((20..=40).contains(&young), "{young}");
@@ -494,10 +497,8 @@ fn invalid_messages_are_rejected_with_a_reason() {
 
 #[test]
 fn messages_have_fixed_encodings_and_kinds() {
-    let (fox, eight) = (
-        [hash_bytes(7), b"\x03fox\x03fox\x64".to_vec()].concat(),
-        [hash_bytes(8), vec![8]].concat(),
-    );
+    let fox = [hash_bytes(7), b"\x03fox\x03fox\x64".to_vec()].concat();
+    let eight = [hash_bytes(8), vec![8]].concat();
     let join = |parts: &[&[u8]]| parts.concat();
     let entry = vec![Descriptor { peer: node(8), age: 2 }];
     let table = [

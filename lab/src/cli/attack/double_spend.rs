@@ -155,10 +155,8 @@ fn single_value<T: Copy>(given: &[T], option: &str, default: T) -> Result<T, Com
 
 async fn attack_network(context: &Context, args: DoubleSpendArgs) -> Result<Exit, CommandError> {
     let strategy = args.strategy.real();
-    let (share, confirmations) = (
-        single_value(&args.share, "--share", 0.51)?,
-        single_value(&args.confirmations, "--confirmations", 6)?,
-    );
+    let share = single_value(&args.share, "--share", 0.51)?;
+    let confirmations = single_value(&args.confirmations, "--confirmations", 6)?;
     let tries = args.runs.unwrap_or(1);
     if tries > ATTACKS_MAX {
         return Err(CommandError::Usage {

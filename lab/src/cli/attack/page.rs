@@ -40,7 +40,8 @@ pub(super) fn double_spend_page(report: &DoubleSpendReport) -> String {
 /// tables.
 pub(super) fn report_page<T: Serialize>(attack: &str, sentence: &str, report: &T) -> String {
     let value = serde_json::to_value(report).expect("the value can be serialised");
-    let (attack, sentence) = (escape(attack), escape(sentence));
+    let attack = escape(attack);
+    let sentence = escape(sentence);
     format!(
         "<!doctype html><html lang=\"en\"><head><meta \
          charset=\"utf-8\"><title>{attack}</title><style>{STYLE}</style></\
@@ -167,7 +168,8 @@ fn attack_section(run: &DoubleSpendRun) -> String {
         "</table><table><tr><th>peer</th><th>payment</th><th>conflicting payment</th></tr>",
     );
     for status in &run.pair_statuses {
-        let (payment, rival) = (status.payment.name(), status.rival.name());
+        let payment = status.payment.name();
+        let rival = status.rival.name();
         let _ = write!(
             html,
             "<tr><td>{}</td><td>{payment}</td><td>{rival}</td></tr>",

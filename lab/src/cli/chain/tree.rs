@@ -50,7 +50,8 @@ impl Drawing<'_> {
     /// Draws a block and its descendants. `first` indents the block's own line, `rest` all later
     /// lines.
     fn branch(&mut self, root: BlockId, first: &str, rest: &str) {
-        let (mut next, mut prefix) = (Some(root), first);
+        let mut next = Some(root);
+        let mut prefix = first;
         let mut drawn = BTreeSet::new();
         let mut has_omitted_blocks = false;
         while let Some(id) = next {
@@ -146,8 +147,8 @@ mod tests {
 
     #[test]
     fn branches_that_join_below_the_requested_heights_are_drawn_from_there() {
-        let (left, right) =
-            ([node(5, 4, 8, "8"), node(6, 5, 9, "9")], [node(9, 8, 8, "7"), node(10, 9, 9, "8")]);
+        let left = [node(5, 4, 8, "8"), node(6, 5, 9, "9")];
+        let right = [node(9, 8, 8, "7"), node(10, 9, 9, "8")];
         let mut tree = BlockTree::default();
         tree.add("peer1", id(6), left.to_vec());
         tree.add("peer2", id(10), right.to_vec());

@@ -158,9 +158,10 @@ fn cost(table: &CostTable) -> String {
     for row in &table.rows {
         let error =
             if row.error > 1e-9 { format!(" ± {}", figure(row.error)) } else { String::new() };
-        let (measured, theory) = (figure(row.mean) + &error, figure(row.theory));
-        let (other, remark) =
-            (row.against.map(figure).unwrap_or_default(), if row.holds { "" } else { " differs" });
+        let measured = figure(row.mean) + &error;
+        let theory = figure(row.theory);
+        let other = row.against.map(figure).unwrap_or_default();
+        let remark = if row.holds { "" } else { " differs" };
         lines.push(format!(
             "{:LABEL$}{:>8}{measured:>16}{theory:>10}   {other}{remark}",
             "", row.at

@@ -219,7 +219,8 @@ pub(super) fn run_part(
         let mut lines: Vec<String> = failures
             .map(|run| format!("FAILED {}, seed {}: {}", run.cell.join(" "), run.seed, run.reason))
             .collect();
-        let (part, of) = (part.number, part.of);
+        let of = part.of;
+        let part = part.number;
         let state = if is_complete { "finished" } else { "interrupted" };
         lines.push(format!("part {part} of {of} with {} runs: {state}", results.runs));
         lines.join("\n")
@@ -317,7 +318,8 @@ impl ExperimentProgress {
     fn show(&mut self, progress: &Progress) {
         let done_at_start = *self.done_at_start.get_or_insert(progress.done);
         self.bar.set_position(progress.done as u64);
-        let (done, pending) = (progress.done - done_at_start, progress.total - progress.done);
+        let done = progress.done - done_at_start;
+        let pending = progress.total - progress.done;
         let last = progress
             .last
             .as_ref()

@@ -45,7 +45,8 @@ pub(super) fn record_runs(
 fn page_of(run: &RecordableRun<'_>, stop: &AtomicBool) -> Result<Option<String>, String> {
     let plan = run.plan()?;
     let recorder = Recorder::new(run.scenario, &plan).map_err(|error| error.to_string())?;
-    let (end, mut world) = (plan.stop.time, Trial::world(plan));
+    let end = plan.stop.time;
+    let mut world = Trial::world(plan);
     recorder.attach(world.net_mut());
     while advance(&mut world, end, EVENTS_PER_LOOK).map_err(|broken| broken.to_string())?
         == RunStatus::Paused

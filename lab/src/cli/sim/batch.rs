@@ -28,7 +28,9 @@ pub(in crate::cli) fn batch<T: Send>(
     let (sender, receiver) = mpsc::channel();
     thread::scope(|scope| {
         for job in 0..jobs.max(1) {
-            let (sender, next_to_run, work) = (sender.clone(), &next_to_run, &work);
+            let sender = sender.clone();
+            let next_to_run = &next_to_run;
+            let work = &work;
             let run = move || {
                 loop {
                     let offset = next_to_run.fetch_add(1, Ordering::Relaxed);

@@ -42,8 +42,8 @@ impl SeededScenario {
             (Some(path), _) => ScenarioFile::read(path, &self.overrides),
             (None, engine) => {
                 let swarm = engine.unwrap_or(Swarm::Pow);
-                let (path, scenario) =
-                    (Path::new(SWARM).join(swarm.name()), swarm.scenario(self.seed));
+                let path = Path::new(SWARM).join(swarm.name());
+                let scenario = swarm.scenario(self.seed);
                 ScenarioFile { path, scenario, overrides: self.overrides.clone() }.apply_overrides()
             }
         }

@@ -59,7 +59,8 @@ fn text(shell: Shell, comparison: &RunComparison) -> String {
         let ratio = ratio.map(|(simulated, real)| real / simulated);
         table.add_row([name.to_owned(), show(simulated), show(real), show(ratio)]);
     };
-    let (simulated_costs, real_costs) = (&simulated.costs, &real.costs);
+    let simulated_costs = &simulated.costs;
+    let real_costs = &real.costs;
     row(
         "pushes per block",
         Some(simulated_costs.pushes_per_block),

@@ -72,7 +72,8 @@ pub(super) fn run(
     };
     let spinner = shell.spinner(&format!("running seed {seed}"));
     let run_once = |record: Option<TraceOptions>| {
-        let (plan, options) = (&plan, options(record));
+        let plan = &plan;
+        let options = options(record);
         let watch = |_| if stop.load(Ordering::Relaxed) { Watch::Stop } else { Watch::GoOn };
         run_on_thread(|| RunResult::of(&file, args, examine(plan.clone(), &options, watch)))
     };

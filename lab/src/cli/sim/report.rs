@@ -81,7 +81,8 @@ impl RunFailure {
     pub(super) fn of(file: &ScenarioFile, seed: u64, broken: &Broken) -> Self {
         let lines: Vec<&str> =
             broken.reason.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
-        let (step, time) = (broken.step, broken.at.to_string());
+        let step = broken.step;
+        let time = broken.at.to_string();
         Self { step, time, reason: lines.join("; "), replay: file.replay_command(seed) }
     }
 }
@@ -174,7 +175,8 @@ pub(super) fn run_text(shell: Shell, outcome: &Outcome) -> String {
     lines.extend(stakes_table(shell, outcome));
     let mut messages = shell.table(&["MESSAGE", "#SENT", "#BYTES", "#PER BLOCK AND PEER"]);
     for kind in &outcome.messages {
-        let (sent, bytes) = (format_count(kind.messages as f64), format_count(kind.bytes as f64));
+        let sent = format_count(kind.messages as f64);
+        let bytes = format_count(kind.bytes as f64);
         messages.add_row([
             kind.kind.to_owned(),
             sent,
@@ -216,7 +218,8 @@ fn stakes_table(shell: Shell, outcome: &Outcome) -> Vec<String> {
     ]);
     for wallet in &outcome.stakes {
         let slashed = wallet.lost_at.map_or("-".to_owned(), |height| format!("at height {height}"));
-        let (stake, share) = (percent(wallet.stake_share), percent(wallet.block_share));
+        let stake = percent(wallet.stake_share);
+        let share = percent(wallet.block_share);
         table.add_row([
             wallet.peer.to_string(),
             stake,

@@ -10,7 +10,8 @@ use synod_sim::World;
 /// is the one with the median of the mean delays. `None` if the chain has no block that reached
 /// half of the peers.
 pub(super) fn plot(world: &World<Trial>) -> Option<Plot> {
-    let (net, trial) = (world.net(), world.experiment());
+    let net = world.net();
+    let trial = world.experiment();
     let mut blocks: Vec<&Found> = trial.observed().main_chain().into_iter().skip(1).collect();
     blocks.retain(|block| block.reached_at[0].is_some());
     blocks.sort_by_key(|block| block.waited / block.reached);
@@ -45,7 +46,8 @@ pub(super) fn plot(world: &World<Trial>) -> Option<Plot> {
 fn steps(delays: &[Option<f64>]) -> Vec<(f64, f64)> {
     let mut arrivals: Vec<f64> = delays.iter().flatten().copied().collect();
     arrivals.sort_by(f64::total_cmp);
-    let (mut line, mut count) = (vec![(0.0, 0.0)], 0);
+    let mut line = vec![(0.0, 0.0)];
+    let mut count = 0;
     let percent = |count: usize| 100.0 * count as f64 / delays.len() as f64;
     for step in arrivals.chunks(arrivals.len().div_ceil(STEPS_MAX).max(1)) {
         let at = step[step.len() - 1];

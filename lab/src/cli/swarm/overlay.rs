@@ -129,7 +129,9 @@ fn text(shell: Shell, report: &OverlaySwarmReport) -> String {
     }
     let took = format_duration(Duration::from_secs_f64(report.wall_seconds));
     let slowest = format_duration(Duration::from_secs_f64(report.slowest.1));
-    let (runs, rate, seed) = (report.runs, report.seeds_per_second, report.slowest.0);
+    let runs = report.runs;
+    let rate = report.seeds_per_second;
+    let seed = report.slowest.0;
     format!(
         "{}\n\n{runs} seeds in {took}, {rate:.1} per second, the slowest ({seed}) in {slowest}",
         render(&table)

@@ -124,7 +124,8 @@ fn only_a_winning_stake_can_produce_a_block() {
     let wins = |second| {
         let seal =
             Seal::Stake { key: key(1).public(), difficulty: 1_600, signature: Signature::NONE };
-        let (time, root) = (Time::from_secs(second), Block::root_of(&coinbase, &[]));
+        let time = Time::from_secs(second);
+        let root = Block::root_of(&coinbase, &[]);
         let header = Header { time, root, seal, ..stake_header(&rules, &state, 1) }.signed(&key(1));
         let kernel = crate::stake_draw(&state.tip().0, &address(1), second);
         let block = Block::new(header, coinbase.clone(), vec![]);
@@ -252,7 +253,8 @@ fn unlocked_stake_can_be_spent_after_the_unbonding_period() {
 #[test]
 fn each_invalid_payment_with_stake_is_rejected_with_its_own_error() {
     let (rules, state) = chain();
-    let (locked, plain) = (stake_coin(&state, 1), plain_coin(&state, 1));
+    let locked = stake_coin(&state, 1);
+    let plain = plain_coin(&state, 1);
     let pay = |inputs: &[OutPoint], outputs: &[Output]| payment(&rules, 1, inputs, outputs);
     let mut shared =
         (*pay(&[locked, plain_coin(&state, 2)], &[unbonding(1, 400), output(1, 90)])).clone();
@@ -528,7 +530,8 @@ impl Model {
     /// Applies a payment if it is valid at the current height, and returns its fee.
     fn apply(&mut self, tx: &Tx) -> Option<u64> {
         let mut coins = self.coins.clone();
-        let (mut paid_in, mut stake_in) = (0, 0);
+        let mut paid_in = 0;
+        let mut stake_in = 0;
         for input in &tx.inputs {
             let coin = coins.remove(&input.coin)?;
             let wait = if coin.coinbase {
@@ -552,7 +555,8 @@ impl Model {
                 .map(|output| output.amount.0)
                 .sum()
         };
-        let (stake_out, unbonding_out) = (sum_of(OutputKind::Stake), sum_of(OutputKind::Unbonding));
+        let stake_out = sum_of(OutputKind::Stake);
+        let unbonding_out = sum_of(OutputKind::Unbonding);
         if stake_in + stake_out + unbonding_out > 0 {
             let owner = tx.inputs[0].key.address();
             let has_one_owner = tx.inputs.iter().all(|input| input.key.address() == owner);
@@ -624,7 +628,8 @@ fn chosen_payment(rules: &Rules, model: &Model, (action, pick, part): PaymentCho
     let user = (1..=6)
         .find(|&user| address(user) == spent.to)
         .expect("the coin belongs to one of six users");
-    let (all, some) = (spent.amount.0, spent.amount.0 * u64::from(part) / 256);
+    let all = spent.amount.0;
+    let some = spent.amount.0 * u64::from(part) / 256;
     let outputs = match action {
         0..8 => vec![unbonding(user, some), stake(user, all - some)],
         8..12 => vec![unbonding(user, all)],
@@ -671,7 +676,7 @@ proptest! {
             };
             let mut valid = model.eligible(&address(producer)) > 0;
             model.height += 1;
-            let (mut payments, mut fees) = (vec![], 0);
+            let mut payments = vec![]; let mut fees = 0;
             for choice in choices {
                 let Some(tx) = chosen_payment(&rules, &model, choice) else { continue };
                 match model.apply(&tx) {
@@ -680,7 +685,7 @@ proptest! {
                 }
                 payments.push(tx);
             }
-            let (mut proofs, mut lost, mut finder_reward) = (vec![], 0, 0);
+            let mut proofs = vec![]; let mut lost = 0; let mut finder_reward = 0;
             if let Some((user, ago, salt)) = double_signing {
                 // The height may be in the future or too long ago.
                 let at = (model.height + 1).saturating_sub(ago);

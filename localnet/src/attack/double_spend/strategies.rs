@@ -32,8 +32,8 @@ impl Attack<'_> {
         self.attacker().submit(&self.pair.rival).await?;
         self.record("the attacker mines a private block with the conflicting payment");
         loop {
-            let (secret, public) =
-                (self.attacker().status().await?, self.target.status(self.witness()).await?);
+            let secret = self.attacker().status().await?;
+            let public = self.target.status(self.witness()).await?;
             if work(&secret) > work(&public)
                 && self.attacker().has_confirmed(&self.pair.rival).await?
             {
@@ -135,7 +135,8 @@ impl Attack<'_> {
     }
 
     pub(super) async fn eclipse(&mut self) -> Result<End, LocalnetError> {
-        let (target, merchant) = (self.target, self.target.merchant_peer);
+        let target = self.target;
+        let merchant = self.target.merchant_peer;
         self.isolate_merchant().await?;
         self.attacker().isolate(target, &[merchant]).await?;
         self.record("all of the merchant's connections lead to the attacker");
@@ -152,7 +153,8 @@ impl Attack<'_> {
 
     /// Partitions the merchant's peer from all other honest peers.
     async fn isolate_merchant(&self) -> Result<(), LocalnetError> {
-        let (target, merchant) = (self.target, self.target.merchant_peer);
+        let target = self.target;
+        let merchant = self.target.merchant_peer;
         let others: Vec<String> =
             self.others().into_iter().map(|index| target.peer_id(index)).collect();
         target
@@ -169,7 +171,8 @@ impl Attack<'_> {
     /// has its blocks, until the merchant has delivered. The peer receives the others' blocks of
     /// this time, usually a single one, afterwards.
     pub(super) async fn vector76(&mut self) -> Result<End, LocalnetError> {
-        let (target, merchant) = (self.target, self.target.merchant_peer);
+        let target = self.target;
+        let merchant = self.target.merchant_peer;
         self.attacker().pause_mining(true).await?;
         self.attacker().isolate(target, &[]).await?;
         let start_height = self.attacker().status().await?.height.0;
@@ -222,8 +225,8 @@ impl Attack<'_> {
         let target = self.target;
         let mut is_paused = false;
         let is_in_time = loop {
-            let (secret, public) =
-                (self.attacker().status().await?, target.status(self.witness()).await?);
+            let secret = self.attacker().status().await?;
+            let public = target.status(self.witness()).await?;
             if secret.height.0 >= height && !is_paused {
                 self.attacker().pause_mining(true).await?;
                 is_paused = true;
@@ -262,13 +265,16 @@ impl Attack<'_> {
     async fn abandon(&mut self) -> Result<(), LocalnetError> {
         self.attacker().pause_mining(true).await?;
         self.target.cut(|_| Vec::new()).await?;
-        let (attacker, witness) = (self.attacker(), self.target.client(self.witness()));
-        let (index, rival) = (self.witness(), self.pair.rival.id());
+        let attacker = self.attacker();
+        let witness = self.target.client(self.witness());
+        let index = self.witness();
+        let rival = self.pair.rival.id();
         wait_until(
             "the others to have more blocks than the attacker",
             self.params.limit,
             async || {
-                let (secret, public) = (attacker.status().await?, self.target.status(index).await?);
+                let secret = attacker.status().await?;
+                let public = self.target.status(index).await?;
                 let confirmed =
                     witness.transaction(rival).await.is_ok_and(|info| info.confirmations > 0);
                 Ok(confirmed && work(&public) > work(&secret))
@@ -281,10 +287,11 @@ impl Attack<'_> {
     /// merchant's peer. Returns false if the merchant's peer has found a block at `height` itself,
     /// or after the time limit.
     async fn send_to_merchant(&mut self, height: u64) -> Result<bool, LocalnetError> {
-        let (target, merchant) = (self.target, self.target.merchant_peer);
+        let target = self.target;
+        let merchant = self.target.merchant_peer;
         loop {
-            let (merchant_status, public) =
-                (target.status(merchant).await?, target.status(self.witness()).await?);
+            let merchant_status = target.status(merchant).await?;
+            let public = target.status(self.witness()).await?;
             if merchant_status.height.0 >= height || self.is_out_of_time() {
                 return Ok(false);
             }

@@ -74,7 +74,9 @@ impl ConnectionPool {
             match timeout_at(deadline, connection.try_send_request(request)).await {
                 Ok(Ok(response)) => {
                     let (parts, body) = response.into_parts();
-                    let (status, headers, pool) = (parts.status, parts.headers, self.clone());
+                    let status = parts.status;
+                    let headers = parts.headers;
+                    let pool = self.clone();
                     return Ok(Response { status, headers, body, connection, pool });
                 }
                 Ok(Err(mut error)) => match error.take_message() {

@@ -164,7 +164,8 @@ pub(in crate::api) async fn address(
     };
     for _ in 0..ATTEMPTS_MAX {
         if let Some((state, chain, pending)) = api.handle.query(read_view).await?? {
-            let (archive, page) = (api.handle.archive(), page.clone());
+            let archive = api.handle.archive();
+            let page = page.clone();
             let info = api.scan(move || {
                 let coins = balance::coins_of(&*archive, &state, &address)?;
                 Ok(coins.map(|coins| {
@@ -231,7 +232,8 @@ pub(in crate::api) async fn check(
             ChainView::Full(full) => Ok(view.settled.then(|| full.state.clone())),
         };
         if let Some(mut state) = api.handle.query(read_view).await?? {
-            let (archive, payment) = (api.handle.archive(), tx.clone());
+            let archive = api.handle.archive();
+            let payment = tx.clone();
             // The coins that are not in memory are among those of their owners.
             let loaded = api.scan(move || {
                 for input in payment.inputs.iter().filter(|input| input.coin.tx != payment.id()) {

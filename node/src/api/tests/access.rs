@@ -29,7 +29,8 @@ fn access() -> Access {
 
 #[test]
 fn programs_on_this_machine_need_nothing_and_all_others_a_token() {
-    let (here, there) = ("127.0.0.1", "10.0.0.7");
+    let here = "127.0.0.1";
+    let there = "10.0.0.7";
     const LOCAL: (&str, &str) = ("host", "127.0.0.1:8001");
     let cases: &[Case] = &[
         // Without an origin, everything on loopback works.

@@ -33,7 +33,8 @@ async fn serve() -> TestServer {
     let stop_signal = async {
         let _ = stopped.await;
     };
-    let (handle, access) = (node.handle.clone(), Access::default());
+    let handle = node.handle.clone();
+    let access = Access::default();
     let server =
         tokio::spawn(crate::api::serve(listener, handle, Registry::default(), access, stop_signal));
     TestServer { node, client, stop, server }

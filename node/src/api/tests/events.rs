@@ -28,12 +28,16 @@ async fn events_have_a_name_and_json_data() {
     let response = node.response("/v1/events").await;
     assert_eq!(response.headers()["content-type"], "text/event-stream");
     let mut stream = response.into_body().into_data_stream();
-    let (tx, conflicting) = (pay(ALICE, coin(ALICE, 0), 30), pay(ALICE, coin(ALICE, 0), 31));
+    let tx = pay(ALICE, coin(ALICE, 0), 30);
+    let conflicting = pay(ALICE, coin(ALICE, 0), 31);
     node.submit(&tx).await;
     node.submit(&conflicting).await;
     let tip = node.mine().await;
-    let (id, conflicting_id, outpoint) = (tx.id(), conflicting.id(), coin(ALICE, 0).0);
-    let (coin_tx, coin_index) = (outpoint.tx, outpoint.index);
+    let id = tx.id();
+    let conflicting_id = conflicting.id();
+    let outpoint = coin(ALICE, 0).0;
+    let coin_tx = outpoint.tx;
+    let coin_index = outpoint.index;
     let expected = [
         format!("event: transaction\ndata: {{\"event\":\"transaction\",\"id\":\"{id}\"}}"),
         format!(
@@ -71,7 +75,8 @@ async fn next_change(
 #[tokio::test]
 async fn a_reader_goes_on_from_any_block_without_a_gap_or_a_repetition() {
     let node = Node::start();
-    let (paid, other) = (pay(ALICE, coin(ALICE, 0), 30), pay(BOB, coin(BOB, 0), 30));
+    let paid = pay(ALICE, coin(ALICE, 0), 30);
+    let other = pay(BOB, coin(BOB, 0), 30);
     node.submit(&paid).await;
     node.submit(&other).await;
     let ours = node.mine().await;

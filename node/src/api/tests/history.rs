@@ -94,7 +94,8 @@ async fn a_block_is_found_by_id_and_by_height_in_memory_and_on_disk() {
 #[tokio::test]
 async fn ids_are_found_by_their_first_digits() {
     let node = Node::start();
-    let (confirmed, pending) = (pay(ALICE, coin(ALICE, 0), 30), pay(ALICE, coin(ALICE, 1), 30));
+    let confirmed = pay(ALICE, coin(ALICE, 0), 30);
+    let pending = pay(ALICE, coin(ALICE, 1), 30);
     node.submit(&confirmed).await;
     let block = node.mine().await;
     node.submit(&pending).await;
@@ -148,7 +149,8 @@ async fn unknown_parameters_are_refused() {
 async fn a_reorganisation_moves_payments_and_shows_both_branches() {
     let node = Node::start();
     // The other branch spends the coin of `lost`, but not that of `kept`.
-    let (kept, lost) = (pay(ALICE, coin(ALICE, 0), 30), pay(ALICE, coin(ALICE, 1), 30));
+    let kept = pay(ALICE, coin(ALICE, 0), 30);
+    let lost = pay(ALICE, coin(ALICE, 1), 30);
     let conflicting = pay(ALICE, coin(ALICE, 1), 31);
     node.submit(&kept).await;
     node.submit(&lost).await;
@@ -201,7 +203,8 @@ async fn a_reorganisation_moves_payments_and_shows_both_branches() {
 #[tokio::test]
 async fn an_acknowledged_payment_whose_coin_was_spent_is_conflicted_and_not_unknown() {
     let node = Node::start();
-    let (lost, conflicting) = (pay(ALICE, coin(ALICE, 0), 30), pay(ALICE, coin(ALICE, 0), 31));
+    let lost = pay(ALICE, coin(ALICE, 0), 30);
+    let conflicting = pay(ALICE, coin(ALICE, 0), 31);
     assert_eq!(node.submit(&lost).await.0.as_u16(), 202);
     node.receive(block_by_bob(chain().id(), 1, vec![conflicting.clone()])).await;
     let info: TransactionInfo = node.read(&format!("/v1/transactions/{}", conflicting.id())).await;
@@ -251,8 +254,8 @@ impl RecentBlocks for NoRecentBlocks {
 /// so far.
 fn unsettled_until(first_settled: usize) -> (NodeHandle, Arc<AtomicUsize>) {
     let chain = chain();
-    let (state, tree) =
-        (chain.state().clone(), BlockTree::new(chain.block().header().clone(), U256::from(1)));
+    let state = chain.state().clone();
+    let tree = BlockTree::new(chain.block().header().clone(), U256::from(1));
     let mempool = Mempool::new(MempoolLimits::default());
     let queries = Arc::new(AtomicUsize::new(0));
     let counter = Arc::clone(&queries);

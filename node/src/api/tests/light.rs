@@ -94,11 +94,14 @@ impl Shared {
 /// A handle of a light peer that finds the items of `shared`, or has no overlay if `shared` is
 /// `None`.
 fn handle(blocks: &[Block], shared: Option<Shared>) -> NodeHandle {
-    let (light, machine) = (light(blocks), overlays());
+    let light = light(blocks);
+    let machine = overlays();
     let send = move |request| {
         match request {
             EngineRequest::Query(question) => {
-                let (counters, node, names) = (Counters::default(), node_info(), NoPeers);
+                let counters = Counters::default();
+                let node = node_info();
+                let names = NoPeers;
                 let overlays = OverlaysView {
                     machine: &machine,
                     libp2p: true,

@@ -199,7 +199,8 @@ async fn an_address_shows_confirmed_pending_and_immature_coins() {
 #[tokio::test]
 async fn the_mempool_lists_payments_by_fee_rate_and_double_spends() {
     let node = Node::start();
-    let (low_fee, conflicting) = (pay(ALICE, coin(ALICE, 0), 30), pay(ALICE, coin(ALICE, 0), 31));
+    let low_fee = pay(ALICE, coin(ALICE, 0), 30);
+    let conflicting = pay(ALICE, coin(ALICE, 0), 31);
     let alice = key(ALICE);
     let (outpoint, alices_coin) = coin(ALICE, 1);
     let high_fee = PaymentBuilder::new(chain().rules().chain)

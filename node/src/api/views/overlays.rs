@@ -13,7 +13,8 @@ use crate::handle::{PeerNames, View};
 /// Describes a node's overlays, or returns `None` if it takes part in none.
 pub(crate) fn overlays(view: &View<'_>) -> Option<OverlaysInfo> {
     let overlays = view.overlays.as_ref()?;
-    let (machine, names) = (overlays.machine, overlays.names);
+    let machine = overlays.machine;
+    let names = overlays.names;
     let flood = machine.flood().map(|flood| flood.neighbours());
     Some(OverlaysInfo {
         own: node_ref(names, names.own())?,

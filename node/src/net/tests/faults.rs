@@ -61,7 +61,8 @@ async fn a_short_cut_only_delays_frames() {
 
 #[tokio::test]
 async fn a_ping_has_the_delays_of_both_ends() {
-    let (mut first, mut second) = (Node::new(&[]).await, Node::new(&[]).await);
+    let mut first = Node::new(&[]).await;
+    let mut second = Node::new(&[]).await;
     for node in [&first, &second] {
         let shape = Shape { delay_ms: 60, ..Shape::default() };
         node.command(NetCommand::Shape(everywhere(shape))).await;
@@ -108,8 +109,8 @@ async fn tcp_replaces_quic_on_links_with_faults() {
             .into(),
         ..config(&[])
     };
-    let (mut first, mut second) =
-        (Node::with(tcp_and_quic()).await, Node::with(tcp_and_quic()).await);
+    let mut first = Node::with(tcp_and_quic()).await;
+    let mut second = Node::with(tcp_and_quic()).await;
     let quic_address = first.network.listen().iter().find(|address| shape::is_quic(address));
     let quic_address = quic_address.expect("the node listens by QUIC").clone();
     second.command(NetCommand::Dial { peer: first.peer(), addresses: vec![quic_address] }).await;

@@ -174,7 +174,8 @@ async fn an_ihave_with_as_many_ids_as_other_programs_send_is_answered() {
             control.open_stream(node.peer(), GOSSIPSUB).await.expect("the node gossips");
         to_node.write_all(&sized(&field(3, &field(1, &ihave)))).await.expect("the node reads it");
         to_node.flush().await.expect("the node reads it");
-        let (mut received, mut buffer) = (Vec::<u8>::new(), [0; 1_024]);
+        let mut received = Vec::<u8>::new();
+        let mut buffer = [0; 1_024];
         while !received.windows(9).any(|bytes| bytes == b"announced") {
             let count = from_node.read(&mut buffer).await.expect("the stream is open");
             assert!(count > 0, "the node has closed its stream");

@@ -92,7 +92,8 @@ async fn frames_of_all_lengths_arrive_in_order() {
 #[tokio::test]
 async fn crossing_dials_leave_one_connection_and_lose_no_frame() {
     for round in 0..10 {
-        let (mut first, mut second) = (Node::new(&[]).await, Node::new(&[]).await);
+        let mut first = Node::new(&[]).await;
+        let mut second = Node::new(&[]).await;
         tokio::join!(first.dial(&second), second.dial(&first));
         both_up(&mut first, &mut second).await;
         for number in 0..20 {
@@ -122,7 +123,8 @@ async fn frames_work_over_quic() {
 #[tokio::test]
 async fn failed_dials_and_disconnections_are_reported() {
     let (mut first, second) = pair().await;
-    let (peer, address) = (second.peer(), second.address());
+    let peer = second.peer();
+    let address = second.address();
     second.network.stop().await;
     let is_down =
         |event| matches!(event, NetEvent::Down { peer: gone } if gone == peer).then_some(());

@@ -35,7 +35,8 @@ impl Image {
         let mut index = offset;
         let end = (offset + bytes.len()).min(self.len);
         while index < end {
-            let (page, start) = (index / PAGE_BYTES, index % PAGE_BYTES);
+            let page = index / PAGE_BYTES;
+            let start = index % PAGE_BYTES;
             let count = (PAGE_BYTES - start).min(end - index);
             let source = &bytes[index - offset..index - offset + count];
             Arc::make_mut(&mut self.pages[page])[start..start + count].copy_from_slice(source);
@@ -53,7 +54,8 @@ impl Image {
     fn read(&self, offset: usize, out: &mut [u8]) {
         let mut done = 0;
         while done < out.len() {
-            let (page, start) = ((offset + done) / PAGE_BYTES, (offset + done) % PAGE_BYTES);
+            let page = (offset + done) / PAGE_BYTES;
+            let start = (offset + done) % PAGE_BYTES;
             let count = (PAGE_BYTES - start).min(out.len() - done);
             out[done..done + count].copy_from_slice(&self.pages[page][start..start + count]);
             done += count;

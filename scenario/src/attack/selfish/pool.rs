@@ -117,7 +117,8 @@ impl Run {
             *(if is_near { &mut ties.others_on_pool } else { &mut ties.others_on_others }) += 1;
         }
         let finder = if is_near { &mut self.near } else { &mut self.far };
-        let (block, from) = (finder.mine(self.now, nonce), finder.own);
+        let block = finder.mine(self.now, nonce);
+        let from = finder.own;
         self.pool.receive_block(self.now, from, &block);
         let action = self.selfish.on_others_block();
         let answer = self.release(action);

@@ -24,7 +24,8 @@ fn the_report_depends_on_the_seed_but_not_on_the_number_of_threads() {
     assert_ne!(run(&SelfishMiningGrid { seed: 2, ..small() }, 3).cells, report.cells);
     // A cell does not depend on the rest of the grid.
     let alone = run(&SelfishMiningGrid { alphas: vec![0.3], gammas: vec![0.7], ..small() }, 2);
-    let (alone, in_grid) = (&alone.cells[0], &report.cells[4]);
+    let alone = &alone.cells[0];
+    let in_grid = &report.cells[4];
     assert_eq!(
         (alone.interval, alone.ties, alone.pool_main),
         (in_grid.interval, in_grid.ties, in_grid.pool_main)

@@ -69,10 +69,8 @@ fn rosenfelds_published_values_are_reproduced_to_the_last_digit() {
 fn rosenfelds_formula_equals_the_incomplete_beta_function() {
     for share in [0.01, 0.1, 0.25, 0.4, 0.45, 0.499] {
         for confirmations in [1, 2, 7, 40, 100] {
-            let (sum, beta) = (
-                rosenfeld(share, confirmations),
-                beta_reg(confirmations as f64, 0.5, 4.0 * share * (1.0 - share)),
-            );
+            let sum = rosenfeld(share, confirmations);
+            let beta = beta_reg(confirmations as f64, 0.5, 4.0 * share * (1.0 - share));
             assert!(
                 (sum - beta).abs() <= 1e-8 * beta,
                 "q = {share}, z = {confirmations}: {sum}, {beta}"
@@ -126,7 +124,8 @@ fn the_formula_agrees_with_the_recursion_if_the_attacker_gives_up() {
                         wait: Wait::Raced,
                         behind_max,
                     };
-                    let (fast, slow) = (success(&params), by_recursion(&params));
+                    let fast = success(&params);
+                    let slow = by_recursion(&params);
                     assert!(
                         (fast - slow).abs() < 1e-9,
                         "{params:?}: formula {fast}, recursion {slow}"
@@ -415,7 +414,8 @@ fn reorganisation_depths_agree_with_a_manual_calculation() {
     };
     let all = depths(&params, 1e-9);
     assert_close(all[0], success(&params), 1e-12);
-    let (p, q) = (0.75_f64, 0.25_f64);
+    let p = 0.75_f64;
+    let q = 0.25_f64;
     // The attacker finds 0, 1, or at least 2 blocks before the first honest one with the
     // probabilities p, pq and q². With two it wins. There is a tie if it found one, or if it found
     // none and finds the next.

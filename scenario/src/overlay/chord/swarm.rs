@@ -56,7 +56,8 @@ impl SeedRun {
         config.params.successors = 3 + rng.below(6) as usize;
         config.params.shortcut = rng.below(4) > 0;
         config.params.replicas = REPLICAS;
-        let (delay_min, delay_max) = (1 + rng.below(20), 21 + rng.below(80));
+        let delay_min = 1 + rng.below(20);
+        let delay_max = 21 + rng.below(80);
         // Delays are bounded, so that no request times out without faults.
         config.links.jitter =
             Some(Distribution::Uniform { least: Span::ZERO, most: Span::from_millis(delay_min) });
@@ -106,7 +107,8 @@ impl SeedRun {
 
     /// Injects a random fault. Crashed peers keep their disks.
     fn inject_fault(&mut self) {
-        let (peer, restarted_peer) = (self.random_peer(), self.random_peer());
+        let peer = self.random_peer();
+        let restarted_peer = self.random_peer();
         match self.rng.below(6) {
             0 => {
                 self.left.push(peer);

@@ -202,7 +202,8 @@ impl ChordNetwork {
     pub(super) fn build(config: &ComparisonConfig, settings: ComparisonSettings) -> Self {
         let mut config =
             RingConfig { links: default_links(), ..RingConfig::new(config.seed, config.peers) };
-        (config.params.time_out, config.params.replicas) = (settings.timeout, settings.replicas);
+        config.params.time_out = settings.timeout;
+        config.params.replicas = settings.replicas;
         let peers_by_id = peers_by_id(config.peers, |peer| config.node(peer));
         let ring = Ring::build_with_protocol(config, FINGER_REPAIR_TIME);
         Self { ring, requests: Vec::new(), peers_by_id }
@@ -352,7 +353,8 @@ mod tests {
         let config = ComparisonConfig::new(Mode::Chord, 64, 100, 1);
         let (network, query_count) =
             run_workload(ChordNetwork::build(&config, ComparisonSettings::default()), &config);
-        let (mut reported, mut timeouts) = (0, 0);
+        let mut reported = 0;
+        let mut timeouts = 0;
         for (_, number) in &network.requests {
             let cost = network.ring.answer(*number).expect("every query completes").cost;
             reported += u64::from(cost.messages);
@@ -372,7 +374,9 @@ mod tests {
         };
         let (mut network, query_count) =
             run_workload(KademliaNetwork::build(&config, ComparisonSettings::default()), &config);
-        let (mut reported, mut entry_count, mut timeouts) = (0, 0, 0);
+        let mut reported = 0;
+        let mut entry_count = 0;
+        let mut timeouts = 0;
         let tagged = network.sent(&[QUERY_KIND]).messages;
         for request in network.network.take_completed() {
             let RequestResult::Got(Ok(entries)) = &request.answer else { continue };

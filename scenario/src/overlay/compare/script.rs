@@ -84,8 +84,8 @@ impl Script {
         let first_client = 1 + u32::from(self.settings.replicas);
         let interval = (SPAN - RESPONSE_TIME) / config.queries;
         for index in 0..config.queries {
-            let (at, item) =
-                (self.queries_start + interval / 2 + interval * index, popularity.draw(&mut rng));
+            let at = self.queries_start + interval / 2 + interval * index;
+            let item = popularity.draw(&mut rng);
             let mut candidates = (0..DRAWS_MAX).filter_map(|_| {
                 let peer =
                     PeerId(first_client + rng.below(u64::from(config.peers - first_client)) as u32);
@@ -127,17 +127,20 @@ impl Script {
 
     /// The total online time of all peers during the queries.
     pub(super) fn online_time(&self) -> Duration {
-        let (queries_start, queries_end) = (self.queries_start, self.queries_start + SPAN);
+        let queries_start = self.queries_start;
+        let queries_end = self.queries_start + SPAN;
         let online_time_of_peer = |times: &Vec<Duration>| {
             let ends = times.iter().copied().chain([queries_end]);
-            let (mut is_online, mut since, mut online_time) =
-                (true, Duration::ZERO, Duration::ZERO);
+            let mut is_online = true;
+            let mut since = Duration::ZERO;
+            let mut online_time = Duration::ZERO;
             for at in ends {
                 if is_online {
                     online_time += at.clamp(queries_start, queries_end)
                         - since.clamp(queries_start, queries_end);
                 }
-                (is_online, since) = (!is_online, at);
+                is_online = !is_online;
+                since = at;
             }
             online_time
         };
@@ -341,7 +344,8 @@ mod tests {
         // Item 0 gets a tenth of the 2,000 queries if all ten items are equally popular. By Zipf's
         // law it is the most popular item, and gets 1 / 2.929 of them (2.929 = 1 + 1/2 + … + 1/10).
         // Five standard deviations are 67 and 106 queries.
-        let (uniform, zipf) = (queries_for_top_item(0.0), queries_for_top_item(1.0));
+        let uniform = queries_for_top_item(0.0);
+        let zipf = queries_for_top_item(1.0);
         assert!((uniform - 200).abs() < 67, "{uniform}");
         assert!((zipf - 683).abs() < 106, "{zipf}");
     }

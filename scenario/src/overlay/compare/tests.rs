@@ -33,7 +33,8 @@ fn the_timeout_bounds_the_wait_for_a_peer_that_has_left_in_every_table_and_index
             });
             figures.latency.expect("some queries succeed").p99_ms
         };
-        let (short, long) = (slowest(1), slowest(8));
+        let short = slowest(1);
+        let long = slowest(8);
         assert!(
             (1_000.0..8_000.0).contains(&short) && long >= 8_000.0,
             "{mode}: {short} and {long} ms"
@@ -45,19 +46,22 @@ fn the_timeout_bounds_the_wait_for_a_peer_that_has_left_in_every_table_and_index
 fn index_servers_fail_like_all_peers_unless_they_are_stable() {
     let success = |replicas, stable_servers| {
         let change = |it: &mut ComparisonSettings| {
-            (it.replicas, it.stable_servers) = (replicas, stable_servers)
+            it.replicas = replicas;
+            it.stable_servers = stable_servers;
         };
         with(&with_heavy_churn(Mode::Index, 100), change).success
     };
-    let (one, three, stable) = (success(1, false), success(3, false), success(1, true));
+    let one = success(1, false);
+    let three = success(3, false);
+    let stable = success(1, true);
     assert!(one < 0.6 && one + 0.1 < three && three + 0.1 < stable, "{one}, {three} and {stable}");
 }
 
 #[test]
 fn floods_that_replace_lost_neighbours_keep_finding_items() {
     let config = with_heavy_churn(Mode::Flood, 200);
-    let (replacing, fixed) =
-        (measure(&config), with(&config, |settings| settings.replace_neighbours = false));
+    let replacing = measure(&config);
+    let fixed = with(&config, |settings| settings.replace_neighbours = false);
     assert!(replacing.success > 0.97 && fixed.success < 0.9, "{replacing:?} and {fixed:?}");
     // About 100 peers are online, and each forwards a query to three neighbours.
     assert!((250.0..400.0).contains(&replacing.messages_per_question), "{replacing:?}");
@@ -110,7 +114,8 @@ fn two_runs_have_equal_results_only_if_their_seeds_are_equal() {
     for mode in Mode::ALL {
         let run = |seed| measure(&ComparisonConfig::new(mode, 64, 50, seed));
         assert_eq!(run(1), run(1), "{mode}");
-        let (first, second) = (run(1), run(2));
+        let first = run(1);
+        let second = run(2);
         assert_ne!(first.digest, second.digest, "{mode}");
         assert_ne!(first.latency, second.latency, "{mode}");
     }
@@ -190,7 +195,8 @@ fn a_flood_does_not_find_items_beyond_its_seven_hops() {
         let config = ComparisonConfig::new(Mode::Flood, peers, 100, 1);
         measure(&ComparisonConfig { copies: config.things, ..config })
     };
-    let (small, large) = (with_one_copy_per_item(64), with_one_copy_per_item(10_000));
+    let small = with_one_copy_per_item(64);
+    let large = with_one_copy_per_item(10_000);
     assert!(small.success > 0.9, "{small:?}");
     // In the large network, a query has 4 + 4 * 3 + … + 4 * 3^6 = 4,372 paths, and several paths
     // may end at one peer. They reach 1 - e^-0.44 = 0.35 of the 10,000 peers. The range allows for
@@ -202,7 +208,8 @@ fn a_flood_does_not_find_items_beyond_its_seven_hops() {
 fn maintenance_traffic_does_not_depend_on_the_number_of_queries() {
     for mode in [Mode::Chord, Mode::Index, Mode::Superpeer] {
         let upkeep = |queries| figures(mode, 64, queries).upkeep_messages_per_peer_s;
-        let (one_query, many_queries) = (upkeep(1), upkeep(2_000));
+        let one_query = upkeep(1);
+        let many_queries = upkeep(2_000);
         assert!(one_query > 0.0, "{mode}");
         assert!(
             (one_query - many_queries).abs() < 0.01 * one_query,
@@ -224,8 +231,8 @@ fn under_churn_most_queries_succeed_and_hash_tables_send_more_maintenance() {
         assert!(figures.asked > 250, "{mode}: {figures:?}");
         assert!(figures.success > 0.9, "{mode}: {figures:?}");
         if matches!(mode, Mode::Chord | Mode::Kademlia) {
-            let (with, without) =
-                (figures.upkeep_messages_per_peer_s, without_churn.upkeep_messages_per_peer_s);
+            let with = figures.upkeep_messages_per_peer_s;
+            let without = without_churn.upkeep_messages_per_peer_s;
             assert!(
                 with > without,
                 "{mode}: {with} maintenance messages with churn, {without} without"
@@ -241,7 +248,8 @@ fn latency_percentiles_use_the_nearest_rank_and_loads_include_all_peers() {
     assert_eq!(Latency::of(&[7.0]), Some(Latency { p50_ms: 7.0, p95_ms: 7.0, p99_ms: 7.0 }));
     assert_eq!(Latency::of(&[]), None);
     let mut received = vec![1; 200];
-    (received[3], received[7]) = (102, 100);
+    received[3] = 102;
+    received[7] = 100;
     // The 200 peers received 400 messages, 202 of them at the two busiest peers.
     assert_eq!(
         MessageLoad::of(received),

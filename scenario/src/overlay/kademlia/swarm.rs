@@ -137,7 +137,8 @@ pub fn generate(seed: u64) -> RandomNetwork {
     }
     if one_in(rng, 2) {
         for _ in 0..within(rng, 1, 4) {
-            let (at, crashing) = (rng.below(secs), group(rng, peers, u64::from(peers) / 2));
+            let at = rng.below(secs);
+            let crashing = group(rng, peers, u64::from(peers) / 2);
             if !one_in(rng, 3) {
                 actions.push((at + within(rng, 1, 120), NetworkAction::Start(crashing.clone())));
             }
@@ -192,7 +193,8 @@ pub fn run_checked(generated: RandomNetwork) -> KademliaReport {
     config.params.publish = 2 * REPUBLISH;
     config.params.request_time = Duration::from_secs(2);
     let network = Network::new(config);
-    let (seed, peers) = (generated.seed, generated.peers);
+    let seed = generated.seed;
+    let peers = generated.peers;
     let mut checker = Checker {
         generated,
         network,
@@ -207,7 +209,9 @@ pub fn run_checked(generated: RandomNetwork) -> KademliaReport {
         Err(panic) => Verdict::Broken(crate::run::reason_of(&*panic)),
     };
     let net = checker.network.net();
-    let (step, at, digest) = (net.stats().steps, net.now(), net.digest());
+    let step = net.stats().steps;
+    let at = net.now();
+    let digest = net.digest();
     checker.counts.insert("crashes", net.stats().crashes);
     KademliaReport { seed, peers, verdict, step, at, digest, counts: checker.counts }
 }

@@ -99,7 +99,8 @@ mod tests {
 
     #[test]
     fn ranks_are_drawn_by_zipfs_law() {
-        let (law, mut rng) = (Zipf::new(4, 1.0), Rng::new(1, 0, "zipf"));
+        let law = Zipf::new(4, 1.0);
+        let mut rng = Rng::new(1, 0, "zipf");
         let mut times = [0_u32; 4];
         for _ in 0..25_000 {
             times[law.draw(&mut rng)] += 1;

@@ -20,7 +20,8 @@ pub(super) fn reachable(
     hops: u32,
     mut neighbours: impl FnMut(PeerId) -> Vec<PeerId>,
 ) -> BTreeSet<PeerId> {
-    let (mut reached, mut queue) = (BTreeSet::from([from]), VecDeque::from([(from, 0)]));
+    let mut reached = BTreeSet::from([from]);
+    let mut queue = VecDeque::from([(from, 0)]);
     while let Some((peer, distance)) = queue.pop_front() {
         if distance == hops {
             continue;

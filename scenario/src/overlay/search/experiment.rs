@@ -220,7 +220,8 @@ impl<M: SearchProtocol, F: FnMut(Node) -> M::Params> SearchExperiment<M, F> {
             return;
         }
         let query = QueryId(self.records.len() as u64);
-        let (at, life) = (net.now(), self.start_count(peer));
+        let at = net.now();
+        let life = self.start_count(peer);
         let record = SearchRecord {
             peer,
             question: question.clone(),

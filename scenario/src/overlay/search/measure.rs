@@ -90,8 +90,8 @@ impl SearchConfig {
     }
 
     fn graph(&self) -> Graph {
-        let (mut rng, no_files) =
-            (Rng::new(self.seed, 0, "topology"), |_: &str| unreachable!("no model has a file"));
+        let mut rng = Rng::new(self.seed, 0, "topology");
+        let no_files = |_: &str| unreachable!("no model has a file");
         self.topology.build(self.peers, &mut rng, no_files).expect("the topology is valid")
     }
 
@@ -331,7 +331,9 @@ fn figures<M: SearchProtocol>(
     before: &Totals,
     wall: Duration,
 ) -> SearchFigures {
-    let (net, searches, after) = (world.net(), world.experiment().searches(), Totals::of(world));
+    let net = world.net();
+    let searches = world.experiment().searches();
+    let after = Totals::of(world);
     let found: Vec<_> = searches.iter().filter(|record| !record.hits.is_empty()).collect();
     let failed =
         searches.iter().filter(|record| matches!(record.ended, Some((_, _, Err(_))))).count();

@@ -163,7 +163,8 @@ pub fn run_seed(kind: SearchKind, seed: u64) -> SearchRun {
             network.run::<Index>(make_params, |_| (), &())
         }
         SearchKind::Superpeer => {
-            let (redundancy, leaves_max) = (network.redundancy, network.leaves_max);
+            let redundancy = network.redundancy;
+            let leaves_max = network.leaves_max;
             let make_params = move |own: Node| {
                 let rule = ElectionRule {
                     uptime_min: Duration::from_secs(60),
@@ -285,7 +286,8 @@ impl RandomNetwork {
         let result = catch_unwind(AssertUnwindSafe(|| {
             self.check_searches(&mut world, healed, final_options)
         }));
-        let (net, experiment) = (world.net(), world.experiment());
+        let net = world.net();
+        let experiment = world.experiment();
         let is_after_healing = |record: &&super::SearchRecord| record.at > healed;
         let has_failed =
             |record: &&super::SearchRecord| matches!(record.ended, Some((_, _, Err(_))));
@@ -367,7 +369,8 @@ impl RandomNetwork {
         let mut now = healed + self.settling_time();
         world.run(now, u64::MAX);
         for _ in 0..6 {
-            let (peer, question) = (self.peer(), self.question());
+            let peer = self.peer();
+            let question = self.question();
             let number = world.experiment().searches().len();
             world
                 .net_mut()
@@ -383,7 +386,8 @@ impl RandomNetwork {
                 return verdict;
             }
         }
-        let (experiment, net) = (world.experiment(), world.net());
+        let experiment = world.experiment();
+        let net = world.net();
         if let Some(fault) = experiment.faults().first() {
             return OverlayVerdict::Unsafe(fault.clone());
         }
@@ -462,13 +466,14 @@ impl RandomNetwork {
         let missing =
             required.difference(&found).next().filter(|_| self.is_exhaustive && !may_be_truncated);
         if let Some(missing) = missing {
-            let (ended, count) = (&record.ended, (found.len(), required.len()));
+            let ended = &record.ended;
+            let count = (found.len(), required.len());
             let reason = format!(
                 "search {number} of {:?} for {:?} missed {missing:?}",
                 record.peer, record.question
             );
-            let (net, of) =
-                (world.net(), |peer| world.net().protocol(peer).map(SearchProtocol::next_hops));
+            let net = world.net();
+            let of = |peer| world.net().protocol(peer).map(SearchProtocol::next_hops);
             let servers: Vec<_> = net
                 .peers()
                 .filter(|peer| net.protocol(*peer).is_some_and(SearchProtocol::serves))

@@ -17,8 +17,8 @@ pub(super) fn parse(text: &str, peers: u32) -> Result<Graph, ModelError> {
     lines
         .next_if(|(_, line)| line.get(..4).is_some_and(|start| start.eq_ignore_ascii_case("sep=")));
     let header = lines.next_if(|(_, line)| is_header(line));
-    let (names, first) =
-        (header.map_or("", |(_, names)| names), lines.peek().map_or("", |(_, line)| line));
+    let names = header.map_or("", |(_, names)| names);
+    let first = lines.peek().map_or("", |(_, line)| line);
     let has_row_numbers = header.is_some() && has_row_numbers(names, first);
     let mut columns = match header {
         None => Columns { source: 0, target: 1, count: usize::MAX },

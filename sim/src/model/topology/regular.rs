@@ -70,7 +70,8 @@ fn mix(links: &mut Links, rng: &mut Rng) {
     let switches = if count > 1 { SWITCHES } else { 0 };
     for _ in 0..switches {
         // `random` determines both the other link and whether its ends are swapped.
-        let (one, random) = (rng.below(count) as usize, rng.below(2 * count));
+        let one = rng.below(count) as usize;
+        let random = rng.below(2 * count);
         links.switch(one, (random / 2) as usize, random % 2 == 1);
     }
 }
@@ -151,7 +152,8 @@ impl Links {
     /// If `is_swapped`, x and y are exchanged first. Returns false and does nothing if a new link
     /// would be a loop or a duplicate, or if both indices are equal.
     fn switch(&mut self, one: usize, other: usize, is_swapped: bool) -> bool {
-        let ((a, b), (x, y)) = (self.list[one], self.list[other]);
+        let (a, b) = self.list[one];
+        let (x, y) = self.list[other];
         let (x, y) = if is_swapped { (y, x) } else { (x, y) };
         if one == other || !self.may_link(a, x) || !self.may_link(b, y) {
             return false;
@@ -192,7 +194,8 @@ fn pairing(peers: u32, degree: u32, rng: &mut Rng) -> Links {
         rng.shuffle(&mut stubs);
         let mut rejected = Vec::new();
         for pair in stubs.chunks_exact(2) {
-            let (a, b) = (pair[0], pair[1]);
+            let a = pair[0];
+            let b = pair[1];
             if links.may_link(a, b) {
                 links.add(a, b);
                 links.list.push((a, b));

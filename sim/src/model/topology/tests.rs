@@ -63,7 +63,8 @@ fn random_regular_graphs_are_regular_and_connected() {
 fn all_cubic_graphs_of_six_peers_are_equally_likely() {
     // There are 70 labelled graphs of six peers with three links each (OEIS A002829): 60 prisms,
     // and 10 complete bipartite graphs with 3 + 3 peers. Only the prisms have triangles.
-    let (mut prisms, mut seen) = (0, BTreeSet::new());
+    let mut prisms = 0;
+    let mut seen = BTreeSet::new();
     for seed in 0..3_000 {
         let graph =
             build(&Topology::RandomRegular { degree: 3 }, 6, seed).expect("the graph exists");

@@ -18,7 +18,8 @@ fn chaotic_world(seed: u64, filter: TraceFilter) -> World<TestExperiment> {
         let others = (0..5).filter(|other| *other != peer && rng.below(2) == 0).collect();
         let message = Message { number, hops: rng.below(4) as u32, size: 10 };
         let persist = Request::Persist(rng.below(9) as u8, number);
-        let (delay, other) = (Duration::from_millis(rng.below(90)), rng.below(5) as u32);
+        let delay = Duration::from_millis(rng.below(90));
+        let other = rng.below(5) as u32;
         command(
             &mut world,
             peer,
@@ -66,9 +67,11 @@ fn happened_before(events: &[TraceEvent]) -> Vec<Vec<bool>> {
 }
 
 fn filters() -> [TraceFilter; 4] {
-    let (three, two) = (vec![PeerId(1), PeerId(3), PeerId(4)], vec![PeerId(2), PeerId(0)]);
+    let three = vec![PeerId(1), PeerId(3), PeerId(4)];
+    let two = vec![PeerId(2), PeerId(0)];
     let kinds = ["ping", "data", "down"].map(str::to_owned).to_vec();
-    let (from, until) = (Time::from_millis(1_100), Time::from_millis(1_500));
+    let from = Time::from_millis(1_100);
+    let until = Time::from_millis(1_500);
     [
         TraceFilter::default(),
         TraceFilter { peers: three, ..TraceFilter::default() },
@@ -94,7 +97,8 @@ fn earlier_events_have_lower_lamport_clocks() {
 
 #[test]
 fn vector_clocks_order_two_events_exactly_if_one_happened_before_the_other() {
-    let (mut before_count, mut not_before_count) = (0, 0);
+    let mut before_count = 0;
+    let mut not_before_count = 0;
     for seed in 0..20 {
         let world = chaotic_world(seed, TraceFilter::default());
         let all = trace(&world).events();

@@ -146,14 +146,15 @@ fn slices_of_a_peer_do_not_overlap_and_arrows_end_inside_slices() {
                 .map(|end| (end["id"].as_u64().expect("arrow ids are numbers"), end))
                 .collect()
         };
-        let (starts, finishes) = (ends("s"), ends("f"));
+        let starts = ends("s");
+        let finishes = ends("f");
         assert_eq!(starts.len(), with_phase("s").len(), "arrow ids must be unique");
         assert_eq!(finishes.len(), with_phase("f").len(), "arrow ids must be unique");
         assert!(starts.keys().eq(finishes.keys()), "each arrow must have two ends");
         assert!(starts.len() > 40, "expected more than 40 arrows, found {}", starts.len());
         for end in starts.values().chain(finishes.values()) {
-            let (thread, at) =
-                (end["tid"].as_u64().expect("thread ids are numbers"), nanos(&end["ts"]));
+            let thread = end["tid"].as_u64().expect("thread ids are numbers");
+            let at = nanos(&end["ts"]);
             let slices_around = slices[&thread]
                 .iter()
                 .filter(|(begin, end, is_message)| *begin <= at && at < *end && *is_message);

@@ -54,7 +54,8 @@ fn each_message_has_its_own_jitter() {
         (0..).zip(arrivals(&world, 1)).map(|(number, at)| at - number * 10_000_000).collect();
     assert_eq!(delays.len(), 100);
     assert!(delays.iter().all(|delay| (51_000_000..=59_000_000).contains(delay)), "{delays:?}");
-    let (min, max) = (delays.iter().min(), delays.iter().max());
+    let min = delays.iter().min();
+    let max = delays.iter().max();
     assert!(min < Some(&52_000_000), "the shortest delay must be below 52 ms: {min:?}");
     assert!(max > Some(&58_000_000), "the longest delay must be above 58 ms: {max:?}");
 }

@@ -11,7 +11,8 @@ fn placed(peers: u32, places: Vec<Place>) -> World<TestExperiment> {
 
 /// Peers whose processor needs 10 ms for a message, and no time for anything else.
 fn slow(peers: &[u32], cores: u32, shared: bool) -> Place {
-    let (message, kilobyte) = (Span::from_millis(10), Span::ZERO);
+    let message = Span::from_millis(10);
+    let kilobyte = Span::ZERO;
     let processor = Processor { cores, shared, message, kilobyte, ..Processor::default() };
     Place { peers: peers.to_vec(), processor: Some(processor), ..Place::default() }
 }
@@ -109,7 +110,8 @@ fn counting_the_work_does_not_change_a_run() {
         advance(&mut world, SECOND);
         (world.net().digest(), world.net().processor_time())
     };
-    let ((plain, nothing), (counted, time)) = (run(false), run(true));
+    let (plain, nothing) = run(false);
+    let (counted, time) = run(true);
     assert_eq!((plain, nothing), (counted, Duration::ZERO));
     assert!(
         time > 24 * Processor::default().message.duration(),
@@ -119,7 +121,9 @@ fn counting_the_work_does_not_change_a_run() {
 
 #[test]
 fn a_commit_waits_for_a_core_and_the_sync_for_the_commit() {
-    let (commit, record, message) = (Span::from_millis(10), Span::from_millis(1), Span::ZERO);
+    let commit = Span::from_millis(10);
+    let record = Span::from_millis(1);
+    let message = Span::ZERO;
     let processor =
         Processor { cores: 1, shared: true, commit, record, message, ..Processor::default() };
     let place = Place { peers: vec![0, 1, 2], processor: Some(processor), ..Place::default() };

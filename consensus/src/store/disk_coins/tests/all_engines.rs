@@ -225,7 +225,9 @@ fn a_validator_reads_the_coins_of_a_proposal_before_it_votes() {
     node.authenticate(P1, validator_key(0).public());
     let proposal = Branch::new(&chain).changed_block(&[payment(&chain, 0)], |_, _| {});
     let proposal = proposal.with_certificate(Certificate::none());
-    let (height, id, parent) = (proposal.height(), proposal.id(), proposal.header().parent);
+    let height = proposal.height();
+    let id = proposal.id();
+    let parent = proposal.header().parent;
     let order = PrePrepare(Order { view: View(0), height, id, parent });
     let order = Signed::new(&rules(&chain), &identity(0), order);
     let effects =

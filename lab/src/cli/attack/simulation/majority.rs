@@ -108,8 +108,8 @@ fn text(shell: Shell, report: &DoubleSpendGridReport) -> String {
 }
 
 fn success_plot(report: &DoubleSpendGridReport) -> Plot {
-    let (delay_count, confirmations_count) =
-        (report.grid.delays.len(), report.grid.confirmations.len());
+    let delay_count = report.grid.delays.len();
+    let confirmations_count = report.grid.confirmations.len();
     // The cells are ordered by share, then by confirmations, then by delay.
     let lines = (0..report.grid.shares.len())
         .flat_map(|share| (0..delay_count).map(move |delay| (share, delay)));
@@ -120,7 +120,8 @@ fn success_plot(report: &DoubleSpendGridReport) -> Plot {
         let cells = || {
             (0..confirmations_count).filter_map(move |index| report.cells.get(cell_index(index)))
         };
-        let (share, delay) = (report.grid.shares[share_index], report.grid.delays[delay_index]);
+        let share = report.grid.shares[share_index];
+        let delay = report.grid.delays[delay_index];
         let points = cells().filter(|cell| !cell.is_untested && cell.runs > 0).map(|cell| Point {
             x: cell.confirmations as f64,
             y: cell.success,
