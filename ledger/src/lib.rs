@@ -80,7 +80,7 @@ pub use payment::{OutPoint, Output, OutputKind, Payment, TX_BYTES_MAX, Tx, TxInp
 pub use payment_builder::{PaymentBuilder, PaymentError, choose_coins, lock_stake, unlock_stake};
 pub use rules::{LedgerParams, Rules, StakeRules};
 pub use signature_count::SignatureCount;
-pub use signature_memo::remember_valid_signatures;
+pub use signature_memo::{remember_valid_signatures, verify_every_signature};
 pub use stake::{
     STAKE_HISTORY_BLOCKS, SlashedStake, StakeHistory, StoredStakeHistory, StoredStakes, stake_draw,
     stake_threshold,

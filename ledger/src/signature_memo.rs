@@ -4,9 +4,10 @@
 //!
 //! Each slot of a fixed table has 64 bits of a digest over key, message and signature, and the
 //! slot's position stands for 16 more. That rules out mistakes, but would be a poor defence against
-//! a peer that searches for a match. Nodes of real networks therefore never turn this on.
+//! a peer that searches for a match. The memo serves the whole process, so nodes of real networks
+//! and benchmarks of signatures turn it off for good, with [`verify_every_signature`].
 
-use core::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use core::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 
 use sha2::{Digest, Sha256};
 
@@ -14,13 +15,45 @@ use crate::{PublicKey, Signature};
 
 const SLOTS: usize = 1 << 16;
 
-static IS_ON: AtomicBool = AtomicBool::new(false);
+static SWITCH: Switch = Switch::new();
 static VALID: [AtomicU64; SLOTS] = [const { AtomicU64::new(0) }; SLOTS];
 
 /// From now on, verifies no signature that was made or found to be valid in this process. Only for
-/// simulations: see the module's reasons.
+/// simulations: it is no defence against a hostile peer. Does nothing in a process that has called
+/// [`verify_every_signature`].
 pub fn remember_valid_signatures() {
-    IS_ON.store(true, Ordering::Relaxed);
+    SWITCH.turn_on();
+}
+
+/// From now on, verifies every signature in this process, even if a simulation in it calls
+/// [`remember_valid_signatures`] before or afterwards.
+pub fn verify_every_signature() {
+    SWITCH.forbid();
+}
+
+/// Whether the memo is used. The state only rises, so the order of calls does not matter.
+struct Switch(AtomicU8);
+
+impl Switch {
+    const OFF: u8 = 0;
+    const ON: u8 = 1;
+    const FORBIDDEN: u8 = 2;
+
+    const fn new() -> Self {
+        Self(AtomicU8::new(Self::OFF))
+    }
+
+    fn turn_on(&self) {
+        self.0.fetch_max(Self::ON, Ordering::Relaxed);
+    }
+
+    fn forbid(&self) {
+        self.0.store(Self::FORBIDDEN, Ordering::Relaxed);
+    }
+
+    fn is_on(&self) -> bool {
+        self.0.load(Ordering::Relaxed) == Self::ON
+    }
 }
 
 /// The key, the signature and the message, hashed. `None` unless valid signatures are remembered.
@@ -29,7 +62,7 @@ pub(crate) fn digest(
     signature: Signature,
     message: &[u8],
 ) -> Option<SignatureDigest> {
-    IS_ON.load(Ordering::Relaxed).then(|| {
+    SWITCH.is_on().then(|| {
         let hash =
             Sha256::new().chain_update(key.0).chain_update(signature.0).chain_update(message);
         SignatureDigest(hash.finalize().into())
@@ -60,25 +93,20 @@ impl SignatureDigest {
 
 #[cfg(test)]
 mod tests {
-    use crate::{SecretKey, Signature, SignatureBatch, remember_valid_signatures};
+    use super::*;
 
     #[test]
-    fn remembered_signatures_are_valid_for_their_key_and_message_only() {
-        remember_valid_signatures();
-        let secret = SecretKey::from_bytes([9; 32]);
-        let signature = secret.sign(b"a message");
-        let batch_is_valid = |message: &[u8], signature: Signature| {
-            let mut batch = SignatureBatch::new();
-            batch.queue(secret.public(), signature, message);
-            batch.verify()
-        };
-        for _ in 0..2 {
-            assert!(secret.public().verify(b"a message", &signature));
-            assert!(batch_is_valid(b"a message", signature));
-            assert!(!secret.public().verify(b"a massage", &signature));
-            assert!(!batch_is_valid(b"a massage", signature));
-            assert!(!secret.public().verify(b"a message", &Signature::NONE));
-            assert!(!SecretKey::from_bytes([8; 32]).public().verify(b"a message", &signature));
-        }
+    fn a_forbidden_memo_stays_off_whichever_call_comes_first() {
+        let simulation_first = Switch::new();
+        assert!(!simulation_first.is_on());
+        simulation_first.turn_on();
+        assert!(simulation_first.is_on());
+        simulation_first.forbid();
+        assert!(!simulation_first.is_on());
+
+        let node_first = Switch::new();
+        node_first.forbid();
+        node_first.turn_on();
+        assert!(!node_first.is_on());
     }
 }

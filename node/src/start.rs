@@ -193,6 +193,7 @@ impl StartError {
 /// Runs the node that the configuration describes until SIGTERM or Ctrl-C. Calls `on_ready` as soon
 /// as the node has read its chain from disk.
 pub fn run(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), StartError> {
+    synod_ledger::verify_every_signature();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(WORKERS)
         .thread_name("synod-io")

@@ -115,10 +115,8 @@ impl Trial {
     }
 
     fn new(plan: Plan) -> Self {
-        if plan.chain.other().is_some() {
-            // Unlike those of pBFT, its votes do not share their verdicts among the receivers.
-            synod_ledger::remember_valid_signatures();
-        }
+        // This saves real time only: a peer's simulated processor pays for every signature.
+        synod_ledger::remember_valid_signatures();
         // Only proof of work has a mining race.
         let (rate, target) = match plan.chain.pow() {
             Some(pow) => (plan.hash_rate / pow.block_time().as_secs_f64(), pow.params().target),

@@ -19,6 +19,7 @@ const ROUNDS: usize = 9;
 /// Payments per second in `State::connect` with all checks, relative to signatures per second in
 /// batches of 1,024.
 pub fn connect() -> BenchReport {
+    synod_ledger::verify_every_signature();
     let mut builder = ChainBuilder::new(COINS, Duration::from_secs(3_600));
     let warm: Vec<Block> = (0..2).map(|_| builder.next(PAYMENTS)).collect();
     let mut state = state_after(&builder.chain, &warm);

@@ -44,6 +44,8 @@ const TIMEOUT: Duration = Duration::from_secs(300);
 /// Measures how many payments per second a new peer synchronises, relative to connecting the same
 /// blocks in memory.
 pub async fn sync(size: SyncSize, program: &Path) -> Result<BenchReport, LocalnetError> {
+    // The reference connects the blocks in this process.
+    synod_ledger::verify_every_signature();
     let scratch = ScratchDir::new("bench")?;
     let folder = scratch.path();
     let blocks_total = size.empty + size.full;

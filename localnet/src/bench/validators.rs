@@ -137,6 +137,7 @@ fn compared_with_honest(
 /// The number of payments per second that the signature checks allow, if every validator verifies
 /// every payment and all cores do nothing else.
 fn limit() -> f64 {
+    synod_ledger::verify_every_signature();
     let secret = SecretKey::from_bytes([7; 32]);
     let messages: Vec<[u8; 32]> = (0..BATCH as u64)
         .map(|number| {

@@ -159,7 +159,6 @@ pub(super) fn run_with_limit(plan: Plan, events_max: u64) -> RunReport {
 /// Creates the simulation of a plan for [`run_world_with_oracles`]. It ignores the plan's
 /// [`Stop::blocks`], because the oracles decide when the run ends.
 pub fn world(plan: Plan) -> World<Trial> {
-    synod_ledger::remember_valid_signatures();
     let stop = Stop { blocks: u64::MAX, ..plan.stop };
     Trial::world(Plan { stop, ..plan })
 }
