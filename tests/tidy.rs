@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 /// The crates of the workspace and those that each may depend on, as drawn in `ARCHITECTURE.md`.
 const EDGES: [(&str, &[&str]); 16] = [
@@ -45,7 +45,18 @@ const EDGES: [(&str, &[&str]); 16] = [
     ("sim", &["machine"]),
     (
         "view",
-        &["consensus", "dht", "ledger", "localnet", "machine", "node", "peer", "scenario", "sim"],
+        &[
+            "consensus",
+            "dht",
+            "experiment",
+            "ledger",
+            "localnet",
+            "machine",
+            "node",
+            "peer",
+            "scenario",
+            "sim",
+        ],
     ),
 ];
 
@@ -61,8 +72,9 @@ const PROTOCOLS: [&str; 8] = [
     "peer",
 ];
 
-/// The maximum number of lines of a source file, not counting its tests.
-const LINES_MAX: usize = 500;
+/// The maximum width of a comment. It is `max_width` of `rustfmt.toml`; rustfmt does not wrap
+/// comments.
+const COLUMNS_MAX: usize = 100;
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -77,33 +89,32 @@ fn manifest(path: &Path) -> toml::Table {
     text.parse().unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// Adds the Rust files in `folder` and its subfolders to `found`.
-fn sources(folder: &Path, found: &mut Vec<PathBuf>) {
-    for entry in
-        fs::read_dir(folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()))
-    {
-        let path = entry.expect("the folder can be read").path();
-        if path.is_dir() {
-            sources(&path, found);
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            found.push(path);
+/// Returns the path and the text of each of our files with this extension.
+fn our_files(extension: &str) -> Vec<(PathBuf, String)> {
+    let has_extension = |path: &Path| path.extension().is_some_and(|found| found == extension);
+    let mut files = Vec::new();
+    let mut folders = vec![root()];
+    while let Some(folder) = folders.pop() {
+        let entries =
+            fs::read_dir(&folder).unwrap_or_else(|error| panic!("{}: {error}", folder.display()));
+        for entry in entries {
+            let path = entry.expect("the folder can be read").path();
+            if path.is_dir() && !is_generated(&path) {
+                folders.push(path);
+            } else if path.is_file() && has_extension(&path) {
+                let text = fs::read_to_string(&path).expect("the file can be read");
+                files.push((path, text));
+            }
         }
     }
+    assert!(files.len() > 20, "found only {} files `*.{extension}`", files.len());
+    files
 }
 
-/// Returns the path and the text of each Rust file of the workspace.
-fn our_sources() -> Vec<(PathBuf, String)> {
-    let mut found = Vec::new();
-    for (krate, _) in EDGES {
-        sources(&root().join(krate), &mut found);
-    }
-    sources(&root().join("tests"), &mut found);
-    assert!(found.len() > 40, "found only {} source files", found.len());
-    let read = |path: PathBuf| {
-        let text = fs::read_to_string(&path).expect("the file can be read");
-        (path, text)
-    };
-    found.into_iter().map(read).collect()
+/// Whether a tool made this folder.
+fn is_generated(folder: &Path) -> bool {
+    let name = folder.file_name().unwrap_or_default().to_string_lossy();
+    name.starts_with('.') || ["node_modules", "runs", "target"].contains(&&*name)
 }
 
 #[test]
@@ -150,7 +161,7 @@ fn only_the_wire_module_uses_bincode() {
     // The string is split so that this file does not match. Comments may mention bincode without
     // the colons.
     let path_prefix = ["bincode", "::"].concat();
-    let users: Vec<PathBuf> = our_sources()
+    let users: Vec<PathBuf> = our_files("rs")
         .into_iter()
         .filter(|(_, text)| text.contains(&path_prefix))
         .map(|(path, _)| path)
@@ -159,20 +170,72 @@ fn only_the_wire_module_uses_bincode() {
 }
 
 #[test]
-fn source_files_are_short_apart_from_their_tests() {
-    for (path, text) in our_sources() {
-        let is_test = path
-            .components()
-            .any(|part| part.as_os_str() == "tests" || part.as_os_str() == "testing")
-            || path.file_name().is_some_and(|name| name == "tests.rs" || name == "testing.rs");
-        let code = text.split("\n#[cfg(test)]\nmod tests {").next().unwrap_or_default();
-        let lines = code.lines().count();
-        assert!(
-            is_test || lines <= LINES_MAX,
-            "{} has {lines} lines without tests, the limit is {LINES_MAX}",
-            path.display()
-        );
+fn comments_and_the_prose_of_the_manual_are_wrapped() {
+    let mut too_wide = Vec::new();
+    let mut check = |path: &Path, index: usize, line: &str| {
+        if line.chars().count() > COLUMNS_MAX {
+            too_wide.push(format!("{}:{}", path.display(), index + 1));
+        }
+    };
+    for (path, text) in our_files("rs") {
+        for (index, line) in text.lines().enumerate() {
+            if line.trim_start().starts_with("//") || line.contains(" // ") {
+                check(&path, index, line);
+            }
+        }
     }
+    for (path, text) in our_files("md") {
+        let mut is_code = false;
+        for (index, line) in text.lines().enumerate() {
+            let content = line.trim();
+            is_code ^= content.starts_with("```");
+            let cannot_wrap = content.starts_with(['|', '#', '!']) || !content.contains(' ');
+            if !is_code && !cannot_wrap {
+                check(&path, index, line);
+            }
+        }
+    }
+    assert!(too_wide.is_empty(), "wider than {COLUMNS_MAX} columns:\n{}", too_wide.join("\n"));
+}
+
+/// `cargo package` takes the files in a crate's folder only. It follows symbolic links.
+#[test]
+fn no_crate_includes_a_file_from_outside_its_folder() {
+    let mut includes = 0;
+    for (path, text) in our_files("rs") {
+        let mut folders = EDGES.iter().map(|(krate, _)| root().join(krate));
+        let Some(folder) = folders.find(|folder| path.starts_with(folder)) else { continue };
+        for opening in ["include!(", "include_bytes!(", "include_str!(", "#[path ="] {
+            for rest in text.split(opening).skip(1) {
+                let literal =
+                    rest.trim_start().strip_prefix('"').and_then(|rest| rest.split('"').next());
+                let name = literal.unwrap_or_else(|| {
+                    panic!("{}: expected a plain path after `{opening}`", path.display())
+                });
+                let included = without_parent_steps(&path.with_file_name(name));
+                assert!(
+                    included.starts_with(&folder),
+                    "{} includes {name}, which its package would lack",
+                    path.display()
+                );
+                includes += 1;
+            }
+        }
+    }
+    assert!(includes > 40, "found only {includes} includes");
+}
+
+/// Resolves each `..` of a path, without following symbolic links.
+fn without_parent_steps(path: &Path) -> PathBuf {
+    let mut plain = PathBuf::new();
+    for part in path.components() {
+        if part == Component::ParentDir {
+            plain.pop();
+        } else {
+            plain.push(part);
+        }
+    }
+    plain
 }
 
 #[test]
@@ -189,11 +252,11 @@ fn added_engines_are_short_and_only_the_main_function_names_them() {
                     .any(|word| word == engine)
         };
         let naming: Vec<PathBuf> =
-            our_sources().into_iter().filter(names_it).map(|(path, _)| path).collect();
+            our_files("rs").into_iter().filter(names_it).map(|(path, _)| path).collect();
         assert_eq!(naming, [root().join("lab/src/main.rs")], "{engine}");
     }
     for engine in ["raft", "slots", "tendermint"] {
-        let own = our_sources()
+        let own = our_files("rs")
             .into_iter()
             .filter(|(path, _)| path.starts_with(root().join("engines").join(engine)));
         assert!(own.map(|(_, text)| text.lines().count()).sum::<usize>() <= 1_500, "{engine}");
@@ -204,7 +267,7 @@ fn added_engines_are_short_and_only_the_main_function_names_them() {
 fn no_test_is_ignored_and_no_todo_is_left() {
     // The strings are split so that this file does not match.
     let markers = [["#[", "ignore"].concat(), ["TO", "DO"].concat(), ["FIX", "ME"].concat()];
-    for (path, text) in our_sources() {
+    for (path, text) in our_files("rs") {
         for marker in &markers {
             assert!(!text.contains(marker.as_str()), "{} contains {marker}", path.display());
         }

@@ -31,6 +31,7 @@ mod summarise;
 pub mod summary;
 mod summary_plots;
 pub mod table;
+pub mod uplot;
 pub mod words;
 
 pub use config::Experiment;

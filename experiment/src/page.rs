@@ -12,15 +12,13 @@ pub(crate) mod tests;
 use std::fmt::Write;
 
 use crate::summary::{Better, Growth, Metric, Platform, Summary};
+use crate::uplot::{LICENCE as PLOT_LICENCE, SCRIPT as PLOT_SCRIPT, STYLE as PLOT_STYLE};
 use crate::words::title;
 
 use grid::ReportGrid;
 use text::{escape, format_estimate, format_interval, format_value, script_json};
 
 const WRITE_TO_STRING: &str = "writing to a string does not fail";
-const PLOT_SCRIPT: &str = include_str!("../assets/uplot/uPlot.iife.min.js");
-const PLOT_STYLE: &str = include_str!("../assets/uplot/uPlot.min.css");
-const PLOT_LICENCE: &str = include_str!("../assets/uplot/LICENSE");
 const SCRIPT: &str = include_str!("../assets/report.js");
 const STYLE: &str = include_str!("../assets/report.css");
 

@@ -210,7 +210,8 @@ mod tests {
         let all = commands.iter().map(String::as_str).chain(others);
         let actions: Vec<String> =
             all.map(|text| parse(text).action(1_500.4).expect("an action")).collect();
-        let text = [include_str!("../../scenarios/pow-small.toml"), &actions.join("\n")].join("\n");
+        let scenario = synod_scenario::bundled::text("pow-small").expect("a bundled scenario");
+        let text = [scenario, &actions.join("\n")].join("\n");
         assert_eq!(
             Scenario::parse(&text)
                 .map(|scenario| scenario.actions.len())

@@ -2,6 +2,8 @@
 
 use std::fmt::Write as _;
 
+use synod_experiment::uplot;
+
 use crate::Feed;
 
 const INDEX: &str = include_str!("../page/index.html");
@@ -36,19 +38,13 @@ const LIBRARIES: [(&str, &str); 5] = [
     ("d3-quadtree.js", include_str!("../page/vendor/d3-quadtree.min.js")),
     ("d3-timer.js", include_str!("../page/vendor/d3-timer.min.js")),
     ("d3-force.js", include_str!("../page/vendor/d3-force.min.js")),
-    ("uplot.js", include_str!("../../experiment/assets/uplot/uPlot.iife.min.js")),
+    ("uplot.js", uplot::SCRIPT),
 ];
 
-const STYLES: [(&str, &str); 2] = [
-    ("uplot.css", include_str!("../../experiment/assets/uplot/uPlot.min.css")),
-    ("page.css", include_str!("../page/page.css")),
-];
+const STYLES: [(&str, &str); 2] =
+    [("uplot.css", uplot::STYLE), ("page.css", include_str!("../page/page.css"))];
 
-const LICENCES: &str = concat!(
-    include_str!("../page/vendor/LICENSE"),
-    "\n",
-    include_str!("../../experiment/assets/uplot/LICENSE")
-);
+const LICENCES: [&str; 2] = [include_str!("../page/vendor/LICENSE"), uplot::LICENCE];
 
 /// The content security policy of the served page: only its own files, and no markup from strings.
 pub(crate) const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; \
@@ -74,10 +70,11 @@ pub(crate) fn file(name: &str) -> Option<(&'static str, &'static str)> {
 /// A page that plays a recording, and needs neither a server nor other files.
 pub fn export(feed: &Feed) -> String {
     let nonce = crate::server::random_token();
+    let licences = LICENCES.join("\n");
     let mut head = format!(
         "<meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; script-src \
          'nonce-{nonce}' data:; style-src data:; img-src data:; base-uri 'none'; form-action \
-         'none'\">\n<!--\nd3 and uPlot:\n{LICENCES}-->\n"
+         'none'\">\n<!--\nd3 and uPlot:\n{licences}-->\n"
     );
     // A module at a data URL has no neighbours, so it imports the others by names that the import
     // map resolves.
