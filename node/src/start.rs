@@ -273,13 +273,7 @@ async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), St
         ready: ready_sender,
     };
     let (result_sender, mut engine_end) = oneshot::channel();
-    let engine_thread = thread::Builder::new()
-        .name("synod-engine".into())
-        .spawn(move || {
-            // If the engine panics, `result_sender` is dropped without a result.
-            let _ = result_sender.send(driver::run(parts));
-        })
-        .map_err(StartError::System)?;
+    let engine_thread = spawn_engine(parts, result_sender)?;
 
     let api_address = listener.local_addr().map_err(StartError::System)?;
     let mut api_stop = stop;
@@ -294,10 +288,14 @@ async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), St
     let result = loop {
         tokio::select! {
             () = &mut data_gone => break Err(StartError::DataGone { path: config.data.clone() }),
-            result = &mut engine_end => break result.map_err(|_| StartError::Internal).and_then(|result| Ok(result?)),
+            result = &mut engine_end => {
+                break result.map_err(|_| StartError::Internal).and_then(|result| Ok(result?));
+            }
             _ = interrupt.recv() => break Ok(()),
             _ = terminate.recv() => break Ok(()),
-            Ok(()) = async { ready.as_mut().expect("this branch needs `ready`").await }, if ready.is_some() => {
+            Ok(()) = async { ready.as_mut().expect("this branch needs `ready`").await },
+                if ready.is_some() =>
+            {
                 ready = None;
                 if let Err(source) = run_file.write(&config.data) {
                     break Err(StartError::Data { path: config.data.clone(), source });
@@ -328,6 +326,17 @@ async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), St
         Ok(Ok(())) => result,
         Ok(Err(_)) | Err(_) => Err(StartError::Internal),
     }
+}
+
+/// Starts the protocol thread. If it panics, `result` is dropped without a value.
+fn spawn_engine(
+    parts: driver::EngineParts,
+    result: oneshot::Sender<Result<(), EngineError>>,
+) -> Result<thread::JoinHandle<()>, StartError> {
+    let engine = move || {
+        let _ = result.send(driver::run(parts));
+    };
+    thread::Builder::new().name("synod-engine".into()).spawn(engine).map_err(StartError::System)
 }
 
 /// Waits until the data folder no longer contains this node's key. Whatever the node accepts from

@@ -32,119 +32,142 @@ fn entry(bytes: usize) -> Entry {
     Entry { publisher: Id::of(b"publisher"), version: 1, value: vec![7; bytes] }
 }
 
-/// Returns invalid messages, each with a description and the expected reason for the refusal.
-fn invalid_messages() -> Vec<(&'static str, &'static str, Message<Contact>)> {
+/// A message that a node must refuse.
+struct Invalid {
+    description: &'static str,
+    /// The reason that the node must give.
+    reason: &'static str,
+    message: Message<Contact>,
+}
+
+fn invalid_messages_of_tables() -> Vec<Invalid> {
+    let stored = kademlia::StoredEntry { entry: entry(2_000), replicas: 3, secs: 60 };
+    vec![
+        Invalid {
+            description: "a request with another peer's contact",
+            reason: "node_foreign",
+            message: Message::Kademlia(kademlia::Message::Ping { request: 1, node: other_peer() }),
+        },
+        Invalid {
+            description: "an unsolicited answer",
+            reason: "unsolicited",
+            message: Message::Kademlia(kademlia::Message::Nodes {
+                request: 99,
+                nodes: vec![other_peer()],
+            }),
+        },
+        Invalid {
+            description: "a value over the limit in Chord",
+            reason: "value_form",
+            message: Message::Chord(chord::Message::Store {
+                number: 1,
+                key: Id::of(b"key"),
+                entries: vec![entry(2_000)],
+            }),
+        },
+        Invalid {
+            description: "a value over the limit in Kademlia",
+            reason: "value_form",
+            message: Message::Kademlia(kademlia::Message::Store {
+                request: 1,
+                node: other_peer(),
+                key: Id::of(b"key"),
+                held: stored.into(),
+            }),
+        },
+        Invalid {
+            description: "an unsolicited owner of a key",
+            reason: "unsolicited",
+            message: Message::Chord(chord::Message::Owner {
+                number: 77,
+                node: other_peer(),
+                more: Vec::new(),
+            }),
+        },
+        Invalid {
+            description: "an unsolicited next hop",
+            reason: "unsolicited",
+            message: Message::Chord(chord::Message::Next { number: 77, node: other_peer() }),
+        },
+    ]
+}
+
+fn invalid_messages_of_searches() -> Vec<Invalid> {
     let query = |ttl, hops| flood::Message::Query {
         id: 1,
         ttl,
         hops,
         question: Question::Hash(Bytes([1; 32])),
     };
-    let stored = kademlia::StoredEntry { entry: entry(2_000), replicas: 3, secs: 60 };
     vec![
-        ("a query with a TTL of 255", "query_hops", Message::Flood(query(255, 0))),
-        ("a query with 255 hops", "query_hops", Message::Flood(query(1, 255))),
-        (
-            "unsolicited hits",
-            "unsolicited",
-            Message::Flood(flood::Message::Hit { id: 9, hops: 1, hits: hits(1) }),
-        ),
-        (
-            "an empty list of hits",
-            "query_list",
-            Message::Flood(flood::Message::Hit { id: 9, hops: 1, hits: Vec::new() }),
-        ),
-        (
-            "a thousand hits",
-            "query_list",
-            Message::Flood(flood::Message::Hit { id: 9, hops: 1, hits: hits(1_000) }),
-        ),
-        (
-            "a request with another peer's contact",
-            "node_foreign",
-            Message::Kademlia(kademlia::Message::Ping { request: 1, node: other_peer() }),
-        ),
-        (
-            "an unsolicited answer",
-            "unsolicited",
-            Message::Kademlia(kademlia::Message::Nodes { request: 99, nodes: vec![other_peer()] }),
-        ),
-        (
-            "a value over the limit in Chord",
-            "value_form",
-            Message::Chord(chord::Message::Store {
-                number: 1,
-                key: Id::of(b"key"),
-                entries: vec![entry(2_000)],
-            }),
-        ),
-        (
-            "a value over the limit in Kademlia",
-            "value_form",
-            Message::Kademlia(kademlia::Message::Store {
-                request: 1,
-                node: other_peer(),
-                key: Id::of(b"key"),
-                held: stored.into(),
-            }),
-        ),
-        (
-            "an unsolicited owner of a key",
-            "unsolicited",
-            Message::Chord(chord::Message::Owner {
-                number: 77,
-                node: other_peer(),
-                more: Vec::new(),
-            }),
-        ),
-        (
-            "an unsolicited next hop",
-            "unsolicited",
-            Message::Chord(chord::Message::Next { number: 77, node: other_peer() }),
-        ),
-        (
-            "a registration at an index with another peer's contact",
-            "node_foreign",
-            Message::Index(index::Message::Register {
+        Invalid {
+            description: "a query with a TTL of 255",
+            reason: "query_hops",
+            message: Message::Flood(query(255, 0)),
+        },
+        Invalid {
+            description: "a query with 255 hops",
+            reason: "query_hops",
+            message: Message::Flood(query(1, 255)),
+        },
+        Invalid {
+            description: "unsolicited hits",
+            reason: "unsolicited",
+            message: Message::Flood(flood::Message::Hit { id: 9, hops: 1, hits: hits(1) }),
+        },
+        Invalid {
+            description: "an empty list of hits",
+            reason: "query_list",
+            message: Message::Flood(flood::Message::Hit { id: 9, hops: 1, hits: Vec::new() }),
+        },
+        Invalid {
+            description: "a thousand hits",
+            reason: "query_list",
+            message: Message::Flood(flood::Message::Hit { id: 9, hops: 1, hits: hits(1_000) }),
+        },
+        Invalid {
+            description: "a registration at an index with another peer's contact",
+            reason: "node_foreign",
+            message: Message::Index(index::Message::Register {
                 node: other_peer(),
                 is_first: true,
                 items: vec![item(1)],
             }),
-        ),
-        (
-            "an unsolicited answer of an index",
-            "unsolicited",
-            Message::Index(index::Message::Answer { request: 3, hits: hits(1) }),
-        ),
-        (
-            "a thousand items withdrawn at once",
-            "query_list",
-            Message::Index(index::Message::Withdraw(vec![Bytes([1; 32]); 1_000])),
-        ),
-        (
-            "a registration at a superpeer with another peer's contact",
-            "node_foreign",
-            Message::Superpeer(superpeer::Message::Attach {
+        },
+        Invalid {
+            description: "an unsolicited answer of an index",
+            reason: "unsolicited",
+            message: Message::Index(index::Message::Answer { request: 3, hits: hits(1) }),
+        },
+        Invalid {
+            description: "a thousand items withdrawn at once",
+            reason: "query_list",
+            message: Message::Index(index::Message::Withdraw(vec![Bytes([1; 32]); 1_000])),
+        },
+        Invalid {
+            description: "a registration at a superpeer with another peer's contact",
+            reason: "node_foreign",
+            message: Message::Superpeer(superpeer::Message::Attach {
                 node: other_peer(),
                 is_first: true,
                 items: vec![item(1)],
             }),
-        ),
-        (
-            "a query to a superpeer with a TTL of 255",
-            "query_hops",
-            Message::Superpeer(superpeer::Message::Query {
+        },
+        Invalid {
+            description: "a query to a superpeer with a TTL of 255",
+            reason: "query_hops",
+            message: Message::Superpeer(superpeer::Message::Query {
                 id: 1,
                 ttl: 255,
                 hops: 255,
                 question: Question::Hash(Bytes([1; 32])),
             }),
-        ),
-        (
-            "an unsolicited piece of content",
-            "unsolicited",
-            Message::Content(content::Message::Piece { request: 5, bytes: vec![1; 64] }),
-        ),
+        },
+        Invalid {
+            description: "an unsolicited piece of content",
+            reason: "unsolicited",
+            message: Message::Content(content::Message::Piece { request: 5, bytes: vec![1; 64] }),
+        },
     ]
 }
 
@@ -156,7 +179,8 @@ async fn invalid_overlay_messages_are_refused_with_specific_reasons() {
         settings.search = SearchKind::ALL.to_vec();
     });
     let victim = Victim::start(net, &[0]).await;
-    for (number, (description, reason, message)) in (1..).zip(invalid_messages()) {
+    let invalid = invalid_messages_of_tables().into_iter().chain(invalid_messages_of_searches());
+    for (number, Invalid { description, reason, message }) in (1..).zip(invalid) {
         println!("{description}");
         // Each message has a new sender, because the node disconnects a peer that sends much
         // invalid input.
