@@ -305,9 +305,7 @@ fn a_page_of_zeros_is_reported_as_damage_when_the_store_is_opened_or_the_page_is
             Err(error) => panic!("page {page}: {error:?}"),
         }
     }
-    // With debug assertions, redb reads every page in use when it opens a file.
-    let is_noticed = damaged > 50 || cfg!(debug_assertions);
-    assert!(refused > 2 && is_noticed, "{refused} files refused, {damaged} records damaged");
+    assert!(refused > 2 && damaged > 50, "{refused} files refused, {damaged} records damaged");
 }
 
 #[test]
