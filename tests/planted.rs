@@ -1,4 +1,4 @@
-//! Mutation tests: each patch in `tests/planted` adds a bug to one line, and an existing test must
+//! Mutation tests: each patch in `tests/planted` adds a small bug, and an existing test must
 //! find it.
 //!
 //! Randomised simulations (`synod_scenario::swarm`) must find most bugs: the swarm of validators
@@ -8,8 +8,8 @@
 //! or in the patched crate of `engines/`.
 //!
 //! The test copies the crates that the simulator needs, applies one patch to the copy and runs the
-//! swarm there until a seed fails. By default it tries two patches. `SYNOD_PLANTED=all` (set by
-//! `scripts/planted`) selects all patches, and `SYNOD_PLANTED=NAME` selects one.
+//! swarm there until a seed fails. `scripts/planted` runs it, and selects patches by
+//! `SYNOD_PLANTED`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -33,8 +33,6 @@ const CRATES: [&str; 10] = [
 ];
 /// The number of seeds within which the swarm must find a bug.
 const SEEDS: u64 = 2_000;
-/// The number of patches that are tried by default.
-const PATCHES_DEFAULT: usize = 2;
 /// The minimum number of patches, so that a moved folder does not pass as success.
 const PATCHES_MIN: usize = 12;
 /// The minimum number of patches to consensus rules.
@@ -51,7 +49,7 @@ struct Patch {
 }
 
 #[test]
-fn every_patch_applies_and_changes_one_line() {
+fn every_patch_applies_and_changes_its_file() {
     let patches = patches();
     let consensus = patches.iter().filter(|patch| patch.name.starts_with("consensus-")).count();
     assert!(
@@ -65,15 +63,7 @@ fn every_patch_applies_and_changes_one_line() {
     );
     for patch in &patches {
         let text = fs::read_to_string(root().join(&patch.file)).expect("a readable source");
-        let changed = patch.apply(&text);
-        let differing = text.lines().zip(changed.lines()).filter(|(old, new)| old != new).count();
-        assert_eq!(differing, 1, "{} must change exactly one line", patch.name);
-        assert_eq!(
-            text.lines().count(),
-            changed.lines().count(),
-            "{} must change exactly one line",
-            patch.name
-        );
+        assert_ne!(patch.apply(&text), text, "{} changes nothing", patch.name);
     }
 }
 
@@ -81,12 +71,8 @@ fn every_patch_applies_and_changes_one_line() {
 fn every_planted_bug_is_found_and_replayed() {
     let wanted = std::env::var("SYNOD_PLANTED").unwrap_or_default();
     let all = patches();
-    let tried: Vec<&Patch> = match wanted.as_str() {
-        "" => all.iter().take(PATCHES_DEFAULT).collect(),
-        "all" => all.iter().collect(),
-        name => all.iter().filter(|patch| patch.name == name).collect(),
-    };
-    assert!(!tried.is_empty(), "SYNOD_PLANTED={wanted}: no patch has this name");
+    let tried: Vec<&Patch> = all.iter().filter(|patch| is_selected(&patch.name, &wanted)).collect();
+    assert!(!tried.is_empty(), "SYNOD_PLANTED={wanted}: no patch has such a name");
     let mut missed = Vec::new();
     for patch in tried {
         if let Err(reason) = check_bug_is_found(patch) {
@@ -94,6 +80,16 @@ fn every_planted_bug_is_found_and_replayed() {
         }
     }
     assert!(missed.is_empty(), "{}", missed.join("\n"));
+}
+
+/// Whether the arguments of `scripts/planted` select the patch with this name.
+fn is_selected(name: &str, arguments: &str) -> bool {
+    let has_one_of =
+        |prefixes: &str| prefixes.split_whitespace().any(|prefix| name.starts_with(prefix));
+    match arguments.strip_prefix("--except") {
+        Some(prefixes) => !has_one_of(prefixes),
+        None => arguments.is_empty() || has_one_of(arguments),
+    }
 }
 
 /// Applies a patch, checks that the swarm or the patch's test finds the bug, and repeats the run

@@ -77,7 +77,7 @@ struct Options {
     #[arg(long)]
     json: bool,
     /// The program to test [default: the one that was built with this]
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", env = "SYNOD")]
     program: Option<PathBuf>,
 }
 
