@@ -20,6 +20,8 @@ mod overlay;
 mod play;
 pub(crate) mod signals;
 mod sim;
+#[cfg(test)]
+mod spelling_tests;
 mod stake;
 mod status;
 mod swarm;
@@ -472,8 +474,11 @@ mod tests {
         assert!(parse("synod fault loss all 1.5").is_err());
         assert!(parse("synod load --rate 50 --duration 0s").is_err());
         assert!(
-            parse("synod sim run a.toml --seeds 1..=20 --jobs 2 --peers 50 --codec --out results")
-                .is_ok()
+            parse(
+                "synod sim run a.toml --seed-range 1..=20 --jobs 2 --peers 50 --codec --out \
+                 results"
+            )
+            .is_ok()
         );
         assert!(
             parse(
@@ -481,8 +486,8 @@ mod tests {
             )
             .is_ok()
         );
-        assert!(parse("synod sim run a.toml --seed 1 --seeds 1..3").is_err());
-        assert!(parse("synod sim run a.toml --seeds 3..1").is_err());
+        assert!(parse("synod sim run a.toml --seed 1 --seed-range 1..3").is_err());
+        assert!(parse("synod sim run a.toml --seed-range 3..1").is_err());
         assert!(parse("synod sim run a.toml --trace a.txt").is_err());
         assert!(parse("synod sim run a.toml --real --gossip gossipsub").is_ok());
         assert!(parse("synod sim run a.toml --gossip gossipsub").is_err());
@@ -491,7 +496,7 @@ mod tests {
         assert!(parse("synod sim replay --swarm pow --seed 3").is_ok());
         assert!(parse("synod sim replay a.toml --swarm pow --seed 3").is_err());
         assert!(parse("synod sim shrink --seed 3").is_err());
-        assert!(parse("synod swarm --engine pow --seeds 1000 --from 7 --jobs 2").is_ok());
+        assert!(parse("synod swarm --engine pow --seeds 1000 --first-seed 7 --jobs 2").is_ok());
         assert!(parse("synod swarm --seeds 0").is_err());
         assert!(parse("synod swarm --engine pos").is_ok());
         assert!(parse("synod swarm --engine work").is_err());

@@ -58,14 +58,14 @@ pub(super) enum BenchCommand {
     #[command(after_help = "Example:\n  synod bench simulate")]
     Simulate,
     /// Measure how fast a new peer synchronises a chain from another peer over loopback
-    #[command(after_help = "Example:\n  synod bench sync --empty 900 --full 100")]
+    #[command(after_help = "Example:\n  synod bench sync --empty 900 --full-blocks 100")]
     Sync {
         /// The number of blocks without payments
         #[arg(long, default_value_t = SyncSize::default().empty, value_name = "N")]
         empty: usize,
         /// The number of full blocks after the empty ones
-        #[arg(long, default_value_t = SyncSize::default().full, value_name = "N")]
-        full: usize,
+        #[arg(long, alias = "full", default_value_t = SyncSize::default().full, value_name = "N")]
+        full_blocks: usize,
         /// The number of payments in each full block
         #[arg(long, default_value_t = SyncSize::default().payments, value_name = "N")]
         payments: usize,
@@ -91,8 +91,8 @@ pub(super) async fn run(context: &Context, command: BenchCommand) -> Result<Exit
         BenchCommand::Grind { duration } => vec![bench::grind(duration)],
         BenchCommand::Idle { duration } => bench::idle(duration, &program).await?.into(),
         BenchCommand::Simulate => bench::simulator(),
-        BenchCommand::Sync { empty, full, payments } => {
-            vec![bench::sync(SyncSize { empty, full, payments }, &program).await?]
+        BenchCommand::Sync { empty, full_blocks, payments } => {
+            vec![bench::sync(SyncSize { empty, full: full_blocks, payments }, &program).await?]
         }
     };
     context.shell.result(&json!({ "reports": reports }), || table(context, &reports));

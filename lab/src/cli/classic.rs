@@ -29,7 +29,7 @@ Example:
   synod classic oral-messages --break            # the case in which it must fail
   synod classic vector-clocks --of pow-small     # clocks on another run
   synod classic --all --break
-  synod classic --check history.csv
+  synod classic --history history.csv
 
 NODES are names as in the diagram, or `last`, separated by commas. WHEN is a time, or a moment that the protocol's output names.
 FOR is a time, or `forever`. With a size, a parameter or a fault of your own, all seeds have these; otherwise each seed draws faults
@@ -53,8 +53,8 @@ pub(super) struct ClassicArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1_024))]
     jobs: Option<u16>,
     /// Check the consistency of a history: a table of process, operation, key, value, begin and end
-    #[arg(long, value_name = "FILE", conflicts_with = "protocols")]
-    check: Option<PathBuf>,
+    #[arg(long, alias = "check", value_name = "FILE", conflicts_with = "protocols")]
+    history: Option<PathBuf>,
     #[command(flatten)]
     run: RunArgs,
     #[command(flatten)]
@@ -143,7 +143,7 @@ pub(super) async fn run(context: &Context, args: ClassicArgs) -> Result<Exit, Co
             "faults, sizes and outputs go with the name of one protocol",
         ));
     }
-    match (&args.name, &args.check) {
+    match (&args.name, &args.history) {
         (Some(name), _) => one(context.shell, find(name)?, &args).await,
         (None, Some(path)) => check(context.shell, path),
         (None, None) if args.all => unless_interrupted(all(context.shell, &args)).await,

@@ -63,8 +63,8 @@ struct GridArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=4_000_000))]
     tasks: Option<u32>,
     /// The folder for the results of all experiments
-    #[arg(long, value_name = "DIR", default_value = "runs")]
-    runs: PathBuf,
+    #[arg(long, alias = "runs", value_name = "DIR", default_value = "runs")]
+    results: PathBuf,
     /// Record the first run of each cell with up to 200 peers as a page, to which the report links
     #[arg(long, conflicts_with = "real")]
     record: bool,
@@ -107,7 +107,7 @@ pub(super) struct RunArgs {
     #[arg(value_name = "FILE", required_unless_present = "resume")]
     file: Option<PathBuf>,
     /// Continue an interrupted experiment, and repeat its failed runs
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["file", "only", "repetitions", "precision", "print", "real", "runs"])]
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["file", "only", "repetitions", "precision", "print", "real", "results"])]
     resume: Option<PathBuf>,
     /// Run only one part of the runs, such as 3/8, while other processes run the rest;
     /// `synod report` shows the results
@@ -336,7 +336,8 @@ async fn start(
         origin,
     };
     experiment.check_metrics(&manifest.metrics).map_err(to_error)?;
-    let folder = ExperimentFolder::create(&args.runs, &experiment, &manifest).map_err(to_error)?;
+    let folder =
+        ExperimentFolder::create(&args.results, &experiment, &manifest).map_err(to_error)?;
     execution.log_to(&folder);
     until_stopped(move |stop| run_all(shell, (&experiment, &cells), &folder, &execution, stop))
         .await

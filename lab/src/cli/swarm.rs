@@ -28,7 +28,7 @@ use crate::units::{format_count, format_duration};
 Example:
   synod swarm --engine pow --seeds 1000
   synod swarm --engine pbft --seeds 500
-  synod swarm --seeds 200 --from 5000 --jobs 1 --json
+  synod swarm --seeds 200 --first-seed 5000 --jobs 1 --json
   synod swarm --overlay chord --seeds 500
 
 Each seed determines a random network of a few peers, with its links, load and faults. After the \
@@ -51,8 +51,9 @@ pub(super) struct SwarmArgs {
     #[arg(long, value_name = "N", default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(1..=SEEDS_MAX))]
     seeds: u64,
     /// The first seed
-    #[arg(long, value_name = "SEED", default_value_t = 0, value_parser = clap::value_parser!(u64).range(0..=SEEDS_MAX))]
-    from: u64,
+    #[arg(long, alias = "from", value_name = "SEED", default_value_t = 0)]
+    #[arg(value_parser = clap::value_parser!(u64).range(0..=SEEDS_MAX))]
+    first_seed: u64,
     /// The number of parallel runs [default: one per core]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1_024))]
     jobs: Option<u16>,
@@ -116,7 +117,7 @@ pub(super) async fn run(context: &Context, args: SwarmArgs) -> Result<Exit, Comm
 
 impl SwarmArgs {
     fn range(&self) -> RangeInclusive<u64> {
-        self.from..=self.from + self.seeds - 1
+        self.first_seed..=self.first_seed + self.seeds - 1
     }
 
     fn jobs(&self) -> usize {
@@ -132,7 +133,8 @@ fn swarm(shell: Shell, args: &SwarmArgs, stop: &AtomicBool) -> Exit {
     let swarm = args.engine;
     let start = Instant::now();
     let bar = shell.bar(args.seeds);
-    let mut report = SwarmReport { commit: COMMIT, from: args.from, ..SwarmReport::default() };
+    let mut report =
+        SwarmReport { commit: COMMIT, from: args.first_seed, ..SwarmReport::default() };
     let work = |seed| (!stop.load(Ordering::Relaxed)).then(|| swarm.run_seed(seed));
     batch(args.range(), args.jobs(), work, |seed, run| {
         match run {
@@ -224,6 +226,6 @@ fn text(shell: Shell, report: &SwarmReport) -> String {
     )
 }
 
-/// The largest value of `--from` and of `--seeds`. Even with both, every seed fits into a signed
-/// 64-bit integer, as scenario files have them.
+/// The largest value of `--first-seed` and of `--seeds`. Even with both, every seed fits into a
+/// signed 64-bit integer, as scenario files have them.
 const SEEDS_MAX: u64 = 1 << 62;

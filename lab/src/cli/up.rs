@@ -102,8 +102,9 @@ pub(super) struct UpArgs {
     api_port: Option<u16>,
     /// Begin with the state of another network to play with, or of one of its snapshots, on other
     /// ports
-    #[arg(long, value_name = "FOLDER", conflicts_with_all = ["nodes", "consensus", "seed", "api_port", "config"])]
-    from: Option<PathBuf>,
+    #[arg(long, alias = "from", value_name = "FOLDER")]
+    #[arg(conflicts_with_all = ["nodes", "consensus", "seed", "api_port", "config"])]
+    copy_of: Option<PathBuf>,
     /// The transport protocol; link faults need tcp [default: tcp]
     #[arg(long, value_parser = choices::transport())]
     transport: Option<Transport>,
@@ -158,9 +159,9 @@ pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandEr
         args.apply(from_file.as_ref().or(current).cloned().unwrap_or_default())
     };
     let program = program()?;
-    if let Some(from) = &args.from {
+    if let Some(original) = &args.copy_of {
         // The lock is taken again below.
-        drop(Network::copy(from, &context.dir, &program).await?);
+        drop(Network::copy(original, &context.dir, &program).await?);
     }
     let parent = std::os::unix::process::parent_id();
     let signal = async {

@@ -59,8 +59,9 @@ pub(in crate::cli) struct SelfishArgs {
     )]
     joules_per_hash: f64,
     /// The wallet that receives the pool's rewards
-    #[arg(long, conflicts_with = "sim", value_name = "WALLET", default_value = "erin")]
-    from: String,
+    #[arg(long, alias = "from", conflicts_with = "sim")]
+    #[arg(value_name = "WALLET", default_value = "erin")]
+    to: String,
     #[command(flatten)]
     passphrase: PassphraseArg,
     #[command(flatten)]
@@ -111,7 +112,7 @@ async fn attack_network(context: &Context, args: SelfishArgs) -> Result<Exit, Co
     }
     // Without a network there are no wallets either. The missing network is the clearer error.
     let network = context.network()?;
-    let attacker = context.unlock(&args.from, &args.passphrase)?;
+    let attacker = context.unlock(&args.to, &args.passphrase)?;
     // This attack sends no payments, so the merchant's address is not used.
     let merchant = attacker.secret.address();
     let target = AttackedNetwork::open(network, Roles { attacker, merchant, peer: None }).await?;

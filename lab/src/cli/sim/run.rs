@@ -32,7 +32,7 @@ use synod_localnet::settings::Gossip;
 #[command(after_help = "\
 Example:
   synod sim run pow-small
-  synod sim run forks --seeds 1..=20 --json > forks.json
+  synod sim run forks --seed-range 1..=20 --json > forks.json
   synod sim run partition --view
   synod sim run my-scenario.toml --trace trace.json --out results
 
@@ -43,11 +43,11 @@ pub(in crate::cli) struct RunArgs {
     #[arg(value_name = "FILE|NAME")]
     file: PathBuf,
     /// The seed [default: the scenario's]
-    #[arg(long, value_name = "N", conflicts_with = "seeds")]
+    #[arg(long, value_name = "N", conflicts_with = "seed_range")]
     seed: Option<u64>,
     /// Run the scenario once for each of these seeds, such as 1..=20
-    #[arg(long, value_name = "A..B", value_parser = parse_seeds)]
-    seeds: Option<RangeInclusive<u64>>,
+    #[arg(long, alias = "seeds", value_name = "A..B", value_parser = parse_seeds)]
+    seed_range: Option<RangeInclusive<u64>>,
     /// The number of parallel runs [default: one per core]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1_024))]
     jobs: Option<u16>,
@@ -56,17 +56,17 @@ pub(in crate::cli) struct RunArgs {
     out: Option<PathBuf>,
     /// Also run the scenario with real peers on this machine, and compare the messages that they
     /// send
-    #[arg(long, conflicts_with_all = ["seeds", "jobs", "out", "trace"])]
+    #[arg(long, conflicts_with_all = ["seed_range", "jobs", "out", "trace"])]
     real: bool,
     /// Show the run as a live page in the browser while it is computed, with buttons for faults,
     /// payments and attacks
-    #[arg(long, conflicts_with_all = ["seeds", "jobs", "out", "trace", "real"])]
+    #[arg(long, conflicts_with_all = ["seed_range", "jobs", "out", "trace", "real"])]
     view: bool,
     /// Write a recording of the run, which `synod view FILE` plays
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["seeds", "real"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["seed_range", "real"])]
     record: Option<PathBuf>,
     /// Write a picture of how a typical block spread, as SVG or PDF
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["seeds", "real", "view"])]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["seed_range", "real", "view"])]
     spread: Option<PathBuf>,
     #[command(flatten)]
     page: PageArgs,
@@ -115,7 +115,7 @@ pub(super) async fn run_viewed(shell: Shell, args: &RunArgs) -> Result<Exit, Com
 
 pub(super) fn run(shell: Shell, args: &RunArgs, stop: &AtomicBool) -> Result<Exit, CommandError> {
     let file = ScenarioFile::read(&args.file, &args.overrides)?;
-    let seeds = args.seeds.clone().unwrap_or_else(|| {
+    let seeds = args.seed_range.clone().unwrap_or_else(|| {
         let seed = args.seed.unwrap_or(file.scenario.seed);
         seed..=seed
     });

@@ -64,7 +64,7 @@ impl OverlayFailure {
 pub(super) fn run(shell: Shell, args: &SwarmArgs, overlay: Overlay, stop: &AtomicBool) -> Exit {
     let start = Instant::now();
     let bar = shell.bar(args.seeds);
-    let mut report = OverlaySwarmReport::new(overlay, args.from);
+    let mut report = OverlaySwarmReport::new(overlay, args.first_seed);
     let work = |seed| (!stop.load(Ordering::Relaxed)).then(|| overlay.run_seed(seed));
     batch(args.range(), args.jobs(), work, |seed, run| {
         match run {

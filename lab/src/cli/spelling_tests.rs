@@ -1,0 +1,128 @@
+//! Tests that an option's name has one meaning, and that earlier spellings work but are not shown.
+
+use std::collections::BTreeSet;
+
+use clap::{CommandFactory as _, Parser as _};
+
+use super::Cli;
+
+/// An option that has another name than in earlier releases.
+struct Renamed {
+    command: &'static str,
+    /// The arguments that the command requires.
+    required: &'static str,
+    old: &'static str,
+    new: &'static str,
+    value: &'static str,
+}
+
+const RENAMED: [Renamed; 8] = [
+    Renamed {
+        command: "attack selfish-mining",
+        required: "",
+        old: "from",
+        new: "to",
+        value: "bob",
+    },
+    Renamed { command: "bench sync", required: "", old: "full", new: "full-blocks", value: "7" },
+    Renamed { command: "classic", required: "", old: "check", new: "history", value: "a.csv" },
+    Renamed { command: "compare", required: "load", old: "runs", new: "results", value: "here" },
+    Renamed { command: "run", required: "a.toml", old: "runs", new: "results", value: "here" },
+    Renamed {
+        command: "sim run",
+        required: "forks",
+        old: "seeds",
+        new: "seed-range",
+        value: "1..3",
+    },
+    Renamed { command: "swarm", required: "", old: "from", new: "first-seed", value: "7" },
+    Renamed { command: "up", required: "", old: "from", new: "copy-of", value: "other" },
+];
+
+/// Returns all that a command line sets, as text.
+fn parse(line: &str) -> Result<String, clap::error::ErrorKind> {
+    let parsed = Cli::try_parse_from(["synod"].into_iter().chain(line.split_whitespace()));
+    parsed.map(|cli| format!("{cli:?}")).map_err(|error| error.kind())
+}
+
+#[test]
+fn an_old_spelling_sets_what_the_new_one_sets() {
+    for Renamed { command, required, old, new, value } in RENAMED {
+        let line = format!("{command} {required}");
+        let expected = parse(&format!("{line} --{new} {value}"));
+        assert!(expected.is_ok(), "{line} --{new}: {expected:?}");
+        assert_ne!(parse(&line), expected, "{line} --{new} must have an effect");
+        assert_eq!(parse(&format!("{line} --{old} {value}")), expected);
+        assert_eq!(parse(&format!("{line} --{old}={value}")), expected);
+    }
+}
+
+#[test]
+fn an_old_spelling_has_the_conflicts_of_the_new_one() {
+    for line in [
+        "attack selfish-mining --sim --from bob",
+        "classic --all --check a.csv",
+        "run --resume there --runs here",
+        "sim run forks --seed 1 --seeds 1..3",
+        "up --nodes 3 --from other",
+    ] {
+        assert_eq!(parse(line), Err(clap::error::ErrorKind::ArgumentConflict), "{line}");
+    }
+}
+
+#[test]
+fn help_completions_and_man_pages_show_only_the_new_spelling() {
+    let mut program = Cli::command();
+    program.build();
+    for Renamed { command: path, old, new, .. } in RENAMED {
+        let command = path.split(' ').fold(&program, |command, name| {
+            command.find_subcommand(name).expect("the command exists")
+        });
+        let mut completions = Vec::new();
+        clap_complete::generate(
+            clap_complete::Shell::Bash,
+            &mut command.clone(),
+            command.get_name(),
+            &mut completions,
+        );
+        let mut man_page = Vec::new();
+        clap_mangen::Man::new(command.clone())
+            .render(&mut man_page)
+            .expect("a vector can be written");
+        for text in [
+            command.clone().render_long_help().to_string(),
+            String::from_utf8_lossy(&completions).into_owned(),
+            String::from_utf8_lossy(&man_page).replace("\\-", "-"),
+        ] {
+            let words: BTreeSet<&str> =
+                text.split(|c: char| !c.is_alphanumeric() && c != '-').collect();
+            // In a man page, the name of a font precedes the option.
+            let shows = |name: &str| words.iter().any(|word| word.ends_with(&format!("--{name}")));
+            assert!(shows(new), "{path} must show --{new}: {text}");
+            assert!(!shows(old), "{path} must not show --{old}: {text}");
+        }
+    }
+}
+
+#[test]
+fn runs_and_seeds_are_numbers_and_from_is_a_wallet_in_every_command() {
+    fn check(command: &clap::Command) {
+        for argument in command.get_arguments() {
+            let expected = match argument.get_long() {
+                Some("runs" | "seeds") => "N",
+                Some("from") => "WALLET",
+                _ => continue,
+            };
+            let names = argument.get_value_names().expect("the option takes a value");
+            assert_eq!(
+                names[0].as_str(),
+                expected,
+                "{} --{}",
+                command.get_name(),
+                argument.get_id()
+            );
+        }
+        command.get_subcommands().for_each(check);
+    }
+    check(&Cli::command());
+}
