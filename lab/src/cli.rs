@@ -9,6 +9,7 @@ mod context;
 mod discover;
 mod experiment;
 mod fault;
+mod groups;
 mod layout;
 mod load;
 mod logs;
@@ -35,7 +36,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::error::ErrorKind;
-use clap::{Args, CommandFactory as _, Parser, Subcommand};
+use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -226,7 +227,7 @@ pub(crate) const COMMIT: &str = match option_env!("SYNOD_COMMIT") {
 /// code.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     let arguments: Vec<OsString> = arguments.into_iter().collect();
-    let cli = match Cli::try_parse_from(&arguments) {
+    let cli = match parse(&arguments) {
         Ok(cli) => cli,
         Err(error) => return usage(&error, arguments.iter().any(|argument| argument == "--json")),
     };
@@ -240,6 +241,19 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     }
 }
 
+/// The program's commands and options, with a help that lists the commands by group.
+fn definition() -> clap::Command {
+    let program = Cli::command();
+    let template = groups::help_template(&program);
+    program.help_template(template)
+}
+
+fn parse(arguments: &[OsString]) -> Result<Cli, clap::Error> {
+    let mut program = definition();
+    let mut matches = program.try_get_matches_from_mut(arguments)?;
+    Cli::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut program))
+}
+
 fn dispatch(cli: Cli, shell: Shell) -> Result<Exit, CommandError> {
     let context = Context { shell, dir: cli.global.dir };
     match cli.command {
@@ -248,11 +262,11 @@ fn dispatch(cli: Cli, shell: Shell) -> Result<Exit, CommandError> {
         Command::New(command) => new::run(&context, &command)?,
         Command::Completions { shell } => {
             let mut script = Vec::new();
-            clap_complete::generate(shell, &mut Cli::command(), "synod", &mut script);
+            clap_complete::generate(shell, &mut definition(), "synod", &mut script);
             context.shell.print(String::from_utf8_lossy(&script).trim_end());
         }
         Command::ManPages { folder } => {
-            clap_mangen::generate_to(Cli::command(), &folder)
+            clap_mangen::generate_to(definition(), &folder)
                 .map_err(|error| CommandError::io(&folder, error))?;
         }
         command => {
