@@ -7,6 +7,9 @@
 pub mod cli;
 mod error;
 mod exit;
+// A part of `build.rs`, whose tests cargo would not run.
+#[cfg(test)]
+mod fetch_head;
 mod hints;
 mod passphrase;
 mod program;

@@ -1,12 +1,14 @@
 //! `synod new`: creates a crate that adds a protocol to this program. The files come from
 //! `lab/templates`.
 
+mod source;
+
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use clap::{Args, Subcommand};
 
-use super::COMMIT;
+use self::source::Source;
 use super::context::Context;
 use crate::error::CommandError;
 use crate::quote::quote_path;
@@ -30,7 +32,7 @@ pub(super) struct NewArgs {
     #[arg(value_parser = name)]
     name: String,
     /// The checkout of synod that the crate depends on, or the URL of its git repository [default:
-    /// where this program was built from]
+    /// the checkout, or the URL and commit, that this program was built from]
     #[arg(long, value_name = "FOLDER|URL")]
     synod: Option<String>,
 }
@@ -106,62 +108,11 @@ pub(super) fn run(context: &Context, command: &NewCommand) -> Result<(), Command
         let command = fill(template.first_command);
         format!(
             "created {name}; the protocol is in {name}/src/lib.rs\n\nTry (the first build takes \
-             ten minutes or more):\n  cd {}\n  cargo run -- {command}",
+             some minutes):\n  cd {}\n  cargo run -- {command}",
             quote_path(folder)
         )
     });
     Ok(())
-}
-
-/// Where the sources of synod are.
-enum Source {
-    Checkout(PathBuf),
-    /// A URL, and the commit if it is known.
-    Git(String, Option<&'static str>),
-}
-
-impl Source {
-    fn find(given: Option<&str>) -> Result<Self, CommandError> {
-        let is_checkout = |folder: &Path| folder.join("lab/Cargo.toml").is_file();
-        match given {
-            Some(url) if url.contains("://") => Ok(Self::Git(url.to_owned(), None)),
-            Some(folder) => {
-                fs::canonicalize(folder).ok().filter(|path| is_checkout(path)).map(Self::Checkout).ok_or_else(|| {
-                    CommandError::usage(format!(
-                        "`--synod {folder}`: expected a checkout of synod, or a URL such as https://…"
-                    ))
-                })
-            }
-            None => {
-                // `cargo install --git` builds in a checkout that cargo may delete, which has this
-                // file.
-                let built_in = Path::new(env!("CARGO_MANIFEST_DIR")).parent();
-                let kept = built_in.filter(|folder| is_checkout(folder) && !folder.join(".cargo-ok").exists());
-                let commit = Some(COMMIT).filter(|commit| *commit != "unknown");
-                Ok(kept
-                    .map_or(Self::Git(env!("CARGO_PKG_REPOSITORY").to_owned(), commit), |it| Self::Checkout(it.into())))
-            }
-        }
-    }
-
-    /// The fields of the dependency in `Cargo.toml`.
-    fn dependency(&self) -> String {
-        let quoted = |text: &str| toml::Value::from(text).to_string();
-        match self {
-            Self::Checkout(folder) => {
-                format!("path = {}", quoted(&folder.join("lab").to_string_lossy()))
-            }
-            Self::Git(url, None) => format!("git = {}", quoted(url)),
-            Self::Git(url, Some(commit)) => {
-                format!("git = {}, rev = {}", quoted(url), quoted(commit))
-            }
-        }
-    }
-
-    fn lock_file(&self) -> Option<String> {
-        let Self::Checkout(folder) = self else { return None };
-        fs::read_to_string(folder.join("Cargo.lock")).ok()
-    }
 }
 
 fn name(text: &str) -> Result<String, String> {
