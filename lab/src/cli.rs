@@ -44,7 +44,7 @@ use crate::shell::{Color, Shell, error_value, pretty, unwritten, write_line};
 use context::Context;
 use signals::unless_interrupted;
 
-/// Run a local peer-to-peer network with a blockchain, put load on it and inject faults
+/// Run, attack and compare peer-to-peer overlays and blockchains, on real sockets or in a simulator
 #[derive(Debug, Parser)]
 #[command(name = "synod", version, propagate_version = true, arg_required_else_help = true, after_help = EXAMPLES)]
 struct Cli {
@@ -133,7 +133,7 @@ enum Command {
     Find(discover::FindArgs),
     /// Show a peer's connections or its overlay routing tables
     Peers(overlay::PeersArgs),
-    /// Show the graph of all overlay routing tables
+    /// Show the routing tables of chord, kademlia-lab, flood and superpeer as a graph
     Overlay(overlay::OverlayArgs),
     /// Send payments at a steady rate and measure throughput and latency
     Load(load::LoadArgs),
@@ -180,7 +180,7 @@ enum Command {
         after_help = "Example:\n  synod sim list\n  synod sim run pow-small\n  synod sim schema"
     )]
     Sim(sim::SimCommand),
-    /// Compare consensus engines, gossip protocols or search protocols in a prepared experiment
+    /// Run a prepared experiment on consensus, gossip, search, forks, faults, load or attacks
     Compare(experiment::CompareArgs),
     /// Run or resume an experiment, which a file describes as a grid of parameters
     Run(experiment::RunArgs),

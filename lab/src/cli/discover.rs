@@ -78,7 +78,8 @@ pub(super) struct FindArgs {
     /// Search for this exact name
     #[arg(long)]
     name: Option<String>,
-    /// The protocol: chord, kademlia, kademlia-lab, flood, superpeer, index or all
+    /// The protocol: chord, kademlia, kademlia-lab, flood, superpeer, index, an added overlay, or
+    /// all
     #[arg(long, default_value = "all", value_parser = mode_arg)]
     mode: ModeArg,
     /// With flood and superpeer: the maximum number of hops

@@ -78,7 +78,7 @@ struct GridArgs {
 enum RunLocation {
     /// This machine
     Here,
-    /// A Slurm cluster, as an array job with one task per run
+    /// A Slurm cluster, as an array job whose tasks share the runs
     Slurm,
 }
 
@@ -122,7 +122,8 @@ pub(super) struct RunArgs {
 enum Comparison {
     /// Stale blocks in Bitcoin's network of 2015, as Gervais et al. simulated it
     Bitcoin,
-    /// The cost of proof of work, proof of stake and pbft
+    /// The cost of each consensus engine
+    #[value(help = consensus_help())]
     Consensus,
     /// How many confirmations are safe against a share of the hash rate
     DoubleSpend,
@@ -135,10 +136,17 @@ enum Comparison {
     Gossip,
     /// The capacity of the consensus engines, and their latency at 70 % of it
     Load,
-    /// The cost of searches by Chord, Kademlia, flooding, superpeers and a central index
+    /// The cost of searches by Chord, Kademlia, flooding, superpeers, a central index and added
+    /// overlays
     Search,
     /// What a pool earns by withholding blocks
     SelfishMining,
+}
+
+/// The help of [`Comparison::Consensus`], which names the engines that this program has.
+fn consensus_help() -> String {
+    let names: Vec<&str> = synod_consensus::engine::all().map(|about| about.name).collect();
+    format!("The cost of each consensus engine: {}", names.join(", "))
 }
 
 /// `synod compare`.
@@ -156,9 +164,10 @@ Example:
   synod compare consensus --real --only peers=4,8
   synod compare search --real
 
-By default a small grid runs, which takes less than two minutes; `consensus --real` takes half an \
-                        hour. Simulations are
-deterministic: the same command produces the same records, byte for byte.")]
+By default a small grid runs. In that of `faults`, `load` and `search`, only the built-in \
+                        protocols take part; --only or --full adds the others. Before the runs \
+                        begin on this machine, the command estimates their time. Simulations are \
+                        deterministic: the same command produces the same records, byte for byte.")]
 pub(super) struct CompareArgs {
     /// What to compare
     #[arg(value_enum)]

@@ -71,12 +71,16 @@ and `hash_rate` too if there is a [mining] section. All other fields are shown w
                          payments from others
   prune = false                        # whether it deletes old blocks, which no reorganisation \
                          can reach
+  mine = \"on-demand\"                   # when it makes blocks on a chain to play with, or \
+                         payments
   [mining]                             # without this section the peer does not mine
   address = \"syn1...\"                  # receives the block rewards
   hash_rate = 50000                    # hashes per second of all threads together; 0 disables \
                          mining
   threads = 1                          # the number of mining threads
   [network]
+  api_hosts = []                       # further host names under which the API may be called
+  api_origins = []                     # the origins of web pages that may call the API
   neighbours_min = 4                   # below this number of neighbours it searches for more
   connections_max = 64                 # the maximum number of connections
   discover = true                      # whether it searches for peers that are not in `bootstrap`
@@ -95,7 +99,8 @@ and `hash_rate` too if there is a [mining] section. All other fields are shown w
                          transactions in its DHTs
   round_ms = 1000                      # the interval of their upkeep; the same on all peers of a \
                          network
-  search = []                          # search protocols to join: flood, index, superpeer";
+  search = []                          # search protocols to join: flood, index, superpeer, added \
+                         ones";
 
 #[derive(Debug, Subcommand)]
 enum NodeCommand {

@@ -68,7 +68,7 @@ pub(super) struct SendArgs {
 /// The options for submitting a transaction and waiting for its confirmation.
 #[derive(Debug, Args)]
 pub(super) struct SubmitArgs {
-    /// Wait for N confirmations, or with pbft only until the payment is final
+    /// Wait for N confirmations, or only until the payment is final if the engine has finality
     #[arg(long, value_name = "N")]
     wait: Option<u64>,
     /// How long to wait for the confirmations
