@@ -60,11 +60,9 @@ Example:
   synod tx send --from alice --to bob --amount 12.5   # in another terminal
   synod wallet balance bob --all
 
-Exit codes: 0 success, 1 failed or refused, 2 wrong command line, 3 wrong configuration, 4 network \
-                        not in the
-required state, 5 a check failed, 6 peer unreachable, 7 wallet, key or funds, 8 interrupted, 9 \
-                        unknown result, 10 the
-output could not be written.";
+Exit codes: 0 success, 1 failed or refused, 2 wrong command line, 3 wrong configuration, 4
+network not in the required state, 5 a check failed, 6 peer unreachable, 7 wallet, key or funds,
+8 interrupted, 9 unknown result, 10 the output could not be written.";
 
 #[derive(Debug, Args)]
 struct Global {

@@ -31,9 +31,10 @@ Example:
   synod classic --all --break
   synod classic --history history.csv
 
-NODES are names as in the diagram, or `last`, separated by commas. WHEN is a time, or a moment that the protocol's output names.
-FOR is a time, or `forever`. With a size, a parameter or a fault of your own, all seeds have these; otherwise each seed draws faults
-that the claim allows, and costs are measured, too. The exit code is 5 if a result is not what theory says.")]
+NODES are names as in the diagram, or `last`, separated by commas. WHEN is a time, or a moment
+that the protocol's output names. FOR is a time, or `forever`. With a size, a parameter or a
+fault of your own, all seeds have these; otherwise each seed draws faults that the claim allows,
+and costs are measured, too. The exit code is 5 if a result is not what theory says.")]
 pub(super) struct ClassicArgs {
     /// The protocol [default: list them]
     name: Option<String>,

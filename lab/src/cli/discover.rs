@@ -67,10 +67,11 @@ Example:
   synod find 5b1f... --mode flood --ttl 3 --out notes.txt
   synod find block 12 --mode chord           # the block at height 12
 
-A query of 12 to 64 hexadecimal digits is the hash of an item, the id of a block or payment, or the beginning of one;
-any other query is a list of keywords. The first result is fetched and checked against its hash. Messages and bytes are
-totals of all peers, without maintenance traffic. Hops and queried peers are counted by the querying peer. With libp2p's
-Kademlia, hops and bytes are unknown, and messages are the requests that it reports.")]
+A query of 12 to 64 hexadecimal digits is the hash of an item, the id of a block or payment, or
+the beginning of one; any other query is a list of keywords. The first result is fetched and
+checked against its hash. Messages and bytes are totals of all peers, without maintenance
+traffic. Hops and queried peers are counted by the querying peer. With libp2p's Kademlia, hops
+and bytes are unknown, and messages are the requests that it reports.")]
 pub(super) struct FindArgs {
     /// The keywords or the hash to search for
     #[arg(required_unless_present = "name", conflicts_with = "name")]

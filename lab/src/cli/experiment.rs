@@ -99,9 +99,8 @@ Example:
   synod run --resume runs/mine/latest
   synod run mine.toml --on slurm --sbatch=--partition=short
 
-Each finished run is saved, so an interrupted experiment can be continued with --resume. If a run \
-                        fails, the reason is
-saved, the other runs continue, and the exit code is 5.")]
+Each finished run is saved, so an interrupted experiment can be continued with --resume. If a
+run fails, the reason is saved, the other runs continue, and the exit code is 5.")]
 pub(super) struct RunArgs {
     /// The experiment file
     #[arg(value_name = "FILE", required_unless_present = "resume")]
@@ -164,10 +163,10 @@ Example:
   synod compare consensus --real --only peers=4,8
   synod compare search --real
 
-By default a small grid runs. In that of `faults`, `load` and `search`, only the built-in \
-                        protocols take part; --only or --full adds the others. Before the runs \
-                        begin on this machine, the command estimates their time. Simulations are \
-                        deterministic: the same command produces the same records, byte for byte.")]
+By default a small grid runs. In that of `faults`, `load` and `search`, only the built-in
+protocols take part; --only or --full adds the others. Before the runs begin on this machine,
+the command estimates their time. Simulations are deterministic: the same command produces the
+same records, byte for byte.")]
 pub(super) struct CompareArgs {
     /// What to compare
     #[arg(value_enum)]
@@ -205,10 +204,9 @@ pub(super) struct ReportArgs {
 Example:
   synod diff runs/consensus/2026-01-31T12-00-00Z runs/consensus/latest
 
-A t-test compares each metric of each cell that both folders contain: paired if both were \
-                        simulated with the same seeds,
-otherwise Welch's. Holm's procedure limits the probability of any false positive among all tests \
-                        to --doubt.")]
+A t-test compares each metric of each cell that both folders contain: paired if both were
+simulated with the same seeds, otherwise Welch's. Holm's procedure limits the probability of any
+false positive among all tests to --doubt.")]
 pub(super) struct DiffArgs {
     /// The folder with the older results
     #[arg(value_name = "BEFORE")]

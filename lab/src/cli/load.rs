@@ -26,11 +26,10 @@ Example:
   synod load --rate 50 --duration 60s
   synod load --rate 200 --duration 5m --clients 16 --wallets alice,bob --out acknowledged.jsonl
 
-Payments are scheduled at a fixed rate, even if the network is slow. A latency is measured from \
-                        the scheduled time. A
-payment without an answer counts as `unknown`, not as `accepted`. Small coins are combined. If a \
-                        wallet has fewer coins
-than there are clients, a payment divides them first.")]
+Payments are scheduled at a fixed rate, even if the network is slow. A latency is measured from
+the scheduled time. A payment without an answer counts as `unknown`, not as `accepted`. Small
+coins are combined. If a wallet has fewer coins than there are clients, a payment divides them
+first.")]
 pub(super) struct LoadArgs {
     /// The number of payments per second
     #[arg(long, value_parser = units::rate, allow_negative_numbers = true)]

@@ -23,9 +23,8 @@ Example:
   synod merchant --address bob --confirmations 0 --peer peer5 --json
   synod merchant --address bob --confirmations auto --attacker-share 0.2 --risk 0.001
 
-While the peer is away, for example because it restarts, the merchant waits for it. With --json \
-                        each line is a JSON
-value: first the events, then the totals.")]
+While the peer is away, for example because it restarts, the merchant waits for it. With --json
+each line is a JSON value: first the events, then the totals.")]
 pub(super) struct MerchantArgs {
     /// The merchant's wallet or address
     #[arg(long, value_name = "WALLET|ADDRESS")]

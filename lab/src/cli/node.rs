@@ -55,9 +55,9 @@ Example:
   synod node init --out carl --name carl     # joins the network in --dir
   synod node --config carl/node.toml
 
-The configuration is a TOML file. Relative paths start at its folder. `name` and `genesis` are \
-                         required, and `address`
-and `hash_rate` too if there is a [mining] section. All other fields are shown with their defaults:
+The configuration is a TOML file. Relative paths start at its folder. `name` and `genesis` are
+required, and `address` and `hash_rate` too if there is a [mining] section. All other fields are
+shown with their defaults:
 
   name = \"carl\"                        # the peer's name
   genesis = \"genesis.toml\"             # the chain's genesis file

@@ -25,8 +25,8 @@ Example:
   synod stake lock --wallet alice --amount 100
   synod stake lock --wallet alice --amount 100 --wait 1 --json
 
-The stake becomes active a few blocks later (see `synod stake show`). It only produces blocks if a peer mints with
-the wallet's key.")]
+The stake becomes active a few blocks later (see `synod stake show`). It only produces blocks if
+a peer mints with the wallet's key.")]
     Lock(ChangeArgs),
     /// Start to unlock a wallet's stake, which can be spent a few blocks later and slashed until
     /// then

@@ -31,14 +31,11 @@ Example:
   synod swarm --seeds 200 --first-seed 5000 --jobs 1 --json
   synod swarm --overlay chord --seeds 500
 
-Each seed determines a random network of a few peers, with its links, load and faults. After the \
-                        faults end, the chain
-must grow and all peers must agree on its tip. An independent ledger checks every block. With \
-                        validators, some runs have
-as many faulty ones as the engine tolerates. With --overlay there is no chain: after the faults \
-                        end, lookups must
-find the right peers, and stored records must still exist. Each failure is printed with the \
-                        command that replays it. The
+Each seed determines a random network of a few peers, with its links, load and faults. After the
+faults end, the chain must grow and all peers must agree on its tip. An independent ledger
+checks every block. With validators, some runs have as many faulty ones as the engine tolerates.
+With --overlay there is no chain: after the faults end, lookups must find the right peers, and
+stored records must still exist. Each failure is printed with the command that replays it. The
 exit code is 5 if a run failed.")]
 pub(super) struct SwarmArgs {
     /// The consensus engine

@@ -28,9 +28,9 @@ Example:
   synod tx send --from alice --to bob --amount 12.5
   synod tx send --from alice --to syn1... --amount 1 --fee 0.0001 --wait 3 --json
 
-`accepted` means that the peer has stored the payment on disk. Exit code 9 means that the payment \
-                            was sent, but it
-is unknown whether it will be confirmed; check it later with `synod tx show`.")]
+`accepted` means that the peer has stored the payment on disk. Exit code 9 means that the
+payment was sent, but it is unknown whether it will be confirmed; check it later with
+`synod tx show`.")]
     Send(SendArgs),
     /// Show a payment or coinbase, and verify its Merkle proof
     #[command(after_help = "Example:\n  synod tx show 5f1c...")]

@@ -45,9 +45,9 @@ Example:
   synod up --dir /tmp/fast --block-time 500ms
   synod up --nodes 1 --seed 7 --mine on-demand --api-port 8001   # for tests; see `synod help mine`
 
-The first `up` creates the network's directory; later ones continue the same chain. The wallets \
-                        alice, bob,
-carol, dave and erin are for tests: everyone who can read the directory can spend their coins.")]
+The first `up` creates the network's directory; later ones continue the same chain. The wallets
+alice, bob, carol, dave and erin are for tests: everyone who can read the directory can spend
+their coins.")]
 pub(super) struct UpArgs {
     /// The number of peers [default: 5]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=NODES_MAX as i64))]

@@ -35,13 +35,11 @@ Example:
   synod attack double-spend --sim --strategy vector76 --share 0.1 --merchant-share 0.2
   synod attack double-spend --sim --strategy partition --share 0.5 --span 2,12
 
-The attacker is an additional node that runs during the attack. On a proof-of-stake network, \
-                        existing peers with the
-requested share of the stake act as the attacker. Only the network in --dir is attacked, and all \
-                        its peers must listen
-on loopback. The exit code is 0 if all attacks ended, successful or not. With --sim it is 5 if the \
-                        results disagree with
-theory. docs/attacks.md describes the strategies.")]
+The attacker is an additional node that runs during the attack. On a proof-of-stake network,
+existing peers with the requested share of the stake act as the attacker. Only the network in
+--dir is attacked, and all its peers must listen on loopback. The exit code is 0 if all attacks
+ended, successful or not. With --sim it is 5 if the results disagree with theory.
+docs/attacks.md describes the strategies.")]
 pub(in crate::cli) struct DoubleSpendArgs {
     /// The strategy of the attack
     #[arg(long, value_name = "STRATEGY", default_value = "majority")]

@@ -22,8 +22,8 @@ Example:
   synod attack equivocation                             # one more: the chain forks, as two \
                         certificates prove
 
-Afterwards the validators are honest again, but a forked chain stays forked. The exit code is 5 if \
-                        the chain forked.")]
+Afterwards the validators are honest again, but a forked chain stays forked. The exit code is 5
+if the chain forked.")]
 pub(in crate::cli) struct EquivocationArgs {
     /// The number of colluding validators [default: one more than pbft tolerates]
     #[arg(long, value_name = "N")]

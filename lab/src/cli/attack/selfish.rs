@@ -28,11 +28,10 @@ Example:
   synod attack selfish-mining --sim
   synod attack selfish-mining --sim --alpha 0.25,0.33,0.4 --gamma 0.5 --runs 50 --svg revenue.svg
 
-The selfish pool is an additional node that runs during the attack. Its revenue is its share of \
-                        the rewards on the main
-chain. After an interruption or timeout, the report covers the blocks until then, and the exit \
-                        code is 8. With --sim the
-exit code is 5 if the results disagree with theory.")]
+The selfish pool is an additional node that runs during the attack. Its revenue is its share of
+the rewards on the main chain. After an interruption or timeout, the report covers the blocks
+until then, and the exit code is 8. With --sim the exit code is 5 if the results disagree with
+theory.")]
 pub(in crate::cli) struct SelfishArgs {
     /// Simulate the attack and compare the revenue with theory
     #[arg(long)]

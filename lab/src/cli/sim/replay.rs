@@ -23,9 +23,8 @@ Example:
   synod sim replay --swarm pow --seed 7
   synod sim replay partition --seed 7 --until-step 12000 --trace-peers 3,4 --trace before.shiviz
 
-The scenario runs twice: first to find the step where it fails, then to record the events before \
-                        that step. The exit
-code is 5 if the run failed.")]
+The scenario runs twice: first to find the step where it fails, then to record the events before
+that step. The exit code is 5 if the run failed.")]
 pub(in crate::cli) struct ReplayArgs {
     #[command(flatten)]
     scenario: SeededScenario,

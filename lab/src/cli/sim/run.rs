@@ -36,8 +36,9 @@ Example:
   synod sim run partition --view
   synod sim run my-scenario.toml --trace trace.json --out results
 
-Runs are deterministic: the same scenario, seed and program version give the same trace hash on every machine. If a
-check fails, the command that replays the run is printed and the exit code is 5.")]
+Runs are deterministic: the same scenario, seed and program version give the same trace hash on
+every machine. If a check fails, the command that replays the run is printed and the exit code
+is 5.")]
 pub(in crate::cli) struct RunArgs {
     /// A scenario file, or a name from `synod sim list`
     #[arg(value_name = "FILE|NAME")]

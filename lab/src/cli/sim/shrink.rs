@@ -26,8 +26,8 @@ Example:
   synod sim shrink failing.toml --seed 7 --out smaller.toml
   synod sim shrink --swarm pow --seed 7
 
-Peers, actions and settings are removed as long as the run still fails in the same way. The result \
-                        is deterministic.")]
+Peers, actions and settings are removed as long as the run still fails in the same way. The
+result is deterministic.")]
 pub(in crate::cli) struct ShrinkArgs {
     #[command(flatten)]
     scenario: SeededScenario,
