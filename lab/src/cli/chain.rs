@@ -173,7 +173,7 @@ fn chain_table(context: &Context, blocks: &[BlockSummary]) -> String {
         );
     }
     let header = ["#HEIGHT", "ID", "#PAYMENTS", "#BYTES", "#SECONDS", "MINER"];
-    layout::table(context.shell, &header, &rows, &["MINER"]).0
+    layout::table(context.shell, &header, &rows, &["MINER"])
 }
 
 fn block_text(context: &Context, info: &BlockInfo) -> String {

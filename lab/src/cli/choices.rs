@@ -10,16 +10,21 @@ use synod_node::config::MineWhen;
 use synod_scenario::overlay::Overlay;
 use synod_scenario::swarm::Swarm;
 
-/// A value, its name on the command line, and its help text.
-type Choice<T> = (T, &'static str, &'static str);
+/// A value that an option accepts.
+struct Choice<T> {
+    value: T,
+    /// The name on the command line.
+    name: &'static str,
+    help: &'static str,
+}
 
 fn choice<T: Copy + Send + Sync + 'static>(
     choices: &'static [Choice<T>],
 ) -> impl TypedValueParser<Value = T> {
-    let names = choices.iter().map(|(_, name, help)| PossibleValue::new(*name).help(*help));
+    let names = choices.iter().map(|choice| PossibleValue::new(choice.name).help(choice.help));
     PossibleValuesParser::new(names).map(|given| {
-        let found = choices.iter().find(|(_, name, _)| *name == given);
-        found.expect("the parser accepts only these names").0
+        let found = choices.iter().find(|choice| choice.name == given);
+        found.expect("the parser accepts only these names").value
     })
 }
 
@@ -48,59 +53,76 @@ pub(super) fn overlay() -> impl TypedValueParser<Value = Overlay> {
 
 pub(super) fn gossip() -> impl TypedValueParser<Value = Gossip> {
     choice(&[
-        (Gossip::Flood, "flood", "Each peer forwards new items to all its neighbours"),
-        (
-            Gossip::Gossipsub,
-            "gossipsub",
-            "libp2p's gossipsub, compatible with other libp2p programs",
-        ),
-        (Gossip::Mesh, "mesh", "The simulator's mesh protocol, modelled on gossipsub"),
+        Choice {
+            value: Gossip::Flood,
+            name: "flood",
+            help: "Each peer forwards new items to all its neighbours",
+        },
+        Choice {
+            value: Gossip::Gossipsub,
+            name: "gossipsub",
+            help: "libp2p's gossipsub, compatible with other libp2p programs",
+        },
+        Choice {
+            value: Gossip::Mesh,
+            name: "mesh",
+            help: "The simulator's mesh protocol, modelled on gossipsub",
+        },
     ])
 }
 
 pub(super) fn lottery() -> impl TypedValueParser<Value = Lottery> {
     choice(&[
-        (
-            Lottery::Epoch,
-            "epoch",
-            "From one seed for 64 blocks, to which each producer adds one bit; new stake counts \
-             after 192 blocks",
-        ),
-        (
-            Lottery::Parent,
-            "parent",
-            "From the last block, whose producer can grind it; new stake counts after 32 blocks",
-        ),
+        Choice {
+            value: Lottery::Epoch,
+            name: "epoch",
+            help: "From one seed for 64 blocks, to which each producer adds one bit; new stake \
+                   counts after 192 blocks",
+        },
+        Choice {
+            value: Lottery::Parent,
+            name: "parent",
+            help: "From the last block, whose producer can grind it; new stake counts after 32 \
+                   blocks",
+        },
     ])
 }
 
 pub(super) fn mine() -> impl TypedValueParser<Value = MineWhen> {
     choice(&[
-        (MineWhen::OnDemand, "on-demand", "When `synod mine` or `POST /v1/mine` asks for them"),
-        (MineWhen::Payments, "payments", "For each payment, at once"),
+        Choice {
+            value: MineWhen::OnDemand,
+            name: "on-demand",
+            help: "When `synod mine` or `POST /v1/mine` asks for them",
+        },
+        Choice { value: MineWhen::Payments, name: "payments", help: "For each payment, at once" },
     ])
 }
 
 pub(super) fn transport() -> impl TypedValueParser<Value = Transport> {
     choice(&[
-        (Transport::Both, "both", "Peers connect over TCP or QUIC"),
-        (Transport::Quic, "quic", "Only QUIC; link faults do not work with it"),
-        (Transport::Tcp, "tcp", "Only TCP; all faults work with it"),
+        Choice { value: Transport::Both, name: "both", help: "Peers connect over TCP or QUIC" },
+        Choice {
+            value: Transport::Quic,
+            name: "quic",
+            help: "Only QUIC; link faults do not work with it",
+        },
+        Choice { value: Transport::Tcp, name: "tcp", help: "Only TCP; all faults work with it" },
     ])
 }
 
 pub(super) fn flood_kind() -> impl TypedValueParser<Value = FloodKind> {
     choice(&[
-        (FloodKind::Connections, "connections", "Idle TCP connections"),
-        (
-            FloodKind::Messages,
-            "messages",
-            "Requests for all headers of the chain, which cost more to answer than to send",
-        ),
-        (
-            FloodKind::Transactions,
-            "transactions",
-            "Valid payments between the attacker's own coins",
-        ),
+        Choice { value: FloodKind::Connections, name: "connections", help: "Idle TCP connections" },
+        Choice {
+            value: FloodKind::Messages,
+            name: "messages",
+            help: "Requests for all headers of the chain, which cost more to answer than to send",
+        },
+        Choice {
+            value: FloodKind::Transactions,
+            name: "transactions",
+            help: "Valid payments between the attacker's own coins",
+        },
     ])
 }

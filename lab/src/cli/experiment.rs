@@ -38,7 +38,7 @@ struct GridArgs {
     /// The values of an axis, such as engine=pow,pbft or peers=10; a field, such as
     /// chain.block-time=1s,5s, becomes an axis
     #[arg(long, value_name = "AXIS=VALUES", value_parser = parse_axis_values)]
-    only: Vec<(String, Vec<String>)>,
+    only: Vec<AxisValues>,
     /// The number of runs per cell, each with another seed [default: the experiment's]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000))]
     repetitions: Option<u32>,
@@ -82,12 +82,19 @@ enum RunLocation {
     Slurm,
 }
 
-fn parse_axis_values(text: &str) -> Result<(String, Vec<String>), String> {
-    let (name, values) = text
+/// The values to which `--only` restricts an axis.
+#[derive(Clone, Debug)]
+struct AxisValues {
+    axis: String,
+    values: Vec<String>,
+}
+
+fn parse_axis_values(text: &str) -> Result<AxisValues, String> {
+    let (axis, values) = text
         .split_once('=')
         .filter(|(_, values)| !values.is_empty())
         .ok_or("expected AXIS=VALUES, such as peers=8,16")?;
-    Ok((name.to_owned(), values.split(',').map(str::to_owned).collect()))
+    Ok(AxisValues { axis: axis.to_owned(), values: values.split(',').map(str::to_owned).collect() })
 }
 
 /// `synod run`.
@@ -232,7 +239,7 @@ pub(super) async fn run(context: &Context, args: RunArgs) -> Result<Exit, Comman
     let bytes = fs::read(&file).map_err(|error| CommandError::io(&file, error))?;
     let text = decode(&bytes)
         .map_err(|error| CommandError::Experiment { file: file.clone(), source: error.into() })?;
-    start(shell, (file, text), None, args.grid).await
+    start(shell, file, text, None, args.grid).await
 }
 
 pub(super) async fn compare(context: &Context, args: CompareArgs) -> Result<Exit, CommandError> {
@@ -258,19 +265,19 @@ pub(super) async fn compare(context: &Context, args: CompareArgs) -> Result<Exit
         }
     };
     let mut command = format!("synod compare {what}");
-    command.extend(
-        [(args.full, " --full"), (args.grid.real, " --real")]
-            .iter()
-            .filter(|it| it.0)
-            .map(|it| it.1),
-    );
-    for (axis, values) in &args.grid.only {
+    if args.full {
+        command += " --full";
+    }
+    if args.grid.real {
+        command += " --real";
+    }
+    for AxisValues { axis, values } in &args.grid.only {
         command += &format!(" --only {}", quote(format!("{axis}={}", values.join(","))));
     }
     command.extend(args.grid.repetitions.map(|count| format!(" --repetitions {count}")));
     command.extend(args.grid.precision.map(|precision| format!(" --precision {}", precision.0)));
     let preset = PresetRun { command, small: if args.full { &[] } else { small } };
-    start(context.shell, (PathBuf::from(name), text.to_owned()), Some(preset), args.grid).await
+    start(context.shell, PathBuf::from(name), text.to_owned(), Some(preset), args.grid).await
 }
 
 /// How a built-in experiment is run.
@@ -293,7 +300,7 @@ fn choose_grid(
     let (command, small) = preset.map(|preset| (preset.command, preset.small)).unwrap_or_default();
     let mut left_out = Vec::new();
     for axis in experiment.axes.clone() {
-        let is_named = args.only.iter().any(|(name, _)| axis.is_named(name));
+        let is_named = args.only.iter().any(|only| axis.is_named(&only.axis));
         let Some((_, kept)) = small.iter().find(|(name, _)| *name == axis.name && !is_named) else {
             continue;
         };
@@ -302,7 +309,7 @@ fn choose_grid(
         experiment.restrict(&axis.name, &kept)?;
         left_out.push(format!("{} {}", axis.name, others.join(", ")));
     }
-    for (axis, values) in &args.only {
+    for AxisValues { axis, values } in &args.only {
         experiment.restrict(axis, values)?;
     }
     experiment.repetitions = args.repetitions.unwrap_or(experiment.repetitions);
@@ -316,7 +323,8 @@ fn choose_grid(
 /// Runs a new experiment.
 async fn start(
     shell: Shell,
-    (file, text): (PathBuf, String),
+    file: PathBuf,
+    text: String,
     preset: Option<PresetRun>,
     args: GridArgs,
 ) -> Result<Exit, CommandError> {
@@ -346,8 +354,8 @@ async fn start(
     let folder =
         ExperimentFolder::create(&args.results, &experiment, &manifest).map_err(to_error)?;
     execution.log_to(&folder);
-    until_stopped(move |stop| run_all(shell, (&experiment, &cells), &folder, &execution, stop))
-        .await
+    let stored = StoredExperiment { folder, experiment, cells };
+    until_stopped(move |stop| run_all(shell, &stored, &execution, stop)).await
 }
 
 fn resume(
@@ -357,8 +365,9 @@ fn resume(
     args: &GridArgs,
     stop: &AtomicBool,
 ) -> Result<Exit, CommandError> {
-    let (folder, experiment, cells) = open(path)?;
-    let manifest = folder
+    let stored = open(path)?;
+    let manifest = stored
+        .folder
         .manifest()
         .map_err(|source| CommandError::Experiment { file: path.to_path_buf(), source })?;
     if manifest.origin.models != MODELS {
@@ -368,20 +377,26 @@ fn resume(
         );
     }
     let mut execution = Execution::new(manifest.place == Platform::Real, args)?;
-    execution.log_to(&folder);
+    execution.log_to(&stored.folder);
     match part {
-        Some(part) => run_part(shell, (&experiment, &cells), &folder, (part, &execution), stop),
-        None => run_all(shell, (&experiment, &cells), &folder, &execution, stop),
+        Some(part) => run_part(shell, &stored, part, &execution, stop),
+        None => run_all(shell, &stored, &execution, stop),
     }
 }
 
-/// Opens a results folder and reads its experiment and the cells of the grid.
-fn open(path: &Path) -> Result<(ExperimentFolder, Experiment, Vec<GridCell>), CommandError> {
+/// An experiment that has a results folder, with the cells of its grid.
+struct StoredExperiment {
+    folder: ExperimentFolder,
+    experiment: Experiment,
+    cells: Vec<GridCell>,
+}
+
+fn open(path: &Path) -> Result<StoredExperiment, CommandError> {
     let opened = || -> Result<_, ExperimentError> {
         let folder = ExperimentFolder::open(path)?;
         let (experiment, text) = folder.experiment()?;
         let cells = cells(&experiment, &text)?;
-        Ok((folder, experiment, cells))
+        Ok(StoredExperiment { folder, experiment, cells })
     };
     opened().map_err(|source| CommandError::Experiment { file: path.to_path_buf(), source })
 }
@@ -390,7 +405,7 @@ pub(super) fn report(context: &Context, args: &ReportArgs) -> Result<Exit, Comma
     let mut summaries = Vec::new();
     let mut all_results = Vec::new();
     for path in &args.folders {
-        let (folder, experiment, cells) = open(path)?;
+        let StoredExperiment { folder, experiment, cells } = open(path)?;
         let to_error = |source| CommandError::Experiment { file: path.clone(), source };
         if args.record {
             // Ctrl-C ends the process, which loses nothing: each page is written whole or not at
@@ -424,7 +439,7 @@ pub(super) fn report(context: &Context, args: &ReportArgs) -> Result<Exit, Comma
 
 pub(super) fn diff(context: &Context, args: &DiffArgs) -> Result<Exit, CommandError> {
     let read = |path: &Path| -> Result<Results, CommandError> {
-        let (folder, _, cells) = open(path)?;
+        let StoredExperiment { folder, cells, .. } = open(path)?;
         folder
             .results(&cells)
             .map_err(|source| CommandError::Experiment { file: path.to_path_buf(), source })

@@ -129,67 +129,93 @@ fn parse_limit(text: &str) -> Result<Limit, ModelError> {
     }
 }
 
+/// A fault that is applied to each of a list of peers.
+struct PeerFault {
+    /// The fault's name in JSON.
+    name: &'static str,
+    fault: Fault,
+    /// The list of peers, as the command line has it.
+    peers: String,
+    /// The start of the text that reports the result.
+    message: String,
+}
+
 pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), CommandError> {
     let mut network = context.network()?;
-    // The fault's name in JSON, the fault, the affected peers, and the start of the text that
-    // reports the result.
-    let (name, fault, peers, message) = match command {
+    let PeerFault { name, fault, peers, message } = match command {
         FaultCommand::Partition { sides } => return partition(context, &network, &sides).await,
         FaultCommand::Link { peers, cut, delay, loss } => {
-            let ends = <[usize; 2]>::try_from(network.parse_peers(&peers)?);
-            let ends = ends.map_err(|_| {
-                CommandError::usage(format!("`{peers}`: a link has two peers, such as peer1,peer2"))
-            })?;
             let delay_ms = u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
-            network.set_link(ends, cut, Shape { delay_ms, loss, ..Shape::default() }).await?;
-            report(
-                context,
-                &network,
-                "link",
-                &ends,
-                if cut { "link cut:" } else { "link changed:" },
-            );
-            return Ok(());
+            let shape = Shape { delay_ms, loss, ..Shape::default() };
+            return link(context, &network, &peers, cut, shape).await;
         }
         FaultCommand::Show => return show(context, &network).await,
         FaultCommand::Restart { peers, timeout } => {
             return restart(context, &mut network, &peers, timeout).await;
         }
-        FaultCommand::Bandwidth { peers, rate } => {
+        FaultCommand::Bandwidth { peers, rate } => PeerFault {
+            name: "bandwidth",
             // A rate of 0 removes the limit.
-            (
-                "bandwidth",
-                Fault::Bandwidth(rate.0.unwrap_or(0)),
-                peers,
-                "bandwidth limit changed:".to_owned(),
-            )
-        }
-        FaultCommand::Delay { peers, delay, jitter } => (
-            "delay",
-            Fault::Delay { delay, jitter },
+            fault: Fault::Bandwidth(rate.0.unwrap_or(0)),
             peers,
-            format!("delayed by {}:", format_duration(delay)),
-        ),
-        FaultCommand::Heal { peers } => ("heal", Fault::Heal, peers, "healed".to_owned()),
-        FaultCommand::Kill { peers } => ("kill", Fault::Kill, peers, "killed".to_owned()),
-        FaultCommand::Loss { peers, share } => {
-            ("loss", Fault::Loss(share), peers, format!("{} % packet loss:", share * 100.0))
+            message: "bandwidth limit changed:".to_owned(),
+        },
+        FaultCommand::Delay { peers, delay, jitter } => PeerFault {
+            name: "delay",
+            fault: Fault::Delay { delay, jitter },
+            peers,
+            message: format!("delayed by {}:", format_duration(delay)),
+        },
+        FaultCommand::Heal { peers } => {
+            PeerFault { name: "heal", fault: Fault::Heal, peers, message: "healed".to_owned() }
         }
-        FaultCommand::Pause { peers } => ("pause", Fault::Pause, peers, "paused".to_owned()),
+        FaultCommand::Kill { peers } => {
+            PeerFault { name: "kill", fault: Fault::Kill, peers, message: "killed".to_owned() }
+        }
+        FaultCommand::Loss { peers, share } => PeerFault {
+            name: "loss",
+            fault: Fault::Loss(share),
+            peers,
+            message: format!("{} % packet loss:", share * 100.0),
+        },
+        FaultCommand::Pause { peers } => {
+            PeerFault { name: "pause", fault: Fault::Pause, peers, message: "paused".to_owned() }
+        }
         FaultCommand::Rest { peers } => {
-            let message = match network.manifest().settings.consensus.has_validators() {
-                true => {
-                    "no effect, because validators do not mine; use `synod fault pause` to stop"
-                }
-                false => "mining suspended:",
+            let message = if network.manifest().settings.consensus.has_validators() {
+                "no effect, because validators do not mine; use `synod fault pause` to stop"
+            } else {
+                "mining suspended:"
             };
-            ("rest", Fault::PauseMining, peers, message.to_owned())
+            PeerFault {
+                name: "rest",
+                fault: Fault::PauseMining,
+                peers,
+                message: message.to_owned(),
+            }
         }
-        FaultCommand::Resume { peers } => ("resume", Fault::Resume, peers, "resumed".to_owned()),
+        FaultCommand::Resume { peers } => {
+            PeerFault { name: "resume", fault: Fault::Resume, peers, message: "resumed".to_owned() }
+        }
     };
     let indices = network.parse_peers(&peers)?;
     let changed = network.apply(fault, &indices).await?;
     report(context, &network, name, &changed, &message);
+    Ok(())
+}
+
+async fn link(
+    context: &Context,
+    network: &Network,
+    peers: &str,
+    is_cut: bool,
+    shape: Shape,
+) -> Result<(), CommandError> {
+    let ends = <[usize; 2]>::try_from(network.parse_peers(peers)?).map_err(|_| {
+        CommandError::usage(format!("`{peers}`: a link has two peers, such as peer1,peer2"))
+    })?;
+    network.set_link(ends, is_cut, shape).await?;
+    report(context, network, "link", &ends, if is_cut { "link cut:" } else { "link changed:" });
     Ok(())
 }
 

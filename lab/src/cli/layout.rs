@@ -25,13 +25,13 @@ impl TerminalSize {
 }
 
 /// Formats a table. If it is wider than the terminal, leaves out the `optional` columns, one by
-/// one, until it fits. Also returns how many are left out.
+/// one, until it fits.
 pub(super) fn table(
     shell: Shell,
     header: &[&str],
     rows: &[Vec<Cell>],
     optional: &[&str],
-) -> (String, usize) {
+) -> String {
     table_within(shell, TerminalSize::of(shell).map(|size| size.columns), header, rows, optional)
 }
 
@@ -41,13 +41,14 @@ pub(super) fn narrow_table(
     header: &[&str],
     rows: &[Vec<Cell>],
     optional: &[&str],
-) -> (String, usize) {
+) -> String {
     table_within(shell, Some(text_columns(shell)), header, rows, optional)
 }
 
 /// Breaks a paragraph into lines that fit the terminal and are at most [`TEXT_COLUMNS`] long.
 pub(super) fn wrap(shell: Shell, paragraph: &str) -> String {
-    let (mut lines, width): (Vec<String>, _) = (Vec::new(), text_columns(shell));
+    let width = text_columns(shell);
+    let mut lines: Vec<String> = Vec::new();
     for word in paragraph.split_whitespace() {
         match lines
             .last_mut()
@@ -73,7 +74,7 @@ fn table_within(
     header: &[&str],
     rows: &[Vec<Cell>],
     optional: &[&str],
-) -> (String, usize) {
+) -> String {
     let mut omitted_count = 0;
     loop {
         let is_shown = |index: &usize| {
@@ -88,7 +89,7 @@ fn table_within(
         let fits = width_max
             .is_none_or(|width| text.lines().all(|line| measure_text_width(line) <= width));
         if fits || omitted_count == optional.len() {
-            return (text, omitted_count);
+            return text;
         }
         omitted_count += 1;
     }
@@ -165,7 +166,7 @@ mod tests {
             Cell::new("12 s"),
         ]];
         let header = ["PEER", "ADDRESS", "#HEIGHT", "UP"];
-        let draw = |width| table_within(PLAIN, width, &header, &rows, &["ADDRESS", "UP"]).0;
+        let draw = |width| table_within(PLAIN, width, &header, &rows, &["ADDRESS", "UP"]);
         assert!(draw(None).starts_with("PEER   ADDRESS"), "{}", draw(None));
         assert_eq!(draw(Some(20)), "PEER   HEIGHT  UP\npeer1       7  12 s");
         // The other columns stay, even if the terminal is still too narrow.

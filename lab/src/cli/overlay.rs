@@ -73,7 +73,7 @@ pub(super) async fn peers(context: &Context, args: PeersArgs) -> Result<(), Comm
             row.map(Cell::new).to_vec()
         };
         let rows: Vec<Vec<Cell>> = peers.iter().map(row).collect();
-        layout::table(context.shell, &header, &rows, &["DIRECTION", "RTT MS", "ADDRESS"]).0
+        layout::table(context.shell, &header, &rows, &["DIRECTION", "RTT MS", "ADDRESS"])
     });
     Ok(())
 }

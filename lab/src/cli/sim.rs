@@ -114,8 +114,12 @@ fn list(context: &Context, folder: Option<&Path>) -> Result<Exit, CommandError> 
         .iter()
         .map(|file| {
             let scenario = &file.scenario;
-            let name = &scenario.name; let about = &scenario.about; let peers = scenario.peers;
-            serde_json::json!({ "name": name, "file": file.path.display().to_string(), "peers": peers, "about": about })
+            serde_json::json!({
+                "name": scenario.name,
+                "file": file.path.display().to_string(),
+                "peers": scenario.peers,
+                "about": scenario.about,
+            })
         })
         .collect();
     context.shell.result(&rows, || {

@@ -61,7 +61,7 @@ pub(super) async fn run(context: &Context, args: StatusArgs) -> Result<Exit, Com
 /// not grow.
 pub(super) fn table(shell: Shell, network: &NetworkStatus) -> String {
     let rows: Vec<Vec<Cell>> = network.peers.iter().map(|peer| row(shell, peer, network)).collect();
-    let (table, _) = layout::table(shell, &HEADER, &rows, &OPTIONAL_COLUMNS);
+    let table = layout::table(shell, &HEADER, &rows, &OPTIONAL_COLUMNS);
     let agreement = match (network.tip, network.height_max) {
         (Some(_), Some(height)) => format!("all peers agree on the tip at height {height}"),
         (None, Some(_)) => {

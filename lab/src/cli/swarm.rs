@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use synod_scenario::overlay::Overlay;
 use synod_scenario::swarm::{Swarm, SwarmRun, failure};
 
@@ -73,8 +73,8 @@ struct SwarmReport {
     wall_seconds: f64,
     /// Seeds per second of wall time.
     seeds_per_second: f64,
-    /// The seed of the slowest run, and its wall time in seconds.
-    slowest: (u64, f64),
+    /// The run that took the most wall time.
+    slowest: SlowestRun,
     /// The number of simulated events in all runs.
     events: u64,
     /// The number of blocks made.
@@ -88,6 +88,27 @@ struct SwarmReport {
     runs_with: BTreeMap<&'static str, u64>,
     /// The failed runs.
     failures: Vec<Failure>,
+}
+
+/// The slowest run so far. In JSON it is a pair of the seed and the seconds.
+#[derive(Debug, Default)]
+struct SlowestRun {
+    seed: u64,
+    wall: Duration,
+}
+
+impl SlowestRun {
+    fn update(&mut self, seed: u64, wall: Duration) {
+        if wall > self.wall {
+            *self = Self { seed, wall };
+        }
+    }
+}
+
+impl Serialize for SlowestRun {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.seed, self.wall.as_secs_f64()).serialize(serializer)
+    }
 }
 
 /// A failed run.
@@ -175,9 +196,7 @@ impl SwarmReport {
         for (name, count) in &run_report.met {
             *self.runs_with.entry(name).or_default() += u64::from(*count > 0);
         }
-        if wall.as_secs_f64() > self.slowest.1 {
-            self.slowest = (*seed, wall.as_secs_f64());
-        }
+        self.slowest.update(*seed, *wall);
         if !run_report.verdict.is_pass() {
             let text = failure(run, COMMIT);
             let replay = text
@@ -203,7 +222,7 @@ fn text(shell: Shell, report: &SwarmReport) -> String {
         table.add_row([verdict.clone(), count.to_string()]);
     }
     let took = format_duration(Duration::from_secs_f64(report.wall_seconds));
-    let slowest = format_duration(Duration::from_secs_f64(report.slowest.1));
+    let slowest = format_duration(report.slowest.wall);
     let formatted = |count: u64| format_count(count as f64);
     let runs_with = report.runs_with.iter().filter(|(_, runs)| **runs > 0);
     let runs_with: Vec<String> =
@@ -214,7 +233,7 @@ fn text(shell: Shell, report: &SwarmReport) -> String {
         render(&table),
         report.runs,
         report.seeds_per_second,
-        report.slowest.0,
+        report.slowest.seed,
         formatted(report.events),
         formatted(report.blocks),
         formatted(report.payments),

@@ -507,12 +507,24 @@ async fn watch_status(
     }
 }
 
-type StatusKey = (usize, Option<Height>, Option<BlockId>, bool);
+/// The parts of a network's status whose change is worth a new line.
+#[derive(PartialEq, Eq)]
+struct StatusKey {
+    ready_count: usize,
+    height_max: Option<Height>,
+    tip: Option<BlockId>,
+    is_halted: bool,
+}
 
 fn status_key(network: &NetworkStatus) -> StatusKey {
     let reports = network.peers.iter().filter_map(|peer| peer.status.as_ref()?.waiting.as_ref());
     let is_halted = reports.into_iter().any(waiting::is_halted);
-    (network.ready_count(), network.height_max, network.tip, is_halted)
+    StatusKey {
+        ready_count: network.ready_count(),
+        height_max: network.height_max,
+        tip: network.tip,
+        is_halted,
+    }
 }
 
 fn summary(network: &NetworkStatus) -> String {

@@ -84,12 +84,15 @@ impl Drawing<'_> {
     }
 }
 
-/// The length and the digits of a hexadecimal number without leading zeros. These pairs compare
-/// like the numbers.
-type Weight = (usize, String);
+/// A hexadecimal number without leading zeros. With the length first, weights compare like numbers.
+#[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
+struct Weight {
+    length: usize,
+    digits: String,
+}
 
 fn weight(node: &TreeNode) -> Weight {
-    (node.weight.len(), node.weight.clone())
+    Weight { length: node.weight.len(), digits: node.weight.clone() }
 }
 
 fn line(block: &TreeBlock) -> String {

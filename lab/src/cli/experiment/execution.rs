@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 use indicatif::ProgressBar;
 use serde::Serialize;
 use synod_experiment::folder::{ExperimentFolder, now};
-use synod_experiment::grid::GridCell;
 use synod_experiment::pool::{self, PlannedRun, Progress, RunShare};
 use synod_experiment::record::{self, Runner, SimulationRunner};
 use synod_experiment::slurm::{PollTimes, SlurmCluster, SlurmJob};
@@ -16,7 +15,7 @@ use synod_experiment::{Experiment, ExperimentError, effort, write_results};
 
 use super::recordings::record_runs;
 use super::text::{ExperimentResults, results_text};
-use super::{GridArgs, RunLocation};
+use super::{GridArgs, RunLocation, StoredExperiment};
 use crate::cli::context::program;
 use crate::cli::sim::silence_panics;
 use crate::error::CommandError;
@@ -96,11 +95,11 @@ impl Execution {
 /// Executes the remaining runs, then writes and prints the results.
 pub(super) fn run_all(
     shell: Shell,
-    (experiment, cells): (&Experiment, &[GridCell]),
-    folder: &ExperimentFolder,
+    stored: &StoredExperiment,
     execution: &Execution,
     stop: &AtomicBool,
 ) -> Result<Exit, CommandError> {
+    let StoredExperiment { folder, experiment, cells } = stored;
     let to_error = |source| CommandError::Experiment { file: folder.path().to_path_buf(), source };
     let plan = || pool::planned_runs(experiment, cells, folder).map_err(to_error);
     let mut runs = plan()?;
@@ -150,7 +149,7 @@ fn run_stage(
 ) -> Result<bool, CommandError> {
     let to_error = |source| CommandError::Experiment { file: folder.path().to_path_buf(), source };
     if let Some(slurm) = &execution.cluster {
-        return submit_and_follow(shell, (slurm, execution.runner().place()), runs, folder, stop)
+        return submit_and_follow(shell, slurm, execution.runner().place(), runs, folder, stop)
             .map_err(to_error);
     }
     if let Some(job) = SlurmJob::load(folder).map_err(to_error)? {
@@ -190,11 +189,12 @@ fn rough(time: Duration) -> String {
 /// the other parts.
 pub(super) fn run_part(
     shell: Shell,
-    (experiment, cells): (&Experiment, &[GridCell]),
-    folder: &ExperimentFolder,
-    (part, execution): (RunShare, &Execution),
+    stored: &StoredExperiment,
+    part: RunShare,
+    execution: &Execution,
     stop: &AtomicBool,
 ) -> Result<Exit, CommandError> {
+    let StoredExperiment { folder, experiment, cells } = stored;
     let to_error = |source| CommandError::Experiment { file: folder.path().to_path_buf(), source };
     let runs = part.select(pool::planned_runs(experiment, cells, folder).map_err(to_error)?);
     let _lock = folder.lock_shared_within(SUBMISSION_LIMIT).map_err(to_error)?;
@@ -260,7 +260,8 @@ fn run_here(
 /// for the job. Returns `false` if `stop` became true before the job ended.
 fn submit_and_follow(
     shell: Shell,
-    (slurm, platform): (&SlurmCluster, Platform),
+    slurm: &SlurmCluster,
+    platform: Platform,
     runs: &[PlannedRun<'_>],
     folder: &ExperimentFolder,
     stop: &AtomicBool,

@@ -76,7 +76,7 @@ fn answer(shell: Shell, summary: &Summary) -> String {
     // The first metrics are the most important ones.
     let optional =
         header[axes.len()..].iter().skip(1).rev().map(|name| name.trim_start_matches('#'));
-    let (table, _) = layout::narrow_table(shell, &header, &rows, &optional.collect::<Vec<_>>());
+    let table = layout::narrow_table(shell, &header, &rows, &optional.collect::<Vec<_>>());
     let left_out = &summary.answer.left_out;
     let left_out =
         (!left_out.is_empty()).then(|| format!("Left out (add --full): {}.", left_out.join("; ")));

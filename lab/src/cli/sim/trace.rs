@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{BufWriter, Write as _};
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
@@ -22,7 +23,7 @@ pub(super) struct TraceArgs {
     /// Record only these peers, such as 0,3,10-19; required with more than 64 peers
     #[arg(id = "trace_peers", long = "trace-peers", value_name = "PEERS")]
     #[arg(value_parser = peer_range, value_delimiter = ',')]
-    peers: Vec<(u32, u32)>,
+    peers: Vec<RangeInclusive<u32>>,
     /// Record only messages, timers and commands with these names, such as push_block,tip
     #[arg(id = "trace_kinds", long = "trace-kinds", value_name = "NAMES", value_delimiter = ',')]
     kinds: Vec<String>,
@@ -42,8 +43,7 @@ impl TraceArgs {
 
     /// Creates the filter for a network with `peers` peers.
     pub(super) fn filter(&self, peers: u32) -> Result<TraceFilter, CommandError> {
-        let selected =
-            self.peers.iter().flat_map(|&(first, last)| first..=last).map(PeerId).collect();
+        let selected = self.peers.iter().cloned().flatten().map(PeerId).collect();
         let filter = TraceFilter {
             peers: selected,
             kinds: self.kinds.clone(),
@@ -82,11 +82,12 @@ fn trace_file(text: &str) -> Result<PathBuf, String> {
     }
 }
 
-fn peer_range(text: &str) -> Result<(u32, u32), String> {
+fn peer_range(text: &str) -> Result<RangeInclusive<u32>, String> {
     let invalid = || format!("invalid peers {text:?}; expected a number or a range such as 10-19");
     let (first, last) = text.split_once('-').unwrap_or((text, text));
-    let range = (first.parse().map_err(|_| invalid())?, last.parse().map_err(|_| invalid())?);
-    if range.0 <= range.1 { Ok(range) } else { Err(invalid()) }
+    let first: u32 = first.parse().map_err(|_| invalid())?;
+    let last: u32 = last.parse().map_err(|_| invalid())?;
+    if first <= last { Ok(first..=last) } else { Err(invalid()) }
 }
 
 #[cfg(test)]
@@ -96,7 +97,7 @@ mod tests {
     #[test]
     fn a_trace_can_be_filtered_by_peer_kind_and_time() {
         let args = TraceArgs {
-            peers: vec![(3, 3), (5, 6)],
+            peers: vec![3..=3, 5..=6],
             kinds: vec!["tip".to_owned()],
             from: Some(Span::from_millis(1_000)),
             ..TraceArgs::default()
@@ -111,8 +112,8 @@ mod tests {
 
     #[test]
     fn option_values_are_validated_while_parsing() {
-        assert_eq!(peer_range("4"), Ok((4, 4)));
-        assert_eq!(peer_range("4-9"), Ok((4, 9)));
+        assert_eq!(peer_range("4"), Ok(4..=4));
+        assert_eq!(peer_range("4-9"), Ok(4..=9));
         assert!(peer_range("9-4").is_err());
         assert!(peer_range("x").is_err());
         assert!(trace_file("a.json").is_ok());

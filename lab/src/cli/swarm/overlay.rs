@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use synod_scenario::overlay::{Overlay, OverlayRun, replay_command};
 
-use super::SwarmArgs;
+use super::{SlowestRun, SwarmArgs};
 use crate::cli::COMMIT;
 use crate::cli::sim::batch;
 use crate::exit::Exit;
@@ -34,8 +34,8 @@ struct OverlaySwarmReport {
     wall_seconds: f64,
     /// Seeds per second of wall time.
     seeds_per_second: f64,
-    /// The seed of the slowest run, and its wall time in seconds.
-    slowest: (u64, f64),
+    /// The run that took the most wall time.
+    slowest: SlowestRun,
     /// The failed runs.
     failures: Vec<OverlayFailure>,
 }
@@ -101,7 +101,7 @@ impl OverlaySwarmReport {
             verdicts: BTreeMap::new(),
             wall_seconds: 0.0,
             seeds_per_second: 0.0,
-            slowest: (0, 0.0),
+            slowest: SlowestRun { seed: 0, wall: Duration::ZERO },
             failures: Vec::new(),
         }
     }
@@ -109,9 +109,7 @@ impl OverlaySwarmReport {
     fn add(&mut self, run: &OverlayRun) {
         *self.verdicts.entry(run.verdict().to_owned()).or_default() += 1;
         self.runs += 1;
-        if run.wall.as_secs_f64() > self.slowest.1 {
-            self.slowest = (run.seed, run.wall.as_secs_f64());
-        }
+        self.slowest.update(run.seed, run.wall);
         if let Some(reason) = run.failed.clone() {
             self.failures.push(OverlayFailure {
                 seed: run.seed,
@@ -128,10 +126,10 @@ fn text(shell: Shell, report: &OverlaySwarmReport) -> String {
         table.add_row([verdict.clone(), count.to_string()]);
     }
     let took = format_duration(Duration::from_secs_f64(report.wall_seconds));
-    let slowest = format_duration(Duration::from_secs_f64(report.slowest.1));
+    let slowest = format_duration(report.slowest.wall);
     let runs = report.runs;
     let rate = report.seeds_per_second;
-    let seed = report.slowest.0;
+    let seed = report.slowest.seed;
     format!(
         "{}\n\n{runs} seeds in {took}, {rate:.1} per second, the slowest ({seed}) in {slowest}",
         render(&table)

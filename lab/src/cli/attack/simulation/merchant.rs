@@ -120,8 +120,14 @@ pub(super) fn distinct<T: PartialEq>(all: impl Iterator<Item = T>) -> Vec<T> {
     distinct
 }
 
-/// The share, merchant share, confirmations and delay of the cells on one line of the plot.
-type Line = (f64, f64, u64, f64);
+/// What the cells on one line of the plot have in common.
+#[derive(Clone, Copy, PartialEq)]
+struct Line {
+    share: f64,
+    merchant_share: f64,
+    confirmations: u64,
+    delay: f64,
+}
 
 fn plot(report: &StrategyGridReport) -> Plot {
     let is_eclipse = report.grid.strategy == Strategy::Eclipse;
@@ -129,7 +135,12 @@ fn plot(report: &StrategyGridReport) -> Plot {
         // For an eclipse, the x-axis shows the duration. For other strategies, it shows the number
         // of confirmations, so that a line has cells with different numbers.
         let confirmations = if is_eclipse { cell.confirmations } else { 0 };
-        (cell.share, cell.merchant_share, confirmations, cell.delay)
+        Line {
+            share: cell.share,
+            merchant_share: cell.merchant_share,
+            confirmations,
+            delay: cell.delay,
+        }
     };
     let series = distinct(report.cells.iter().map(line_of)).into_iter().map(|line| {
         let cells: Vec<&StrategyCell> =
@@ -164,10 +175,8 @@ fn plot(report: &StrategyGridReport) -> Plot {
     }
 }
 
-fn line_name(
-    report: &StrategyGridReport,
-    (share, merchant_share, confirmations, delay): Line,
-) -> String {
+fn line_name(report: &StrategyGridReport, line: Line) -> String {
+    let Line { share, merchant_share, confirmations, delay } = line;
     let mut name = format!("share {share}");
     if report.grid.merchant_shares.len() > 1 {
         name += &format!(", merchant share {merchant_share}");
@@ -182,10 +191,8 @@ fn line_name(
 }
 
 /// The theoretical success rate of an eclipse, also for durations between those of the grid.
-fn eclipse_theory(
-    grid: &StrategyGrid,
-    (share, merchant_share, confirmations, _): Line,
-) -> Vec<(f64, f64)> {
+fn eclipse_theory(grid: &StrategyGrid, line: Line) -> Vec<(f64, f64)> {
+    let Line { share, merchant_share, confirmations, .. } = line;
     let minimum = grid.spans.iter().copied().fold(f64::INFINITY, f64::min);
     let maximum = grid.spans.iter().copied().fold(0.0, f64::max);
     let steps = (0..=LINE_STEPS)
