@@ -93,7 +93,7 @@ async fn change(
     let receipt =
         change_stake(&peer, &wallet, &context.reservations(), order, wait, interrupt, progress)
             .await?;
-    context.shell.result(&receipt, || receipt_text(&receipt));
+    context.shell.result(&receipt, || receipt_text(action, &receipt));
     Ok(())
 }
 
@@ -139,10 +139,10 @@ fn show_table(context: &Context, stakes: &[StakeStatus]) -> String {
     render(&table)
 }
 
-fn receipt_text(receipt: &StakeReceipt) -> String {
-    let change = match receipt.action {
-        "lock" => "locked as stake",
-        _ => "being unlocked",
+fn receipt_text(action: StakeAction, receipt: &StakeReceipt) -> String {
+    let change = match action {
+        StakeAction::Lock => "locked as stake",
+        StakeAction::Unlock => "being unlocked",
     };
     let mut text = format!(
         "{} coins of {} {change}, fee {}: {} by {}",
@@ -177,7 +177,7 @@ mod tests {
             block: Some(BlockId::default()),
             height: Some(Height(7)),
         };
-        let text = receipt_text(&receipt);
+        let text = receipt_text(StakeAction::Unlock, &receipt);
         let expected =
             "12.5 coins of alice being unlocked, fee 0.00001: confirmed by peer1 in block 7";
         assert!(text.starts_with(expected), "{text}");

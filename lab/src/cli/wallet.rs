@@ -133,31 +133,27 @@ fn new(context: &Context, name: &str, passphrase: &PassphraseArg) -> Result<(), 
 
 fn list(context: &Context) -> Result<Exit, CommandError> {
     let wallets = context.wallets();
-    let mut rows = Vec::new();
+    let mut entries = Vec::new();
+    let mut table = context.shell.table(&["WALLET", "ADDRESS"]);
     let mut exit = Exit::Ok;
     for name in wallets.names()? {
-        rows.push(match wallets.load(&name) {
+        match wallets.load(&name) {
             Ok(file) => {
-                json!({ "wallet": name, "address": file.address, "public_key": file.public_key })
+                let address = file.address;
+                entries.push(
+                    json!({ "wallet": name, "address": address, "public_key": file.public_key }),
+                );
+                table.add_row([name, address.to_string()]);
             }
             // A damaged file must not hide the other wallets.
             Err(error) => {
                 exit = Exit::User;
-                json!({ "wallet": name, "error": error.to_string() })
+                entries.push(json!({ "wallet": name, "error": error.to_string() }));
+                table.add_row([name, error.to_string()]);
             }
-        });
-    }
-    context.shell.result(&json!({ "wallets": rows }), || {
-        let mut table = context.shell.table(&["WALLET", "ADDRESS"]);
-        for row in &rows {
-            let address = if row["error"].is_null() { &row["address"] } else { &row["error"] };
-            table.add_row(
-                [&row["wallet"], address]
-                    .map(|value| value.as_str().unwrap_or_default().to_owned()),
-            );
         }
-        render(&table)
-    });
+    }
+    context.shell.result(&json!({ "wallets": entries }), || render(&table));
     Ok(exit)
 }
 

@@ -42,21 +42,27 @@ impl SeededScenario {
             (Some(path), _) => ScenarioFile::read(path, &self.overrides),
             (None, engine) => {
                 let swarm = engine.unwrap_or(Swarm::Pow);
-                let path = Path::new(SWARM).join(swarm.name());
+                let path = Path::new("swarm").join(swarm.name());
                 let scenario = swarm.scenario(self.seed);
-                ScenarioFile { path, scenario, overrides: self.overrides.clone() }.apply_overrides()
+                ScenarioFile {
+                    path,
+                    swarm: Some(swarm),
+                    scenario,
+                    overrides: self.overrides.clone(),
+                }
+                .apply_overrides()
             }
         }
     }
 }
 
-/// The folder in the made-up paths of scenarios that `synod swarm` generates, such as `swarm/pow`.
-const SWARM: &str = "swarm";
-
 /// A scenario, its path, and the overrides that were applied to it.
 #[derive(Clone, Debug)]
 pub(super) struct ScenarioFile {
+    /// The file, the name of a bundled scenario, or a name such as `swarm/pow`.
     pub(super) path: PathBuf,
+    /// The swarm that generated the scenario, if one did.
+    pub(super) swarm: Option<Swarm>,
     pub(super) scenario: Scenario,
     pub(super) overrides: Overrides,
 }
@@ -80,7 +86,8 @@ impl ScenarioFile {
             }
         };
         let scenario = Scenario::parse(&text).map_err(to_error)?;
-        Self { path: path.to_path_buf(), scenario, overrides: overrides.clone() }.apply_overrides()
+        Self { path: path.to_path_buf(), swarm: None, scenario, overrides: overrides.clone() }
+            .apply_overrides()
     }
 
     fn apply_overrides(mut self) -> Result<Self, CommandError> {
@@ -101,6 +108,7 @@ impl ScenarioFile {
     pub(super) fn all_bundled() -> Vec<Self> {
         let read = |(name, text): (&str, &str)| Self {
             path: PathBuf::from(name),
+            swarm: None,
             scenario: Scenario::parse(text).expect("a test parses all bundled scenarios"),
             overrides: Overrides::default(),
         };
@@ -130,9 +138,7 @@ impl ScenarioFile {
     /// The command that replays a seed.
     pub(super) fn replay_command(&self, seed: u64) -> String {
         let options = self.overrides.options();
-        if let Some(swarm) =
-            self.path.strip_prefix(SWARM).ok().and_then(|name| Swarm::named(name.to_str()?))
-        {
+        if let Some(swarm) = self.swarm {
             return format!("synod sim replay --swarm {swarm} --seed {seed}{options}");
         }
         format!("synod sim replay {} --seed {seed}{options}", quote_path(&self.path))

@@ -97,7 +97,8 @@ pub(super) fn run(
         name_files_from_anywhere(&mut scenario, &folder(&file.path));
     }
     fs::write(&path, scenario.to_toml()).map_err(|error| CommandError::io(&path, error))?;
-    let smaller = ScenarioFile { path: path.clone(), scenario, overrides: Overrides::default() };
+    let smaller =
+        ScenarioFile { path: path.clone(), swarm: None, scenario, overrides: Overrides::default() };
     let report = shrink_report(&file.scenario, &smaller, seed, shrunk.tries, reason);
     shell.result(&report, || text(&report));
     Ok(if stop.load(Ordering::Relaxed) { Exit::Interrupted } else { Exit::Ok })

@@ -80,7 +80,10 @@ fn text(shell: Shell, report: &DoubleSpendGridReport) -> String {
         row.extend(has_delays.then(|| cell.delay.to_string()));
         row.extend([format_number(cell.success), show_interval(&cell.interval)]);
         row.extend([cell.expected, rosenfeld, nakamoto].map(format_number));
-        row.push(verdict(cell.is_untested, cell.is_as_expected()).replace("as expected", ""));
+        let is_remarkable = cell.is_untested || !cell.is_as_expected();
+        let remark =
+            if is_remarkable { verdict(cell.is_untested, cell.is_as_expected()) } else { "" };
+        row.push(remark.to_owned());
         table.add_row(row);
     }
     let author = match report.grid.wait {
