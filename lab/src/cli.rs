@@ -13,6 +13,8 @@ mod groups;
 mod layout;
 mod load;
 mod logs;
+#[cfg(test)]
+mod manual_tests;
 mod merchant;
 mod new;
 mod node;

@@ -4,6 +4,10 @@
 //! A program of your own is this one with more engines or overlays: see [`Program`], and
 //! `synod new`.
 
+// The test of the manual compiles `main.rs`, which uses this crate by its name.
+#[cfg(test)]
+extern crate self as synod_lab;
+
 pub mod cli;
 mod error;
 mod exit;

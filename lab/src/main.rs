@@ -6,6 +6,10 @@ use std::process::ExitCode;
 use synod_lab::Program;
 
 fn main() -> ExitCode {
+    program().run()
+}
+
+pub(crate) fn program() -> Program {
     Program::new()
         .engine::<synod_raft::Raft>()
         .engine::<synod_tendermint::Tendermint>()
@@ -13,5 +17,4 @@ fn main() -> ExitCode {
         .overlay::<synod_classics::Can>()
         .overlay::<synod_classics::Pastry>()
         .overlay::<synod_classics::Tapestry>()
-        .run()
 }
