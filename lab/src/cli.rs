@@ -9,9 +9,12 @@ mod context;
 mod discover;
 mod experiment;
 mod fault;
+mod groups;
 mod layout;
 mod load;
 mod logs;
+#[cfg(test)]
+mod manual_tests;
 mod merchant;
 mod new;
 mod node;
@@ -20,6 +23,8 @@ mod overlay;
 mod play;
 pub(crate) mod signals;
 mod sim;
+#[cfg(test)]
+mod spelling_tests;
 mod stake;
 mod status;
 mod swarm;
@@ -33,7 +38,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use clap::error::ErrorKind;
-use clap::{Args, CommandFactory as _, Parser, Subcommand};
+use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -41,7 +46,7 @@ use crate::shell::{Color, Shell, error_value, pretty, unwritten, write_line};
 use context::Context;
 use signals::unless_interrupted;
 
-/// Run a local peer-to-peer network with a blockchain, put load on it and inject faults
+/// Run, attack and compare peer-to-peer overlays and blockchains, on real sockets or in a simulator
 #[derive(Debug, Parser)]
 #[command(name = "synod", version, propagate_version = true, arg_required_else_help = true, after_help = EXAMPLES)]
 struct Cli {
@@ -57,11 +62,9 @@ Example:
   synod tx send --from alice --to bob --amount 12.5   # in another terminal
   synod wallet balance bob --all
 
-Exit codes: 0 success, 1 failed or refused, 2 wrong command line, 3 wrong configuration, 4 network \
-                        not in the
-required state, 5 a check failed, 6 peer unreachable, 7 wallet, key or funds, 8 interrupted, 9 \
-                        unknown result, 10 the
-output could not be written.";
+Exit codes: 0 success, 1 failed or refused, 2 wrong command line, 3 wrong configuration, 4
+network not in the required state, 5 a check failed, 6 peer unreachable, 7 wallet, key or funds,
+8 interrupted, 9 unknown result, 10 the output could not be written.";
 
 #[derive(Debug, Args)]
 struct Global {
@@ -130,7 +133,7 @@ enum Command {
     Find(discover::FindArgs),
     /// Show a peer's connections or its overlay routing tables
     Peers(overlay::PeersArgs),
-    /// Show the graph of all overlay routing tables
+    /// Show the routing tables of chord, kademlia-lab, flood and superpeer as a graph
     Overlay(overlay::OverlayArgs),
     /// Send payments at a steady rate and measure throughput and latency
     Load(load::LoadArgs),
@@ -177,7 +180,7 @@ enum Command {
         after_help = "Example:\n  synod sim list\n  synod sim run pow-small\n  synod sim schema"
     )]
     Sim(sim::SimCommand),
-    /// Compare consensus engines, gossip protocols or search protocols in a prepared experiment
+    /// Run a prepared experiment on consensus, gossip, search, forks, faults, load or attacks
     Compare(experiment::CompareArgs),
     /// Run or resume an experiment, which a file describes as a grid of parameters
     Run(experiment::RunArgs),
@@ -224,7 +227,7 @@ pub(crate) const COMMIT: &str = match option_env!("SYNOD_COMMIT") {
 /// code.
 pub fn run(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     let arguments: Vec<OsString> = arguments.into_iter().collect();
-    let cli = match Cli::try_parse_from(&arguments) {
+    let cli = match parse(&arguments) {
         Ok(cli) => cli,
         Err(error) => return usage(&error, arguments.iter().any(|argument| argument == "--json")),
     };
@@ -238,6 +241,19 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     }
 }
 
+/// The program's commands and options, with a help that lists the commands by group.
+fn definition() -> clap::Command {
+    let program = Cli::command();
+    let template = groups::help_template(&program);
+    program.help_template(template)
+}
+
+fn parse(arguments: &[OsString]) -> Result<Cli, clap::Error> {
+    let mut program = definition();
+    let mut matches = program.try_get_matches_from_mut(arguments)?;
+    Cli::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut program))
+}
+
 fn dispatch(cli: Cli, shell: Shell) -> Result<Exit, CommandError> {
     let context = Context { shell, dir: cli.global.dir };
     match cli.command {
@@ -246,11 +262,11 @@ fn dispatch(cli: Cli, shell: Shell) -> Result<Exit, CommandError> {
         Command::New(command) => new::run(&context, &command)?,
         Command::Completions { shell } => {
             let mut script = Vec::new();
-            clap_complete::generate(shell, &mut Cli::command(), "synod", &mut script);
+            clap_complete::generate(shell, &mut definition(), "synod", &mut script);
             context.shell.print(String::from_utf8_lossy(&script).trim_end());
         }
         Command::ManPages { folder } => {
-            clap_mangen::generate_to(Cli::command(), &folder)
+            clap_mangen::generate_to(definition(), &folder)
                 .map_err(|error| CommandError::io(&folder, error))?;
         }
         command => {
@@ -472,8 +488,11 @@ mod tests {
         assert!(parse("synod fault loss all 1.5").is_err());
         assert!(parse("synod load --rate 50 --duration 0s").is_err());
         assert!(
-            parse("synod sim run a.toml --seeds 1..=20 --jobs 2 --peers 50 --codec --out results")
-                .is_ok()
+            parse(
+                "synod sim run a.toml --seed-range 1..=20 --jobs 2 --peers 50 --codec --out \
+                 results"
+            )
+            .is_ok()
         );
         assert!(
             parse(
@@ -481,8 +500,8 @@ mod tests {
             )
             .is_ok()
         );
-        assert!(parse("synod sim run a.toml --seed 1 --seeds 1..3").is_err());
-        assert!(parse("synod sim run a.toml --seeds 3..1").is_err());
+        assert!(parse("synod sim run a.toml --seed 1 --seed-range 1..3").is_err());
+        assert!(parse("synod sim run a.toml --seed-range 3..1").is_err());
         assert!(parse("synod sim run a.toml --trace a.txt").is_err());
         assert!(parse("synod sim run a.toml --real --gossip gossipsub").is_ok());
         assert!(parse("synod sim run a.toml --gossip gossipsub").is_err());
@@ -491,7 +510,7 @@ mod tests {
         assert!(parse("synod sim replay --swarm pow --seed 3").is_ok());
         assert!(parse("synod sim replay a.toml --swarm pow --seed 3").is_err());
         assert!(parse("synod sim shrink --seed 3").is_err());
-        assert!(parse("synod swarm --engine pow --seeds 1000 --from 7 --jobs 2").is_ok());
+        assert!(parse("synod swarm --engine pow --seeds 1000 --first-seed 7 --jobs 2").is_ok());
         assert!(parse("synod swarm --seeds 0").is_err());
         assert!(parse("synod swarm --engine pos").is_ok());
         assert!(parse("synod swarm --engine work").is_err());

@@ -4,9 +4,16 @@
 //! A program of your own is this one with more engines or overlays: see [`Program`], and
 //! `synod new`.
 
+// The test of the manual compiles `main.rs`, which uses this crate by its name.
+#[cfg(test)]
+extern crate self as synod_lab;
+
 pub mod cli;
 mod error;
 mod exit;
+// A part of `build.rs`, whose tests cargo would not run.
+#[cfg(test)]
+mod fetch_head;
 mod hints;
 mod passphrase;
 mod program;

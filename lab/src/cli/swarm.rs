@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use synod_scenario::overlay::Overlay;
 use synod_scenario::swarm::{Swarm, SwarmRun, failure};
 
@@ -28,17 +28,14 @@ use crate::units::{format_count, format_duration};
 Example:
   synod swarm --engine pow --seeds 1000
   synod swarm --engine pbft --seeds 500
-  synod swarm --seeds 200 --from 5000 --jobs 1 --json
+  synod swarm --seeds 200 --first-seed 5000 --jobs 1 --json
   synod swarm --overlay chord --seeds 500
 
-Each seed determines a random network of a few peers, with its links, load and faults. After the \
-                        faults end, the chain
-must grow and all peers must agree on its tip. An independent ledger checks every block. With \
-                        validators, some runs have
-as many faulty ones as the engine tolerates. With --overlay there is no chain: after the faults \
-                        end, lookups must
-find the right peers, and stored records must still exist. Each failure is printed with the \
-                        command that replays it. The
+Each seed determines a random network of a few peers, with its links, load and faults. After the
+faults end, the chain must grow and all peers must agree on its tip. An independent ledger
+checks every block. With validators, some runs have as many faulty ones as the engine tolerates.
+With --overlay there is no chain: after the faults end, lookups must find the right peers, and
+stored records must still exist. Each failure is printed with the command that replays it. The
 exit code is 5 if a run failed.")]
 pub(super) struct SwarmArgs {
     /// The consensus engine
@@ -51,8 +48,9 @@ pub(super) struct SwarmArgs {
     #[arg(long, value_name = "N", default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(1..=SEEDS_MAX))]
     seeds: u64,
     /// The first seed
-    #[arg(long, value_name = "SEED", default_value_t = 0, value_parser = clap::value_parser!(u64).range(0..=SEEDS_MAX))]
-    from: u64,
+    #[arg(long, alias = "from", value_name = "SEED", default_value_t = 0)]
+    #[arg(value_parser = clap::value_parser!(u64).range(0..=SEEDS_MAX))]
+    first_seed: u64,
     /// The number of parallel runs [default: one per core]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=1_024))]
     jobs: Option<u16>,
@@ -75,8 +73,8 @@ struct SwarmReport {
     wall_seconds: f64,
     /// Seeds per second of wall time.
     seeds_per_second: f64,
-    /// The seed of the slowest run, and its wall time in seconds.
-    slowest: (u64, f64),
+    /// The run that took the most wall time.
+    slowest: SlowestRun,
     /// The number of simulated events in all runs.
     events: u64,
     /// The number of blocks made.
@@ -90,6 +88,27 @@ struct SwarmReport {
     runs_with: BTreeMap<&'static str, u64>,
     /// The failed runs.
     failures: Vec<Failure>,
+}
+
+/// The slowest run so far. In JSON it is a pair of the seed and the seconds.
+#[derive(Debug, Default)]
+struct SlowestRun {
+    seed: u64,
+    wall: Duration,
+}
+
+impl SlowestRun {
+    fn update(&mut self, seed: u64, wall: Duration) {
+        if wall > self.wall {
+            *self = Self { seed, wall };
+        }
+    }
+}
+
+impl Serialize for SlowestRun {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        (self.seed, self.wall.as_secs_f64()).serialize(serializer)
+    }
 }
 
 /// A failed run.
@@ -116,7 +135,7 @@ pub(super) async fn run(context: &Context, args: SwarmArgs) -> Result<Exit, Comm
 
 impl SwarmArgs {
     fn range(&self) -> RangeInclusive<u64> {
-        self.from..=self.from + self.seeds - 1
+        self.first_seed..=self.first_seed + self.seeds - 1
     }
 
     fn jobs(&self) -> usize {
@@ -132,7 +151,8 @@ fn swarm(shell: Shell, args: &SwarmArgs, stop: &AtomicBool) -> Exit {
     let swarm = args.engine;
     let start = Instant::now();
     let bar = shell.bar(args.seeds);
-    let mut report = SwarmReport { commit: COMMIT, from: args.from, ..SwarmReport::default() };
+    let mut report =
+        SwarmReport { commit: COMMIT, from: args.first_seed, ..SwarmReport::default() };
     let work = |seed| (!stop.load(Ordering::Relaxed)).then(|| swarm.run_seed(seed));
     batch(args.range(), args.jobs(), work, |seed, run| {
         match run {
@@ -176,9 +196,7 @@ impl SwarmReport {
         for (name, count) in &run_report.met {
             *self.runs_with.entry(name).or_default() += u64::from(*count > 0);
         }
-        if wall.as_secs_f64() > self.slowest.1 {
-            self.slowest = (*seed, wall.as_secs_f64());
-        }
+        self.slowest.update(*seed, *wall);
         if !run_report.verdict.is_pass() {
             let text = failure(run, COMMIT);
             let replay = text
@@ -204,7 +222,7 @@ fn text(shell: Shell, report: &SwarmReport) -> String {
         table.add_row([verdict.clone(), count.to_string()]);
     }
     let took = format_duration(Duration::from_secs_f64(report.wall_seconds));
-    let slowest = format_duration(Duration::from_secs_f64(report.slowest.1));
+    let slowest = format_duration(report.slowest.wall);
     let formatted = |count: u64| format_count(count as f64);
     let runs_with = report.runs_with.iter().filter(|(_, runs)| **runs > 0);
     let runs_with: Vec<String> =
@@ -215,7 +233,7 @@ fn text(shell: Shell, report: &SwarmReport) -> String {
         render(&table),
         report.runs,
         report.seeds_per_second,
-        report.slowest.0,
+        report.slowest.seed,
         formatted(report.events),
         formatted(report.blocks),
         formatted(report.payments),
@@ -224,6 +242,6 @@ fn text(shell: Shell, report: &SwarmReport) -> String {
     )
 }
 
-/// The largest value of `--from` and of `--seeds`. Even with both, every seed fits into a signed
-/// 64-bit integer, as scenario files have them.
+/// The largest value of `--first-seed` and of `--seeds`. Even with both, every seed fits into a
+/// signed 64-bit integer, as scenario files have them.
 const SEEDS_MAX: u64 = 1 << 62;

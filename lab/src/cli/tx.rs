@@ -28,9 +28,9 @@ Example:
   synod tx send --from alice --to bob --amount 12.5
   synod tx send --from alice --to syn1... --amount 1 --fee 0.0001 --wait 3 --json
 
-`accepted` means that the peer has stored the payment on disk. Exit code 9 means that the payment \
-                            was sent, but it
-is unknown whether it will be confirmed; check it later with `synod tx show`.")]
+`accepted` means that the peer has stored the payment on disk. Exit code 9 means that the
+payment was sent, but it is unknown whether it will be confirmed; check it later with
+`synod tx show`.")]
     Send(SendArgs),
     /// Show a payment or coinbase, and verify its Merkle proof
     #[command(after_help = "Example:\n  synod tx show 5f1c...")]
@@ -68,7 +68,7 @@ pub(super) struct SendArgs {
 /// The options for submitting a transaction and waiting for its confirmation.
 #[derive(Debug, Args)]
 pub(super) struct SubmitArgs {
-    /// Wait for N confirmations, or with pbft only until the payment is final
+    /// Wait for N confirmations, or only until the payment is final if the engine has finality
     #[arg(long, value_name = "N")]
     wait: Option<u64>,
     /// How long to wait for the confirmations

@@ -45,9 +45,9 @@ Example:
   synod up --dir /tmp/fast --block-time 500ms
   synod up --nodes 1 --seed 7 --mine on-demand --api-port 8001   # for tests; see `synod help mine`
 
-The first `up` creates the network's directory; later ones continue the same chain. The wallets \
-                        alice, bob,
-carol, dave and erin are for tests: everyone who can read the directory can spend their coins.")]
+The first `up` creates the network's directory; later ones continue the same chain. The wallets
+alice, bob, carol, dave and erin are for tests: everyone who can read the directory can spend
+their coins.")]
 pub(super) struct UpArgs {
     /// The number of peers [default: 5]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=NODES_MAX as i64))]
@@ -102,8 +102,9 @@ pub(super) struct UpArgs {
     api_port: Option<u16>,
     /// Begin with the state of another network to play with, or of one of its snapshots, on other
     /// ports
-    #[arg(long, value_name = "FOLDER", conflicts_with_all = ["nodes", "consensus", "seed", "api_port", "config"])]
-    from: Option<PathBuf>,
+    #[arg(long, alias = "from", value_name = "FOLDER")]
+    #[arg(conflicts_with_all = ["nodes", "consensus", "seed", "api_port", "config"])]
+    copy_of: Option<PathBuf>,
     /// The transport protocol; link faults need tcp [default: tcp]
     #[arg(long, value_parser = choices::transport())]
     transport: Option<Transport>,
@@ -158,9 +159,9 @@ pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandEr
         args.apply(from_file.as_ref().or(current).cloned().unwrap_or_default())
     };
     let program = program()?;
-    if let Some(from) = &args.from {
+    if let Some(original) = &args.copy_of {
         // The lock is taken again below.
-        drop(Network::copy(from, &context.dir, &program).await?);
+        drop(Network::copy(original, &context.dir, &program).await?);
     }
     let parent = std::os::unix::process::parent_id();
     let signal = async {
@@ -506,12 +507,24 @@ async fn watch_status(
     }
 }
 
-type StatusKey = (usize, Option<Height>, Option<BlockId>, bool);
+/// The parts of a network's status whose change is worth a new line.
+#[derive(PartialEq, Eq)]
+struct StatusKey {
+    ready_count: usize,
+    height_max: Option<Height>,
+    tip: Option<BlockId>,
+    is_halted: bool,
+}
 
 fn status_key(network: &NetworkStatus) -> StatusKey {
     let reports = network.peers.iter().filter_map(|peer| peer.status.as_ref()?.waiting.as_ref());
     let is_halted = reports.into_iter().any(waiting::is_halted);
-    (network.ready_count(), network.height_max, network.tip, is_halted)
+    StatusKey {
+        ready_count: network.ready_count(),
+        height_max: network.height_max,
+        tip: network.tip,
+        is_halted,
+    }
 }
 
 fn summary(network: &NetworkStatus) -> String {

@@ -28,11 +28,10 @@ Example:
   synod attack selfish-mining --sim
   synod attack selfish-mining --sim --alpha 0.25,0.33,0.4 --gamma 0.5 --runs 50 --svg revenue.svg
 
-The selfish pool is an additional node that runs during the attack. Its revenue is its share of \
-                        the rewards on the main
-chain. After an interruption or timeout, the report covers the blocks until then, and the exit \
-                        code is 8. With --sim the
-exit code is 5 if the results disagree with theory.")]
+The selfish pool is an additional node that runs during the attack. Its revenue is its share of
+the rewards on the main chain. After an interruption or timeout, the report covers the blocks
+until then, and the exit code is 8. With --sim the exit code is 5 if the results disagree with
+theory.")]
 pub(in crate::cli) struct SelfishArgs {
     /// Simulate the attack and compare the revenue with theory
     #[arg(long)]
@@ -59,8 +58,9 @@ pub(in crate::cli) struct SelfishArgs {
     )]
     joules_per_hash: f64,
     /// The wallet that receives the pool's rewards
-    #[arg(long, conflicts_with = "sim", value_name = "WALLET", default_value = "erin")]
-    from: String,
+    #[arg(long, alias = "from", conflicts_with = "sim")]
+    #[arg(value_name = "WALLET", default_value = "erin")]
+    to: String,
     #[command(flatten)]
     passphrase: PassphraseArg,
     #[command(flatten)]
@@ -111,7 +111,7 @@ async fn attack_network(context: &Context, args: SelfishArgs) -> Result<Exit, Co
     }
     // Without a network there are no wallets either. The missing network is the clearer error.
     let network = context.network()?;
-    let attacker = context.unlock(&args.from, &args.passphrase)?;
+    let attacker = context.unlock(&args.to, &args.passphrase)?;
     // This attack sends no payments, so the merchant's address is not used.
     let merchant = attacker.secret.address();
     let target = AttackedNetwork::open(network, Roles { attacker, merchant, peer: None }).await?;

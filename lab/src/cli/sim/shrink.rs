@@ -26,8 +26,8 @@ Example:
   synod sim shrink failing.toml --seed 7 --out smaller.toml
   synod sim shrink --swarm pow --seed 7
 
-Peers, actions and settings are removed as long as the run still fails in the same way. The result \
-                        is deterministic.")]
+Peers, actions and settings are removed as long as the run still fails in the same way. The
+result is deterministic.")]
 pub(in crate::cli) struct ShrinkArgs {
     #[command(flatten)]
     scenario: SeededScenario,
@@ -97,7 +97,8 @@ pub(super) fn run(
         name_files_from_anywhere(&mut scenario, &folder(&file.path));
     }
     fs::write(&path, scenario.to_toml()).map_err(|error| CommandError::io(&path, error))?;
-    let smaller = ScenarioFile { path: path.clone(), scenario, overrides: Overrides::default() };
+    let smaller =
+        ScenarioFile { path: path.clone(), swarm: None, scenario, overrides: Overrides::default() };
     let report = shrink_report(&file.scenario, &smaller, seed, shrunk.tries, reason);
     shell.result(&report, || text(&report));
     Ok(if stop.load(Ordering::Relaxed) { Exit::Interrupted } else { Exit::Ok })
