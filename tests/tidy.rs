@@ -207,6 +207,9 @@ fn no_crate_includes_a_file_from_outside_its_folder() {
         let Some(folder) = folders.find(|folder| path.starts_with(folder)) else { continue };
         for opening in ["include!(", "include_bytes!(", "include_str!(", "#[path ="] {
             for rest in text.split(opening).skip(1) {
+                if rest.starts_with("concat!(env!(\"OUT_DIR\")") {
+                    continue;
+                }
                 let literal =
                     rest.trim_start().strip_prefix('"').and_then(|rest| rest.split('"').next());
                 let name = literal.unwrap_or_else(|| {

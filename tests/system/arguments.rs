@@ -93,10 +93,16 @@ fn examples(command: &[&str]) -> Vec<Example> {
     let lines = help.lines().filter_map(|line| line.strip_prefix("  synod "));
     let mut examples: Vec<Example> =
         lines.map(|line| Example { words: words(line), options: options.clone() }).collect();
-    let below = help
-        .split_once("\nCommands:\n")
-        .map_or("", |(_, rest)| rest.split("\n\n").next().unwrap_or_default());
-    let names = below.lines().filter_map(|line| line.split_whitespace().next());
+    // Commands stand under `Commands:`, or under the headings of their groups.
+    let sections = help.split("\n\n").filter_map(|section| section.split_once(":\n"));
+    let is_of_commands = |heading: &str| {
+        heading.chars().all(char::is_alphabetic)
+            && !["Arguments", "Example", "Examples", "Options"].contains(&heading)
+    };
+    let lines =
+        sections.filter(|(heading, _)| is_of_commands(heading)).flat_map(|(_, text)| text.lines());
+    let names = lines.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
+    let names = names.filter(|name| name.starts_with(|first: char| first.is_ascii_lowercase()));
     names
         .filter(|name| *name != "help")
         .for_each(|name| examples.extend(self::examples(&[command, &[name]].concat())));
