@@ -29,9 +29,12 @@ pub struct Classic {
     /// The options of the run that is shown by default.
     pub(crate) shown: &'static str,
     pub(crate) model: Model,
-    /// The options of all runs. If they fix the delay, the claim is about one schedule, and seeds
-    /// draw no faults.
+    /// The options of all runs.
     pub(crate) always: &'static str,
+    /// Whether the claim is about the one schedule that `always` fixes. Seeds then draw no faults.
+    pub(crate) has_one_schedule: bool,
+    /// Whether it is a logical clock.
+    pub(crate) is_clock: bool,
     /// Whether the process knows how to play a traitor.
     pub(crate) has_traitors: bool,
     /// Names what the model excludes among the parameters, if they have any such values.
@@ -62,6 +65,8 @@ impl Classic {
         shown: "",
         model: Model::ASYNCHRONOUS,
         always: "",
+        has_one_schedule: false,
+        is_clock: false,
         has_traitors: false,
         excluded: |_| None,
         roles: &[],
@@ -75,7 +80,7 @@ impl Classic {
 
     /// What the claim assumes, in words.
     pub fn assumptions(&self) -> String {
-        if self.has_one_schedule() {
+        if self.has_one_schedule {
             format!("no faults, and {}", self.always)
         } else {
             self.model.describe(self.roles)
@@ -83,17 +88,13 @@ impl Classic {
     }
 
     /// Whether it is a logical clock, which can stamp any [run](Setup::subject).
-    pub fn can_stamp(&self) -> bool {
-        self.params.iter().any(|param| param.name == "telephone")
+    pub const fn can_stamp(&self) -> bool {
+        self.is_clock
     }
 
     /// Whether it has a claim about cost.
     pub const fn has_costs(&self) -> bool {
         !self.costs.is_empty()
-    }
-
-    pub(crate) fn has_one_schedule(&self) -> bool {
-        self.always.contains("--delay")
     }
 }
 
@@ -122,8 +123,7 @@ pub(crate) struct Cost {
     pub(crate) formula: &'static str,
     pub(crate) theory: fn(f64) -> f64,
     pub(crate) bound: Bound,
-    /// `nodes`, or a parameter.
-    pub(crate) axis: &'static str,
+    pub(crate) axis: Axis,
     pub(crate) values: &'static [usize],
     /// Another figure, against which this one is a curve.
     pub(crate) against: Option<&'static str>,
@@ -138,12 +138,29 @@ impl Cost {
         formula: "",
         theory: |n| n,
         bound: Bound::Exactly,
-        axis: "nodes",
+        axis: Axis::Nodes,
         values: &[4, 8, 16, 32],
         against: None,
         options: "",
         seeds: 3,
     };
+}
+
+/// What varies between the runs of a [`Cost`].
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Axis {
+    Nodes,
+    /// The [`Param`] with this name.
+    Param(&'static str),
+}
+
+impl Axis {
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Nodes => "nodes",
+            Self::Param(name) => name,
+        }
+    }
 }
 
 /// How a measured mean must stand to its formula.

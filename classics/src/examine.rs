@@ -7,7 +7,7 @@ use serde::Serialize;
 use synod_experiment::estimate;
 use synod_experiment::plot::{Plot, Point, Series};
 
-use crate::classic::{Bound, Classic, Cost};
+use crate::classic::{Axis, Bound, Classic, Cost};
 use crate::diagram::Diagram;
 use crate::process::{Finding, violation};
 use crate::setup::Setup;
@@ -174,10 +174,9 @@ pub fn examine(setup: &Setup, effort: Effort) -> Report {
 
 fn measure(classic: &'static Classic, cost: &Cost, jobs: usize) -> CostTable {
     let row = |&at: &usize| {
-        let size = if cost.axis == "nodes" {
-            format!("--nodes {at}")
-        } else {
-            format!("--set {}={at}", cost.axis)
+        let size = match cost.axis {
+            Axis::Nodes => format!("--nodes {at}"),
+            Axis::Param(name) => format!("--set {name}={at}"),
         };
         let options = format!("{size} {}", cost.options);
         let findings = run_all(cost.seeds as usize, jobs, |seed| {
@@ -215,7 +214,8 @@ fn measure(classic: &'static Classic, cost: &Cost, jobs: usize) -> CostTable {
         }
     };
     let &Cost { figure, formula, axis, against, .. } = cost;
-    CostTable { figure, formula, axis, against, rows: cost.values.iter().map(row).collect() }
+    let rows = cost.values.iter().map(row).collect();
+    CostTable { figure, formula, axis: axis.name(), against, rows }
 }
 
 /// The findings of so many runs, in their order.

@@ -69,7 +69,7 @@ impl Setup {
         let least = *classic.sizes.start();
         let nodes = (least + rng.below(6) as usize).min(*classic.sizes.end());
         let calm = Self::calm(classic, seed);
-        let faults = if classic.has_one_schedule() {
+        let faults = if classic.has_one_schedule {
             calm.faults.clone()
         } else {
             classic.model.draw(nodes, classic.moments, rng)

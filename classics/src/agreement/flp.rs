@@ -24,6 +24,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     claim: "a scheduler can keep a consensus protocol undecided for as long as one looks, and yet \
             deliver every message",
     always: "--delay 1ms",
+    has_one_schedule: true,
     excluded: |setup| {
         let is_other =
             setup.faults != Setup::calm(setup.classic, 0).faults || setup.is("scheduler", "random");
@@ -49,7 +50,7 @@ pub(crate) const CLASSIC: Classic = Classic {
         figure: "decisions",
         formula: "0",
         theory: |_| 0.0,
-        axis: "stages",
+        axis: Axis::Param("stages"),
         values: &[10, 100, 1_000],
         ..Cost::EXACT
     }],

@@ -15,6 +15,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     file: file!(),
     claim: "two proposers that keep overtaking each other choose nothing, although nothing fails",
     always: "--delay 10ms --set patience=30",
+    has_one_schedule: true,
     excluded: |setup| {
         let is_the_duel =
             setup.faults == Setup::calm(setup.classic, 0).faults && setup.is("patience", "30");

@@ -31,7 +31,7 @@ pub(crate) const CLASSIC: Classic = Classic {
             formula: "1 + idle / 40 ms, with four nodes and hops of 10 ms",
             theory: |idle| 1.0 + idle / 40.0,
             bound: Bound::About(0.03),
-            axis: "idle",
+            axis: Axis::Param("idle"),
             values: &[400, 4_000, 40_000],
             options: "--delay 10ms",
             ..PER_ENTRY

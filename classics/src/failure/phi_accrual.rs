@@ -40,7 +40,7 @@ pub(crate) const CLASSIC: Classic = Classic {
         formula: "1000 / 10^φ",
         theory: |phi| 1000.0 / 10_f64.powf(phi),
         bound: Bound::About(0.25),
-        axis: "phi",
+        axis: Axis::Param("phi"),
         values: &[1, 2, 3],
         against: Some("ms to notice a crash"),
         options: "--crash p1@60s",

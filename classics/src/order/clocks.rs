@@ -24,6 +24,7 @@ pub const EVENTS_MAX: usize = 2_000;
 
 /// The usual fields of a classic of clocks.
 pub(super) const CLOCKS: Classic = Classic {
+    is_clock: true,
     params: &[Param {
         name: "telephone",
         about: "off, or on: some messages go outside the system",

@@ -46,7 +46,7 @@ pub(crate) const CLASSIC: Classic = Classic {
             formula: "√((n − 1)/(nv + 1)), with 16 servers",
             theory: |v| (15.0 / (16.0 * v + 1.0)).sqrt(),
             bound: Bound::About(0.15),
-            axis: "v",
+            axis: Axis::Param("v"),
             values: &[1, 4, 16, 64],
             options: "--nodes 16",
             seeds: 50,
