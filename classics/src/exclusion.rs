@@ -57,12 +57,14 @@ fn judge<P: Process<Fact = Fact>>(run: &Run<P>) -> Finding {
     let mut inside = None;
     let mut waiting = BTreeSet::new();
     let mut entries = Vec::new();
-    for &(at, by, fact) in &run.facts {
+    for &Reported { at, by, fact } in &run.facts {
         match fact {
             Fact::Wants => _ = waiting.insert(by),
             Fact::Enters => {
                 let has_crashed = |(other, since): &(Id, Time)| {
-                    run.crashes().iter().any(|it| it.1 == *other && (*since..=at).contains(&it.0))
+                    run.crashes()
+                        .iter()
+                        .any(|crash| crash.node == *other && (*since..=at).contains(&crash.at))
                 };
                 if let Some((other, _)) =
                     inside.replace((by, at)).filter(|other| !has_crashed(other))

@@ -37,7 +37,10 @@ pub(crate) fn simulate_with<P: Process>(setup: &Setup, judge: fn(&Run<P>) -> Fin
         Stage::run(setup, || Box::new(Typed::<P> { process: None, timers: Vec::new() }));
     let facts = std::mem::take(&mut world.parts_mut().0.facts).into_iter();
     let facts = facts
-        .map(|(at, by, fact)| (at, by, *fact.downcast().expect("all nodes are of one type")))
+        .map(|Reported { at, by, fact }| {
+            let fact = *fact.downcast().expect("all nodes are of one type");
+            Reported { at, by, fact }
+        })
         .collect();
     let (diagram, trace) = Stage::draw(&world);
     let finding = if is_cut_off {
@@ -53,9 +56,24 @@ pub(crate) struct Run<P: Process> {
     pub(crate) setup: Setup,
     /// The number of nodes.
     pub(crate) n: usize,
-    /// What the nodes have reported, in order and with the true time.
-    pub(crate) facts: Vec<(Time, Id, P::Fact)>,
+    /// What the nodes have reported, in order.
+    pub(crate) facts: Vec<Reported<P::Fact>>,
     world: World<Stage>,
+}
+
+/// A fact that a node has reported to the judge.
+pub(crate) struct Reported<F> {
+    /// The true time, whatever the node's clock shows.
+    pub(crate) at: Time,
+    pub(crate) by: Id,
+    pub(crate) fact: F,
+}
+
+/// The crash of a node.
+#[derive(Clone, Copy)]
+pub(crate) struct Crash {
+    pub(crate) at: Time,
+    pub(crate) node: Id,
 }
 
 impl<P: Process> Run<P> {
@@ -69,8 +87,13 @@ impl<P: Process> Run<P> {
     }
 
     /// When nodes have crashed.
-    pub(crate) fn crashes(&self) -> &[(Time, Id)] {
+    pub(crate) fn crashes(&self) -> &[Crash] {
         &self.world.experiment().crashes
+    }
+
+    /// Whether a node has crashed at this time or before.
+    pub(crate) fn has_crashed(&self, node: Id, by: Time) -> bool {
+        self.crashes().iter().any(|crash| crash.node == node && crash.at <= by)
     }
 
     /// The number of messages that were sent.

@@ -65,7 +65,7 @@ mod prelude {
     pub(crate) use synod_machine::Time;
 
     pub(crate) use crate::classic::{Axis, Bound, Classic, Cost, Param, Values};
-    pub(crate) use crate::host::{Run, simulate, simulate_with};
+    pub(crate) use crate::host::{Crash, Reported, Run, simulate, simulate_with};
     pub(crate) use crate::model::{DELAY_MAX, Failures, Links, Model, Timing, Tolerated};
     pub(crate) use crate::process::{Context, Finding, Id, Process, Seen, ensure, ms};
     pub(crate) use crate::setup::Setup;

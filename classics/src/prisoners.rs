@@ -101,10 +101,10 @@ impl Process for Node {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        let Some((.., Fact::Spoke { day })) = run.facts.last() else {
+        let Some(Reported { fact: Fact::Spoke { day }, .. }) = run.facts.last() else {
             return Err("the counter never speaks".into());
         };
-        let visitors: BTreeSet<Id> = run.facts.iter().map(|(_, by, _)| *by).collect();
+        let visitors: BTreeSet<Id> = run.facts.iter().map(|report| report.by).collect();
         if let Some(missing) = (COUNTER..run.n).find(|prisoner| !visitors.contains(prisoner)) {
             return Err(format!(
                 "the counter speaks on day {day}, but {} has never been in the room",

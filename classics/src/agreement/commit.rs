@@ -36,7 +36,7 @@ pub(super) fn check_atomicity<P: Process<Fact = Fact>>(
     run: &Run<P>,
 ) -> Result<Option<Decision>, String> {
     let who = |wanted: Fact| {
-        run.facts.iter().filter(move |(.., fact)| *fact == wanted).map(|(_, by, _)| *by)
+        run.facts.iter().filter(move |report| report.fact == wanted).map(|report| report.by)
     };
     match (
         who(Fact::Decided(Decision::Commit)).next_back(),
@@ -61,10 +61,10 @@ pub(super) fn check_atomicity<P: Process<Fact = Fact>>(
 /// The longest time for which a participant that has voted yes has waited for the decision, with
 /// its locks held.
 pub(super) fn longest_wait<P: Process<Fact = Fact>>(run: &Run<P>) -> Option<(Time, Time)> {
-    let prepared = run.facts.iter().filter(|(.., fact)| *fact == Fact::Voted { is_yes: true });
+    let prepared = run.facts.iter().filter(|report| report.fact == Fact::Voted { is_yes: true });
     let decided = |node: Id| {
-        run.facts.iter().find(|(_, by, fact)| *by == node && matches!(fact, Fact::Decided(_)))
+        run.facts.iter().find(|report| report.by == node && matches!(report.fact, Fact::Decided(_)))
     };
-    let waits = prepared.filter_map(|(from, node, _)| Some((*from, decided(*node)?.0)));
+    let waits = prepared.filter_map(|vote| Some((vote.at, decided(vote.by)?.at)));
     waits.max_by_key(|(from, until)| until.since(*from))
 }

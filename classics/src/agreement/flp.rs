@@ -237,7 +237,7 @@ impl Process for Node {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        if let Some((at, by, value)) = run.facts.first() {
+        if let Some(Reported { at, by, fact: value }) = run.facts.first() {
             return Err(format!(
                 "{} decides {value} after {}",
                 run.name(*by),
@@ -245,7 +245,10 @@ impl Process for Node {
             ));
         }
         if let Some((_, Self::Scheduler(copy, ..))) = run.correct().next() {
-            let is_as_planned = |(id, node): (Id, &Self)| matches!(node, Self::Process(it) if *it == copy.processes[id - 1]);
+            let is_as_planned = |(id, node): (Id, &Self)| match node {
+                Self::Process(process) => *process == copy.processes[id - 1],
+                Self::Scheduler(..) => false,
+            };
             ensure(run.correct().skip(1).all(is_as_planned), || {
                 "messages have not arrived as scheduled".into()
             })?;

@@ -30,17 +30,18 @@ impl Order {
 
 /// Each lieutenant reports the order that it obeys.
 pub(super) fn judge<P: Process<Fact = Order>>(run: &Run<P>, rounds: usize) -> Finding {
-    let loyal: Vec<_> = run.facts.iter().filter(|(_, by, _)| !run.setup.is_traitor(*by)).collect();
-    let Some(&&(_, first, order)) = loyal.first() else {
+    let loyal: Vec<_> =
+        run.facts.iter().filter(|report| !run.setup.is_traitor(report.by)).collect();
+    let Some(&&Reported { by: first, fact: order, .. }) = loyal.first() else {
         return Ok(Seen::idle("no loyal lieutenant has decided"));
     };
-    if let Some((_, other, differing)) = loyal.iter().find(|(.., obeyed)| *obeyed != order) {
+    if let Some(differing) = loyal.iter().find(|report| report.fact != order) {
         let first = run.name(first);
-        let other = run.name(*other);
+        let other = run.name(differing.by);
         return Err(format!(
             "they disagree (against IC1): loyal {first} obeys {}, and loyal {other} {}",
             order.word(),
-            differing.word()
+            differing.fact.word()
         ));
     }
     let given = Order::of_commander(&run.setup);

@@ -64,12 +64,19 @@ enum Message {
     Accepted { ballot: Ballot, slot: usize },
 }
 
+/// An acceptor has accepted a decree.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Acceptance {
+    slot: usize,
+    ballot: Ballot,
+    decree: Decree,
+}
+
 impl Process for Node {
     type Message = Message;
     /// Nothing has moved for too long.
     type Timer = ();
-    /// An acceptor has accepted this: slot, ballot, decree.
-    type Fact = (usize, Ballot, Decree);
+    type Fact = Acceptance;
 
     fn start(cx: &mut Context<'_, Self>) -> Self {
         let node = Self { stable: cx.saved().unwrap_or_default(), ..Self::default() };
@@ -137,13 +144,13 @@ impl Process for Node {
 
     fn judge(run: &Run<Self>) -> Finding {
         let mut acceptors: BTreeMap<Self::Fact, BTreeSet<Id>> = BTreeMap::new();
-        run.facts
-            .iter()
-            .for_each(|(_, by, accepted)| _ = acceptors.entry(*accepted).or_default().insert(*by));
+        for report in &run.facts {
+            acceptors.entry(report.fact).or_default().insert(report.by);
+        }
         let mut log = BTreeMap::new();
         let mut ballots = BTreeSet::new();
-        for (&(slot, ballot, decree), _) in acceptors.iter().filter(|(_, by)| by.len() > run.n / 2)
-        {
+        let chosen = acceptors.iter().filter(|(_, by)| by.len() > run.n / 2);
+        for (&Acceptance { slot, ballot, decree }, _) in chosen {
             let first = *log.entry(slot).or_insert(decree);
             ensure(first == decree, || {
                 format!("two decrees are chosen for slot {slot}: {first} and {decree}")
@@ -182,7 +189,7 @@ impl Node {
     fn accept(&mut self, ballot: Ballot, slot: usize, decree: Decree, cx: &mut Context<'_, Self>) {
         self.stable.log.insert(slot, (ballot, decree));
         self.promise(ballot, cx);
-        cx.report((slot, ballot, decree));
+        cx.report(Acceptance { slot, ballot, decree });
     }
 
     fn promise(&mut self, ballot: Ballot, cx: &mut Context<'_, Self>) {

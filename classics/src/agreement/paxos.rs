@@ -169,7 +169,7 @@ impl Process for Node {
 /// The proposals that a majority has accepted, whether or not anybody has learnt of it.
 pub(super) fn chosen(run: &Run<Node>) -> Vec<(Ballot, Value)> {
     let mut acceptors: BTreeMap<(Ballot, Value), BTreeSet<Id>> = BTreeMap::new();
-    for (_, by, fact) in &run.facts {
+    for Reported { by, fact, .. } in &run.facts {
         if let Fact::Accepted(ballot, value) = *fact {
             acceptors.entry((ballot, value)).or_default().insert(*by);
         }

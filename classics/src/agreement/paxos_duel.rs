@@ -41,7 +41,7 @@ fn judge(run: &Run<Node>) -> Finding {
     if let Some((ballot, value)) = chosen(run).first() {
         return Err(format!("the duel ends: {value} is chosen in ballot {ballot}"));
     }
-    let ballots = run.facts.iter().filter(|(.., fact)| matches!(fact, Fact::Began)).count();
+    let ballots = run.facts.iter().filter(|report| matches!(report.fact, Fact::Began)).count();
     Ok(Seen::new(format!(
         "{} in {}, and nothing is chosen",
         count(ballots, "ballot"),

@@ -130,7 +130,8 @@ impl Process for Node {
             )));
         };
         let is_during = |at: &Time| longest_wait(run).is_some_and(|(_, until)| *at <= until);
-        let was_away = run.crashes().iter().any(|(at, node)| *node == COORDINATOR && is_during(at));
+        let was_away =
+            run.crashes().iter().any(|crash| crash.node == COORDINATOR && is_during(&crash.at));
         let wait = longest_wait(run)
             .map(|(from, until)| until.since(from))
             .filter(|wait| *wait > PATIENCE);

@@ -132,11 +132,8 @@ impl Process for Node {
 
     fn judge(run: &Run<Self>) -> Finding {
         let mut reigning = BTreeSet::new();
-        for &(at, by, reigns) in &run.facts {
-            reigning.retain(|node| {
-                *node != by
-                    && !run.crashes().iter().any(|(when, crashed)| crashed == node && *when <= at)
-            });
+        for &Reported { at, by, fact: reigns } in &run.facts {
+            reigning.retain(|node| *node != by && !run.has_crashed(*node, at));
             if let Some(other) = reigning.first().filter(|_| reigns) {
                 return Err(format!(
                     "{} and {} are coordinators at once",

@@ -113,7 +113,7 @@ impl Process for Server {
 
     fn judge(run: &Run<Self>) -> Finding {
         let mut leaders = BTreeMap::new();
-        for &(_, by, term) in &run.facts {
+        for &Reported { by, fact: term, .. } in &run.facts {
             if let Some(other) = leaders.insert(term, by) {
                 return Err(format!(
                     "term {term} has two leaders, {} and {}",

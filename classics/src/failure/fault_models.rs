@@ -96,11 +96,13 @@ impl Process for Node {
         };
         let correct: Vec<Id> =
             run.correct().map(|(id, _)| id).filter(|id| !is_faulty(id)).collect();
-        let mut decisions = run.facts.iter().filter(|(_, by, _)| correct.contains(by));
-        let Some((_, first, value)) = decisions.next() else {
+        let mut decisions = run.facts.iter().filter(|report| correct.contains(&report.by));
+        let Some(Reported { by: first, fact: value, .. }) = decisions.next() else {
             return Ok(Seen::idle("no correct node has decided"));
         };
-        if let Some((_, other, differing)) = decisions.find(|(.., decided)| decided != value) {
+        if let Some(Reported { by: other, fact: differing, .. }) =
+            decisions.find(|report| report.fact != *value)
+        {
             return Err(format!(
                 "the correct nodes disagree: {} decides {value}, and {} decides {differing}",
                 run.name(*first),

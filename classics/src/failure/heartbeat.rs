@@ -100,12 +100,12 @@ impl Process for Node {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        let is_down =
-            |node: Id, at: Time| run.crashes().iter().any(|crash| crash.1 == node && crash.0 <= at);
-        let false_alarms = run.facts.iter().filter(|(at, _, node)| !is_down(*node, *at)).count();
+        let false_alarms =
+            run.facts.iter().filter(|alarm| !run.has_crashed(alarm.fact, alarm.at)).count();
         // A node that is under suspicion when it crashes is noticed at once.
-        let notice = |&(crashed, node): &(Time, Id)| {
-            run.facts.iter().rfind(|it| it.2 == node).map(|it| it.0.since(crashed))
+        let notice = |crash: &Crash| {
+            let alarm = run.facts.iter().rfind(|alarm| alarm.fact == crash.node)?;
+            Some(alarm.at.since(crash.at))
         };
         let noticed: Vec<Duration> = run.crashes().iter().filter_map(notice).collect();
         let slowest = noticed.iter().copied().max().unwrap_or_default();

@@ -134,13 +134,13 @@ impl Process for Node {
 
     fn judge(run: &Run<Self>) -> Finding {
         let heard = || {
-            run.facts.iter().filter_map(|(.., fact)| {
+            run.facts.iter().filter_map(|Reported { fact, .. }| {
                 if let Fact::Heard { was_suspected } = fact { Some(*was_suspected) } else { None }
             })
         };
         let heartbeats = heard().count();
         let false_alarms = heard().filter(|was_suspected| *was_suspected).count();
-        let Some((last_at, _, last)) = run.facts.last().filter(|_| heartbeats > 0) else {
+        let Some(last) = run.facts.last().filter(|_| heartbeats > 0) else {
             return Ok(Seen::idle("the monitor is still learning"));
         };
         let expected = heartbeats as f64 * 0.1_f64.powi(threshold(&run.setup));
@@ -149,13 +149,13 @@ impl Process for Node {
              expected",
             count(false_alarms, "false alarm")
         ));
-        if let Some((crashed, _)) = run.crashes().first() {
-            ensure(matches!(last, Fact::Suspects), || "the crash is not noticed".into())?;
+        if let Some(crash) = run.crashes().first() {
+            ensure(matches!(last.fact, Fact::Suspects), || "the crash is not noticed".into())?;
             seen.text += &format!(
                 "; the crash is noticed {} after it happens",
-                span(last_at.since(*crashed))
+                span(last.at.since(crash.at))
             );
-            seen = seen.with("ms to notice a crash", last_at.since(*crashed).as_secs_f64() * 1e3);
+            seen = seen.with("ms to notice a crash", last.at.since(crash.at).as_secs_f64() * 1e3);
         }
         // A count of rare events is almost never five standard deviations and three above its mean.
         let is_plausible = false_alarms as f64 <= expected + 5.0 * expected.sqrt() + 3.0;

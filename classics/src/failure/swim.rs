@@ -139,11 +139,8 @@ impl Process for Member {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        let is_down = |member: Id, at: Time| {
-            run.crashes().iter().any(|crash| crash.1 == member && crash.0 <= at)
-        };
-        if let Some((_, by, accused)) =
-            run.facts.iter().find(|(at, _, accused)| !is_down(*accused, *at))
+        if let Some(Reported { by, fact: accused, .. }) =
+            run.facts.iter().find(|report| !run.has_crashed(report.fact, report.at))
         {
             return Err(format!(
                 "{} declares {} failed, which is alive",
@@ -161,14 +158,13 @@ impl Process for Member {
             ));
         }
         let load = run.messages() as f64 / run.n as f64 / CLASSIC.until.div_duration_f64(PERIOD);
-        let Some(((noticed, ..), (crashed, _))) = run.facts.first().zip(run.crashes().first())
-        else {
+        let Some((noticed, crash)) = run.facts.first().zip(run.crashes().first()) else {
             return Ok(Seen::new(format!(
                 "nobody is accused, for {load:.1} messages a member and period"
             ))
             .with(CLASSIC.costs[1].figure, load));
         };
-        let periods = noticed.since(*crashed).div_duration_f64(PERIOD).round();
+        let periods = noticed.at.since(crash.at).div_duration_f64(PERIOD).round();
         let text = format!(
             "a crash is noticed after {}, and all hear of it; nobody else is accused",
             count(periods as usize, "period")

@@ -11,7 +11,7 @@ use synod_sim::{
     CutId, Direction, Experiment, NetOf, RunStatus, TraceEvent, TraceFilter, UnsyncedWrites, World,
 };
 
-use super::{Command, Erased, Event, Host, Node};
+use super::{Command, Crash, Erased, Event, Host, Node, Reported};
 use crate::diagram::{Diagram, LANES_MAX, Line};
 use crate::faults::{Episode, Faults, When};
 use crate::model::Timing;
@@ -26,8 +26,8 @@ pub(super) struct Stage {
     /// A node is in here once for each of its pauses.
     paused: Vec<Id>,
     story: Vec<Line>,
-    pub(super) facts: Vec<(Time, Id, Box<dyn Any>)>,
-    pub(super) crashes: Vec<(Time, Id)>,
+    pub(super) facts: Vec<Reported<Box<dyn Any>>>,
+    pub(super) crashes: Vec<Crash>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -62,15 +62,15 @@ impl Stage {
             .iter()
             .flat_map(|(fault, all)| all.iter().map(|it| (*fault, it.clone())))
             .collect();
-        let (paused, story, facts, crashes) = Default::default();
+
         let stage = Self {
             setup: Rc::new(setup.clone()),
             create,
             waiting: waiting.clone(),
-            paused,
-            story,
-            facts,
-            crashes,
+            paused: Vec::new(),
+            story: Vec::new(),
+            facts: Vec::new(),
+            crashes: Vec::new(),
         };
         let mut world = World::new(network(setup), stage);
         if setup.is_traced {
@@ -126,7 +126,7 @@ impl Stage {
                 nodes.retain(|node| net.is_up(peer(*node)));
                 for &node in &nodes {
                     net.crash(peer(node), UnsyncedWrites::Kept);
-                    self.crashes.push((now, node));
+                    self.crashes.push(Crash { at: now, node });
                     if self.setup.faults.amnesia {
                         net.wipe(peer(node));
                         self.tell(net, Some(node), "loses its disk".to_owned());
@@ -214,7 +214,7 @@ impl Experiment for Stage {
     fn on_event(&mut self, net: &mut NetOf<Self>, PeerId(node): PeerId, event: Event) {
         let node = node as Id;
         match event {
-            Event::Fact(fact) => self.facts.push((net.now(), node, fact)),
+            Event::Fact(fact) => self.facts.push(Reported { at: net.now(), by: node, fact }),
             Event::Moment(name) => {
                 let has_role = node < self.setup.classic.roles.len();
                 let is_due = |(_, it): &mut (Fault, Episode)| {

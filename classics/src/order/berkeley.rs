@@ -40,9 +40,13 @@ enum Message {
     MoveBy(Reading),
 }
 
-/// What the node's clock shows after it has moved, and the largest error of reading that the node
-/// knows of.
-struct Moved(f64, f64);
+/// A node has moved its clock.
+struct Moved {
+    /// What the clock shows now.
+    time: f64,
+    /// The largest error of reading that the node knows of.
+    error_max: f64,
+}
 
 impl Process for Node {
     type Message = Message;
@@ -71,19 +75,19 @@ impl Process for Node {
             }
             Message::MoveBy(Reading(by)) => {
                 cx.say(format!("moves its clock by {by:.1} ms, to {:.1}", now + by));
-                cx.report(Moved(now + by, self.error_max));
+                cx.report(Moved { time: now + by, error_max: self.error_max });
             }
         }
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        let Some((end, ..)) = run.facts.last().filter(|_| run.facts.len() == run.n) else {
+        let Some(last) = run.facts.last().filter(|_| run.facts.len() == run.n) else {
             return Ok(Seen::idle("the round has not ended"));
         };
         let offsets =
-            || run.facts.iter().map(|(at, _, Moved(time, _))| time - Reading::from(*at).0);
+            || run.facts.iter().map(|report| report.fact.time - Reading::from(report.at).0);
         let spread = offsets().fold(f64::MIN, f64::max) - offsets().fold(f64::MAX, f64::min);
-        let bound = 2.0 * (run.facts[0].2.1 + DRIFT_MAX * Reading::from(*end).0);
+        let bound = 2.0 * (run.facts[0].fact.error_max + DRIFT_MAX * Reading::from(last.at).0);
         ensure(spread <= bound + 1e-5, || {
             format!("two clocks differ by {spread:.2} ms, where {bound:.2} ms are promised")
         })?;

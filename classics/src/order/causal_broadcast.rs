@@ -77,7 +77,7 @@ impl Process for Node {
     fn judge(run: &Run<Self>) -> Finding {
         let mut has = vec![BTreeSet::new(); run.n];
         let mut causes = BTreeMap::new();
-        for &(_, by, post) in &run.facts {
+        for &Reported { by, fact: post, .. } in &run.facts {
             let needed: &BTreeSet<_> = causes.entry(post).or_insert_with(|| has[by].clone());
             ensure(needed.is_subset(&has[by]), || {
                 format!(

@@ -47,7 +47,7 @@ pub(super) struct Estimate {
 
 pub(super) fn judge<P: Process<Fact = Estimate>>(run: &Run<P>) -> Finding {
     let mut worst: Option<(f64, f64)> = None;
-    for (at, by, Estimate { time, bound }) in &run.facts {
+    for Reported { at, by, fact: Estimate { time, bound } } in &run.facts {
         let error = (time - Reading::from(*at).0).abs();
         ensure(error <= *bound + 1e-5, || {
             format!("{} is off by {error:.2} ms, but believes at most {bound:.2} ms", run.name(*by))

@@ -143,9 +143,9 @@ impl Process for Server {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        let moved: usize = run.facts.iter().map(|(.., keys)| keys).sum();
+        let moved: usize = run.facts.iter().map(|report| report.fact).sum();
         let needless: usize =
-            run.facts.iter().filter(|(_, to, _)| *to != NEWCOMER).map(|(.., keys)| keys).sum();
+            run.facts.iter().filter(|report| report.by != NEWCOMER).map(|report| report.fact).sum();
         ensure(needless == 0, || {
             format!("{moved} of {KEYS} keys move, {needless} of them between old servers")
         })?;

@@ -42,6 +42,13 @@ enum Message {
     Share(usize, Vec<u8>),
 }
 
+/// The client has put its block together.
+struct Restored {
+    block: Vec<u8>,
+    /// The numbers of the shares that it has used.
+    used: Vec<usize>,
+}
+
 fn block(setup: &Setup) -> Vec<u8> {
     let mut rng = Rng::new(setup.seed, 0, "block");
     (0..PIECES * SHARE_BYTES).map(|_| rng.below(256) as u8).collect()
@@ -51,8 +58,7 @@ impl Process for Node {
     type Message = Message;
     /// The client wants its block back.
     type Timer = ();
-    /// The block that the client has put together, and the shares that it has used.
-    type Fact = (Vec<u8>, Vec<usize>);
+    type Fact = Restored;
 
     fn start(cx: &mut Context<'_, Self>) -> Self {
         if cx.me == CLIENT {
@@ -98,15 +104,16 @@ impl Process for Node {
             ));
             let all: BTreeMap<usize, &Vec<u8>> =
                 pieces().chain(computed.iter().map(|(index, piece)| (*index, piece))).collect();
-            cx.report((
-                all.into_values().flatten().copied().collect(),
-                self.0.keys().map(|index| index + 1).collect(),
-            ));
+            cx.report(Restored {
+                block: all.into_values().flatten().copied().collect(),
+                used: self.0.keys().map(|index| index + 1).collect(),
+            });
         }
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        let Some((.., (restored, used))) = run.facts.first() else {
+        let Some(Reported { fact: Restored { block: restored, used }, .. }) = run.facts.first()
+        else {
             return Err("fewer than four shares come back, and the block is lost".into());
         };
         ensure(*restored == block(&run.setup), || "the block comes back changed".into())?;

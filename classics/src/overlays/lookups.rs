@@ -102,7 +102,7 @@ impl<R: Configured> Process for Node<R> {
         let hops: Vec<f64> =
             run.facts
                 .iter()
-                .filter_map(|(.., fact)| {
+                .filter_map(|Reported { fact, .. }| {
                     if let Fact::Found { hops } = fact { Some(f64::from(*hops)) } else { None }
                 })
                 .collect();

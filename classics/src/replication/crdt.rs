@@ -83,11 +83,19 @@ pub(super) enum Timer {
     Update(usize),
 }
 
+/// An update that a replica has made.
+pub(super) struct Applied<U> {
+    update: U,
+    /// The random number by which it is known.
+    number: u64,
+    /// The numbers of the updates that the replica had seen before.
+    seen: BTreeSet<u64>,
+}
+
 impl<C: Crdt> Process for Replica<C> {
     type Message = Self;
     type Timer = Timer;
-    /// An update, its number, and those that it has seen.
-    type Fact = (C::Update, u64, BTreeSet<u64>);
+    type Fact = Applied<C::Update>;
 
     fn start(cx: &mut Context<'_, Self>) -> Self {
         (0..3).for_each(|update| cx.set_within(Timer::Update(update), ms(0), ms(150)));
@@ -103,7 +111,7 @@ impl<C: Crdt> Process for Replica<C> {
         }
         let update = C::any_update(cx.rng);
         let number = cx.rng.next_u64();
-        cx.report((update, number, self.seen.clone()));
+        cx.report(Applied { update, number, seen: self.seen.clone() });
         self.state.apply(cx.me, update);
         self.seen.insert(number);
         cx.save(self.clone());
@@ -134,17 +142,19 @@ impl<C: Crdt> Process for Replica<C> {
             let known = || {
                 run.facts
                     .iter()
-                    .map(|(.., fact)| fact)
-                    .filter(|(_, number, _)| replica.seen.contains(number))
+                    .map(|report| &report.fact)
+                    .filter(|applied| replica.seen.contains(&applied.number))
             };
             let later = |number| {
                 known()
-                    .filter(|(.., seen)| seen.contains(number))
-                    .map(|(update, ..)| *update)
+                    .filter(|applied| applied.seen.contains(number))
+                    .map(|applied| applied.update)
                     .collect()
             };
             let has = replica.state.value();
-            let due = C::defined(&known().map(|it| (it.0, later(&it.1))).collect::<Vec<_>>());
+            let updates: Vec<_> =
+                known().map(|applied| (applied.update, later(&applied.number))).collect();
+            let due = C::defined(&updates);
             ensure(has == due, || {
                 format!(
                     "{} has {has:?}, but the updates that it has seen make {due:?}",

@@ -201,7 +201,7 @@ impl<R: Replica> Process for Service<R> {
 pub(super) fn history<R: Replica>(run: &Run<Service<R>>) -> History {
     let mut operations = Vec::new();
     let mut open = BTreeMap::new();
-    for (at, by, fact) in &run.facts {
+    for Reported { at, by, fact } in &run.facts {
         let millis = (at.0 / 1_000) as f64 / 1e3;
         match fact {
             Fact::Invoked(Request { key, write, .. }) => {

@@ -196,7 +196,7 @@ impl Process for Node {
         let mut due = None;
         let mut restored = BTreeMap::new();
         let mut work = 0;
-        for (_, by, fact) in &run.facts {
+        for Reported { by, fact, .. } in &run.facts {
             match *fact {
                 Fact::Permanent(number) => permanent = number,
                 Fact::RollsBack { epoch } => {

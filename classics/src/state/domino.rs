@@ -106,10 +106,12 @@ impl Process for Node {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        let (nodes, lost): (Vec<_>, usize) =
-            (run.correct().collect(), run.facts.iter().map(|(.., lost)| lost).sum());
+        let nodes: Vec<_> = run.correct().collect();
+        let lost: usize = run.facts.iter().map(|report| report.fact).sum();
         // Only a node that has a checkpoint, and whose work has arrived since, can start the fall.
-        let Some(&(_, crashed)) = run.crashes().first().filter(|_| nodes.len() == run.n) else {
+        let Some(&Crash { node: crashed, .. }) =
+            run.crashes().first().filter(|_| nodes.len() == run.n)
+        else {
             return Ok(Seen::idle("no node has crashed and returned"));
         };
         if lost == 0

@@ -96,7 +96,7 @@ impl Process for Node {
     fn judge(run: &Run<Self>) -> Finding {
         let mut states = vec![0; run.n];
         let mut recovered = Vec::new();
-        for (_, by, fact) in &run.facts {
+        for Reported { by, fact, .. } in &run.facts {
             match *fact {
                 Fact::Reached(state) => states[*by] = state,
                 Fact::Recovered(state) => {
