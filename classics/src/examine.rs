@@ -184,7 +184,8 @@ fn measure(classic: &'static Classic, cost: &Cost, jobs: usize) -> CostTable {
         });
         let of = |figure: &str| {
             let value = |finding: &Finding| {
-                Some(finding.as_ref().ok()?.figures.iter().find(|it| it.0 == figure)?.1)
+                let figures = &finding.as_ref().ok()?.figures;
+                figures.iter().find(|(name, _)| *name == figure).map(|(_, value)| *value)
             };
             estimate(
                 &findings

@@ -16,13 +16,19 @@ pub(crate) struct Faults {
     pub(crate) omitters: Vec<Id>,
     pub(crate) traitors: Vec<Id>,
     pub(crate) loss: f64,
-    /// Each message takes a time between these two.
-    pub(crate) delay: (Duration, Duration),
+    pub(crate) delay: Delay,
     pub(crate) reorder: bool,
     /// Whether a crash erases the disk.
     pub(crate) amnesia: bool,
     /// Each clock runs fast or slow by up to this share.
     pub(crate) drift: f64,
+}
+
+/// The bounds of the time that a message takes.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) struct Delay {
+    pub(crate) min: Duration,
+    pub(crate) max: Duration,
 }
 
 /// A fault that strikes some nodes for some time, or for good.
@@ -50,7 +56,7 @@ impl Faults {
             omitters: Vec::new(),
             traitors: Vec::new(),
             loss: 0.0,
-            delay: (ms(5), ms(15)),
+            delay: Delay { min: ms(5), max: ms(15) },
             reorder: model.links != Links::Ordered,
             amnesia: false,
             drift: if model.timing == Timing::Drifting { DRIFT_MAX } else { 0.0 },

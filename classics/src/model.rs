@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use synod_machine::Rng;
 
-use crate::faults::{Episode, Faults, When};
+use crate::faults::{Delay, Episode, Faults, When};
 use crate::process::{Id, ms};
 use crate::setup::Setup;
 
@@ -148,7 +148,7 @@ impl Model {
         };
         let is_timed = self.is_synchronous();
         let is_lossy = self.links == Links::Lossy;
-        let is_slow = delay.1 > ms(250)
+        let is_slow = delay.max > ms(250)
             || *drift > 0.0
             || pauses.iter().any(|pause| pause.lasts > Some(ms(1_000)));
         let cases = [
@@ -174,7 +174,7 @@ impl Model {
             (!is_lossy && !partitions.is_empty(), "partitions"),
             (!is_lossy && (*loss > 0.0 || !omitters.is_empty()), "lost messages"),
             (*reorder && self.links == Links::Ordered, "messages that overtake each other"),
-            (is_timed && (delay.0 < DELAY_MIN || delay.1 > DELAY_MAX), "such delays"),
+            (is_timed && (delay.min < DELAY_MIN || delay.max > DELAY_MAX), "such delays"),
             (pauses.iter().any(|pause| is_timed || pause.lasts.is_none()), "such pauses"),
             (
                 is_timed && *drift > if self.timing == Timing::Drifting { DRIFT_MAX } else { 0.0 },
@@ -195,7 +195,7 @@ impl Model {
         let is_timed = self.is_synchronous();
         let least = 2 + rng.below(9);
         let spread = if is_timed { 20 - least } else { [5, 50, 200][rng.below(3) as usize] };
-        faults.delay = (ms(least), ms(least + rng.below(spread + 1)));
+        faults.delay = Delay { min: ms(least), max: ms(least + rng.below(spread + 1)) };
         let some = |from: usize, most: usize, rng: &mut Rng| {
             let mut chosen: Vec<Id> = (from..nodes).collect();
             rng.shuffle(&mut chosen);

@@ -10,7 +10,7 @@ use synod_machine::Rng;
 use synod_sim::model::Span;
 
 use crate::classic::{Classic, Values};
-use crate::faults::{Episode, Faults, When};
+use crate::faults::{Delay, Episode, Faults, When};
 use crate::host::Outcome;
 use crate::model::Failures;
 use crate::order::clocks::Subject;
@@ -86,10 +86,10 @@ impl Setup {
         is_broken: bool,
         options: &[(&str, &str)],
     ) -> Result<Self, SetupError> {
-        let is_size = |option: &&(&str, &str)| ["nodes", "set"].contains(&option.0);
+        let is_size = |(name, _): &(&str, &str)| ["nodes", "set"].contains(name);
         let mut all = split(if is_broken { classic.broken } else { classic.shown });
-        if !is_broken && !options.iter().all(|option| is_size(&option)) {
-            all.retain(|option| is_size(&option));
+        if !is_broken && !options.iter().all(is_size) {
+            all.retain(is_size);
         }
         all.retain(|(name, _)| *name == "set" || options.iter().all(|(given, _)| given != name));
         all.extend(options);
@@ -129,7 +129,7 @@ impl Setup {
         };
         // The others never rest, and end by the clock.
         let ends_by_itself = self.classic.until >= Classic::USUAL.until;
-        let slowness = if ends_by_itself { delay.1.as_millis() as u32 / 100 } else { 0 };
+        let slowness = if ends_by_itself { delay.max.as_millis() as u32 / 100 } else { 0 };
         self.classic.until * (1 + slowness)
             + crashes.iter().chain(pauses).chain(partitions).map(end).max().unwrap_or_default()
     }
@@ -187,8 +187,8 @@ impl Setup {
         if faults.delay != calm.delay || (*faults == calm && !self.classic.shown.is_empty()) {
             options.push(format!(
                 "--delay {}..{}",
-                time_text(faults.delay.0),
-                time_text(faults.delay.1)
+                time_text(faults.delay.min),
+                time_text(faults.delay.max)
             ));
         }
         options.join(" ")
@@ -219,7 +219,8 @@ impl Setup {
                 let (least, most) = value.split_once("..").unwrap_or((value, value));
                 let delay = time(least)
                     .zip(time(most))
-                    .filter(|(least, most)| !least.is_zero() && least <= most);
+                    .map(|(min, max)| Delay { min, max })
+                    .filter(|delay| !delay.min.is_zero() && delay.min <= delay.max);
                 self.faults.delay = delay.ok_or(
                     "a time above 0 and up to 2min, such as 20ms, or a range such as 5ms..80ms",
                 )?;

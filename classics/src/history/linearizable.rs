@@ -11,28 +11,31 @@ use std::collections::BTreeMap;
 
 use super::{Answer, History, Operation};
 
-/// The operation of a cluster that ends first, which is none for the first value, and the one that
-/// begins last.
-struct Zone<'a>(Option<&'a Operation>, &'a Operation);
+/// The two operations that bound the zone of a cluster.
+struct Zone<'a> {
+    /// `None` for the register's first value.
+    ends_first: Option<&'a Operation>,
+    begins_last: &'a Operation,
+}
 
 impl Zone<'_> {
     fn first_end(&self) -> f64 {
-        self.0.map_or(f64::NEG_INFINITY, |it| it.end)
+        self.ends_first.map_or(f64::NEG_INFINITY, |it| it.end)
     }
 
     /// `other` comes in the middle of this forward zone.
     fn violation(&self, other: &Self) -> Answer {
-        let before = self.0.map(|first| format!("{first}; after that, "));
-        let between = other.0.unwrap_or(other.1);
-        let also = if between == other.1 || self.0.is_none() {
+        let before = self.ends_first.map(|first| format!("{first}; after that, "));
+        let between = other.ends_first.unwrap_or(other.begins_last);
+        let also = if between == other.begins_last || self.ends_first.is_none() {
             String::new()
         } else {
-            format!(", and {}", other.1)
+            format!(", and {}", other.begins_last)
         };
         Answer::No(format!(
             "{}{between}{also}; and yet, later, {}",
             before.unwrap_or_default(),
-            self.1
+            self.begins_last
         ))
     }
 }
@@ -56,23 +59,27 @@ impl History {
             if let Some(write) = write.filter(|write| operation.end < write.begin) {
                 return Some(Answer::No(format!("{operation}, before {write}")));
             }
-            let zone = zones.entry(source).or_insert(Zone(write, operation));
+            let zone =
+                zones.entry(source).or_insert(Zone { ends_first: write, begins_last: operation });
             // Operations come in the order of their beginnings.
-            *zone = Zone(
-                if operation.end < zone.first_end() { Some(operation) } else { zone.0 },
-                operation,
-            );
+            if operation.end < zone.first_end() {
+                zone.ends_first = Some(operation);
+            }
+            zone.begins_last = operation;
         }
         let (mut forward, backward): (Vec<_>, Vec<_>) =
-            zones.into_values().partition(|zone| zone.first_end() < zone.1.begin);
+            zones.into_values().partition(|zone| zone.first_end() < zone.begins_last.begin);
         forward.sort_by(|one, other| one.first_end().total_cmp(&other.first_end()));
-        if let Some(pair) = forward.windows(2).find(|pair| pair[1].first_end() < pair[0].1.begin) {
+        if let Some(pair) =
+            forward.windows(2).find(|pair| pair[1].first_end() < pair[0].begins_last.begin)
+        {
             return Some(pair[0].violation(&pair[1]));
         }
         backward.iter().find_map(|inner| {
-            let outer = forward[..forward.partition_point(|zone| zone.first_end() < inner.1.begin)]
+            let outer = forward
+                [..forward.partition_point(|zone| zone.first_end() < inner.begins_last.begin)]
                 .last()?;
-            (inner.first_end() < outer.1.begin).then(|| outer.violation(inner))
+            (inner.first_end() < outer.begins_last.begin).then(|| outer.violation(inner))
         })
     }
 }

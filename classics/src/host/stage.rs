@@ -13,7 +13,7 @@ use synod_sim::{
 
 use super::{Command, Crash, Erased, Event, Host, Node, Reported};
 use crate::diagram::{Diagram, LANES_MAX, Line};
-use crate::faults::{Episode, Faults, When};
+use crate::faults::{Delay, Episode, Faults, When};
 use crate::model::Timing;
 use crate::process::Id;
 use crate::setup::Setup;
@@ -119,7 +119,7 @@ impl Stage {
     ) {
         let now = net.now();
         let end = lasts.map(|lasts| net.now() + lasts);
-        let noticed = now + self.setup.faults.delay.1 + Duration::from_nanos(1);
+        let noticed = now + self.setup.faults.delay.max + Duration::from_nanos(1);
         let others: Vec<Id> = (0..self.setup.nodes).filter(|node| !nodes.contains(node)).collect();
         match fault {
             Fault::Crash => {
@@ -231,7 +231,7 @@ impl Experiment for Stage {
 /// The simulator keeps the order of messages on links, and lets peers without a link send
 /// datagrams.
 fn network(setup: &Setup) -> synod_sim::Setup {
-    let Faults { delay: (least, most), loss, reorder, .. } = &setup.faults;
+    let Faults { delay: Delay { min: least, max: most }, loss, reorder, .. } = &setup.faults;
     let nodes = setup.nodes as u32;
     let span = |time: Duration| Span::from_nanos(time.as_nanos() as u64);
     let jitter = (most > least)

@@ -61,13 +61,19 @@ pub(super) struct Stamped<C> {
     pub(super) past: Vec<bool>,
 }
 
-/// All pairs of events, the earlier in the trace first, and whether it happened before the other.
-/// If not, they are concurrent.
-pub(super) fn pairs<C>(
-    events: &[Stamped<C>],
-) -> impl Iterator<Item = (&Stamped<C>, &Stamped<C>, bool)> {
+/// Two events, in the order of the trace.
+pub(super) struct Pair<'a, C> {
+    pub(super) earlier: &'a Stamped<C>,
+    pub(super) later: &'a Stamped<C>,
+    /// Whether `earlier` happened before `later`. If not, they are concurrent.
+    pub(super) is_before: bool,
+}
+
+/// All pairs of events.
+pub(super) fn pairs<C>(events: &[Stamped<C>]) -> impl Iterator<Item = Pair<'_, C>> {
     events.iter().flat_map(move |later| {
-        events.iter().zip(&later.past).map(move |(earlier, is_before)| (earlier, later, *is_before))
+        let others = events.iter().zip(&later.past);
+        others.map(move |(earlier, &is_before)| Pair { earlier, later, is_before })
     })
 }
 

@@ -7,7 +7,7 @@
 
 use std::fmt;
 
-use super::clocks::{CLOCKS, Clock, Stamped, pairs, stamp};
+use super::clocks::{CLOCKS, Clock, Pair, Stamped, pairs, stamp};
 use crate::prelude::*;
 
 pub(crate) const CLASSIC: Classic = Classic {
@@ -40,7 +40,7 @@ impl Clock for Counter {
     fn judge(events: &[Stamped<Self>]) -> Finding {
         let mut ordered = 0;
         let mut misleading = 0;
-        for (a, b, is_before) in pairs(events) {
+        for Pair { earlier: a, later: b, is_before } in pairs(events) {
             ensure(!is_before || a.clock < b.clock, || {
                 format!("{} happened before {}, but its time is not lower", a.name, b.name)
             })?;

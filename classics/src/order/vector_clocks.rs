@@ -7,7 +7,7 @@
 
 use std::fmt;
 
-use super::clocks::{CLOCKS, Clock, Stamped, pairs, stamp};
+use super::clocks::{CLOCKS, Clock, Pair, Stamped, pairs, stamp};
 use crate::prelude::*;
 
 pub(crate) const CLASSIC: Classic = Classic {
@@ -44,7 +44,7 @@ impl Clock for Vector {
     fn judge(events: &[Stamped<Self>]) -> Finding {
         let mut ordered = 0;
         let mut concurrent = 0;
-        for (a, b, is_before) in pairs(events) {
+        for Pair { earlier: a, later: b, is_before } in pairs(events) {
             ensure(a.clock.is_below(&b.clock) == is_before && !b.clock.is_below(&a.clock), || {
                 let relation = if is_before { "happened before" } else { "is concurrent with" };
                 format!("{} {relation} {}, but the vectors say otherwise", a.name, b.name)

@@ -42,9 +42,22 @@ pub enum Upkeep<M> {
 #[derive(Debug, Default)]
 pub struct HashTable<R> {
     pub(super) routing: R,
-    /// By key, holder and hash: the item, and when its record expires.
-    records: BTreeMap<(Id, Id, Bytes<32>), (Item, Time)>,
+    records: BTreeMap<RecordId, Record>,
     interval: Duration,
+}
+
+/// Ordered by key first, so that the records of a key are a range.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct RecordId {
+    key: Id,
+    holder: Id,
+    hash: Bytes<32>,
+}
+
+#[derive(Debug)]
+struct Record {
+    item: Item,
+    expires: Time,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -94,7 +107,7 @@ impl<R: Routing> Overlay for HashTable<R> {
                 self.routing.on_event(Upkeep::Tick, cx);
             }
             Event::Timer(Timer::Publish) => {
-                self.records.retain(|_, (_, expires)| *expires > cx.now);
+                self.records.retain(|_, record| record.expires > cx.now);
                 cx.items().iter().for_each(|item| self.publish(item, cx));
                 self.interval =
                     (2 * self.interval).clamp(PUBLISH_INTERVALS[0], PUBLISH_INTERVALS[1]);
@@ -123,13 +136,11 @@ impl<R: Routing> HashTable<R> {
         match message {
             Message::Find { search, asker, question, hops } => {
                 let key = search_key(&question);
-                let records = self
-                    .records
-                    .range((key, Id::ZERO, Bytes([0; 32]))..)
-                    .take_while(|((of, ..), _)| *of == key);
+                let first = RecordId { key, holder: Id::ZERO, hash: Bytes([0; 32]) };
+                let records = self.records.range(first..).take_while(|(id, _)| id.key == key);
                 let hits = records
-                    .filter(|(_, (item, _))| question.is_answered_by(item))
-                    .map(|((_, holder, _), (item, _))| (*holder, item.clone()));
+                    .filter(|(_, record)| question.is_answered_by(&record.item))
+                    .map(|(id, record)| (id.holder, record.item.clone()));
                 let hits: Vec<(Id, Item)> =
                     hits.filter(|(holder, _)| *holder != asker).take(HITS_MAX).collect();
                 match next_hop(key, hops).filter(|_| hits.is_empty() || !R::LEAVES_POINTERS) {
@@ -150,9 +161,10 @@ impl<R: Routing> HashTable<R> {
             Message::Publish { key, holder, item, hops } => {
                 let next = next_hop(key, hops);
                 if (next.is_none() || R::LEAVES_POINTERS) && self.records.len() < RECORDS_MAX {
+                    let expires = cx.now + 3 * PUBLISH_INTERVALS[1];
                     self.records.insert(
-                        (key, holder, item.hash),
-                        (item.clone(), cx.now + 3 * PUBLISH_INTERVALS[1]),
+                        RecordId { key, holder, hash: item.hash },
+                        Record { item: item.clone(), expires },
                     );
                 }
                 next.into_iter().for_each(|next| {

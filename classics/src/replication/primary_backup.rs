@@ -35,7 +35,14 @@ struct Server {
     updates: usize,
     acknowledged: BTreeMap<Id, usize>,
     /// The replies that wait for an update to be everywhere.
-    waiting: VecDeque<(usize, Request, Option<Value>)>,
+    waiting: VecDeque<Reply>,
+}
+
+struct Reply {
+    /// The number of the update that all backups must have first.
+    after: usize,
+    request: Request,
+    value: Option<Value>,
 }
 
 #[derive(Clone, Debug)]
@@ -48,8 +55,13 @@ impl Replica for Server {
     type Message = Message;
 
     fn start(cx: &mut Cx<'_, Self>) -> Self {
-        let (store, acknowledged, waiting) = Default::default();
-        Self { store, alive: replicas(cx.setup), updates: 0, acknowledged, waiting }
+        Self {
+            store: Store::default(),
+            alive: replicas(cx.setup),
+            updates: 0,
+            acknowledged: BTreeMap::new(),
+            waiting: VecDeque::new(),
+        }
     }
 
     fn contact(_: Request, alive: &[Id], _: &mut Cx<'_, Self>) -> Id {
@@ -62,7 +74,7 @@ impl Replica for Server {
             if request.write.is_some() {
                 self.update_backups(cx);
             }
-            self.waiting.push_back((self.updates, request, value));
+            self.waiting.push_back(Reply { after: self.updates, request, value });
             self.reply(cx);
         }
     }
@@ -105,8 +117,9 @@ impl Server {
             .iter()
             .map(|backup| self.acknowledged.get(backup).copied().unwrap_or(0))
             .min();
-        while let Some((_, request, value)) =
-            self.waiting.front().copied().filter(|it| everywhere.is_none_or(|all| it.0 <= all))
+        let is_due = |reply: &Reply| everywhere.is_none_or(|all| reply.after <= all);
+        while let Some(&Reply { request, value, .. }) =
+            self.waiting.front().filter(|reply| is_due(reply))
         {
             self.waiting.pop_front();
             request.reply(value, cx);
