@@ -13,11 +13,11 @@ use synod_scenario::attack::strategy::{Strategy, StrategyGrid};
 use synod_scenario::attack::theory;
 use synod_scenario::config::Lottery;
 use synod_scenario::duel::Wait;
-use synod_scenario::measure::MetricInfo;
 use synod_scenario::{ScenarioError, Watch};
 
 use crate::grid::field_error;
 use crate::record::Figures;
+use crate::summary::{Better, MetricSpec};
 use crate::words::percent;
 
 /// The section `[attack]`. The fields mean what the options of `synod attack` mean; a kind ignores
@@ -94,47 +94,68 @@ impl Default for AttackConfig {
 }
 
 /// The metrics of attacks.
-pub(crate) const METRICS: [MetricInfo; 10] = [
-    (
-        "attack_success",
-        "",
-        Some(false),
-        "the share of the attempts that took back a payment after its delivery",
-    ),
-    (
-        "success_theory",
-        "",
-        None,
-        "its probability in theory, with this delay and this limit to the attacker's patience",
-    ),
-    (
-        "success_rosenfeld",
-        "",
-        None,
-        "its probability by Rosenfeld 2014: an attacker that never gives up, and no delay",
-    ),
-    (
-        "success_nakamoto",
-        "",
-        None,
-        "its probability by Nakamoto 2008, who lets honest blocks come at fixed times",
-    ),
-    ("attacker_blocks", "", None, "blocks that the attacker finds in an attempt"),
-    ("revenue_share", "", Some(false), "the attacker's share of the blocks of the chain"),
-    (
-        "revenue_theory",
-        "",
-        None,
-        "that share by Eyal and Sirer 2014, or its bound for a grinding attacker",
-    ),
-    (
-        "depth_mean",
-        "blocks",
-        Some(false),
-        "the mean number of blocks that are taken back after a partition",
-    ),
-    ("depth_theory", "blocks", None, "that number in theory"),
-    ("attack_tries", "", None, "the number of attempts"),
+pub(crate) const METRICS: [MetricSpec; 10] = [
+    MetricSpec {
+        name: "attack_success",
+        unit: "",
+        better: Better::Less,
+        about: "the share of the attempts that took back a payment after its delivery",
+    },
+    MetricSpec {
+        name: "success_theory",
+        unit: "",
+        better: Better::Neither,
+        about: "its probability in theory, with this delay and this limit to the attacker's \
+                patience",
+    },
+    MetricSpec {
+        name: "success_rosenfeld",
+        unit: "",
+        better: Better::Neither,
+        about: "its probability by Rosenfeld 2014: an attacker that never gives up, and no delay",
+    },
+    MetricSpec {
+        name: "success_nakamoto",
+        unit: "",
+        better: Better::Neither,
+        about: "its probability by Nakamoto 2008, who lets honest blocks come at fixed times",
+    },
+    MetricSpec {
+        name: "attacker_blocks",
+        unit: "",
+        better: Better::Neither,
+        about: "blocks that the attacker finds in an attempt",
+    },
+    MetricSpec {
+        name: "revenue_share",
+        unit: "",
+        better: Better::Less,
+        about: "the attacker's share of the blocks of the chain",
+    },
+    MetricSpec {
+        name: "revenue_theory",
+        unit: "",
+        better: Better::Neither,
+        about: "that share by Eyal and Sirer 2014, or its bound for a grinding attacker",
+    },
+    MetricSpec {
+        name: "depth_mean",
+        unit: "blocks",
+        better: Better::Less,
+        about: "the mean number of blocks that are taken back after a partition",
+    },
+    MetricSpec {
+        name: "depth_theory",
+        unit: "blocks",
+        better: Better::Neither,
+        about: "that number in theory",
+    },
+    MetricSpec {
+        name: "attack_tries",
+        unit: "",
+        better: Better::Neither,
+        about: "the number of attempts",
+    },
 ];
 
 /// A metric's name, and its value if the attack has one.

@@ -7,18 +7,17 @@
 //! rate is tested in a separate run up to the end of the window. All these runs have the same seed,
 //! so the seed determines the knee. If blocks are found at random, the knee varies between seeds.
 
-use synod_scenario::measure::MetricInfo;
-
 use crate::config::Knee;
+use crate::summary::{Better, MetricSpec};
 
 /// The metric that the search measures.
-pub const KNEE_METRIC: MetricInfo = (
-    "knee",
-    "1/s",
-    Some(true),
-    "the highest rate of payments that the network sustains; all other metrics are measured at a \
-     share of it",
-);
+pub const KNEE_METRIC: MetricSpec = MetricSpec {
+    name: "knee",
+    unit: "1/s",
+    better: Better::More,
+    about: "the highest rate of payments that the network sustains; all other metrics are \
+            measured at a share of it",
+};
 
 /// Searches for the highest sustained rate, starting at `first`. `is_sustained` tests a rate, and
 /// returns `None` if the run is stopped; then the search returns `None` too.

@@ -117,18 +117,17 @@ impl Runner for SimulationRunner {
 
     fn metrics(&self, experiment: &Experiment) -> Vec<Metric> {
         match experiment.workload().0 {
-            "attack" => attack::METRICS.iter().map(metric).collect(),
-            "search" => search::METRICS.iter().map(metric).collect(),
+            "attack" => attack::METRICS.map(Metric::from).into(),
+            "search" => search::METRICS.map(Metric::from).into(),
             _ => {
-                let knee = experiment.knee.is_some().then_some(&KNEE_METRIC);
-                let all = knee
-                    .into_iter()
-                    .chain(&METRICS)
+                let knee = experiment.knee.is_some().then(|| Metric::from(KNEE_METRIC));
+                let measured = METRICS
+                    .iter()
                     .chain([&RECOVERY])
                     .chain(&CLIENT_METRICS)
                     .chain(&COUNTS)
                     .chain(&THEORY_METRICS);
-                all.map(metric).collect()
+                knee.into_iter().chain(measured.map(metric)).collect()
             }
         }
     }
@@ -208,7 +207,8 @@ fn measure_scenario(
         let sent = SentMessages { messages: count.messages, bytes: count.bytes };
         (kind.to_owned(), sent)
     });
-    let figures = measured.figures.into_iter().chain(knee_rate.map(|rate| (KNEE_METRIC.0, rate)));
+    let figures =
+        measured.figures.into_iter().chain(knee_rate.map(|rate| (KNEE_METRIC.name, rate)));
     Ok(Some(RunRecord {
         figures: figures.map(|(name, figure)| (name.to_owned(), figure)).collect(),
         sent: sent.collect(),
@@ -244,8 +244,8 @@ pub(crate) fn plan_without_files(scenario: &Scenario, seed: u64) -> Result<Plan,
     scenario.plan(seed, no_files).map_err(|error| error.unplaced().to_string())
 }
 
-/// The description of a metric.
-pub fn metric((name, unit, more_is_better, about): &MetricInfo) -> Metric {
+/// The description of one of the simulator's metrics.
+pub(crate) fn metric((name, unit, more_is_better, about): &MetricInfo) -> Metric {
     let better = match more_is_better {
         None => Better::Neither,
         Some(false) => Better::Less,

@@ -53,7 +53,7 @@ pub fn recordable_runs<'a>(
             continue;
         };
         let Some(RunOutcome::Done { record, .. }) = folder.load(cell, seed)? else { continue };
-        let knee = experiment.knee.as_ref().zip(record.figures.get(KNEE_METRIC.0));
+        let knee = experiment.knee.as_ref().zip(record.figures.get(KNEE_METRIC.name));
         runs.push(RecordableRun {
             label: format!("{}, seed {seed}", cell_name(&axes, &cell.values)),
             file: format!("{RECORDINGS}/{}-{seed}.html", cell.number),

@@ -3,11 +3,11 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::{Deserialize, Serialize};
-use synod_scenario::measure::MetricInfo;
 use synod_scenario::overlay::compare::{self, ComparisonConfig, ComparisonSettings};
 use synod_sim::model::{Churn, ModelError, Span};
 
 use crate::record::Figures;
+use crate::summary::{Better, MetricSpec};
 
 /// The section `[search]`. [`ComparisonSettings`] describes the last five fields and has their
 /// defaults.
@@ -38,51 +38,91 @@ pub struct SearchConfig {
 }
 
 /// The metrics of search workloads.
-pub(crate) const METRICS: [MetricInfo; 14] = [
-    ("asked", "", None, "the number of searches for an item that another online peer has"),
-    ("success", "", Some(true), "the share of searches that find an online peer with the item"),
-    ("hops", "", Some(false), "the number of hops to the first correct hit"),
-    ("latency_p50", "s", Some(false), "the median time from a search to its first correct hit"),
-    ("latency_p95", "s", Some(false), "the time to the first correct hit, 95th percentile"),
-    ("latency_p99", "s", Some(false), "the time to the first correct hit, 99th percentile"),
-    ("messages_per_question", "", Some(false), "messages per search, including the answers"),
-    ("bytes_per_question", "B", Some(false), "bytes per search, including the answers"),
-    (
-        "load_mean",
-        "",
-        Some(false),
-        "messages of all kinds that a peer receives within the hour, mean",
-    ),
-    (
-        "load_max_over_mean",
-        "",
-        Some(false),
-        "messages that the busiest peer receives, divided by the mean",
-    ),
-    (
-        "load_top_share",
-        "",
-        Some(false),
-        "the share of all messages that the busiest 1 % of the peers receive",
-    ),
-    (
-        "upkeep_messages_per_peer_second",
-        "1/s",
-        Some(false),
-        "maintenance messages that a peer sends in a second",
-    ),
-    (
-        "upkeep_bytes_per_peer_second",
-        "B/s",
-        Some(false),
-        "bytes of maintenance messages that a peer sends in a second",
-    ),
-    (
-        "publish_messages_per_copy",
-        "",
-        Some(false),
-        "messages to publish one provider record of an item",
-    ),
+pub(crate) const METRICS: [MetricSpec; 14] = [
+    MetricSpec {
+        name: "asked",
+        unit: "",
+        better: Better::Neither,
+        about: "the number of searches for an item that another online peer has",
+    },
+    MetricSpec {
+        name: "success",
+        unit: "",
+        better: Better::More,
+        about: "the share of searches that find an online peer with the item",
+    },
+    MetricSpec {
+        name: "hops",
+        unit: "",
+        better: Better::Less,
+        about: "the number of hops to the first correct hit",
+    },
+    MetricSpec {
+        name: "latency_p50",
+        unit: "s",
+        better: Better::Less,
+        about: "the median time from a search to its first correct hit",
+    },
+    MetricSpec {
+        name: "latency_p95",
+        unit: "s",
+        better: Better::Less,
+        about: "the time to the first correct hit, 95th percentile",
+    },
+    MetricSpec {
+        name: "latency_p99",
+        unit: "s",
+        better: Better::Less,
+        about: "the time to the first correct hit, 99th percentile",
+    },
+    MetricSpec {
+        name: "messages_per_question",
+        unit: "",
+        better: Better::Less,
+        about: "messages per search, including the answers",
+    },
+    MetricSpec {
+        name: "bytes_per_question",
+        unit: "B",
+        better: Better::Less,
+        about: "bytes per search, including the answers",
+    },
+    MetricSpec {
+        name: "load_mean",
+        unit: "",
+        better: Better::Less,
+        about: "messages of all kinds that a peer receives within the hour, mean",
+    },
+    MetricSpec {
+        name: "load_max_over_mean",
+        unit: "",
+        better: Better::Less,
+        about: "messages that the busiest peer receives, divided by the mean",
+    },
+    MetricSpec {
+        name: "load_top_share",
+        unit: "",
+        better: Better::Less,
+        about: "the share of all messages that the busiest 1 % of the peers receive",
+    },
+    MetricSpec {
+        name: "upkeep_messages_per_peer_second",
+        unit: "1/s",
+        better: Better::Less,
+        about: "maintenance messages that a peer sends in a second",
+    },
+    MetricSpec {
+        name: "upkeep_bytes_per_peer_second",
+        unit: "B/s",
+        better: Better::Less,
+        about: "bytes of maintenance messages that a peer sends in a second",
+    },
+    MetricSpec {
+        name: "publish_messages_per_copy",
+        unit: "",
+        better: Better::Less,
+        about: "messages to publish one provider record of an item",
+    },
 ];
 
 impl SearchConfig {

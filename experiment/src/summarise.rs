@@ -87,8 +87,8 @@ fn estimates(
         };
         let trials = PROPORTIONS
             .iter()
-            .find(|(name, _)| name == metric)
-            .and_then(|(_, trials)| samples.get(trials));
+            .find(|proportion| proportion.metric == *metric)
+            .and_then(|proportion| samples.get(proportion.trials));
         let widened =
             trials.map(|trials| at_least_binomial(estimate, trials.iter().sum(), experiment.doubt));
         ((*metric).to_owned(), widened.unwrap_or(estimate))
@@ -96,11 +96,17 @@ fn estimates(
     samples.iter().map(estimate_of).collect()
 }
 
-/// The metrics that are shares of rare events, each with the metric that counts the trials.
-const PROPORTIONS: [(&str, &str); 3] = [
-    ("attack_success", "attack_tries"),
-    ("fork_rate", "blocks_found"),
-    ("stale_rate", "blocks_found"),
+/// A metric that is a share of rare events.
+struct Proportion {
+    metric: &'static str,
+    /// The metric that counts the trials.
+    trials: &'static str,
+}
+
+const PROPORTIONS: [Proportion; 3] = [
+    Proportion { metric: "attack_success", trials: "attack_tries" },
+    Proportion { metric: "fork_rate", trials: "blocks_found" },
+    Proportion { metric: "stale_rate", trials: "blocks_found" },
 ];
 
 /// Widens the interval of a share to that of so many independent trials. Five runs of 48 blocks may

@@ -124,6 +124,25 @@ pub struct Metric {
     pub better: Better,
 }
 
+/// A [`Metric`] as a constant.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MetricSpec {
+    /// The name in files, in lower case with underscores.
+    pub name: &'static str,
+    /// The unit, or an empty string for a plain number.
+    pub unit: &'static str,
+    /// Which values are better.
+    pub better: Better,
+    /// What the metric measures, in a sentence.
+    pub about: &'static str,
+}
+
+impl From<MetricSpec> for Metric {
+    fn from(MetricSpec { name, unit, better, about }: MetricSpec) -> Self {
+        Self { name: name.to_owned(), unit: unit.to_owned(), about: about.to_owned(), better }
+    }
+}
+
 /// Which values of a metric are better.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

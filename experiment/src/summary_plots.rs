@@ -144,7 +144,7 @@ fn knee_plot(summary: &Summary, compared: Option<usize>) -> Option<Plot> {
     };
     let series: Vec<Series> = cells.iter().map(line).collect();
     let knee = |(index, cell): (usize, &&CellSummary)| {
-        Some((index, cell.figures.get(KNEE_METRIC.0)?.mean))
+        Some((index, cell.figures.get(KNEE_METRIC.name)?.mean))
     };
     let place = words::place(&summary.axes, &summary.answer.reference, &fixed);
     let place = if place.is_empty() { place } else { format!(", with {place}") };

@@ -11,7 +11,7 @@ use synod_experiment::Experiment;
 use synod_experiment::grid::{GridCell, Workload};
 use synod_experiment::knee::{KNEE_METRIC, find_knee};
 use synod_experiment::record::{
-    RunCost, RunRecord, Runner, SentMessages, SimulationRunner, computer_name, metric,
+    RunCost, RunRecord, Runner, SentMessages, SimulationRunner, computer_name,
 };
 use synod_experiment::summary::{Metric, Platform};
 use synod_machine::MessageCount;
@@ -44,13 +44,8 @@ impl Runner for RealPeers {
 
     fn metrics(&self, experiment: &Experiment) -> Vec<Metric> {
         if experiment.search.is_empty() {
-            return experiment
-                .knee
-                .map(|_| &KNEE_METRIC)
-                .into_iter()
-                .chain(&METRICS)
-                .map(metric)
-                .collect();
+            let knee = experiment.knee.map(|_| KNEE_METRIC);
+            return knee.into_iter().chain(METRICS).map(Metric::from).collect();
         }
         // The figures of the simulator, without the distribution of load and the messages for
         // publishing, which nodes do not report.
@@ -60,9 +55,9 @@ impl Runner for RealPeers {
             .metrics(experiment)
             .into_iter()
             .filter(|metric| is_reported(&metric.name));
-        common
-            .chain(METRICS.iter().filter(|(name, ..)| PROCESS_METRICS.contains(name)).map(metric))
-            .collect()
+        let of_processes =
+            METRICS.into_iter().filter(|metric| PROCESS_METRICS.contains(&metric.name));
+        common.chain(of_processes.map(Metric::from)).collect()
     }
 
     /// One, because two networks on one machine would disturb each other's measurements.
@@ -102,7 +97,7 @@ impl Runner for RealPeers {
         else {
             return Ok(None);
         };
-        let figures = figures.into_iter().chain(knee_rate.map(|rate| (KNEE_METRIC.0, rate)));
+        let figures = figures.into_iter().chain(knee_rate.map(|rate| (KNEE_METRIC.name, rate)));
         let figures = figures.map(|(name, figure)| (name.to_owned(), figure)).collect();
         let sent = sent.into_iter().map(|(kind, MessageCount { messages, bytes })| {
             (kind, SentMessages { messages, bytes })

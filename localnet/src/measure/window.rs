@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 use synod_consensus::engine::About;
 use synod_experiment::grid::Window;
 use synod_experiment::knee::carried_per_second;
+use synod_experiment::summary::{Better, MetricSpec};
 use synod_node::api::client::Client;
 use synod_scenario::config::Scenario;
 use synod_scenario::energy::{EnergyModel, Usage};
-use synod_scenario::measure::MetricInfo;
 use tokio::sync::{Notify, watch};
 
 use super::Options;
@@ -23,138 +23,179 @@ use crate::network::Network;
 
 /// All figures. Those that the simulator also reports have the same meaning, except that all
 /// latencies are the client's. `wire_bytes_per_payment` also includes other traffic of the sockets.
-pub(super) const METRICS: [MetricInfo; 28] = [
-    (
-        "payments_per_second",
-        "1/s",
-        Some(true),
-        "payments carried: those that were confirmed within the window, per second",
-    ),
-    ("offered_per_second", "1/s", None, "payments accepted within the window, per second"),
-    (
-        "unconfirmed_share",
-        "",
-        Some(false),
-        "the share of the window's payments that were not confirmed by the end",
-    ),
-    (
-        "latency_mean",
-        "s",
-        Some(false),
-        "mean time from when a payment was due until the client saw it in a block",
-    ),
-    (
-        "latency_p50",
-        "s",
-        Some(false),
-        "median time from when a payment was due until the client saw it in a block",
-    ),
-    (
-        "latency_p95",
-        "s",
-        Some(false),
-        "95th percentile of the time from when a payment was due until the client saw it in a \
-         block",
-    ),
-    (
-        "latency_p99",
-        "s",
-        Some(false),
-        "99th percentile of the time from when a payment was due until the client saw it in a \
-         block",
-    ),
-    (
-        "latency_max",
-        "s",
-        Some(false),
-        "longest time from when a payment was due until the client saw it in a block",
-    ),
-    ("messages_per_payment", "", Some(false), "messages sent by all peers per confirmed payment"),
-    (
-        "bytes_per_payment",
-        "B",
-        Some(false),
-        "bytes of all messages, without framing, per confirmed payment",
-    ),
-    ("wire_bytes_per_payment", "B", Some(false), "bytes sent by all sockets per confirmed payment"),
-    ("messages_per_block", "", Some(false), "messages sent by all peers per block of the chain"),
-    (
-        "votes_per_block",
-        "",
-        Some(false),
-        "proposals and votes sent by all validators per block of the chain",
-    ),
-    (
-        "bytes_per_block",
-        "B",
-        Some(false),
-        "bytes of all messages, without framing, per block of the chain",
-    ),
-    ("bytes_per_peer_second", "B/s", Some(false), "bytes sent by a peer per second"),
-    ("blocks_per_second", "1/s", None, "blocks of the chain within the window, per second"),
-    ("payments_per_block", "", None, "payments confirmed per block of the chain"),
-    (
-        "stale_rate",
-        "",
-        Some(false),
-        "the share of the first peer's blocks that are not on its chain",
-    ),
-    (
-        "signatures_made_per_payment",
-        "",
-        Some(false),
-        "signatures made by all peers per confirmed payment, without the payer's own",
-    ),
-    (
-        "signatures_checked_per_payment",
-        "",
-        Some(false),
-        "signatures verified by all peers per confirmed payment, singly or in batches",
-    ),
-    (
-        "cpu_cores_per_peer",
-        "",
-        Some(false),
-        "processor cores used by a peer, on average; miners hash at a toy rate",
-    ),
-    ("memory_peak", "B", Some(false), "the peak memory of a peer, on average"),
-    (
-        "client_latency_mean",
-        "s",
-        Some(false),
-        "mean time from when a payment was due until the client saw it in a block",
-    ),
-    (
-        "client_latency_p50",
-        "s",
-        Some(false),
-        "median time from when a payment was due until the client saw it in a block",
-    ),
-    (
-        "client_latency_p99",
-        "s",
-        Some(false),
-        "99th percentile of the time from when a payment was due until the client saw it in a \
-         block",
-    ),
-    (
-        "blocks_found",
-        "",
-        None,
-        "blocks that the first peer received within the window, on its chain or not",
-    ),
-    (
-        "cpu_seconds_per_payment",
-        "s",
-        Some(false),
-        "processor time of all peers per confirmed payment; miners hash at a toy rate",
-    ),
-    (
-        "joules_per_payment",
-        "J",
-        Some(false),
-        "energy of mining, processor time and traffic per confirmed payment, by the energy model",
-    ),
+pub(super) const METRICS: [MetricSpec; 28] = [
+    MetricSpec {
+        name: "payments_per_second",
+        unit: "1/s",
+        better: Better::More,
+        about: "payments carried: those that were confirmed within the window, per second",
+    },
+    MetricSpec {
+        name: "offered_per_second",
+        unit: "1/s",
+        better: Better::Neither,
+        about: "payments accepted within the window, per second",
+    },
+    MetricSpec {
+        name: "unconfirmed_share",
+        unit: "",
+        better: Better::Less,
+        about: "the share of the window's payments that were not confirmed by the end",
+    },
+    MetricSpec {
+        name: "latency_mean",
+        unit: "s",
+        better: Better::Less,
+        about: "mean time from when a payment was due until the client saw it in a block",
+    },
+    MetricSpec {
+        name: "latency_p50",
+        unit: "s",
+        better: Better::Less,
+        about: "median time from when a payment was due until the client saw it in a block",
+    },
+    MetricSpec {
+        name: "latency_p95",
+        unit: "s",
+        better: Better::Less,
+        about: "95th percentile of the time from when a payment was due until the client saw it \
+                in a block",
+    },
+    MetricSpec {
+        name: "latency_p99",
+        unit: "s",
+        better: Better::Less,
+        about: "99th percentile of the time from when a payment was due until the client saw it \
+                in a block",
+    },
+    MetricSpec {
+        name: "latency_max",
+        unit: "s",
+        better: Better::Less,
+        about: "longest time from when a payment was due until the client saw it in a block",
+    },
+    MetricSpec {
+        name: "messages_per_payment",
+        unit: "",
+        better: Better::Less,
+        about: "messages sent by all peers per confirmed payment",
+    },
+    MetricSpec {
+        name: "bytes_per_payment",
+        unit: "B",
+        better: Better::Less,
+        about: "bytes of all messages, without framing, per confirmed payment",
+    },
+    MetricSpec {
+        name: "wire_bytes_per_payment",
+        unit: "B",
+        better: Better::Less,
+        about: "bytes sent by all sockets per confirmed payment",
+    },
+    MetricSpec {
+        name: "messages_per_block",
+        unit: "",
+        better: Better::Less,
+        about: "messages sent by all peers per block of the chain",
+    },
+    MetricSpec {
+        name: "votes_per_block",
+        unit: "",
+        better: Better::Less,
+        about: "proposals and votes sent by all validators per block of the chain",
+    },
+    MetricSpec {
+        name: "bytes_per_block",
+        unit: "B",
+        better: Better::Less,
+        about: "bytes of all messages, without framing, per block of the chain",
+    },
+    MetricSpec {
+        name: "bytes_per_peer_second",
+        unit: "B/s",
+        better: Better::Less,
+        about: "bytes sent by a peer per second",
+    },
+    MetricSpec {
+        name: "blocks_per_second",
+        unit: "1/s",
+        better: Better::Neither,
+        about: "blocks of the chain within the window, per second",
+    },
+    MetricSpec {
+        name: "payments_per_block",
+        unit: "",
+        better: Better::Neither,
+        about: "payments confirmed per block of the chain",
+    },
+    MetricSpec {
+        name: "stale_rate",
+        unit: "",
+        better: Better::Less,
+        about: "the share of the first peer's blocks that are not on its chain",
+    },
+    MetricSpec {
+        name: "signatures_made_per_payment",
+        unit: "",
+        better: Better::Less,
+        about: "signatures made by all peers per confirmed payment, without the payer's own",
+    },
+    MetricSpec {
+        name: "signatures_checked_per_payment",
+        unit: "",
+        better: Better::Less,
+        about: "signatures verified by all peers per confirmed payment, singly or in batches",
+    },
+    MetricSpec {
+        name: "cpu_cores_per_peer",
+        unit: "",
+        better: Better::Less,
+        about: "processor cores used by a peer, on average; miners hash at a toy rate",
+    },
+    MetricSpec {
+        name: "memory_peak",
+        unit: "B",
+        better: Better::Less,
+        about: "the peak memory of a peer, on average",
+    },
+    MetricSpec {
+        name: "client_latency_mean",
+        unit: "s",
+        better: Better::Less,
+        about: "mean time from when a payment was due until the client saw it in a block",
+    },
+    MetricSpec {
+        name: "client_latency_p50",
+        unit: "s",
+        better: Better::Less,
+        about: "median time from when a payment was due until the client saw it in a block",
+    },
+    MetricSpec {
+        name: "client_latency_p99",
+        unit: "s",
+        better: Better::Less,
+        about: "99th percentile of the time from when a payment was due until the client saw it \
+                in a block",
+    },
+    MetricSpec {
+        name: "blocks_found",
+        unit: "",
+        better: Better::Neither,
+        about: "blocks that the first peer received within the window, on its chain or not",
+    },
+    MetricSpec {
+        name: "cpu_seconds_per_payment",
+        unit: "s",
+        better: Better::Less,
+        about: "processor time of all peers per confirmed payment; miners hash at a toy rate",
+    },
+    MetricSpec {
+        name: "joules_per_payment",
+        unit: "J",
+        better: Better::Less,
+        about: "energy of mining, processor time and traffic per confirmed payment, by the energy \
+                model",
+    },
 ];
 
 /// Runs a scenario with a seed, and with payments at another rate if one is given. Its processes
