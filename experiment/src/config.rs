@@ -152,6 +152,24 @@ impl Default for Knee {
     }
 }
 
+/// A section of an experiment file that describes a workload.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Section {
+    Attack,
+    Scenario,
+    Search,
+}
+
+impl Section {
+    pub(crate) const fn name(self) -> &'static str {
+        match self {
+            Self::Attack => "attack",
+            Self::Scenario => "scenario",
+            Self::Search => "search",
+        }
+    }
+}
+
 impl Experiment {
     /// Parses and checks the text of an experiment. Errors name the line.
     pub fn parse(text: &str) -> Result<Self, ExperimentError> {
@@ -178,13 +196,24 @@ impl Experiment {
         self.first_seed..self.first_seed + u64::from(runs)
     }
 
-    /// The name and the fields of the section that all cells have in common.
-    pub(crate) fn workload(&self) -> (&'static str, &Table) {
-        let sections = [("attack", &self.attack), ("search", &self.search)];
-        sections
-            .into_iter()
-            .find(|(_, table)| !table.is_empty())
-            .unwrap_or(("scenario", &self.scenario))
+    /// The section that describes the workload.
+    pub(crate) fn section(&self) -> Section {
+        if !self.attack.is_empty() {
+            Section::Attack
+        } else if !self.search.is_empty() {
+            Section::Search
+        } else {
+            Section::Scenario
+        }
+    }
+
+    /// The fields of that section, which all cells have in common.
+    pub(crate) fn common_fields(&self) -> &Table {
+        match self.section() {
+            Section::Attack => &self.attack,
+            Section::Scenario => &self.scenario,
+            Section::Search => &self.search,
+        }
     }
 
     /// Checks that the metrics which the experiment names are among those that are measured.

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use synod_scenario::Scenario;
+use synod_scenario::overlay::compare::Mode;
 use synod_sim::model::Topology;
 
 use crate::Experiment;
@@ -23,11 +24,11 @@ pub fn of_run(experiment: &Experiment, cell: &GridCell, platform: Platform) -> D
         (Workload::Search(search), Platform::Real) => 20.0 + f64::from(search.queries) / 20.0,
         (Workload::Search(search), Platform::Simulated) => {
             // An hour of maintenance, or a message on several links of each peer for each search.
-            let per_peer = match search.mode.as_str() {
-                "flood" => 4.0 * f64::from(search.queries),
-                "index" => 800.0,
-                "superpeer" => 28.0 * f64::from(search.queries),
-                _ => 4_500.0,
+            let per_peer = match search.overlay() {
+                Some(Mode::Flood) => 4.0 * f64::from(search.queries),
+                Some(Mode::Index) => 800.0,
+                Some(Mode::Superpeer) => 28.0 * f64::from(search.queries),
+                Some(Mode::Chord | Mode::Kademlia | Mode::Other(_)) | None => 4_500.0,
             };
             f64::from(search.peers) * per_peer / MESSAGES_PER_SECOND
         }

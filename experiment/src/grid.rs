@@ -8,7 +8,7 @@ use synod_sim::model::{Span, Topology};
 use toml::{Table, Value};
 
 use crate::attack::AttackConfig;
-use crate::config::{AxisConfig, matches_rule};
+use crate::config::{AxisConfig, Section, matches_rule};
 use crate::search::SearchConfig;
 use crate::{Experiment, ExperimentError};
 
@@ -109,8 +109,8 @@ fn workload(
     values: &[String],
     text: &str,
 ) -> Result<(Workload, Window), ExperimentError> {
-    let (section, common) = experiment.workload();
-    let mut table = common.clone();
+    let section = experiment.section();
+    let mut table = experiment.common_fields().clone();
     for (axis_index, (axis, value_index)) in experiment.axes.iter().zip(indices).enumerate() {
         match axis.cases.get(*value_index) {
             Some(case) => merge(&mut table, &case.set),
@@ -134,21 +134,21 @@ fn workload(
         settle: experiment.settle,
     };
     let workload = match section {
-        "attack" => read(table)
+        Section::Attack => read(table)
             .and_then(|attack: AttackConfig| attack.check().map(|()| Workload::Attack(attack))),
-        "search" => read(table).and_then(|search: SearchConfig| {
+        Section::Search => read(table).and_then(|search: SearchConfig| {
             search
                 .comparison(experiment.first_seed)
                 .map_err(ScenarioError::Network)
                 .map(|_| Workload::Search(search))
         }),
-        _ => scenario(experiment, table, &mut window)
+        Section::Scenario => scenario(experiment, table, &mut window)
             .map(|scenario| Workload::Chain(Box::new(scenario))),
     };
     workload.map(|workload| (workload, window)).map_err(|error| {
         let place = match &error {
             ScenarioError::Field { field, .. } => {
-                TextPosition::of_field(text, &format!("{section}.{field}"))
+                TextPosition::of_field(text, &format!("{}.{field}", section.name()))
             }
             ScenarioError::Genesis(_)
             | ScenarioError::Network(_)

@@ -15,6 +15,7 @@ use synod_scenario::measure::{
 };
 use synod_scenario::{Plan, Scenario, Watch};
 
+use crate::config::Section;
 use crate::grid::{GridCell, Workload};
 use crate::knee::{KNEE_METRIC, carried_per_second, find_knee};
 use crate::summary::{Better, Metric, Platform, RunFailure};
@@ -116,10 +117,10 @@ impl Runner for SimulationRunner {
     }
 
     fn metrics(&self, experiment: &Experiment) -> Vec<Metric> {
-        match experiment.workload().0 {
-            "attack" => attack::METRICS.map(Metric::from).into(),
-            "search" => search::METRICS.map(Metric::from).into(),
-            _ => {
+        match experiment.section() {
+            Section::Attack => attack::METRICS.map(Metric::from).into(),
+            Section::Search => search::METRICS.map(Metric::from).into(),
+            Section::Scenario => {
                 let knee = experiment.knee.is_some().then(|| Metric::from(KNEE_METRIC));
                 let measured = METRICS
                     .iter()

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use serde::{Deserialize, Serialize};
-use synod_scenario::overlay::compare::{self, ComparisonConfig, ComparisonSettings};
+use synod_scenario::overlay::compare::{self, ComparisonConfig, ComparisonSettings, Mode};
 use synod_sim::model::{Churn, ModelError, Span};
 
 use crate::record::Figures;
@@ -153,6 +153,11 @@ impl SearchConfig {
         settings
     }
 
+    /// The overlay that `mode` names, if this program has it.
+    pub(crate) fn overlay(&self) -> Option<Mode> {
+        self.mode.parse().ok()
+    }
+
     /// The largest number of peers that a flood can reach over the four links that each peer has.
     pub(crate) fn flood_reach(&self) -> f64 {
         2.0 * (3_f64.powi(self.settings().ttl.into()) - 1.0)
@@ -162,7 +167,7 @@ impl SearchConfig {
     /// copy of a query need not take the shortest, so the reach must be several times the number of
     /// peers.
     pub(crate) fn is_flood_cut_short(&self) -> bool {
-        self.mode == "flood" && self.flood_reach() < 10.0 * f64::from(self.peers)
+        self.overlay() == Some(Mode::Flood) && self.flood_reach() < 10.0 * f64::from(self.peers)
     }
 
     /// Runs the searches in the simulator. Returns `None` if `stop` became true.

@@ -139,8 +139,8 @@ impl Experiment {
 
     /// Adds an axis without values for a field, and returns its index.
     fn add_axis(&mut self, field: &str) -> Result<usize, ExperimentError> {
-        let field = field.strip_prefix(&format!("{}.", self.workload().0)).unwrap_or(field);
-        let is_known = self.workload().1.contains_key(field) || TOP_FIELDS.contains(&field);
+        let field = field.strip_prefix(&format!("{}.", self.section().name())).unwrap_or(field);
+        let is_known = self.common_fields().contains_key(field) || TOP_FIELDS.contains(&field);
         if !field.contains('.') && !is_known {
             let names: Vec<&str> = self.axes.iter().map(|axis| axis.name.as_str()).collect();
             let expected =
@@ -150,7 +150,7 @@ impl Experiment {
         let short = field.rsplit('.').next().unwrap_or(field);
         let is_taken = RESERVED.contains(&short) || self.axes.iter().any(|axis| axis.name == short);
         let path = if field == short {
-            format!("{}.{field}", self.workload().0)
+            format!("{}.{field}", self.section().name())
         } else {
             field.to_owned()
         };
