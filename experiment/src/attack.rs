@@ -10,7 +10,7 @@ use synod_scenario::attack::grinding::GrindingGrid;
 use synod_scenario::attack::selfish::SelfishMiningGrid;
 use synod_scenario::attack::stake::{Branches, StakeAttackGrid};
 use synod_scenario::attack::strategy::{Strategy, StrategyGrid};
-use synod_scenario::attack::theory;
+use synod_scenario::attack::{GridProgress, theory};
 use synod_scenario::config::Lottery;
 use synod_scenario::duel::Wait;
 use synod_scenario::{ScenarioError, Watch};
@@ -160,6 +160,8 @@ pub(crate) const METRICS: [MetricSpec; 10] = [
 
 /// A metric's name, and its value if the attack has one.
 type NamedFigure = (&'static str, Option<f64>);
+type AttackResult = Result<Vec<NamedFigure>, Box<dyn std::error::Error>>;
+type Watcher<'a> = &'a mut dyn FnMut(GridProgress) -> Watch;
 
 impl AttackConfig {
     /// Checks the fields that the attack uses, by starting it.
@@ -188,122 +190,110 @@ impl AttackConfig {
         Ok((!stop.load(Ordering::Relaxed)).then(|| figures.chain(tries).collect()))
     }
 
-    fn figures(
-        &self,
-        seed: u64,
-        watch: &mut dyn FnMut(synod_scenario::attack::GridProgress) -> Watch,
-    ) -> Result<Vec<NamedFigure>, Box<dyn std::error::Error>> {
-        let shares = vec![self.share];
-        let confirmations = vec![self.confirmations];
-        let delays = vec![self.delay];
-        let runs_min = self.tries;
-        let runs_max = self.tries;
-        let behind_max = self.give_up;
-        let spans = vec![self.span];
-        let success =
-            |measured, theory| vec![("attack_success", Some(measured)), ("success_theory", theory)];
-        let revenue =
-            |measured, theory| vec![("revenue_share", Some(measured)), ("revenue_theory", theory)];
-        let strategy = match self.kind {
-            AttackKind::Eclipse => Strategy::Eclipse,
-            AttackKind::Race => Strategy::Race,
-            AttackKind::Vector76 => Strategy::Vector76,
-            AttackKind::Grinding => {
-                let lotteries = vec![self.lottery.into()];
-                let variants = vec![self.variants];
-                let grid = GrindingGrid {
-                    shares,
-                    lotteries,
-                    variants,
-                    runs: 2,
-                    blocks: self.tries / 2,
-                    seed,
-                };
-                let cell = grid.run(1, watch)?.cells.remove(0);
-                return Ok(revenue(cell.revenue, cell.bound));
-            }
-            AttackKind::Majority => {
-                let grid = DoubleSpendGrid {
-                    shares,
-                    confirmations,
-                    delays,
-                    behind_max,
-                    runs_min,
-                    runs_max,
-                    seed,
-                    ..Default::default()
-                };
-                let cell = grid.run(1, watch)?.cells.remove(0);
-                let mut figures = success(cell.success, Some(cell.expected));
-                figures.push((
-                    "success_rosenfeld",
-                    Some(theory::rosenfeld(self.share, self.confirmations)),
-                ));
-                figures.push((
-                    "success_nakamoto",
-                    Some(theory::nakamoto(self.share, self.confirmations)),
-                ));
-                figures.push(("attacker_blocks", Some(cell.attacker_blocks_mean)));
-                return Ok(figures);
-            }
-            AttackKind::Partition => {
-                let cell = PartitionGrid { shares, spans, runs: self.tries, seed }
-                    .run(1, watch)?
-                    .cells
-                    .remove(0);
-                return Ok(vec![
-                    ("depth_mean", Some(cell.depth_mean)),
-                    ("depth_theory", Some(cell.expected_mean)),
-                ]);
-            }
-            AttackKind::SelfishMining => {
-                let gammas = vec![self.gamma];
-                let grid = SelfishMiningGrid {
-                    alphas: shares,
-                    gammas,
-                    runs: 2,
-                    blocks: self.tries / 2,
-                    seed,
-                };
-                let cell = grid.run(1, watch)?.cells.remove(0);
-                return Ok(revenue(cell.revenue, Some(cell.expected)));
-            }
-            AttackKind::Stake => {
-                let branches = vec![Branches::Secret];
-                let slashers = vec![self.slasher];
-                let grid = StakeAttackGrid {
-                    shares,
-                    confirmations,
-                    branches,
-                    slashers,
-                    behind_max,
-                    runs_min,
-                    runs_max,
-                    seed,
-                };
-                let cell = grid.run(1, watch)?.cells.remove(0);
-                return Ok(success(cell.success, Some(cell.expected)));
-            }
-        };
-        let merchant_shares = vec![self.merchant_share];
-        let spans = if strategy == Strategy::Eclipse { spans } else { vec![0.0] };
-        let grid = StrategyGrid {
-            strategy,
-            shares,
-            merchant_shares,
-            confirmations,
-            spans,
-            delays,
-            runs_min,
-            runs_max,
+    fn figures(&self, seed: u64, watch: Watcher<'_>) -> AttackResult {
+        match self.kind {
+            AttackKind::Eclipse => self.run_strategy(Strategy::Eclipse, seed, watch),
+            AttackKind::Grinding => self.run_grinding(seed, watch),
+            AttackKind::Majority => self.run_majority(seed, watch),
+            AttackKind::Partition => self.run_partition(seed, watch),
+            AttackKind::Race => self.run_strategy(Strategy::Race, seed, watch),
+            AttackKind::SelfishMining => self.run_selfish_mining(seed, watch),
+            AttackKind::Stake => self.run_stake(seed, watch),
+            AttackKind::Vector76 => self.run_strategy(Strategy::Vector76, seed, watch),
+        }
+    }
+
+    fn run_grinding(&self, seed: u64, watch: Watcher<'_>) -> AttackResult {
+        let grid = GrindingGrid {
+            shares: vec![self.share],
+            lotteries: vec![self.lottery.into()],
+            variants: vec![self.variants],
+            runs: 2,
+            blocks: self.tries / 2,
             seed,
         };
         let cell = grid.run(1, watch)?.cells.remove(0);
-        Ok([
-            success(cell.success, cell.expected),
-            vec![("attacker_blocks", Some(cell.attacker_blocks_mean))],
-        ]
-        .concat())
+        Ok(vec![("revenue_share", Some(cell.revenue)), ("revenue_theory", cell.bound)])
+    }
+
+    fn run_majority(&self, seed: u64, watch: Watcher<'_>) -> AttackResult {
+        let grid = DoubleSpendGrid {
+            shares: vec![self.share],
+            confirmations: vec![self.confirmations],
+            delays: vec![self.delay],
+            behind_max: self.give_up,
+            runs_min: self.tries,
+            runs_max: self.tries,
+            seed,
+            ..Default::default()
+        };
+        let cell = grid.run(1, watch)?.cells.remove(0);
+        Ok(vec![
+            ("attack_success", Some(cell.success)),
+            ("success_theory", Some(cell.expected)),
+            ("success_rosenfeld", Some(theory::rosenfeld(self.share, self.confirmations))),
+            ("success_nakamoto", Some(theory::nakamoto(self.share, self.confirmations))),
+            ("attacker_blocks", Some(cell.attacker_blocks_mean)),
+        ])
+    }
+
+    fn run_partition(&self, seed: u64, watch: Watcher<'_>) -> AttackResult {
+        let grid = PartitionGrid {
+            shares: vec![self.share],
+            spans: vec![self.span],
+            runs: self.tries,
+            seed,
+        };
+        let cell = grid.run(1, watch)?.cells.remove(0);
+        Ok(vec![("depth_mean", Some(cell.depth_mean)), ("depth_theory", Some(cell.expected_mean))])
+    }
+
+    fn run_selfish_mining(&self, seed: u64, watch: Watcher<'_>) -> AttackResult {
+        let grid = SelfishMiningGrid {
+            alphas: vec![self.share],
+            gammas: vec![self.gamma],
+            runs: 2,
+            blocks: self.tries / 2,
+            seed,
+        };
+        let cell = grid.run(1, watch)?.cells.remove(0);
+        Ok(vec![("revenue_share", Some(cell.revenue)), ("revenue_theory", Some(cell.expected))])
+    }
+
+    fn run_stake(&self, seed: u64, watch: Watcher<'_>) -> AttackResult {
+        let grid = StakeAttackGrid {
+            shares: vec![self.share],
+            confirmations: vec![self.confirmations],
+            branches: vec![Branches::Secret],
+            slashers: vec![self.slasher],
+            behind_max: self.give_up,
+            runs_min: self.tries,
+            runs_max: self.tries,
+            seed,
+        };
+        let cell = grid.run(1, watch)?.cells.remove(0);
+        Ok(vec![("attack_success", Some(cell.success)), ("success_theory", Some(cell.expected))])
+    }
+
+    fn run_strategy(&self, strategy: Strategy, seed: u64, watch: Watcher<'_>) -> AttackResult {
+        let span = if strategy == Strategy::Eclipse { self.span } else { 0.0 };
+        let grid = StrategyGrid {
+            strategy,
+            shares: vec![self.share],
+            merchant_shares: vec![self.merchant_share],
+            confirmations: vec![self.confirmations],
+            spans: vec![span],
+            delays: vec![self.delay],
+            runs_min: self.tries,
+            runs_max: self.tries,
+            seed,
+        };
+        let cell = grid.run(1, watch)?.cells.remove(0);
+        Ok(vec![
+            ("attack_success", Some(cell.success)),
+            ("success_theory", cell.expected),
+            ("attacker_blocks", Some(cell.attacker_blocks_mean)),
+        ])
     }
 }
 
