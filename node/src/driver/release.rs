@@ -5,11 +5,11 @@ use std::sync::Arc;
 use synod_consensus::engine::EngineEvent;
 use synod_consensus::{
     Command as ReplicaCommand, Event as ReplicaEvent, GossipItem, GossipVerdict,
-    Record as ReplicaRecord,
+    Record as ReplicaRecord, SafetyViolation,
 };
 use synod_dht::neighbours;
-use synod_ledger::{Block, Tx};
-use synod_machine::{Effect, Key, PeerId as Handle, wire};
+use synod_ledger::{Block, BlockId, Height, Tx};
+use synod_machine::{Effect, Key, PeerId as Handle, Reject, wire};
 use synod_peer::{Command, Event, Message, Peer, Record, codec};
 
 use super::{Engine, EngineError, peer_table};
@@ -124,64 +124,15 @@ impl Engine {
             ReplicaEvent::Primary { view, validator } => {
                 tracing::info!(%view, validator = validator.0, "a view has started");
             }
-            ReplicaEvent::Publish(item) => {
-                if let GossipItem::Block(block) = &item {
-                    self.parts.play.on_published(&block.id());
-                }
-                let (topic, bytes) = match item {
-                    GossipItem::Block(block) => (Topic::Blocks, wire::encode(&block)),
-                    GossipItem::Payment(tx) => (Topic::Transactions, wire::encode(&tx)),
-                };
-                self.send(NetCommand::Publish { topic, bytes }).await?;
-            }
+            ReplicaEvent::Publish(item) => self.on_publish(item).await?,
             ReplicaEvent::Replied { id, height, block } => {
-                tracing::debug!(%id, height = height.0, %block, "f + 1 validators have executed a payment");
+                let height = height.0;
+                tracing::debug!(%id, height, %block, "f + 1 validators have executed a payment");
             }
-            ReplicaEvent::Stuck { height, .. }
-                if self
-                    .host
-                    .protocol()
-                    .chain_node()
-                    .chain()
-                    .genesis()
-                    .engine
-                    .validators()
-                    .is_empty() =>
-            {
-                tracing::warn!(
-                    height = height.0,
-                    "a peer offers a branch that begins too far below the tip to be checked; it \
-                     is ignored. If the peers that you trust follow it, remove this node's store \
-                     to join them"
-                );
-            }
-            ReplicaEvent::Stuck { height, reason } => {
-                tracing::error!(height = height.0, %reason, "validators certified an invalid block");
-            }
+            ReplicaEvent::Stuck { height, reason } => self.on_stuck(height, reason),
             ReplicaEvent::Submitted { ticket, result } => self.submissions.answer(ticket, result),
-            ReplicaEvent::Tip { tip, height, depth } => {
-                if depth > 0 {
-                    self.parts.chain_metrics.reorganisation_depth.observe(depth as f64);
-                    tracing::info!(%tip, height = height.0, depth, "reorganised");
-                } else {
-                    tracing::debug!(%tip, height = height.0, "new tip");
-                }
-                self.parts.play.on_tip();
-                self.answer_released();
-                self.share_ledger(tip, height)?;
-                self.prune()?;
-                self.parts.handle.publish(ApiEvent::Tip { id: tip, height, reorg_depth: depth });
-            }
-            ReplicaEvent::Violation(violation) => {
-                let info = crate::api::views::violation(
-                    self.host.protocol().chain_node().chain(),
-                    &violation,
-                );
-                let height = violation.height.0;
-                let blocks = &info.blocks;
-                tracing::error!(height, ?blocks, "two blocks of one height are certified");
-                self.parts.handle.publish(ApiEvent::Violation(info));
-            }
+            ReplicaEvent::Tip { tip, height, depth } => self.on_tip(tip, height, depth)?,
+            ReplicaEvent::Violation(violation) => self.on_violation(&violation),
             ReplicaEvent::Verdict { id, verdict } => {
                 if let Some((id, source)) = self.gossip.remove(&id) {
                     let acceptance = match verdict {
@@ -194,6 +145,56 @@ impl Engine {
             }
         }
         Ok(())
+    }
+
+    async fn on_publish(&mut self, item: GossipItem) -> Result<(), EngineError> {
+        if let GossipItem::Block(block) = &item {
+            self.parts.play.on_published(&block.id());
+        }
+        let (topic, bytes) = match item {
+            GossipItem::Block(block) => (Topic::Blocks, wire::encode(&block)),
+            GossipItem::Payment(tx) => (Topic::Transactions, wire::encode(&tx)),
+        };
+        self.send(NetCommand::Publish { topic, bytes }).await
+    }
+
+    fn on_stuck(&self, height: Height, reason: Reject) {
+        let height = height.0;
+        let genesis = self.host.protocol().chain_node().chain().genesis();
+        if genesis.engine.validators().is_empty() {
+            tracing::warn!(
+                height,
+                "a peer offers a branch that begins too far below the tip to be checked; it is \
+                 ignored. If the peers that you trust follow it, remove this node's store to join \
+                 them"
+            );
+        } else {
+            tracing::error!(height, %reason, "validators certified an invalid block");
+        }
+    }
+
+    fn on_tip(&mut self, tip: BlockId, height: Height, depth: u64) -> Result<(), EngineError> {
+        if depth > 0 {
+            self.parts.chain_metrics.reorganisation_depth.observe(depth as f64);
+            tracing::info!(%tip, height = height.0, depth, "reorganised");
+        } else {
+            tracing::debug!(%tip, height = height.0, "new tip");
+        }
+        self.parts.play.on_tip();
+        self.answer_released();
+        self.share_ledger(tip, height)?;
+        self.prune()?;
+        self.parts.handle.publish(ApiEvent::Tip { id: tip, height, reorg_depth: depth });
+        Ok(())
+    }
+
+    fn on_violation(&self, violation: &SafetyViolation) {
+        let info =
+            crate::api::views::violation(self.host.protocol().chain_node().chain(), violation);
+        let height = violation.height.0;
+        let blocks = &info.blocks;
+        tracing::error!(height, ?blocks, "two blocks of one height are certified");
+        self.parts.handle.publish(ApiEvent::Violation(info));
     }
 
     fn on_engine_event(&self, event: &EngineEvent) {
