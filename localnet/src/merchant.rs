@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use synod_ledger::{Address, Amount, Height, TxId};
-use synod_node::api::client::{Client, ClientError};
+use synod_node::api::client::{Client, ClientError, ErrorCode};
 use synod_node::api::types::{AddressQuery, MempoolQuery, TransactionStatus};
 
 use crate::error::LocalnetError;
@@ -280,12 +280,14 @@ impl Merchant {
         for (id, amount) in paid {
             let info = match self.client.transaction(id).await {
                 Ok(info) => Some(info),
-                Err(ClientError::Api(error)) if error.code == "unknown_transaction" && is_back => {
+                Err(ClientError::Api(error))
+                    if error.is(ErrorCode::UnknownTransaction) && is_back =>
+                {
                     continue;
                 }
-                Err(ClientError::Api(error)) if error.code == "unknown_transaction" => None,
+                Err(ClientError::Api(error)) if error.is(ErrorCode::UnknownTransaction) => None,
                 // The peer is loading its chain or reorganising; try again with the next poll.
-                Err(ClientError::Api(error)) if error.code == "unsettled" => continue,
+                Err(ClientError::Api(error)) if error.is(ErrorCode::Unsettled) => continue,
                 Err(error) => return Err(LocalnetError::api(&self.peer, error)),
             };
             let is_lost =

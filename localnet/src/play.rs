@@ -6,7 +6,7 @@ use serde::Serialize;
 use synod_ledger::{
     Address, Amount, BlockId, Coin, Height, OutPoint, Output, PaymentBuilder, Tx, TxId,
 };
-use synod_node::api::client::ClientError;
+use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{BlockRef, ChainTime, MineRequest, MinedBlock, TransactionInfo};
 use synod_node::config::MineWhen;
 
@@ -50,7 +50,7 @@ pub async fn mine(
         match peer.client.mine(request).await {
             Ok(mined) => blocks.extend(mined.blocks),
             Err(ClientError::Api(error))
-                if ["already_signed", "no_payments"].contains(&error.code.as_str()) =>
+                if error.is(ErrorCode::AlreadySigned) || error.is(ErrorCode::NoPayments) =>
             {
                 refusal = Some(peer.error(error.into()));
                 continue;
@@ -265,7 +265,7 @@ async fn mine_anywhere(
                     .next()
                     .ok_or(LocalnetError::Check { what: "no block was made".to_owned() });
             }
-            Err(ClientError::Api(error)) if error.code == "already_signed" => {
+            Err(ClientError::Api(error)) if error.is(ErrorCode::AlreadySigned) => {
                 refusal = Some(peer.error(error.into()))
             }
             Err(error) => return Err(peer.error(error)),

@@ -9,7 +9,7 @@ use std::time::Duration;
 use synod_ledger::{
     Amount, Coin, OutPoint, Output, OutputKind, PaymentBuilder, PaymentError, Tx, TxId,
 };
-use synod_node::api::client::ClientError;
+use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{AddressQuery, CoinInfo};
 use tokio::time::Instant;
 
@@ -230,10 +230,15 @@ fn is_shortage(error: &LocalnetError) -> bool {
 
 fn refusal(error: &ClientError) -> Refusal {
     let ClientError::Api(error) = error else { return Refusal::Final };
-    match error.code.as_str() {
-        "too_many" => Refusal::ChainTooLong,
-        "tx_conflict" | "tx_immature" | "tx_missing_coin" | "unsettled" => Refusal::Outdated,
-        _ => Refusal::Final,
+    match error.known_code() {
+        Some(ErrorCode::TooMany) => Refusal::ChainTooLong,
+        Some(
+            ErrorCode::TxConflict
+            | ErrorCode::TxImmature
+            | ErrorCode::TxMissingCoin
+            | ErrorCode::Unsettled,
+        ) => Refusal::Outdated,
+        Some(_) | None => Refusal::Final,
     }
 }
 

@@ -10,6 +10,7 @@ mod chain_events;
 pub mod client;
 mod error;
 mod error_bodies;
+mod error_code;
 mod events;
 mod extract;
 mod hex;

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use synod_ledger::{Address, BlockId, Tx, TxId, U256, VersionedGenesis};
-use synod_node::api::client::{Client, ClientError};
+use synod_node::api::client::{ApiError, Client, ClientError, ErrorCode};
 use synod_node::api::types::{
     AddressQuery, ChainQuery, Faults, MempoolQuery, StakeInfo, Status, TransactionStatus,
 };
@@ -231,7 +231,7 @@ impl AttackedNetwork {
             match result {
                 Ok(()) => accepted += 1,
                 Err(LocalnetError::Api { source: ClientError::Api(error), .. })
-                    if is_temporary(&error.code) => {}
+                    if is_temporary(&error) => {}
                 Err(error) => return Err(error),
             }
         }
@@ -262,7 +262,7 @@ impl AttackedNetwork {
             }),
             // The peer does not know the payment, or is reorganising.
             Err(ClientError::Api(error))
-                if ["unknown_transaction", "unsettled"].contains(&error.code.as_str()) =>
+                if error.is(ErrorCode::UnknownTransaction) || error.is(ErrorCode::Unsettled) =>
             {
                 Ok(PaymentStatus::Unknown)
             }
@@ -460,10 +460,13 @@ pub(super) fn work(status: &Status) -> U256 {
     U256::from_str_radix(&status.work, 16).unwrap_or(U256::ZERO)
 }
 
-/// Whether an API error code means that a peer refuses a payment only for now: it has a conflicting
+/// Whether an API error means that a peer refuses a payment only for now: it has a conflicting
 /// payment (in its mempool or on its chain), or is reorganising.
-pub(super) fn is_temporary(code: &str) -> bool {
-    ["tx_conflict", "tx_missing_coin", "unsettled"].contains(&code)
+pub(super) fn is_temporary(error: &ApiError) -> bool {
+    matches!(
+        error.known_code(),
+        Some(ErrorCode::TxConflict | ErrorCode::TxMissingCoin | ErrorCode::Unsettled)
+    )
 }
 
 /// Polls until `is_met` returns true. `what` completes the error message "waiting for …".

@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures::future::try_join_all;
 use synod_ledger::{Address, Amount, Tx};
 use synod_machine::MessageCount;
-use synod_node::api::client::{Client, ClientError};
+use synod_node::api::client::{Client, ClientError, ErrorCode};
 use synod_node::api::types::{Faults, Status};
 
 use super::attacked_network::{AttackedNetwork, JOIN_TIMEOUT, wait_until};
@@ -198,7 +198,7 @@ impl Attacker {
             wait_until("the attacker's node to reorganise", JOIN_TIMEOUT, async || {
                 match node.client.submit(tx).await {
                     Ok(_) => Ok(true),
-                    Err(ClientError::Api(error)) if error.code == "unsettled" => Ok(false),
+                    Err(ClientError::Api(error)) if error.is(ErrorCode::Unsettled) => Ok(false),
                     Err(error) => Err(node.api_error(error)),
                 }
             })

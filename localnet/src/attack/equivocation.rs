@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use serde::Serialize;
 use synod_consensus::adversary::Behaviour;
-use synod_node::api::client::ClientError;
+use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::ViolationInfo;
 
 use super::attacked_network::{AttackedNetwork, POLL};
@@ -155,7 +155,7 @@ async fn fork_chain(
         match merchant_result {
             // The last pair has forked the chain meanwhile.
             Err(LocalnetError::Api { source: ClientError::Api(error), .. })
-                if error.code == "halted" => {}
+                if error.is(ErrorCode::Halted) => {}
             result => _ = result?,
         }
         pairs += 1;

@@ -8,7 +8,7 @@ use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use synod_ledger::{Amount, Coin, Height, OutPoint, Output, PaymentBuilder, Tx, TxId};
-use synod_node::api::client::ClientError;
+use synod_node::api::client::{ClientError, ErrorCode};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
@@ -177,17 +177,18 @@ impl Sender {
 
     /// Returns the coin of a refused payment to the pool if another payment may spend it.
     fn on_refusal(&mut self, code: &str, selected: SelectedCoins) {
-        match code {
+        match ErrorCode::named(code) {
             // The peer's mempool is full, or the peer is behind: a confirmed coin stays usable.
-            "too_many" | "tx_fee_too_low" | "tx_missing_coin" | "tx_pool_full"
-                if selected.depth == 0 =>
-            {
-                self.pool.returned(selected)
-            }
+            Some(
+                ErrorCode::TooMany
+                | ErrorCode::TxFeeTooLow
+                | ErrorCode::TxMissingCoin
+                | ErrorCode::TxPoolFull,
+            ) if selected.depth == 0 => self.pool.returned(selected),
             // The peer has not looked at the coins. It takes payments again when earlier ones are
             // final.
-            "too_many_pending" => self.pool.returned(selected),
-            _ => self.pool.set_aside(selected),
+            Some(ErrorCode::TooManyPending) => self.pool.returned(selected),
+            Some(_) | None => self.pool.set_aside(selected),
         }
     }
 
@@ -267,8 +268,8 @@ impl LoadContext {
                 continue;
             }
             answer = self.send_to(tx, peer).await;
-            let is_behind =
-                matches!(&answer, Answer::Refused { code } if code == "tx_missing_coin");
+            let missing_coin = ErrorCode::TxMissingCoin.name();
+            let is_behind = matches!(&answer, Answer::Refused { code } if code == missing_coin);
             let may_retry =
                 selected.depth == 0 && (is_behind || matches!(answer, Answer::Unreachable));
             if matches!(answer, Answer::Unknown) {
@@ -294,7 +295,7 @@ impl LoadContext {
                 self.set_down(peer);
                 Answer::Unknown
             }
-            Err(ClientError::Api(error)) if error.code == "tx_conflict" => Answer::Taken,
+            Err(ClientError::Api(error)) if error.is(ErrorCode::TxConflict) => Answer::Taken,
             Err(ClientError::Api(error)) if error.status != SERVICE_UNAVAILABLE => {
                 Answer::Refused { code: error.code }
             }

@@ -29,6 +29,7 @@ use super::types::{
     Mined, Status, SubmitRequest, Submitted, TransactionInfo, TreeNode, TreeQuery,
 };
 
+pub use super::error_code::ErrorCode;
 pub use events::Events;
 
 /// A client of one node's API.
@@ -91,9 +92,15 @@ pub struct ApiError {
 }
 
 impl ApiError {
-    /// The `code` of the error when the node does not know whether it has accepted a submitted
-    /// transaction.
-    pub const UNKNOWN_RESULT: &'static str = "unknown_result";
+    /// The `code`, if it is one on which programs act.
+    pub fn known_code(&self) -> Option<ErrorCode> {
+        ErrorCode::named(&self.code)
+    }
+
+    /// Whether the error has this code.
+    pub fn is(&self, code: ErrorCode) -> bool {
+        self.code == code.name()
+    }
 
     fn new(status: u16, body: ErrorBody) -> Self {
         let ErrorBody { error } = body;
@@ -105,7 +112,7 @@ impl ClientError {
     /// Whether the request may have taken effect despite this error.
     pub fn leaves_result_unknown(&self) -> bool {
         match self {
-            Self::Api(error) => error.code == ApiError::UNKNOWN_RESULT,
+            Self::Api(error) => error.is(ErrorCode::UnknownResult),
             Self::Protocol { .. } | Self::Unanswered { .. } => true,
             Self::Unreachable { .. } => false,
         }

@@ -7,7 +7,7 @@ use axum::response::{IntoResponse, Response};
 use synod_ledger::{Height, TxError};
 use synod_machine::{Reject, WireError};
 
-use super::client::ApiError;
+use super::client::ErrorCode;
 use super::types::{BlockRef, ErrorBody, ErrorDetail};
 use crate::handle::{Stopped, SubmitError};
 use crate::store::StoreError;
@@ -39,6 +39,10 @@ impl Failure {
         &self.detail.code
     }
 
+    pub(crate) fn is(&self, code: ErrorCode) -> bool {
+        self.code() == code.name()
+    }
+
     pub(crate) fn into_body(self) -> ErrorBody {
         ErrorBody { error: self.detail }
     }
@@ -59,14 +63,15 @@ impl Failure {
     pub(crate) fn pruned(height: Height) -> Self {
         let message =
             format!("this peer has pruned block {height}: it keeps only the headers of old blocks");
-        Self::new(StatusCode::GONE, "pruned", message).hint("ask a peer that runs without `prune`")
+        Self::new(StatusCode::GONE, ErrorCode::Pruned.name(), message)
+            .hint("ask a peer that runs without `prune`")
     }
 
     /// The error while the node loads its chain or reorganises.
     pub(crate) fn unsettled() -> Self {
         Self::new(
             StatusCode::SERVICE_UNAVAILABLE,
-            "unsettled",
+            ErrorCode::Unsettled.name(),
             "the node is loading its chain or reorganising",
         )
         .hint("try again in a moment")
@@ -92,7 +97,7 @@ impl From<SubmitError> for Failure {
             SubmitError::Stopped(stopped) => stopped.into(),
             SubmitError::Unknown => Self::new(
                 StatusCode::SERVICE_UNAVAILABLE,
-                ApiError::UNKNOWN_RESULT,
+                ErrorCode::UnknownResult.name(),
                 error.to_string(),
             )
             .hint(
@@ -106,13 +111,17 @@ impl From<synod_consensus::SubmitError> for Failure {
     fn from(error: synod_consensus::SubmitError) -> Self {
         use synod_consensus::SubmitError;
         match error {
-            SubmitError::Halted { .. } => {
-                Self::new(StatusCode::SERVICE_UNAVAILABLE, "halted", error.to_string())
-            }
+            SubmitError::Halted { .. } => Self::new(
+                StatusCode::SERVICE_UNAVAILABLE,
+                ErrorCode::Halted.name(),
+                error.to_string(),
+            ),
             SubmitError::Loading => Self::unsettled(),
-            SubmitError::TooMany { .. } => {
-                Self::new(StatusCode::TOO_MANY_REQUESTS, "too_many_pending", error.to_string())
-            }
+            SubmitError::TooMany { .. } => Self::new(
+                StatusCode::TOO_MANY_REQUESTS,
+                ErrorCode::TooManyPending.name(),
+                error.to_string(),
+            ),
             SubmitError::Tx(error) => error.into(),
         }
     }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use synod_consensus::TxStatus;
 use synod_ledger::{Amount, Block, BlockId, BlockNode, BlockStatus, Height, Tx, TxId};
 
+use super::client::ErrorCode;
 use super::error::Failure;
 use super::types::{AbandonedBlock, BlockRef, TransactionInfo, TransactionStatus};
 use super::{Api, remote, views};
@@ -184,7 +185,7 @@ pub(super) async fn is_confirmed(api: &Api, id: TxId) -> Result<bool, Failure> {
     for _ in 0..ATTEMPTS_MAX {
         let found = match transaction(api, id).await {
             // The index has the transaction in an old block of the main chain.
-            Err(failure) if failure.code() == "pruned" => return Ok(true),
+            Err(failure) if failure.is(ErrorCode::Pruned) => return Ok(true),
             found => found?.filter(|info| info.status == TransactionStatus::Confirmed),
         };
         let Some(block) = found.and_then(|info| info.block) else { return Ok(false) };

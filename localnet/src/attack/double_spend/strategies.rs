@@ -72,7 +72,7 @@ impl Attack<'_> {
         match attacker_result {
             // The payment to the merchant reached the attacker's own node first.
             Err(LocalnetError::Api { source: ClientError::Api(error), .. })
-                if is_temporary(&error.code) => {}
+                if is_temporary(&error) => {}
             result => result?,
         }
         self.record(format!(
@@ -83,7 +83,7 @@ impl Attack<'_> {
             Ok(()) => {}
             // The conflicting payment reached the merchant's peer first.
             Err(LocalnetError::Api { source: ClientError::Api(error), .. })
-                if is_temporary(&error.code) =>
+                if is_temporary(&error) =>
             {
                 self.record("the merchant's peer already has the conflicting payment");
                 return Ok(End::GaveUp);

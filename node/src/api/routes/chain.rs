@@ -4,6 +4,7 @@ use axum::Json;
 use axum::extract::State;
 use synod_ledger::Height;
 
+use crate::api::client::ErrorCode;
 use crate::api::error::Failure;
 use crate::api::extract::{PathParam, QueryParams};
 use crate::api::lookup::BlockPosition;
@@ -52,7 +53,7 @@ pub(in crate::api) async fn chain(
         for position in &blocks {
             match summary(position) {
                 // The list ends where the pruned blocks begin.
-                Err(failure) if failure.code() == "pruned" && !summaries.is_empty() => break,
+                Err(failure) if failure.is(ErrorCode::Pruned) && !summaries.is_empty() => break,
                 summary => summaries.push(summary?),
             }
         }

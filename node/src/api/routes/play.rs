@@ -10,6 +10,7 @@ use synod_machine::Time;
 
 use super::transactions::decode;
 use crate::api::Api;
+use crate::api::client::ErrorCode;
 use crate::api::error::Failure;
 use crate::api::extract::Body;
 use crate::api::types::{ChainTime, ErrorBody, MineRequest, Mined, MinedBlock};
@@ -128,9 +129,11 @@ impl From<MineError> for Failure {
                 "no_play",
                 "create such a network with `synod up --mine on-demand`",
             ),
-            MineError::Draft(DraftError::Signed { .. }) => {
-                (StatusCode::CONFLICT, "already_signed", "ask another peer for this block")
-            }
+            MineError::Draft(DraftError::Signed { .. }) => (
+                StatusCode::CONFLICT,
+                ErrorCode::AlreadySigned.name(),
+                "ask another peer for this block",
+            ),
             MineError::Draft(DraftError::Stake) => {
                 (StatusCode::CONFLICT, "no_stake", "ask a peer with a stake")
             }
@@ -157,9 +160,11 @@ impl From<MineError> for Failure {
             }
             MineError::Light => return Self::light("the coins that a block needs"),
             MineError::Loading => return Self::unsettled(),
-            MineError::NoPayments => {
-                (StatusCode::CONFLICT, "no_payments", "submit a payment to this peer first")
-            }
+            MineError::NoPayments => (
+                StatusCode::CONFLICT,
+                ErrorCode::NoPayments.name(),
+                "submit a payment to this peer first",
+            ),
             MineError::Past => (
                 StatusCode::UNPROCESSABLE_ENTITY,
                 "time_past",

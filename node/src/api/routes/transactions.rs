@@ -9,6 +9,7 @@ use futures::future::join_all;
 use synod_ledger::{Address, Tx, TxError, TxId};
 use synod_machine::wire;
 
+use crate::api::client::ErrorCode;
 use crate::api::error::Failure;
 use crate::api::extract::{Body, PathParam, QueryParams};
 use crate::api::history::{self, TxPlace};
@@ -123,7 +124,7 @@ pub(in crate::api) async fn transaction(
     info.map(Json).ok_or_else(|| {
         Failure::new(
             StatusCode::NOT_FOUND,
-            "unknown_transaction",
+            ErrorCode::UnknownTransaction.name(),
             format!("this peer has no transaction {id}"),
         )
         .hint("it may not have reached this peer yet")

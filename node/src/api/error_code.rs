@@ -1,0 +1,80 @@
+//! The codes of the API's errors on which the node or its clients act.
+
+use synod_machine::Reject;
+
+/// An error code on which programs act. The API has further codes, which they only report.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ErrorCode {
+    /// This peer's wallet would lose its stake by signing the block.
+    AlreadySigned,
+    /// The node has halted and takes no payments.
+    Halted,
+    /// No payment waits for the validators.
+    NoPayments,
+    /// The peer has deleted the old block.
+    Pruned,
+    /// The payment has too many unconfirmed ancestors.
+    TooMany,
+    /// Too many submitted payments wait for their result.
+    TooManyPending,
+    /// An earlier payment spends one of the coins.
+    TxConflict,
+    /// The fee is below the minimum.
+    TxFeeTooLow,
+    /// The payment spends a coinbase that is not mature yet.
+    TxImmature,
+    /// One of the coins is spent, or the peer does not know it yet.
+    TxMissingCoin,
+    /// The mempool is full.
+    TxPoolFull,
+    /// The node does not know whether it has accepted the submitted transaction.
+    UnknownResult,
+    /// The peer does not know the transaction.
+    UnknownTransaction,
+    /// The node is loading its chain or reorganising.
+    Unsettled,
+}
+
+impl ErrorCode {
+    /// The code with this name, if it is one of these.
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|code| code.name() == name)
+    }
+
+    /// The code as it is written in the body of an error.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::AlreadySigned => "already_signed",
+            Self::Halted => "halted",
+            Self::NoPayments => "no_payments",
+            Self::Pruned => "pruned",
+            Self::TooMany => Reject::TooMany.name(),
+            Self::TooManyPending => "too_many_pending",
+            Self::TxConflict => Reject::TxConflict.name(),
+            Self::TxFeeTooLow => Reject::TxFeeTooLow.name(),
+            Self::TxImmature => Reject::TxImmature.name(),
+            Self::TxMissingCoin => Reject::TxMissingCoin.name(),
+            Self::TxPoolFull => Reject::TxPoolFull.name(),
+            Self::UnknownResult => "unknown_result",
+            Self::UnknownTransaction => "unknown_transaction",
+            Self::Unsettled => "unsettled",
+        }
+    }
+
+    const ALL: [Self; 14] = [
+        Self::AlreadySigned,
+        Self::Halted,
+        Self::NoPayments,
+        Self::Pruned,
+        Self::TooMany,
+        Self::TooManyPending,
+        Self::TxConflict,
+        Self::TxFeeTooLow,
+        Self::TxImmature,
+        Self::TxMissingCoin,
+        Self::TxPoolFull,
+        Self::UnknownResult,
+        Self::UnknownTransaction,
+        Self::Unsettled,
+    ];
+}
