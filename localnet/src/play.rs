@@ -15,6 +15,7 @@ use crate::network::{Network, POLL};
 use crate::payments::{PaymentOrder, PaymentReceipt, pay};
 use crate::reach::ReachablePeer;
 use crate::reservations::Reservations;
+use crate::settings::Consensus;
 use crate::wallets::Wallets;
 
 /// The result of [`reorganise`].
@@ -57,7 +58,7 @@ pub async fn mine(
             }
             Err(error) => return Err(peer.error(error)),
         }
-        if peer.status.chain.engine != "pbft" {
+        if Consensus::of(&peer.status.chain) != Some(Consensus::Pbft) {
             break;
         }
     }
@@ -116,7 +117,7 @@ pub async fn reorganise(
     replaced: Option<TxId>,
 ) -> Result<Reorganised, LocalnetError> {
     let first = peers.first().ok_or(LocalnetError::TooFewPeers { wanted: 1, running: 0 })?;
-    if first.status.chain.engine == "pbft" {
+    if Consensus::of(&first.status.chain) == Some(Consensus::Pbft) {
         let what =
             "the blocks of pBFT are final; use `synod snapshot revert` to go back".to_owned();
         return Err(LocalnetError::Check { what });

@@ -13,6 +13,7 @@ use crate::error::LocalnetError;
 use crate::payments::{ConfirmationWait, wait_unless_interrupted};
 use crate::reach::ReachablePeer;
 use crate::reservations::Reservations;
+use crate::settings::Consensus;
 use crate::spending::{Spender, outpoint, to_coin};
 use crate::wallets::{Named, UnlockedWallet};
 
@@ -94,7 +95,7 @@ pub async fn change_stake(
     on_confirmations: impl FnMut(u64),
 ) -> Result<StakeReceipt, LocalnetError> {
     let mut interrupt = pin!(interrupt);
-    if peer.status.chain.engine != "pos" {
+    if Consensus::of(&peer.status.chain) != Some(Consensus::Pos) {
         return Err(no_stakes(peer));
     }
     let fee = order.fee.unwrap_or(peer.status.chain.fee_min);

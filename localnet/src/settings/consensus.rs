@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use synod_consensus::engine::{self, About, EngineError, EngineType};
+use synod_node::api::types::ChainInfo;
 
 /// The consensus engine. Files have its name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -25,6 +26,11 @@ impl Consensus {
             .into_iter()
             .find(|engine| engine.about().name == name);
         built_in.map_or_else(|| EngineType::named(name).map(Self::Other), Ok)
+    }
+
+    /// The engine of a peer's chain, if this program has it.
+    pub(crate) fn of(chain: &ChainInfo) -> Option<Self> {
+        Self::named(&chain.engine).ok()
     }
 
     /// The engine's description.
