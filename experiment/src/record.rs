@@ -149,9 +149,7 @@ impl Runner for SimulationRunner {
         let only_figures = |figures| RunRecord { figures, ..RunRecord::default() };
         let record = match &cell.workload {
             Workload::Attack(attack) => attack.measure(seed, stop)?.map(only_figures),
-            Workload::Chain(scenario) => {
-                measure_scenario(experiment, (cell, scenario), seed, stop)?
-            }
+            Workload::Chain(scenario) => measure_scenario(experiment, cell, scenario, seed, stop)?,
             Workload::Search(search) => search.measure(seed, stop)?.map(only_figures),
         };
         let cost = RunCost {
@@ -167,7 +165,8 @@ impl Runner for SimulationRunner {
 /// same seed, and then measures the cell at the configured share of it.
 fn measure_scenario(
     experiment: &Experiment,
-    (cell, scenario): (&GridCell, &Scenario),
+    cell: &GridCell,
+    scenario: &Scenario,
     seed: u64,
     stop: &AtomicBool,
 ) -> Result<Option<RunRecord>, String> {

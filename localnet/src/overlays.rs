@@ -81,25 +81,37 @@ pub struct OverlayEdge {
     pub to: String,
 }
 
-/// All entries of a peer's routing tables: the overlay, the entry's role, and the node.
-pub fn table_entries(overlays: &OverlaysInfo) -> Vec<(FindMode, &'static str, &NodeRef)> {
+/// An entry of a peer's routing table.
+#[derive(Clone, Copy, Debug)]
+pub struct TableEntry<'a> {
+    /// The overlay that has the table.
+    pub overlay: FindMode,
+    /// The entry's role, such as `finger` or `successor`.
+    pub role: &'static str,
+    /// The node that the entry refers to.
+    pub node: &'a NodeRef,
+}
+
+/// All entries of a peer's routing tables.
+pub fn table_entries<'a>(overlays: &'a OverlaysInfo) -> Vec<TableEntry<'a>> {
     let mut entries = Vec::new();
+    let mut add = |overlay, role, nodes: &'a [NodeRef]| {
+        entries.extend(nodes.iter().map(|node| TableEntry { overlay, role, node }));
+    };
     if let Some(chord) = &overlays.chord {
-        entries.extend(chord.predecessor.iter().map(|node| (FindMode::Chord, "predecessor", node)));
-        entries.extend(chord.successors.iter().map(|node| (FindMode::Chord, "successor", node)));
-        entries.extend(chord.fingers.iter().map(|node| (FindMode::Chord, "finger", node)));
+        add(FindMode::Chord, "predecessor", chord.predecessor.as_slice());
+        add(FindMode::Chord, "successor", &chord.successors);
+        add(FindMode::Chord, "finger", &chord.fingers);
     }
-    if let Some(kademlia) = &overlays.kademlia_lab {
-        let contacts = kademlia.buckets.iter().flat_map(|bucket| &bucket.nodes);
-        entries.extend(contacts.map(|node| (FindMode::KademliaLab, "bucket", node)));
+    for bucket in overlays.kademlia_lab.iter().flat_map(|kademlia| &kademlia.buckets) {
+        add(FindMode::KademliaLab, "bucket", &bucket.nodes);
     }
-    entries
-        .extend(overlays.flood.iter().flatten().map(|node| (FindMode::Flood, "neighbour", node)));
+    if let Some(neighbours) = &overlays.flood {
+        add(FindMode::Flood, "neighbour", neighbours);
+    }
     if let Some(superpeer) = &overlays.superpeer {
-        entries.extend(
-            superpeer.superpeers.iter().map(|node| (FindMode::Superpeer, "superpeer", node)),
-        );
-        entries.extend(superpeer.leaves.iter().map(|node| (FindMode::Superpeer, "leaf", node)));
+        add(FindMode::Superpeer, "superpeer", &superpeer.superpeers);
+        add(FindMode::Superpeer, "leaf", &superpeer.leaves);
     }
     entries
 }
@@ -115,8 +127,8 @@ pub fn edges(
     let mut edges = Vec::new();
     for (from, overlays) in peers {
         let entries = table_entries(overlays).into_iter();
-        let selected = entries.filter(|(overlay, ..)| mode.is_none_or(|mode| mode == *overlay));
-        edges.extend(selected.map(|(overlay, role, node)| {
+        let selected = entries.filter(|entry| mode.is_none_or(|mode| mode == entry.overlay));
+        edges.extend(selected.map(|TableEntry { overlay, role, node }| {
             let to = names.get(&node.peer_id).unwrap_or(&node.peer_id).clone();
             OverlayEdge { overlay, role, from: from.clone(), to }
         }));

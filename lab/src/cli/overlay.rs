@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use clap::Args;
 use comfy_table::Cell;
 use serde_json::json;
-use synod_localnet::overlays::{OverlayEdge, edges, table_entries};
+use synod_localnet::overlays::{OverlayEdge, TableEntry, edges, table_entries};
 use synod_node::api::types::{ConnectedPeer, FindMode, OverlaysInfo};
 
 use super::context::{Context, PeerArg};
@@ -90,7 +90,7 @@ fn table_text(
     names: &BTreeMap<String, String>,
 ) -> String {
     let mut table = context.shell.table(&["OVERLAY", "ROLE", "PEER", "ID"]);
-    for (overlay, role, node) in table_entries(overlays) {
+    for TableEntry { overlay, role, node } in table_entries(overlays) {
         let id = node.id.to_string();
         table.add_row([
             overlay.name().to_owned(),

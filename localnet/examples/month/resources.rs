@@ -25,8 +25,15 @@ pub(crate) struct Resources {
     /// The duration of earlier parts.
     before: Duration,
     start: Instant,
-    /// The peers that have used too much, and what has not been told of them yet.
-    exceeded: RefCell<(BTreeSet<String>, Vec<String>)>,
+    exceeded: RefCell<Exceeded>,
+}
+
+/// The peers that have used too much.
+#[derive(Debug, Default)]
+struct Exceeded {
+    peers: BTreeSet<String>,
+    /// The messages about them that have not been taken yet.
+    messages: Vec<String>,
 }
 
 /// What a peer stores, according to its metrics.
@@ -82,9 +89,9 @@ impl Resources {
             let mut exceeded = self.exceeded.borrow_mut();
             for sample in samples {
                 if let Err(message) = sample.check()
-                    && exceeded.0.insert(sample.peer)
+                    && exceeded.peers.insert(sample.peer)
                 {
-                    exceeded.1.push(message);
+                    exceeded.messages.push(message);
                 }
             }
         }
@@ -92,7 +99,7 @@ impl Resources {
 
     /// Takes what is new about peers that use more than they may.
     pub(crate) fn take_exceeded(&self) -> Vec<String> {
-        std::mem::take(&mut self.exceeded.borrow_mut().1)
+        std::mem::take(&mut self.exceeded.borrow_mut().messages)
     }
 
     /// Measures the running peers. `stored` has what they have stored so far.

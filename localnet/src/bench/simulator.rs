@@ -16,10 +16,19 @@ const SEED: u64 = 1;
 const JABS_NODE_BLOCKS: f64 = 37_000.0;
 /// The maximum memory for 10,000 peers and 100 blocks.
 const MEMORY_BYTES_MAX: f64 = 2e9;
-/// The sizes of the runs with the averaging protocol: the number of peers, the number of rounds,
-/// and the events per second that PeerSim handles with as many peers on a similar machine.
-const PEERSIM: [(u32, u32, f64); 3] =
-    [(10_000, 400, 2.9e6), (100_000, 40, 1.5e6), (1_000_000, 4, 0.7e6)];
+/// The runs with the averaging protocol.
+const AVERAGING_RUNS: [AveragingRun; 3] = [
+    AveragingRun { peers: 10_000, rounds: 400, reference: 2.9e6 },
+    AveragingRun { peers: 100_000, rounds: 40, reference: 1.5e6 },
+    AveragingRun { peers: 1_000_000, rounds: 4, reference: 0.7e6 },
+];
+
+struct AveragingRun {
+    peers: u32,
+    rounds: u32,
+    /// The events per second that PeerSim handles with as many peers on a similar machine.
+    reference: f64,
+}
 
 /// Measures the simulator with complete replicas: its speed, its memory use, how the cost of a
 /// message grows with the number of peers, and two runs in parallel. Also measures the averaging
@@ -29,7 +38,7 @@ pub fn simulator() -> Vec<BenchReport> {
     let mut reports = vec![node_blocks(&large), memory(&large)];
     reports.push(growth());
     reports.push(two_cores());
-    reports.extend(PEERSIM.map(|(peers, rounds, reference)| averaging(peers, rounds, reference)));
+    reports.extend(AVERAGING_RUNS.map(averaging));
     reports
 }
 
@@ -118,7 +127,7 @@ fn two_cores() -> BenchReport {
 }
 
 /// Measures the averaging protocol. `reference` is PeerSim's speed in events per second.
-fn averaging(peers: u32, rounds: u32, reference: f64) -> BenchReport {
+fn averaging(AveragingRun { peers, rounds, reference }: AveragingRun) -> BenchReport {
     let averaged = average(SEED, peers, rounds, links());
     let secs = averaged.wall.as_secs_f64();
     let events = averaged.events as f64 / secs;

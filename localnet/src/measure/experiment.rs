@@ -79,7 +79,7 @@ impl Runner for RealPeers {
             let first_rate = scenario.load.as_ref().and_then(|load| load.rate).unwrap_or(1.0);
             knee_rate = find_knee(knee, first_rate, |rate| {
                 let Some(Measured { figures, .. }) =
-                    self.measure(experiment, (cell, seed), Some(rate), stop)?
+                    self.measure(experiment, cell, seed, Some(rate), stop)?
                 else {
                     return Ok(None);
                 };
@@ -93,7 +93,7 @@ impl Runner for RealPeers {
         }
         let rate = experiment.knee.zip(knee_rate).map(|(knee, rate)| knee.share * rate);
         let Some(Measured { figures, sent, cpu_seconds }) =
-            self.measure(experiment, (cell, seed), rate, stop)?
+            self.measure(experiment, cell, seed, rate, stop)?
         else {
             return Ok(None);
         };
@@ -125,7 +125,8 @@ impl RealPeers {
     fn measure(
         &self,
         experiment: &Experiment,
-        (cell, seed): (&GridCell, u64),
+        cell: &GridCell,
+        seed: u64,
         rate: Option<f64>,
         stop: &AtomicBool,
     ) -> Result<Option<Measured>, String> {
@@ -143,7 +144,9 @@ impl RealPeers {
                     }
                     Workload::Chain(scenario) => {
                         window::measure(
-                            (scenario, seed, rate),
+                            scenario,
+                            seed,
+                            rate,
                             cell.window,
                             &experiment.energy,
                             &options,

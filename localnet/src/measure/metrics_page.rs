@@ -9,7 +9,7 @@ use super::costs::{Counters, GOSSIPSUB_BLOCK, GOSSIPSUB_PAYMENT};
 /// Adds a peer's counters to a sample.
 pub(super) fn add(page: &str, sample: &mut Counters) {
     let mut wire_bytes = 0;
-    for (name, labels, value) in page.lines().filter_map(parse_counter) {
+    for Counter { name, labels, value } in page.lines().filter_map(parse_counter) {
         let label = |key: &str| labels.get(key).copied().unwrap_or_default();
         match name {
             "synod_messages_sent_total" => sent_of_kind(sample, label("kind")).messages += value,
@@ -59,14 +59,22 @@ fn gossipsub_kind(topic: &str) -> &'static str {
     if topic.ends_with("/blocks") { GOSSIPSUB_BLOCK } else { GOSSIPSUB_PAYMENT }
 }
 
-/// Parses a line into name, labels and value. Returns `None` if the value is not an integer.
-fn parse_counter(line: &str) -> Option<(&str, BTreeMap<&str, &str>, u64)> {
+/// A line of the page.
+struct Counter<'a> {
+    name: &'a str,
+    labels: BTreeMap<&'a str, &'a str>,
+    value: u64,
+}
+
+/// Parses a line. Returns `None` if the value is not an integer.
+fn parse_counter(line: &str) -> Option<Counter<'_>> {
     let (head, value) = line.rsplit_once(' ')?;
     let value = value.parse().ok()?;
     let (name, labels) = head.split_once('{').unwrap_or((head, ""));
     // The labels used here contain no commas or quotation marks.
     let labels = labels.trim_end_matches('}').split(',').filter_map(|label| label.split_once('='));
-    Some((name, labels.map(|(key, value)| (key, value.trim_matches('"'))).collect(), value))
+    let labels = labels.map(|(key, value)| (key, value.trim_matches('"'))).collect();
+    Some(Counter { name, labels, value })
 }
 
 #[cfg(test)]

@@ -13,9 +13,7 @@ use synod_machine::{MessageCount, PeerId};
 use synod_node::api::client::Client;
 use synod_node::api::types::{FindAnswer, FindMode, FindQuestion, FindRequest, NewItem};
 use synod_node::config::{DhtKind, SearchKind};
-use synod_scenario::overlay::compare::{
-    ComparisonConfig, ComparisonSettings, Mode, Workload, workload,
-};
+use synod_scenario::overlay::compare::{ComparisonSettings, Mode, Workload, workload};
 
 use super::Options;
 use super::experiment::{Measured, cpu_seconds, difference, memory_peak_mean};
@@ -49,30 +47,45 @@ pub(super) async fn measure(
             "no timeout, replicas, ttl, replace-neighbours or stable-servers".to_owned(),
         );
     }
-    let (mode, dht, searches) = mode_and_overlays(&comparison);
-    let settings = Settings {
-        nodes: search.peers as usize,
-        hash_rate: 0,
-        dht,
-        search: searches,
-        ..Settings::default()
-    };
+    let mut settings =
+        Settings { nodes: search.peers as usize, hash_rate: 0, ..Settings::default() };
+    let mode = choose_overlay(comparison.mode, &mut settings);
     let network = Network::create(&options.dir, &settings, &options.program)?;
     network
         .stop_after(async |network| run_queries(network, mode, &workload(&comparison)).await)
         .await
 }
 
-/// The search mode, and the overlays that the peers run for it. Kademlia is synod's own
-/// implementation, as in the simulator.
-fn mode_and_overlays(comparison: &ComparisonConfig) -> (FindMode, Vec<DhtKind>, Vec<SearchKind>) {
-    match comparison.mode {
-        Mode::Chord => (FindMode::Chord, vec![DhtKind::Chord], Vec::new()),
-        Mode::Flood => (FindMode::Flood, Vec::new(), vec![SearchKind::Flood]),
-        Mode::Index => (FindMode::Index, Vec::new(), vec![SearchKind::Index]),
-        Mode::Kademlia => (FindMode::KademliaLab, vec![DhtKind::KademliaLab], Vec::new()),
-        Mode::Other(name) => (FindMode::Other(name), Vec::new(), vec![SearchKind::Other(name)]),
-        Mode::Superpeer => (FindMode::Superpeer, Vec::new(), vec![SearchKind::Superpeer]),
+/// Lets the peers run this overlay alone, and returns the mode that searches in it. Kademlia is
+/// synod's own implementation, as in the simulator.
+fn choose_overlay(overlay: Mode, settings: &mut Settings) -> FindMode {
+    settings.dht.clear();
+    settings.search.clear();
+    match overlay {
+        Mode::Chord => {
+            settings.dht.push(DhtKind::Chord);
+            FindMode::Chord
+        }
+        Mode::Flood => {
+            settings.search.push(SearchKind::Flood);
+            FindMode::Flood
+        }
+        Mode::Index => {
+            settings.search.push(SearchKind::Index);
+            FindMode::Index
+        }
+        Mode::Kademlia => {
+            settings.dht.push(DhtKind::KademliaLab);
+            FindMode::KademliaLab
+        }
+        Mode::Other(name) => {
+            settings.search.push(SearchKind::Other(name));
+            FindMode::Other(name)
+        }
+        Mode::Superpeer => {
+            settings.search.push(SearchKind::Superpeer);
+            FindMode::Superpeer
+        }
     }
 }
 
@@ -117,7 +130,7 @@ async fn run_queries(
     let mut figures = query_figures(&successful, workload.asks.len());
     let traffic = difference(&before, &after);
     // Hash tables use the same messages for maintenance; subtract the background traffic.
-    let (messages, bytes) = match mode {
+    let Traffic { messages, bytes } = match mode {
         FindMode::Flood | FindMode::Index | FindMode::Other(_) | FindMode::Superpeer => {
             let of_queries = traffic
                 .iter()
@@ -126,7 +139,10 @@ async fn run_queries(
         }
         FindMode::Chord | FindMode::Kademlia | FindMode::KademliaLab => {
             let all = total(&traffic, 1.0);
-            ((all.0 - idle.0 * seconds).max(0.0), (all.1 - idle.1 * seconds).max(0.0))
+            Traffic {
+                messages: (all.messages - idle.messages * seconds).max(0.0),
+                bytes: (all.bytes - idle.bytes * seconds).max(0.0),
+            }
         }
     };
     let peers = clients.len() as f64;
@@ -135,19 +151,25 @@ async fn run_queries(
     figures.extend([
         ("messages_per_question", messages / queries),
         ("bytes_per_question", bytes / queries),
-        ("upkeep_messages_per_peer_second", idle.0 / peers),
-        ("upkeep_bytes_per_peer_second", idle.1 / peers),
+        ("upkeep_messages_per_peer_second", idle.messages / peers),
+        ("upkeep_bytes_per_peer_second", idle.bytes / peers),
         ("cpu_cores_per_peer", cpu_seconds / peer_seconds),
     ]);
     figures.extend(memory_peak_mean(network).map(|peak| ("memory_peak", peak)));
     Ok(Measured { figures, sent: traffic, cpu_seconds })
 }
 
+/// An amount of traffic, or its rate.
+struct Traffic {
+    messages: f64,
+    bytes: f64,
+}
+
 /// The messages and bytes of all kinds together, divided by `seconds`.
-fn total(sent: &BTreeMap<String, MessageCount>, seconds: f64) -> (f64, f64) {
-    let sum =
-        sent.values().fold((0, 0), |sum, count| (sum.0 + count.messages, sum.1 + count.bytes));
-    (sum.0 as f64 / seconds, sum.1 as f64 / seconds)
+fn total(sent: &BTreeMap<String, MessageCount>, seconds: f64) -> Traffic {
+    let messages: u64 = sent.values().map(|count| count.messages).sum();
+    let bytes: u64 = sent.values().map(|count| count.bytes).sum();
+    Traffic { messages: messages as f64 / seconds, bytes: bytes as f64 / seconds }
 }
 
 /// The name of the item with this popularity rank.

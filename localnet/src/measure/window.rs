@@ -201,7 +201,9 @@ pub(super) const METRICS: [MetricSpec; 28] = [
 /// Runs a scenario with a seed, and with payments at another rate if one is given. Its processes
 /// end when this function returns or the calling thread ends.
 pub(super) async fn measure(
-    (scenario, seed, rate): (&Scenario, u64, Option<f64>),
+    scenario: &Scenario,
+    seed: u64,
+    rate: Option<f64>,
     window: Window,
     energy: &EnergyModel,
     options: &Options,
@@ -371,7 +373,7 @@ impl Observed {
         figures.extend(
             ratios
                 .into_iter()
-                .filter(|it| it.2 > 0.0)
+                .filter(|(_, _, whole)| *whole > 0.0)
                 .map(|(name, part, whole)| (name, part / whole)),
         );
         Measured { figures, sent, cpu_seconds }

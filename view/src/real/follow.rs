@@ -178,8 +178,8 @@ impl RealNetwork {
 
     fn tables(&self, node: usize, overlays: &OverlaysInfo) -> Note {
         let mut roles: BTreeMap<_, Vec<usize>> = BTreeMap::new();
-        for (_, role, other) in table_entries(overlays) {
-            roles.entry(role).or_default().extend(self.index_of(&other.peer_id));
+        for entry in table_entries(overlays) {
+            roles.entry(entry.role).or_default().extend(self.index_of(&entry.node.peer_id));
         }
         let keys = overlays
             .chord
