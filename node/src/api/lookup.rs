@@ -12,7 +12,7 @@ use synod_ledger::{Amount, Block, BlockId, BlockNode, BlockStatus, Height, Tx, T
 
 use super::client::ErrorCode;
 use super::error::Failure;
-use super::types::{AbandonedBlock, BlockRef, TransactionInfo, TransactionStatus};
+use super::types::{AbandonedBlock, BlockRef, RepliesInfo, TransactionInfo, TransactionStatus};
 use super::{Api, remote, views};
 use crate::handle::{Archive, ChainView, FullChainView, View};
 
@@ -111,6 +111,17 @@ enum FoundTx {
     Pending { tx: Tx, fee: Option<Amount>, amounts: Vec<Amount> },
 }
 
+/// What the engine of a full peer knows of a transaction.
+#[derive(Default)]
+struct TxState {
+    found: Option<FoundTx>,
+    status: Option<TxStatus>,
+    /// False while the peer loads its chain or reorganises.
+    settled: bool,
+    replies: Option<RepliesInfo>,
+    taken_back: Vec<AbandonedBlock>,
+}
+
 /// Looks a transaction up. Returns `Ok(None)` if this peer does not know it.
 pub(super) async fn transaction(api: &Api, id: TxId) -> Result<Option<TransactionInfo>, Failure> {
     for _ in 0..ATTEMPTS_MAX {
@@ -119,25 +130,23 @@ pub(super) async fn transaction(api: &Api, id: TxId) -> Result<Option<Transactio
             api.read(move || Ok((archive.tx_blocks(&id)?, archive.payment(&id)?))).await?;
         let read_view = move |view: &View<'_>| match &view.chain_view {
             // The last blocks have not been checked yet.
-            ChainView::Full(full) if full.is_loading => {
-                Some((None, None, false, (None, Vec::new())))
-            }
+            ChainView::Full(full) if full.is_loading => Some(TxState::default()),
             ChainView::Full(full) => {
                 let replies = full
                     .recent
                     .accepted_reply(&id)
                     .map(|answer| views::replies(view.chain, &answer));
-                let extra = (replies, abandoned_blocks(view, &indexed));
-                Some((
-                    find(view, full, id, &indexed),
-                    full.recent.tx_status(&id),
-                    view.settled,
-                    extra,
-                ))
+                Some(TxState {
+                    found: find(view, full, id, &indexed),
+                    status: full.recent.tx_status(&id),
+                    settled: view.settled,
+                    replies,
+                    taken_back: abandoned_blocks(view, &indexed),
+                })
             }
             ChainView::Light(_) => None,
         };
-        let Some((found, status, settled, (replies, taken_back))) =
+        let Some(TxState { found, status, settled, replies, taken_back }) =
             api.handle.query(read_view).await?
         else {
             return remote::transaction(api, id).await.map(Some);

@@ -29,10 +29,16 @@ const WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// The waiting blocks. Dropping them ends the thread.
 pub(super) struct Downloads {
-    /// Each block with its sender and the time of its arrival, the oldest first.
-    blocks: VecDeque<(PeerId, Block, Instant)>,
+    /// The oldest first.
+    blocks: VecDeque<Download>,
     bytes: usize,
     verifier: mpsc::SyncSender<Block>,
+}
+
+struct Download {
+    from: PeerId,
+    block: Block,
+    arrived_at: Instant,
 }
 
 impl Downloads {
@@ -77,7 +83,7 @@ impl Engine {
             let _ = verifier.try_send(block.clone());
         }
         *bytes += block.len();
-        blocks.push_back((peer, block.clone(), Instant::now()));
+        blocks.push_back(Download { from: peer, block: block.clone(), arrived_at: Instant::now() });
         true
     }
 
@@ -88,8 +94,8 @@ impl Engine {
 
     /// Gives the replica the blocks that have waited too long.
     pub(super) fn deliver_overdue_downloads(&mut self) {
-        while self.downloads.blocks.front().is_some_and(|(_, _, since)| since.elapsed() > WAIT_MAX)
-        {
+        let is_overdue = |download: &Download| download.arrived_at.elapsed() > WAIT_MAX;
+        while self.downloads.blocks.front().is_some_and(is_overdue) {
             self.deliver_download();
         }
     }
@@ -97,15 +103,15 @@ impl Engine {
     /// Gives the replica the blocks up to the last one from a peer. It takes none after that peer
     /// has disconnected.
     pub(super) fn deliver_downloads_from(&mut self, peer: PeerId) {
-        let last = self.downloads.blocks.iter().rposition(|(from, _, _)| *from == peer);
+        let last = self.downloads.blocks.iter().rposition(|download| download.from == peer);
         (0..last.map_or(0, |last| last + 1)).for_each(|_| self.deliver_download());
     }
 
     /// Gives the replica the next waiting block.
     pub(super) fn deliver_download(&mut self) {
-        let Some((peer, block, _)) = self.downloads.blocks.pop_front() else { return };
+        let Some(Download { from, block, .. }) = self.downloads.blocks.pop_front() else { return };
         self.downloads.bytes -= block.len();
-        if let Some(from) = self.peer_table.connected_handle(&peer) {
+        if let Some(from) = self.peer_table.connected_handle(&from) {
             self.step(Input::Message {
                 from,
                 message: Message::Replica(ReplicaMessage::Block(block)),

@@ -10,6 +10,7 @@ use synod_machine::{Input, Reject};
 use synod_peer::observation::Observation;
 use synod_peer::{Command, codec};
 
+use super::peer_table::Verdict;
 use super::{Engine, FAULTS_LOGGED_MAX, FAULTS_MAX, REFUSED_MAX, peer_table, reject_reason};
 use crate::api::types::{ApiEvent, RefusedPeer};
 use crate::net::{
@@ -173,7 +174,8 @@ impl Engine {
             Ok(item) => item,
             Err(error) => {
                 self.reject_bytes(source, reject_reason(error));
-                self.peer_table.verdicts.push((id, source, MessageAcceptance::Reject));
+                let acceptance = MessageAcceptance::Reject;
+                self.peer_table.verdicts.push(Verdict { id, source, acceptance });
                 return;
             }
         };

@@ -43,7 +43,15 @@ pub(super) struct PeerTable {
     /// Notified once the network has the link faults.
     pub(super) shape_replies: Vec<oneshot::Sender<()>>,
     /// Verdicts on gossip messages that could not be decoded.
-    pub(super) verdicts: Vec<(MessageId, PeerId, MessageAcceptance)>,
+    pub(super) verdicts: Vec<Verdict>,
+}
+
+/// The verdict on a gossip message.
+#[derive(Debug)]
+pub(super) struct Verdict {
+    pub(super) id: MessageId,
+    pub(super) source: PeerId,
+    pub(super) acceptance: MessageAcceptance,
 }
 
 /// A known peer.

@@ -12,6 +12,7 @@ use synod_ledger::{Block, BlockId, Height, Tx};
 use synod_machine::{Effect, Key, PeerId as Handle, Reject, wire};
 use synod_peer::{Command, Event, Message, Peer, Record, codec};
 
+use super::peer_table::Verdict;
 use super::{Engine, EngineError, peer_table};
 use crate::api::types::ApiEvent;
 use crate::miner::Job;
@@ -229,7 +230,7 @@ impl Engine {
 
     /// Sends the commands that the engine itself has queued for the network.
     pub(super) async fn release_queued(&mut self) -> Result<(), EngineError> {
-        for (id, source, acceptance) in std::mem::take(&mut self.peer_table.verdicts) {
+        for Verdict { id, source, acceptance } in std::mem::take(&mut self.peer_table.verdicts) {
             self.send(NetCommand::Verdict { id, source, acceptance }).await?;
         }
         for command in std::mem::take(&mut self.peer_table.commands) {

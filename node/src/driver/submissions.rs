@@ -16,24 +16,30 @@ type Reply = oneshot::Sender<Result<Acknowledged, SubmitError>>;
 #[derive(Default)]
 pub(super) struct Submissions {
     payments: BTreeMap<u64, TxId>,
-    /// The callers by payment and ticket, and whether the payment was known before.
-    callers: BTreeMap<(TxId, u64), (Reply, bool)>,
+    /// The callers by payment and ticket.
+    callers: BTreeMap<(TxId, u64), Caller>,
+}
+
+struct Caller {
+    reply: Reply,
+    /// Whether the payment was known before this caller submitted it.
+    is_known: bool,
 }
 
 impl Submissions {
     pub(super) fn insert(&mut self, ticket: u64, id: TxId, is_known: bool, reply: Reply) {
         self.payments.insert(ticket, id);
-        self.callers.insert((id, ticket), (reply, is_known));
+        self.callers.insert((id, ticket), Caller { reply, is_known });
     }
 
     pub(super) fn answer(&mut self, ticket: u64, result: Result<TxId, SubmitError>) {
         let Some(id) = self.payments.remove(&ticket) else { return };
-        let (reply, is_known) =
+        let Caller { reply, is_known } =
             self.callers.remove(&(id, ticket)).expect("each ticket has a caller");
         if result.is_ok() && !is_known {
             self.callers
                 .range_mut((id, 0)..=(id, u64::MAX))
-                .for_each(|(_, (_, is_known))| *is_known = true);
+                .for_each(|(_, caller)| caller.is_known = true);
         }
         // The caller may be gone. An accepted payment stays accepted.
         let _ = reply.send(result.map(|id| Acknowledged { id, is_known }));

@@ -119,13 +119,12 @@ fn on_listen_event(
 /// Checks that a port is free by binding it briefly. libp2p's own sockets cannot detect this,
 /// because they allow other processes of the same user to bind the same port (`SO_REUSEPORT`).
 fn check_port(address: &Multiaddr) -> Result<(), NetError> {
-    let (socket, is_tcp) = socket_of(address).ok_or_else(|| {
+    let socket = socket_of(address).ok_or_else(|| {
         address_error(address, &"expected /ip4/…/tcp/… or /ip4/…/udp/…/quic-v1 (or /ip6/…)")
     })?;
-    let bound = if is_tcp {
-        TcpListener::bind(socket).map(drop)
-    } else {
-        UdpSocket::bind(socket).map(drop)
+    let bound = match socket {
+        Socket::Tcp(socket) => TcpListener::bind(socket).map(drop),
+        Socket::Udp(socket) => UdpSocket::bind(socket).map(drop),
     };
     match bound {
         Ok(()) => Ok(()),
@@ -140,8 +139,14 @@ fn address_error(address: &Multiaddr, reason: &dyn std::fmt::Display) -> NetErro
     NetError::Address { address: address.clone(), reason: reason.to_string() }
 }
 
-/// The socket address of a listen address, and whether it is TCP.
-fn socket_of(address: &Multiaddr) -> Option<(SocketAddr, bool)> {
+#[derive(Debug, PartialEq, Eq)]
+enum Socket {
+    Tcp(SocketAddr),
+    Udp(SocketAddr),
+}
+
+/// The socket that a listen address needs.
+fn socket_of(address: &Multiaddr) -> Option<Socket> {
     let mut parts = address.iter();
     let ip = match parts.next()? {
         Protocol::Ip4(ip) => ip.into(),
@@ -149,9 +154,9 @@ fn socket_of(address: &Multiaddr) -> Option<(SocketAddr, bool)> {
         _ => return None,
     };
     match (parts.next()?, parts.next(), parts.next()) {
-        (Protocol::Tcp(port), None, None) => Some((SocketAddr::new(ip, port), true)),
+        (Protocol::Tcp(port), None, None) => Some(Socket::Tcp(SocketAddr::new(ip, port))),
         (Protocol::Udp(port), Some(Protocol::QuicV1), None) => {
-            Some((SocketAddr::new(ip, port), false))
+            Some(Socket::Udp(SocketAddr::new(ip, port)))
         }
         _ => None,
     }
@@ -171,11 +176,11 @@ mod tests {
         let socket = |text: &str| socket_of(&text.parse().expect("the address is valid"));
         assert_eq!(
             socket("/ip4/127.0.0.1/tcp/7"),
-            Some(("127.0.0.1:7".parse().expect("the address is valid"), true))
+            Some(Socket::Tcp("127.0.0.1:7".parse().expect("the address is valid")))
         );
         assert_eq!(
             socket("/ip6/::1/udp/7/quic-v1"),
-            Some(("[::1]:7".parse().expect("the address is valid"), false))
+            Some(Socket::Udp("[::1]:7".parse().expect("the address is valid")))
         );
         for text in [
             "/ip4/127.0.0.1/udp/7",
