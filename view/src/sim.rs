@@ -31,18 +31,34 @@ const DETAILED_PEERS_MAX: usize = 30;
 /// messages.
 const TRACED_ARRIVALS: f64 = 60.0;
 
-/// The behaviours that a click can give a peer, with their names in scenarios.
-const BEHAVIOURS: [(Behaviour, &str, &str); 10] = [
-    (Behaviour::Honest, "honest", "follows the protocol"),
-    (Behaviour::Corrupt, "corrupt", "corrupts what it forwards"),
-    (Behaviour::Deny, "deny", "ignores requests for blocks"),
-    (Behaviour::Exaggerate, "exaggerate", "claims the most work"),
-    (Behaviour::Grind, "grind", "mints the variant that wins next"),
-    (Behaviour::Hoard, "hoard", "forwards no gossip"),
-    (Behaviour::MultiMint, "multi-mint", "mints on every branch"),
-    (Behaviour::Mute, "mute", "sends nothing"),
-    (Behaviour::Repeat, "repeat", "sends everything three times"),
-    (Behaviour::Selfish, "selfish", "withholds the blocks that it mines"),
+/// A behaviour that a click can give a peer.
+struct Choice {
+    behaviour: Behaviour,
+    /// Its name in scenarios.
+    name: &'static str,
+    /// What the peer then does.
+    about: &'static str,
+}
+
+const BEHAVIOURS: [Choice; 10] = [
+    Choice { behaviour: Behaviour::Honest, name: "honest", about: "follows the protocol" },
+    Choice { behaviour: Behaviour::Corrupt, name: "corrupt", about: "corrupts what it forwards" },
+    Choice { behaviour: Behaviour::Deny, name: "deny", about: "ignores requests for blocks" },
+    Choice { behaviour: Behaviour::Exaggerate, name: "exaggerate", about: "claims the most work" },
+    Choice {
+        behaviour: Behaviour::Grind,
+        name: "grind",
+        about: "mints the variant that wins next",
+    },
+    Choice { behaviour: Behaviour::Hoard, name: "hoard", about: "forwards no gossip" },
+    Choice { behaviour: Behaviour::MultiMint, name: "multi-mint", about: "mints on every branch" },
+    Choice { behaviour: Behaviour::Mute, name: "mute", about: "sends nothing" },
+    Choice { behaviour: Behaviour::Repeat, name: "repeat", about: "sends everything three times" },
+    Choice {
+        behaviour: Behaviour::Selfish,
+        name: "selfish",
+        about: "withholds the blocks that it mines",
+    },
 ];
 
 /// Records one run.
@@ -152,10 +168,10 @@ impl State {
     fn on_input(&self, at: Time, peer: PeerId, input: &Input<Peer>, bytes: u32) {
         let what = match input {
             Input::Command(Command::Behave(behaviour)) => {
-                let known = BEHAVIOURS.iter().find(|(known, ..)| known == behaviour);
+                let known = BEHAVIOURS.iter().find(|choice| choice.behaviour == *behaviour);
                 let name = known.map_or_else(
                     || format!("{behaviour:?}").to_lowercase(),
-                    |(_, name, _)| (*name).to_owned(),
+                    |choice| choice.name.to_owned(),
                 );
                 return self.feed.note(millis(at), &Note::Behaviour { node: index(peer), name });
             }
@@ -272,7 +288,7 @@ fn header(scenario: &Scenario, plan: &Plan) -> Header {
         nodes: plan.power.iter().enumerate().map(node).collect(),
         wallets: Vec::new(),
         modes: overlays::modes(plan.power.len()).map(|mode| mode.name()).collect(),
-        behaviours: BEHAVIOURS.iter().map(|(_, name, text)| (*name, *text)).collect(),
+        behaviours: BEHAVIOURS.iter().map(|choice| (choice.name, choice.about)).collect(),
         scenario: table.to_string(),
         theory: success_by_theory(),
     }

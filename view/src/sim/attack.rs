@@ -41,6 +41,13 @@ struct Try {
     is_delivered: bool,
 }
 
+/// What has just happened in an attack.
+struct Progress {
+    text: String,
+    /// Whether the payment was taken back, once the attack is over.
+    is_undone: Option<bool>,
+}
+
 impl Attack {
     /// Chooses the attacker's peers: the last ones, as many as come closest to `share`.
     pub(super) fn new(
@@ -95,7 +102,7 @@ impl Attack {
     pub(super) fn go_on(mut self, world: &mut World<Trial>, recorder: &Recorder) -> Option<Self> {
         let step =
             if self.current.is_some() { self.race(world.net_mut()) } else { self.begin(world) };
-        if let Some((text, is_undone)) = step {
+        if let Some(Progress { text, is_undone }) = step {
             self.step.text = text;
             self.step.is_undone = is_undone;
             recorder.lock().traced.extend([self.step.payment, self.step.rival]);
@@ -112,7 +119,7 @@ impl Attack {
     }
 
     /// Pays the merchant and cuts the attacker off, as soon as both have the same tip.
-    fn begin(&mut self, world: &mut World<Trial>) -> Option<(String, Option<bool>)> {
+    fn begin(&mut self, world: &mut World<Trial>) -> Option<Progress> {
         let (trial, net) = world.parts_mut();
         let leader = self.attackers[0];
         if replica(net, leader)?.tip() != replica(net, MERCHANT)?.tip() {
@@ -144,15 +151,12 @@ impl Attack {
                 Command::Replica(ReplicaCommand::Submit { ticket: TICKET, tx }),
             );
         }
-        Some((
-            "the attacker pays the merchant, and begins a private branch with the same coin paid \
-             to itself"
-                .to_owned(),
-            None,
-        ))
+        let text = "the attacker pays the merchant, and begins a private branch with the same \
+                    coin paid to itself";
+        Some(Progress { text: text.to_owned(), is_undone: None })
     }
 
-    fn race(&mut self, net: &mut NetOf<Trial>) -> Option<(String, Option<bool>)> {
+    fn race(&mut self, net: &mut NetOf<Trial>) -> Option<Progress> {
         let current = self.current.as_mut()?;
         let merchant = replica(net, MERCHANT)?;
         let attacker = replica(net, self.attackers[0])?;
@@ -166,14 +170,14 @@ impl Attack {
             let is_undone = current.is_delivered && !matches!(status, Some(TxStatus::Confirmed(_)));
             current.links.iter().for_each(|(peer, hub)| net.disconnect(*peer, *hub));
             self.current = None;
-            self.tries_left = self.tries_left - 1;
+            self.tries_left -= 1;
             let text = match is_undone {
                 true => {
                     "the attack has succeeded: the merchant has neither the goods nor the payment"
                 }
                 false => "the attack has failed: the merchant has lost nothing",
             };
-            return Some((text.to_owned(), Some(is_undone)));
+            return Some(Progress { text: text.to_owned(), is_undone: Some(is_undone) });
         };
         let confirmations = if let Some(TxStatus::Confirmed(at)) = status {
             public.height().0 + 1 - at.0
@@ -182,7 +186,8 @@ impl Attack {
         };
         if !current.is_delivered && confirmations >= self.step.confirmations {
             current.is_delivered = true;
-            return Some((format!("the merchant delivers at {confirmations} confirmations"), None));
+            let text = format!("the merchant delivers at {confirmations} confirmations");
+            return Some(Progress { text, is_undone: None });
         }
         let has_rival = matches!(attacker.tx_status(&current.rival), Some(TxStatus::Confirmed(_)));
         let behind = public.height().0.saturating_sub(secret.height().0);
@@ -195,7 +200,7 @@ impl Attack {
         };
         net.heal(cut);
         current.cut = None;
-        Some((text, None))
+        Some(Progress { text, is_undone: None })
     }
 }
 

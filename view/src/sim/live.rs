@@ -182,9 +182,9 @@ impl Simulation {
             Command::Behave { behaviour, .. } => {
                 let known = BEHAVIOURS
                     .iter()
-                    .find(|(_, name, _)| name == behaviour)
+                    .find(|choice| choice.name == behaviour)
                     .ok_or("no such behaviour")?;
-                vec![FaultAction::Turn { peers, behaviour: known.0 }]
+                vec![FaultAction::Turn { peers, behaviour: known.behaviour }]
             }
             Command::Cut { .. } => {
                 let cut = FaultAction::Cut {
