@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use self::assumptions::Topic;
 use self::contest::Contest;
 use crate::Experiment;
 use crate::attack::{AttackKind, confirmations_needed};
@@ -135,7 +136,7 @@ pub(crate) fn answer(
             "Another release began these runs, with other models of lines, energy and searches."
                 .to_owned(),
         );
-        assumptions.retain(|(topic, _)| !["Churn", "Overlays"].contains(&topic.as_str()));
+        assumptions.retain(|(topic, _)| !matches!(topic, Topic::Churn | Topic::Overlays));
     }
     let command = Some(manifest.origin.command.clone()).filter(|command| !command.is_empty());
     let real = if summary.place == crate::summary::Platform::Real { " --real" } else { "" };
@@ -147,7 +148,10 @@ pub(crate) fn answer(
         verdict,
         notes,
         differences: contest.map(Contest::into_differences).unwrap_or_default(),
-        assumptions,
+        assumptions: assumptions
+            .into_iter()
+            .map(|(topic, text)| (topic.to_string(), text))
+            .collect(),
         left_out: manifest.origin.left_out.clone(),
         command: command.unwrap_or_else(|| format!("synod run experiment.toml{real}")),
     }
@@ -248,13 +252,10 @@ fn cautions(
     headline: &[&Metric],
 ) -> Vec<String> {
     let place_of = |is_affected: &dyn Fn(usize) -> bool| {
-        let marked = summary
-            .cells
-            .iter()
-            .enumerate()
-            .map(|(at, cell)| (&cell.values[..], is_affected(at).to_string()));
+        let marked =
+            summary.cells.iter().enumerate().map(|(at, cell)| (&cell.values[..], is_affected(at)));
         let mut groups = words::group(&summary.axes, &marked.collect::<Vec<_>>()).into_iter();
-        let (_, place) = groups.find(|(text, _)| text == "true")?;
+        let place = groups.find(|group| group.value)?.place;
         Some(if place.is_empty() {
             place
         } else {

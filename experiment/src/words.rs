@@ -177,32 +177,42 @@ pub(crate) fn place(axes: &[Axis], labels: &[String], shown: &[usize]) -> String
     list(&settings.collect::<Vec<_>>(), "and")
 }
 
-/// Groups cells that have the same text. Returns each text and where it holds, which is empty if
-/// that is everywhere. The largest group comes last.
-pub(crate) fn group(axes: &[Axis], cells: &[(&[String], String)]) -> Vec<(String, String)> {
-    let mut groups: Vec<(&String, Vec<&[String]>)> = Vec::new();
-    for (labels, text) in cells {
-        match groups.iter_mut().find(|(known, _)| *known == text) {
+/// Cells that have the same value.
+pub(crate) struct Group<T> {
+    pub(crate) value: T,
+    /// Which cells these are, in words. Empty if they are all cells.
+    pub(crate) place: String,
+}
+
+/// Groups cells that have the same value. The largest group comes last.
+pub(crate) fn group<T: Clone + PartialEq>(
+    axes: &[Axis],
+    cells: &[(&[String], T)],
+) -> Vec<Group<T>> {
+    let mut groups: Vec<(&T, Vec<&[String]>)> = Vec::new();
+    for (labels, value) in cells {
+        match groups.iter_mut().find(|(known, _)| *known == value) {
             Some((_, members)) => members.push(labels),
-            None => groups.push((text, vec![labels])),
+            None => groups.push((value, vec![labels])),
         }
     }
     if groups.len() > GROUPS_MAX {
-        let example = |(text, members): &(&String, Vec<&[String]>)| {
-            ((*text).clone(), format!("in {} of {} cells", members.len(), cells.len()))
+        let example = |(value, members): &(&T, Vec<&[String]>)| Group {
+            value: T::clone(value),
+            place: format!("in {} of {} cells", members.len(), cells.len()),
         };
         return groups.iter().take(GROUPS_MAX).map(example).collect();
     }
     let all: Vec<&[String]> = cells.iter().map(|(labels, _)| *labels).collect();
     let mut described: Vec<_> = groups
         .iter()
-        .map(|(text, members)| (*text, members, product(axes, &all, members)))
+        .map(|(value, members)| (*value, members, product(axes, &all, members)))
         .collect();
     described.sort_by_key(|(_, members, place)| {
         (place.is_none(), place.is_none().then_some(members.len()))
     });
     let last = described.len().saturating_sub(1);
-    let describe = |index: usize, text: &String, members: &[&[String]], place: Option<String>| {
+    let describe = |index: usize, value: &T, members: &[&[String]], place: Option<String>| {
         let place = place.unwrap_or_else(|| {
             if index == last {
                 return "otherwise".to_owned();
@@ -216,12 +226,12 @@ pub(crate) fn group(axes: &[Axis], cells: &[(&[String], String)]) -> Vec<(String
                 count => format!("in {count} of {} settings", all.len()),
             }
         });
-        (text.clone(), place)
+        Group { value: value.clone(), place }
     };
     described
         .into_iter()
         .enumerate()
-        .map(|(index, (text, members, place))| describe(index, text, members, place))
+        .map(|(index, (value, members, place))| describe(index, value, members, place))
         .collect()
 }
 
@@ -298,7 +308,7 @@ mod tests {
                 cells.iter().map(|labels| (&labels[..], text(labels).to_string())).collect();
             group(&axes, &texts)
                 .into_iter()
-                .map(|(text, place)| format!("{text} {place}"))
+                .map(|Group { value, place }| format!("{value} {place}"))
                 .collect::<Vec<_>>()
         };
         assert_eq!(grouped(|_| true), ["true "]);

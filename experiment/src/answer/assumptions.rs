@@ -1,5 +1,7 @@
 //! The assumptions and parameters of an experiment, in words.
 
+use std::fmt;
+
 use synod_consensus::engine::Faults;
 use synod_scenario::Scenario;
 use synod_scenario::config::{Arrivals, EngineConfig, GossipConfig, Relay};
@@ -10,18 +12,42 @@ use crate::attack::{AttackConfig, AttackKind};
 use crate::grid::{GridCell, Window, Workload};
 use crate::search::SearchConfig;
 use crate::summary::{Platform, Summary};
-use crate::words::{self, amount, capitalised, number, percent};
+use crate::words::{self, Group, amount, capitalised, number, percent};
+
+/// What an assumption is about. Reports and `summary.json` show the names of the variants.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Topic {
+    Attack,
+    Attacker,
+    Blocks,
+    Churn,
+    Computers,
+    Consensus,
+    Energy,
+    Faults,
+    Floods,
+    Links,
+    Load,
+    Measured,
+    Overlays,
+    Places,
+    Searches,
+    Statistics,
+    Topology,
+}
+
+impl fmt::Display for Topic {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(self, f)
+    }
+}
 
 /// Topics, and what was assumed about each.
-type Topics = Vec<(&'static str, String)>;
+type Topics = Vec<(Topic, String)>;
 
 /// Each topic with its text. Where cells differ, the text says which cells have which.
-pub(super) fn of(
-    summary: &Summary,
-    experiment: &Experiment,
-    cells: &[GridCell],
-) -> Vec<(String, String)> {
-    let mut by_topic: Vec<(&str, Vec<_>)> = Vec::new();
+pub(super) fn of(summary: &Summary, experiment: &Experiment, cells: &[GridCell]) -> Topics {
+    let mut by_topic: Vec<(Topic, Vec<_>)> = Vec::new();
     for cell in cells {
         let topics = match &cell.workload {
             Workload::Attack(attack) => of_attack(attack),
@@ -35,22 +61,20 @@ pub(super) fn of(
             }
         }
     }
-    let sentence = |(text, place): (String, String)| {
+    let sentence = |Group { value: text, place }: Group<String>| {
         capitalised(&if place.is_empty() {
             format!("{text}.")
         } else {
             format!("{place}: {text}.")
         })
     };
-    let describe = |(topic, texts): (&str, Vec<_>)| {
+    let describe = |(topic, texts): (Topic, Vec<_>)| {
         let sentences: Vec<String> =
             words::group(&summary.axes, &texts).into_iter().map(sentence).collect();
-        (topic.to_owned(), sentences.join("\n"))
+        (topic, sentences.join("\n"))
     };
-    let common = of_experiment(summary, experiment)
-        .into_iter()
-        .map(|(topic, text)| (topic.to_owned(), text));
-    by_topic.into_iter().map(describe).chain(common).collect()
+
+    by_topic.into_iter().map(describe).chain(of_experiment(summary, experiment)).collect()
 }
 
 fn of_experiment(summary: &Summary, experiment: &Experiment) -> Topics {
@@ -62,7 +86,7 @@ fn of_experiment(summary: &Summary, experiment: &Experiment) -> Topics {
             "The runs have no attacker. The time until safe is calculated for one with {share} of \
              the hash rate, stake or validators, who may succeed with a probability of {risk}."
         );
-        topics.push(("Attacker", text));
+        topics.push((Topic::Attacker, text));
     }
     // Records without processor time are from a version without this model.
     if summary.metric("cpu_seconds_per_payment").is_some() {
@@ -71,7 +95,7 @@ fn of_experiment(summary: &Summary, experiment: &Experiment) -> Topics {
         };
         let parts = experiment.energy.assumptions().map(describe).join("; ");
         topics.push((
-            "Energy",
+            Topic::Energy,
             format!(
                 "Mining, processor time and traffic count, and idle computers do not: {parts}."
             ),
@@ -100,7 +124,7 @@ fn of_experiment(summary: &Summary, experiment: &Experiment) -> Topics {
         more.unwrap_or_default(),
         percent(1.0 - summary.doubt),
     );
-    topics.push(("Statistics", text));
+    topics.push((Topic::Statistics, text));
     topics
 }
 
@@ -110,16 +134,17 @@ fn of_chain(
     platform: Platform,
     experiment: &Experiment,
 ) -> Topics {
-    let mut topics = vec![("Consensus", consensus(scenario)), ("Blocks", blocks(scenario))];
-    topics.push(("Topology", topology(&scenario.topology)));
-    topics.push(("Links", links(&scenario.links)));
+    let mut topics =
+        vec![(Topic::Consensus, consensus(scenario)), (Topic::Blocks, blocks(scenario))];
+    topics.push((Topic::Topology, topology(&scenario.topology)));
+    topics.push((Topic::Links, links(&scenario.links)));
     if platform == Platform::Simulated {
         let disk = Some(scenario.disk.sync)
             .filter(|sync| *sync > Span::ZERO)
             .map_or("no time".to_owned(), time);
         let processor =
             scenario.processor.as_ref().map_or("computing takes no time".to_owned(), processor);
-        topics.push(("Computers", format!("{processor}; writing to disk takes {disk}")));
+        topics.push((Topic::Computers, format!("{processor}; writing to disk takes {disk}")));
     }
     if !scenario.places.is_empty() {
         let describe = |place: &synod_scenario::config::PlaceConfig| {
@@ -137,13 +162,15 @@ fn of_chain(
                 parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
             )
         };
-        topics
-            .push(("Places", scenario.places.iter().map(describe).collect::<Vec<_>>().join("; ")));
+        topics.push((
+            Topic::Places,
+            scenario.places.iter().map(describe).collect::<Vec<_>>().join("; "),
+        ));
     }
-    topics.push(("Load", load(scenario, experiment)));
-    topics.push(("Faults", faults(scenario)));
+    topics.push((Topic::Load, load(scenario, experiment)));
+    topics.push((Topic::Faults, faults(scenario)));
     topics.push((
-        "Measured",
+        Topic::Measured,
         format!("{}, after a warm-up of {}", time(window.duration), time(window.warm_up)),
     ));
     topics
@@ -324,8 +351,8 @@ fn of_search(search: &SearchConfig, platform: Platform) -> Topics {
     );
     if platform == Platform::Real {
         return vec![
-            ("Searches", content),
-            ("Overlays", "the settings of real nodes, on loopback".to_owned()),
+            (Topic::Searches, content),
+            (Topic::Overlays, "the settings of real nodes, on loopback".to_owned()),
         ];
     }
     let settings = search.settings();
@@ -354,11 +381,11 @@ fn of_search(search: &SearchConfig, platform: Platform) -> Topics {
         )
     });
     vec![
-        ("Searches", format!("{content}; requests and answers both count as messages")),
-        ("Overlays", format!("{replicas}; requests time out after {timeout}")),
-        ("Floods", floods),
-        ("Links", "a delay of 10 to 90 ms one way; unlimited bandwidth".to_owned()),
-        ("Churn", churn),
+        (Topic::Searches, format!("{content}; requests and answers both count as messages")),
+        (Topic::Overlays, format!("{replicas}; requests time out after {timeout}")),
+        (Topic::Floods, floods),
+        (Topic::Links, "a delay of 10 to 90 ms one way; unlimited bandwidth".to_owned()),
+        (Topic::Churn, churn),
     ]
 }
 
@@ -392,7 +419,10 @@ fn of_attack(attack: &AttackConfig) -> Topics {
         AttackKind::Vector76 => "a block that only the merchant sees".to_owned(),
     };
     let unit = if attack.counts_blocks() { "blocks" } else { "attempts" };
-    vec![("Attack", text), ("Measured", format!("{tries} {unit} in each run, with real replicas"))]
+    vec![
+        (Topic::Attack, text),
+        (Topic::Measured, format!("{tries} {unit} in each run, with real replicas")),
+    ]
 }
 
 fn churn_text(sessions: &Distribution, gaps: &Distribution) -> String {

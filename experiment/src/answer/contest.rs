@@ -13,7 +13,7 @@ use synod_scenario::stats;
 use super::{Difference, Lookup, ascending, with_label};
 use crate::summarise::Runs;
 use crate::summary::{Better, Estimate, Metric, Summary};
-use crate::words::{self, capitalised, number, title};
+use crate::words::{self, Group, capitalised, number, title};
 
 /// The values of an axis, compared in each setting of the other axes.
 pub(super) struct Contest<'a> {
@@ -191,7 +191,7 @@ impl<'a> Contest<'a> {
         } else {
             String::new()
         };
-        let describe = |(text, place): (String, String)| match place.is_empty() {
+        let describe = |Group { value: text, place }: Group<String>| match place.is_empty() {
             true => format!("{text}{everywhere}"),
             false => format!("{text} {place}"),
         };
