@@ -84,8 +84,9 @@ impl Process for Node {
             Message::Visit { day, is_on } => (day, is_on),
         };
         cx.report(Fact::Visited);
-        if if cx.me == COUNTER { is_on } else { !is_on && self.0 == 0 } {
-            self.0 = self.0 + 1;
+        let flips = if cx.me == COUNTER { is_on } else { !is_on && self.0 == 0 };
+        if flips {
+            self.0 += 1;
             is_on = !is_on;
             cx.say(if is_on {
                 format!("turns it on, on day {day}")

@@ -144,7 +144,7 @@ impl Plot {
             let width = text_width(&series.name) + 2 * LINE;
             if left > 0 && left + width > SIZE.0 {
                 left = 0;
-                line = line + 1;
+                line += 1;
             }
             left += width;
             (left - width, line)

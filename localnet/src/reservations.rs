@@ -231,9 +231,11 @@ fn parse_line(line: &str, now_ms: u64, reserved: &mut Reserved) -> Option<()> {
     };
     let fields: Vec<&str> = line.split(' ').collect();
     match fields[..] {
-        ["spent", coin, until] => drop(reserved.coins.insert(point(coin)?, end(until, SENT)?)),
+        ["spent", coin, until] => {
+            reserved.coins.insert(point(coin)?, end(until, SENT)?);
+        }
         ["created", coin, until] => {
-            drop(reserved.created.insert(point(coin)?, end(until, CREATED)?))
+            reserved.created.insert(point(coin)?, end(until, CREATED)?);
         }
         ["load", payer, first, since, until] => {
             let since = Height(since.parse().ok()?);

@@ -102,7 +102,7 @@ impl Replica for Node {
                     return;
                 };
                 open.newest = open.newest.max(version);
-                open.answers = open.answers + 1;
+                open.answers += 1;
                 if open.answers == size("r", cx.setup) {
                     open.on_read_quorum(ticket, cx);
                 }
