@@ -49,7 +49,14 @@ fn prose(id: &str, text: &str) -> Value {
 }
 
 fn code(id: &str, text: &str) -> Value {
-    json!({ "cell_type": "code", "execution_count": null, "id": id, "metadata": {}, "outputs": [], "source": text })
+    json!({
+        "cell_type": "code",
+        "execution_count": null,
+        "id": id,
+        "metadata": {},
+        "outputs": [],
+        "source": text,
+    })
 }
 
 /// Escapes a text for Markdown and HTML, and puts it on one line. A leading dash is not escaped and

@@ -92,7 +92,13 @@ async fn main() -> ExitCode {
         network.stop_after(async |network| measure(network, &options).await).await
     };
     tokio::select! {
-        result = run => result.inspect_err(|error| eprintln!("error: {error}")).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS),
+        result = run => match result {
+            Ok(()) => ExitCode::SUCCESS,
+            Err(error) => {
+                eprintln!("error: {error}");
+                ExitCode::FAILURE
+            }
+        },
         // The peers end with this process.
         _ = tokio::signal::ctrl_c() => ExitCode::from(130),
     }

@@ -152,8 +152,9 @@ impl Network {
         }
         self.wait_ready(&all, limit, |ready| on_progress(StartProgress::Starting { ready }))
             .await?;
+        let on_connecting = |now| on_progress(StartProgress::Connecting(now));
         tokio::select! {
-            connected = self.wait_connected(&all, limit, |now| on_progress(StartProgress::Connecting(now))) => connected,
+            connected = self.wait_connected(&all, limit, on_connecting) => connected,
             stopped = self.wait_any_stopped() => {
                 let peer = self.peers()[stopped].name.clone();
                 Err(LocalnetError::PeerStopped { peer, log: self.log_tail(stopped) })

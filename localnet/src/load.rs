@@ -147,8 +147,9 @@ pub async fn run(
         targets,
         plan,
     };
+    let clients = run_clients(Arc::new(common), peer.status.tip, pools, out, stop, on_progress);
     let report = tokio::select! {
-        report = run_clients(Arc::new(common), peer.status.tip, pools, out, stop, on_progress) => report,
+        report = clients => report,
         never = reservations.renew(&claim) => match never {},
     };
     // Otherwise the claim ends by itself.

@@ -56,7 +56,8 @@ impl Spender<'_> {
             result = self.try_until_accepted(build, &sent) => result,
             () = interrupt => Err(match sent.get() {
                 Some(id) => {
-                    LocalnetError::UnknownResult { id, reason: "interrupted before the peer answered".to_owned() }
+                    let reason = "interrupted before the peer answered".to_owned();
+                    LocalnetError::UnknownResult { id, reason }
                 }
                 None => LocalnetError::Interrupted,
             }),

@@ -15,17 +15,35 @@ impl Diagram {
         let nodes: Vec<Value> =
             self.names[..self.lanes()].iter().map(|name| json!({ "name": name })).collect();
         let mut records = vec![json!({
-            "event": "network", "format": 1, "name": name, "about": about, "is_simulated": true, "engine": "none",
-            "block_time_ms": 0, "speed": SPEED, "nodes": nodes, "wallets": [], "modes": [], "behaviours": [], "scenario": "",
+            "event": "network",
+            "format": 1,
+            "name": name,
+            "about": about,
+            "is_simulated": true,
+            "engine": "none",
+            "block_time_ms": 0,
+            "speed": SPEED,
+            "nodes": nodes,
+            "wallets": [],
+            "modes": [],
+            "behaviours": [],
+            "scenario": "",
             "theory": [],
         })];
         let links: BTreeSet<(usize, usize)> =
             self.steps.iter().filter_map(|step| step.sender().zip(step.node)).collect();
-        let link = |(node, peer): (usize, usize)| json!({ "event": "connection", "time_ms": 0, "node": node, "peer": peer, "up": true });
         records.extend((0..self.lanes()).map(
             |node| json!({ "event": "state", "time_ms": 0, "node": node, "state": "running" }),
         ));
-        records.extend(links.into_iter().filter(|(from, to)| from != to).map(link));
+        for (node, peer) in links.into_iter().filter(|(from, to)| from != to) {
+            records.push(json!({
+                "event": "connection",
+                "time_ms": 0,
+                "node": node,
+                "peer": peer,
+                "up": true,
+            }));
+        }
         records.extend(self.steps.iter().map(|step| self.record(step)));
         let end = self.steps.last().map_or(0.0, |step| step.time_ms) + 1.0;
         records.push(json!({ "event": "end", "time_ms": end, "text": "The run is over" }));
@@ -34,8 +52,18 @@ impl Diagram {
 
     fn record(&self, step: &Step) -> Value {
         let Step { time_ms, node, text, .. } = step;
-        let state = |state: &str| json!({ "event": "state", "time_ms": time_ms, "node": node, "state": state });
-        let story = |text: String| json!({ "event": "story", "time_ms": time_ms, "node": node.filter(|it| *it < self.lanes()), "text": text });
+        let state = |state: &str| {
+            json!({
+                "event": "state",
+                "time_ms": time_ms,
+                "node": node,
+                "state": state,
+            })
+        };
+        let story = |text: String| {
+            let node = node.filter(|node| *node < self.lanes());
+            json!({ "event": "story", "time_ms": time_ms, "node": node, "text": text })
+        };
         match step.kind {
             StepKind::Crash => state("stopped"),
             StepKind::Lost { from } => story(format!("From {}: {text}", self.names[from])),
@@ -45,7 +73,16 @@ impl Diagram {
                 } else {
                     text.split(['(', ' ']).next().unwrap_or_default()
                 };
-                json!({ "event": "receive", "time_ms": time_ms, "node": node, "from": from, "sent_ms": sent_ms, "kind": kind, "text": text, "bytes": 0 })
+                json!({
+                    "event": "receive",
+                    "time_ms": time_ms,
+                    "node": node,
+                    "from": from,
+                    "sent_ms": sent_ms,
+                    "kind": kind,
+                    "text": text,
+                    "bytes": 0,
+                })
             }
             StepKind::Restart => state("running"),
             StepKind::Story => story(self.caption(step)),

@@ -97,7 +97,8 @@ fn a_job_has_a_task_for_each_pending_run_and_a_run_without_an_outcome_counts_as_
     let script =
         fs::read_to_string(folder.path().join("slurm.sh")).expect("the job's script was written");
     let call = format!(
-        "exec '/opt/it'\\''s synod' run --resume '{path}' --part \"$SLURM_ARRAY_TASK_ID/8\" --jobs 1\n"
+        "exec '/opt/it'\\''s synod' run --resume '{path}' --part \"$SLURM_ARRAY_TASK_ID/8\" \
+         --jobs 1\n"
     );
     assert!(script.ends_with(&call), "{script}");
 
@@ -117,7 +118,8 @@ fn a_job_has_a_task_for_each_pending_run_and_a_run_without_an_outcome_counts_as_
         "squeue",
         &format!(
             "echo \"$@\" > {flag}.arguments; \
-             test -e {flag} && echo 'slurm_load_jobs error: Invalid job id specified' >&2 && exit 1; \
+             test -e {flag} && echo 'slurm_load_jobs error: Invalid job id specified' >&2 \
+             && exit 1; \
              touch {flag}; echo 'CLUSTER: here'; echo RUNNING"
         ),
     );
@@ -167,7 +169,7 @@ fn a_job_continues_if_no_process_follows_it_and_an_unreachable_controller_is_an_
     );
     let refused = slurm.submit(&folder, &runs, Platform::Real).expect_err("`sbatch` fails");
     assert!(
-        matches!(&refused, ExperimentError::Slurm(message) if message.contains("invalid partition")),
+        matches!(&refused, ExperimentError::Slurm(text) if text.contains("invalid partition")),
         "{refused}"
     );
     assert_eq!(SlurmJob::load(&folder).expect("a missing file is not an error"), None);

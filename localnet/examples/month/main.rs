@@ -68,7 +68,12 @@ struct Options {
     #[arg(long, default_value = "pow", value_parser = ["pbft", "pos", "pow"])]
     consensus: String,
     /// The number of peers
-    #[arg(long, value_name = "N", default_value_t = 5, value_parser = clap::value_parser!(u16).range(4..=50))]
+    #[arg(
+        long,
+        value_name = "N",
+        default_value_t = 5,
+        value_parser = clap::value_parser!(u16).range(4..=50)
+    )]
     nodes: u16,
     /// The number of payments per second
     #[arg(long, default_value_t = 50.0)]

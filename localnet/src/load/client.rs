@@ -113,7 +113,9 @@ pub(super) async fn run(
         tokio::select! {
             biased;
             _ = stop.wait_for(|stop| *stop) => break,
-            Some(submission) = sender.in_flight.next(), if !sender.in_flight.is_empty() => sender.on_answer(submission),
+            Some(submission) = sender.in_flight.next(), if !sender.in_flight.is_empty() => {
+                sender.on_answer(submission);
+            }
             Some(step) = steps.recv() => sender.on_step(&step),
             () = tokio::time::sleep_until(next_due.unwrap_or(deadline)) => match upcoming.next() {
                 Some(number) => sender.waiting.push_back(number),

@@ -54,7 +54,11 @@ impl Access {
         let path = config.data.join(TOKEN_FILE);
         let token = load_token(&path)?;
         if is_remote {
-            tracing::info!(address = %config.api, token = %path.display(), "other machines can use the API with the token");
+            tracing::info!(
+                address = %config.api,
+                token = %path.display(),
+                "other machines can use the API with the token"
+            );
         }
         Ok(Self { token: Some(Sha256::digest(token).into()), ..access })
     }

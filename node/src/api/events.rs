@@ -33,11 +33,20 @@ use super::{Api, chain_events, observations};
     tag = "events",
     params(EventsQuery),
     responses(
-        (status = 200, description = "An endless stream", body = ApiEvent, content_type = "text/event-stream"),
+        (
+            status = 200,
+            description = "An endless stream",
+            body = ApiEvent,
+            content_type = "text/event-stream"
+        ),
         (status = 400, description = "Invalid query", body = ErrorBody),
         (status = 404, description = "No such block: `unknown_block`", body = ErrorBody),
         (status = 409, description = "A light peer: `light`", body = ErrorBody),
-        (status = 410, description = "This peer has deleted the next block: `pruned`", body = ErrorBody)
+        (
+            status = 410,
+            description = "This peer has deleted the next block: `pruned`",
+            body = ErrorBody
+        )
     )
 )]
 pub(super) async fn events(

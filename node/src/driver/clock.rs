@@ -75,8 +75,11 @@ impl Clock {
             return;
         }
         self.refusal_logged_at = Some(Instant::now());
-        tracing::warn!(%peer, "refused a block whose time is ahead of this machine's clock; it is accepted when its time \
-            has come. Compare the clocks of both machines");
+        tracing::warn!(
+            %peer,
+            "refused a block whose time is ahead of this machine's clock; it is accepted when its \
+             time has come. Compare the clocks of both machines"
+        );
     }
 
     /// Advances to `instant` of the monotonic clock. Returns the lead over the wall clock, which

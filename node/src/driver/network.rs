@@ -221,7 +221,11 @@ impl Engine {
         let faults = self.peer_table.count_fault(&peer);
         // The count is 0 for senders that are not peers, such as other libp2p programs.
         if (1..=FAULTS_LOGGED_MAX).contains(&faults) {
-            tracing::warn!(%peer, %reason, "rejected a message that no honest peer of this version sends");
+            tracing::warn!(
+                %peer,
+                %reason,
+                "rejected a message that no honest peer of this version sends"
+            );
         } else {
             tracing::debug!(%peer, %reason, "rejected");
         }

@@ -76,8 +76,9 @@ impl Engine {
             tracing::warn!(
                 %peer,
                 height = next.0,
-                "a peer does not have the block that this node needs next. If all peers have pruned it, this node cannot \
-                 catch up: connect it to a peer that runs without `prune`"
+                "a peer does not have the block that this node needs next. If all peers have \
+                 pruned it, this node cannot catch up: connect it to a peer that runs without \
+                 `prune`"
             );
         }
     }

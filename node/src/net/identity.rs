@@ -34,7 +34,10 @@ pub enum IdentityError {
         got: usize,
     },
     /// Other users can read the file.
-    #[error("the key file {} can be read by other users (mode {mode:o}); run `chmod 600` on it", path.display())]
+    #[error(
+        "the key file {} can be read by other users (mode {mode:o}); run `chmod 600` on it",
+        path.display()
+    )]
     Mode {
         /// The file.
         path: PathBuf,

@@ -122,8 +122,8 @@ impl Session {
             biased;
             () = all_connections_closed(&mut closed_connections) => Err(SessionEnd::Closed),
             result = timeout(OPEN_TIMEOUT, self.open_both()) => {
-                let timed_out = SessionEnd::NoStream("the peer did not open its frame stream in time");
-                result.unwrap_or(Err(timed_out))
+                let reason = "the peer did not open its frame stream in time";
+                result.unwrap_or(Err(SessionEnd::NoStream(reason)))
             }
         };
         let (outbound, inbound) = match result {
@@ -332,9 +332,13 @@ impl Reader {
             self.closed_connections.mark_unchanged();
             let refusal = tokio::select! {
                 biased;
-                refusal = read_all(&self.entry, self.frame_bytes_max, &self.events, &self.metrics, &mut stream) => {
-                    refusal
-                }
+                refusal = read_all(
+                    &self.entry,
+                    self.frame_bytes_max,
+                    &self.events,
+                    &self.metrics,
+                    &mut stream,
+                ) => refusal,
                 // The peer may notice first that this stream is broken, and then opens a new one.
                 newer = self.inbound.recv() => match newer {
                     Some(newer) => { stream = newer; continue }

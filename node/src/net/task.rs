@@ -97,7 +97,11 @@ impl Task {
                 Some((peer, stream)) = streams.recv() => self.on_stream(peer, stream),
                 Some(peer) = self.up_notifications.1.recv() => self.on_up(&peer),
                 Some(ended) = self.sessions.join_next() => self.on_session_end(ended),
-                is_engine_running = self.event_queue.forward_next() => if !is_engine_running { return },
+                is_engine_running = self.event_queue.forward_next() => {
+                    if !is_engine_running {
+                        return;
+                    }
+                }
                 _ = ticks.tick() => self.on_tick(Instant::now()),
             }
         }

@@ -71,8 +71,11 @@ impl Store {
         let key = ReplicaRecord::snapshot_key();
         let stored = records.get(&key.to_bytes()).map_err(storage)?;
         let stored = stored.map(|bytes| decode(&key, bytes.value())).transpose()?;
-        if !matches!(stored, Some(Record::Replica(ReplicaRecord::Snapshot(stored))) if *stored == *snapshot)
-        {
+        let is_stored = matches!(
+            stored,
+            Some(Record::Replica(ReplicaRecord::Snapshot(stored))) if *stored == *snapshot
+        );
+        if !is_stored {
             return Ok(None);
         }
         let names_owner =

@@ -166,7 +166,10 @@ fn another_peers_store_is_refused() {
     let expected = Bytes([1; 32]);
     let got = Bytes([8; 32]);
     assert!(
-        matches!(refusal, StoreError::OtherPeer { expected: e, got: g } if e == expected && g == got),
+        matches!(
+            refusal,
+            StoreError::OtherPeer { expected: e, got: g } if e == expected && g == got
+        ),
         "{refusal:?}"
     );
 }

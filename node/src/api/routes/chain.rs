@@ -91,9 +91,22 @@ pub(in crate::api) async fn tree(
     responses(
         (status = 200, description = "The block", body = BlockInfo),
         (status = 400, description = "Neither an id nor a height", body = ErrorBody),
-        (status = 404, description = "No such block: `unknown_block`; or no peer has sent it to this light peer: `unread`", body = ErrorBody),
-        (status = 409, description = "A light peer without an overlay to find blocks: `no_overlay`", body = ErrorBody),
-        (status = 410, description = "This peer has deleted the old block: `pruned`", body = ErrorBody),
+        (
+            status = 404,
+            description = "No such block: `unknown_block`; or no peer has sent it to this light \
+                peer: `unread`",
+            body = ErrorBody
+        ),
+        (
+            status = 409,
+            description = "A light peer without an overlay to find blocks: `no_overlay`",
+            body = ErrorBody
+        ),
+        (
+            status = 410,
+            description = "This peer has deleted the old block: `pruned`",
+            body = ErrorBody
+        ),
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]

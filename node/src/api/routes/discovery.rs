@@ -35,7 +35,11 @@ const HOLDER: HeaderName = HeaderName::from_static("synod-holder");
     path = "/v1/overlays",
     tag = "overlays",
     responses(
-        (status = 200, description = "The overlays that the peer takes part in", body = OverlaysInfo),
+        (
+            status = 200,
+            description = "The overlays that the peer takes part in",
+            body = OverlaysInfo
+        ),
         (status = 409, description = "The peer is in no overlay: `no_overlay`", body = ErrorBody),
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
@@ -57,7 +61,11 @@ pub(in crate::api) async fn overlays(
         (status = 409, description = "The peer is in no overlay: `no_overlay`", body = ErrorBody),
         (status = 422, description = "Invalid question", body = ErrorBody),
         (status = 503, description = "The node is stopping", body = ErrorBody),
-        (status = 504, description = "The search has not ended in time: `silence`", body = ErrorBody)
+        (
+            status = 504,
+            description = "The search has not ended in time: `silence`",
+            body = ErrorBody
+        )
     )
 )]
 pub(in crate::api) async fn find(
@@ -96,7 +104,11 @@ pub(in crate::api) async fn find(
         (status = 409, description = "The peer is in no overlay: `no_overlay`", body = ErrorBody),
         (status = 422, description = "The mode has no routing table", body = ErrorBody),
         (status = 503, description = "The node is stopping", body = ErrorBody),
-        (status = 504, description = "The lookup has not ended in time: `silence`", body = ErrorBody)
+        (
+            status = 504,
+            description = "The lookup has not ended in time: `silence`",
+            body = ErrorBody
+        )
     )
 )]
 pub(in crate::api) async fn lookup(
@@ -135,8 +147,17 @@ pub(in crate::api) async fn lookup(
     tag = "overlays",
     request_body = FetchRequest,
     responses(
-        (status = 200, description = "The content", body = Vec<u8>, content_type = "application/octet-stream"),
-        (status = 404, description = "None of the holders has sent it: `unfetched`", body = ErrorBody),
+        (
+            status = 200,
+            description = "The content",
+            body = Vec<u8>,
+            content_type = "application/octet-stream"
+        ),
+        (
+            status = 404,
+            description = "None of the holders has sent it: `unfetched`",
+            body = ErrorBody
+        ),
         (status = 409, description = "The peer is in no overlay: `no_overlay`", body = ErrorBody),
         (status = 422, description = "Invalid item or peer id", body = ErrorBody),
         (status = 503, description = "The node is stopping", body = ErrorBody)
@@ -196,7 +217,12 @@ pub(in crate::api) async fn items(State(api): State<Api>) -> Result<Json<Vec<Ite
     request_body(content = Vec<u8>, content_type = "application/octet-stream"),
     responses(
         (status = 201, description = "The item is on disk and will be published", body = ItemInfo),
-        (status = 409, description = "The peer is in no overlay: `no_overlay`; or it shares the maximum number of items: `full`", body = ErrorBody),
+        (
+            status = 409,
+            description = "The peer is in no overlay: `no_overlay`; or it shares the maximum \
+                number of items: `full`",
+            body = ErrorBody
+        ),
         (status = 413, description = "The content is too long", body = ErrorBody),
         (status = 422, description = "Invalid name, or empty content", body = ErrorBody),
         (status = 503, description = "The node is stopping", body = ErrorBody)
@@ -232,9 +258,18 @@ pub(in crate::api) async fn add_item(
     tag = "overlays",
     params(("hash" = String, Path, description = "The SHA-256 of the content")),
     responses(
-        (status = 200, description = "The content", body = Vec<u8>, content_type = "application/octet-stream"),
+        (
+            status = 200,
+            description = "The content",
+            body = Vec<u8>,
+            content_type = "application/octet-stream"
+        ),
         (status = 400, description = "Not a hash", body = ErrorBody),
-        (status = 404, description = "The peer does not share it: `unknown_item`", body = ErrorBody),
+        (
+            status = 404,
+            description = "The peer does not share it: `unknown_item`",
+            body = ErrorBody
+        ),
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
@@ -255,7 +290,11 @@ pub(in crate::api) async fn item(
     responses(
         (status = 204, description = "The item is no longer shared"),
         (status = 400, description = "Not a hash", body = ErrorBody),
-        (status = 404, description = "The peer does not share it: `unknown_item`", body = ErrorBody),
+        (
+            status = 404,
+            description = "The peer does not share it: `unknown_item`",
+            body = ErrorBody
+        ),
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]

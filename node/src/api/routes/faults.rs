@@ -35,8 +35,16 @@ pub(in crate::api) async fn faults(State(api): State<Api>) -> Result<Json<Faults
     request_body = Faults,
     responses(
         (status = 200, description = "The new faults", body = Faults),
-        (status = 403, description = "The node's configuration does not allow fault injection", body = ErrorBody),
-        (status = 422, description = "An invalid peer id or value, or link faults without TCP", body = ErrorBody),
+        (
+            status = 403,
+            description = "The node's configuration does not allow fault injection",
+            body = ErrorBody
+        ),
+        (
+            status = 422,
+            description = "An invalid peer id or value, or link faults without TCP",
+            body = ErrorBody
+        ),
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]

@@ -27,9 +27,24 @@ use crate::play::{MineError, MineOrder, PlayRequest};
     responses(
         (status = 200, description = "The new blocks", body = Mined),
         (status = 400, description = "Invalid JSON", body = ErrorBody),
-        (status = 409, description = "Not a network to play with (`no_play`), no payment waits for the validators (`no_payments`), or this peer's wallet would lose its stake (`already_signed`)", body = ErrorBody),
-        (status = 422, description = "Too many blocks, an unknown parent, or an invalid payment", body = ErrorBody),
-        (status = 503, description = "The node is stopping or reorganising, or the validators have not decided yet: `undecided`", body = ErrorBody)
+        (
+            status = 409,
+            description = "Not a network to play with (`no_play`), no payment waits for the \
+                validators (`no_payments`), or this peer's wallet would lose its stake \
+                (`already_signed`)",
+            body = ErrorBody
+        ),
+        (
+            status = 422,
+            description = "Too many blocks, an unknown parent, or an invalid payment",
+            body = ErrorBody
+        ),
+        (
+            status = 503,
+            description = "The node is stopping or reorganising, or the validators have not \
+                decided yet: `undecided`",
+            body = ErrorBody
+        )
     )
 )]
 pub(in crate::api) async fn mine(

@@ -31,12 +31,25 @@ use crate::handle::{Acknowledged, ChainView, SubmitError, View};
     responses(
         (status = 202, description = "The payment is on this peer's disk", body = Submitted),
         (status = 400, description = "Invalid JSON", body = ErrorBody),
-        (status = 409, description = "Contradicts this peer's current state: `tx_conflict`, …", body = ErrorBody),
+        (
+            status = 409,
+            description = "Contradicts this peer's current state: `tx_conflict`, …",
+            body = ErrorBody
+        ),
         (status = 413, description = "The payment is too long", body = ErrorBody),
         (status = 415, description = "Not sent as JSON", body = ErrorBody),
-        (status = 422, description = "Invalid payment: `malformed`, `tx_signature`, …", body = ErrorBody),
+        (
+            status = 422,
+            description = "Invalid payment: `malformed`, `tx_signature`, …",
+            body = ErrorBody
+        ),
         (status = 429, description = "Too many unconfirmed payments", body = ErrorBody),
-        (status = 503, description = "The node is loading or stopping, or it stopped before the result was known: `unknown_result`", body = ErrorBody)
+        (
+            status = 503,
+            description = "The node is loading or stopping, or it stopped before the result was \
+                known: `unknown_result`",
+            body = ErrorBody
+        )
     )
 )]
 pub(in crate::api) async fn submit(
@@ -66,7 +79,11 @@ pub(in crate::api) async fn submit(
         (status = 400, description = "Invalid JSON", body = ErrorBody),
         (status = 413, description = "The body is too long", body = ErrorBody),
         (status = 415, description = "Not sent as JSON", body = ErrorBody),
-        (status = 422, description = "Not a list of strings, or too many payments", body = ErrorBody)
+        (
+            status = 422,
+            description = "Not a list of strings, or too many payments",
+            body = ErrorBody
+        )
     )
 )]
 pub(in crate::api) async fn submit_batch(
@@ -111,9 +128,22 @@ pub(in crate::api) async fn submit_batch(
     responses(
         (status = 200, description = "The transaction", body = TransactionInfo),
         (status = 400, description = "Not an id", body = ErrorBody),
-        (status = 404, description = "No such transaction: `unknown_transaction`; or no peer has sent it to this light peer: `unread`", body = ErrorBody),
-        (status = 409, description = "A light peer without an overlay to find transactions: `no_overlay`", body = ErrorBody),
-        (status = 503, description = "The node is stopping, or loading its chain or reorganising: `unsettled`", body = ErrorBody)
+        (
+            status = 404,
+            description = "No such transaction: `unknown_transaction`; or no peer has sent it to \
+                this light peer: `unread`",
+            body = ErrorBody
+        ),
+        (
+            status = 409,
+            description = "A light peer without an overlay to find transactions: `no_overlay`",
+            body = ErrorBody
+        ),
+        (
+            status = 503,
+            description = "The node is stopping, or loading its chain or reorganising: `unsettled`",
+            body = ErrorBody
+        )
     )
 )]
 pub(in crate::api) async fn transaction(
@@ -142,7 +172,11 @@ pub(in crate::api) async fn transaction(
         (status = 200, description = "Balance and coins", body = AddressInfo),
         (status = 400, description = "Not an address", body = ErrorBody),
         (status = 409, description = "A light peer: `light`", body = ErrorBody),
-        (status = 503, description = "The node is stopping, or loading its chain: `unsettled`", body = ErrorBody)
+        (
+            status = 503,
+            description = "The node is stopping, or loading its chain: `unsettled`",
+            body = ErrorBody
+        )
     )
 )]
 pub(in crate::api) async fn address(
@@ -214,11 +248,19 @@ pub(in crate::api) async fn mempool(
     tag = "transactions",
     request_body = SubmitRequest,
     responses(
-        (status = 200, description = "Whether the payment would be accepted, with its fee or the reason", body = CheckedPayment),
+        (
+            status = 200,
+            description = "Whether the payment would be accepted, with its fee or the reason",
+            body = CheckedPayment
+        ),
         (status = 400, description = "Invalid JSON", body = ErrorBody),
         (status = 409, description = "A light peer: `light`", body = ErrorBody),
         (status = 422, description = "Not a payment: `malformed`", body = ErrorBody),
-        (status = 503, description = "The node is stopping, or loading its chain: `unsettled`", body = ErrorBody)
+        (
+            status = 503,
+            description = "The node is stopping, or loading its chain: `unsettled`",
+            body = ErrorBody
+        )
     )
 )]
 pub(in crate::api) async fn check(
@@ -298,8 +340,16 @@ pub(in crate::api) async fn check(
     responses(
         (status = 200, description = "The transaction's bytes", body = RawTransaction),
         (status = 400, description = "Not an id", body = ErrorBody),
-        (status = 404, description = "No such transaction: `unknown_transaction`", body = ErrorBody),
-        (status = 503, description = "The node is stopping, or loading its chain or reorganising: `unsettled`", body = ErrorBody)
+        (
+            status = 404,
+            description = "No such transaction: `unknown_transaction`",
+            body = ErrorBody
+        ),
+        (
+            status = 503,
+            description = "The node is stopping, or loading its chain or reorganising: `unsettled`",
+            body = ErrorBody
+        )
     )
 )]
 pub(in crate::api) async fn raw(
@@ -330,7 +380,11 @@ pub(in crate::api) async fn raw(
         (status = 200, description = "The transactions", body = HistoryPage),
         (status = 400, description = "Not an address, or an invalid query", body = ErrorBody),
         (status = 409, description = "A light peer: `light`", body = ErrorBody),
-        (status = 503, description = "The node is stopping, or still reads old blocks: `indexing`", body = ErrorBody)
+        (
+            status = 503,
+            description = "The node is stopping, or still reads old blocks: `indexing`",
+            body = ErrorBody
+        )
     )
 )]
 pub(in crate::api) async fn history(

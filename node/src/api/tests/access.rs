@@ -158,12 +158,30 @@ async fn requests_on_a_socket_are_checked_and_all_errors_have_the_common_format(
     let long = "x".repeat(70_000);
     let cases = [
         ("GET /health HTTP/1.1\r\nhost: attacker.example".to_owned(), "403", "host_forbidden"),
-        ("POST /v1/items?name=x HTTP/1.1\r\nhost: localhost\r\norigin: http://attacker.example\r\ncontent-type: text/plain".to_owned(), "403", "origin_forbidden"),
-        ("POST /v1/find HTTP/1.1\r\nhost: localhost\r\norigin: http://localhost:3000".to_owned(), "401", "token_required"),
+        (
+            "POST /v1/items?name=x HTTP/1.1\r\nhost: localhost\r\n\
+             origin: http://attacker.example\r\ncontent-type: text/plain"
+                .to_owned(),
+            "403",
+            "origin_forbidden",
+        ),
+        (
+            "POST /v1/find HTTP/1.1\r\nhost: localhost\r\norigin: http://localhost:3000".to_owned(),
+            "401",
+            "token_required",
+        ),
         ("GET /v2 HTTP/1.1\r\nhost: localhost".to_owned(), "404", "not_found"),
-        ("GET /v1/items?name=two words HTTP/1.1\r\nhost: localhost".to_owned(), "400", "bad_request"),
+        (
+            "GET /v1/items?name=two words HTTP/1.1\r\nhost: localhost".to_owned(),
+            "400",
+            "bad_request",
+        ),
         (format!("GET /{long} HTTP/1.1\r\nhost: localhost"), "414", "uri_too_long"),
-        (format!("GET / HTTP/1.1\r\n{}host: localhost", "x: y\r\n".repeat(200)), "431", "headers_too_large"),
+        (
+            format!("GET / HTTP/1.1\r\n{}host: localhost", "x: y\r\n".repeat(200)),
+            "431",
+            "headers_too_large",
+        ),
     ];
     for (request, status, expected) in cases {
         let (head, body) =

@@ -18,7 +18,14 @@ async fn faults_are_replaced_shown_and_removed() {
     let wanted = json!({
         "cut": [NEIGHBOUR],
         "default": { "delay_ms": 50, "jitter_ms": 5, "loss": 0.25, "bandwidth_bytes_per_s": 1_000 },
-        "links": { NEIGHBOUR: { "delay_ms": 3_600_000, "jitter_ms": 0, "loss": 1.0, "bandwidth_bytes_per_s": 0 } },
+        "links": {
+            NEIGHBOUR: {
+                "delay_ms": 3_600_000,
+                "jitter_ms": 0,
+                "loss": 1.0,
+                "bandwidth_bytes_per_s": 0
+            }
+        },
         "resting": true
     });
     let (status, body) = node.send("PUT", "/v1/faults", &wanted).await;
