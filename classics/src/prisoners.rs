@@ -84,8 +84,9 @@ impl Process for Node {
             Message::Visit { day, is_on } => (day, is_on),
         };
         cx.report(Fact::Visited);
-        if if cx.me == COUNTER { is_on } else { !is_on && self.0 == 0 } {
-            self.0 = self.0 + 1;
+        let flips = if cx.me == COUNTER { is_on } else { !is_on && self.0 == 0 };
+        if flips {
+            self.0 += 1;
             is_on = !is_on;
             cx.say(if is_on {
                 format!("turns it on, on day {day}")
@@ -101,10 +102,10 @@ impl Process for Node {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        let Some((.., Fact::Spoke { day })) = run.facts.last() else {
+        let Some(Reported { fact: Fact::Spoke { day }, .. }) = run.facts.last() else {
             return Err("the counter never speaks".into());
         };
-        let visitors: BTreeSet<Id> = run.facts.iter().map(|(_, by, _)| *by).collect();
+        let visitors: BTreeSet<Id> = run.facts.iter().map(|report| report.by).collect();
         if let Some(missing) = (COUNTER..run.n).find(|prisoner| !visitors.contains(prisoner)) {
             return Err(format!(
                 "the counter speaks on day {day}, but {} has never been in the room",

@@ -15,6 +15,7 @@ use synod_scenario::measure::{
 };
 use synod_scenario::{Plan, Scenario, Watch};
 
+use crate::config::Section;
 use crate::grid::{GridCell, Workload};
 use crate::knee::{KNEE_METRIC, carried_per_second, find_knee};
 use crate::summary::{Better, Metric, Platform, RunFailure};
@@ -116,19 +117,18 @@ impl Runner for SimulationRunner {
     }
 
     fn metrics(&self, experiment: &Experiment) -> Vec<Metric> {
-        match experiment.workload().0 {
-            "attack" => attack::METRICS.iter().map(metric).collect(),
-            "search" => search::METRICS.iter().map(metric).collect(),
-            _ => {
-                let knee = experiment.knee.is_some().then_some(&KNEE_METRIC);
-                let all = knee
-                    .into_iter()
-                    .chain(&METRICS)
+        match experiment.section() {
+            Section::Attack => attack::METRICS.map(Metric::from).into(),
+            Section::Search => search::METRICS.map(Metric::from).into(),
+            Section::Scenario => {
+                let knee = experiment.knee.is_some().then(|| Metric::from(KNEE_METRIC));
+                let measured = METRICS
+                    .iter()
                     .chain([&RECOVERY])
                     .chain(&CLIENT_METRICS)
                     .chain(&COUNTS)
                     .chain(&THEORY_METRICS);
-                all.map(metric).collect()
+                knee.into_iter().chain(measured.map(metric)).collect()
             }
         }
     }
@@ -149,9 +149,7 @@ impl Runner for SimulationRunner {
         let only_figures = |figures| RunRecord { figures, ..RunRecord::default() };
         let record = match &cell.workload {
             Workload::Attack(attack) => attack.measure(seed, stop)?.map(only_figures),
-            Workload::Chain(scenario) => {
-                measure_scenario(experiment, (cell, scenario), seed, stop)?
-            }
+            Workload::Chain(scenario) => measure_scenario(experiment, cell, scenario, seed, stop)?,
             Workload::Search(search) => search.measure(seed, stop)?.map(only_figures),
         };
         let cost = RunCost {
@@ -167,7 +165,8 @@ impl Runner for SimulationRunner {
 /// same seed, and then measures the cell at the configured share of it.
 fn measure_scenario(
     experiment: &Experiment,
-    (cell, scenario): (&GridCell, &Scenario),
+    cell: &GridCell,
+    scenario: &Scenario,
     seed: u64,
     stop: &AtomicBool,
 ) -> Result<Option<RunRecord>, String> {
@@ -208,7 +207,8 @@ fn measure_scenario(
         let sent = SentMessages { messages: count.messages, bytes: count.bytes };
         (kind.to_owned(), sent)
     });
-    let figures = measured.figures.into_iter().chain(knee_rate.map(|rate| (KNEE_METRIC.0, rate)));
+    let figures =
+        measured.figures.into_iter().chain(knee_rate.map(|rate| (KNEE_METRIC.name, rate)));
     Ok(Some(RunRecord {
         figures: figures.map(|(name, figure)| (name.to_owned(), figure)).collect(),
         sent: sent.collect(),
@@ -244,8 +244,8 @@ pub(crate) fn plan_without_files(scenario: &Scenario, seed: u64) -> Result<Plan,
     scenario.plan(seed, no_files).map_err(|error| error.unplaced().to_string())
 }
 
-/// The description of a metric.
-pub fn metric((name, unit, more_is_better, about): &MetricInfo) -> Metric {
+/// The description of one of the simulator's metrics.
+pub(crate) fn metric((name, unit, more_is_better, about): &MetricInfo) -> Metric {
     let better = match more_is_better {
         None => Better::Neither,
         Some(false) => Better::Less,

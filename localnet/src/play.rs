@@ -6,7 +6,7 @@ use serde::Serialize;
 use synod_ledger::{
     Address, Amount, BlockId, Coin, Height, OutPoint, Output, PaymentBuilder, Tx, TxId,
 };
-use synod_node::api::client::ClientError;
+use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{BlockRef, ChainTime, MineRequest, MinedBlock, TransactionInfo};
 use synod_node::config::MineWhen;
 
@@ -15,6 +15,7 @@ use crate::network::{Network, POLL};
 use crate::payments::{PaymentOrder, PaymentReceipt, pay};
 use crate::reach::ReachablePeer;
 use crate::reservations::Reservations;
+use crate::settings::Consensus;
 use crate::wallets::Wallets;
 
 /// The result of [`reorganise`].
@@ -50,14 +51,14 @@ pub async fn mine(
         match peer.client.mine(request).await {
             Ok(mined) => blocks.extend(mined.blocks),
             Err(ClientError::Api(error))
-                if ["already_signed", "no_payments"].contains(&error.code.as_str()) =>
+                if error.is(ErrorCode::AlreadySigned) || error.is(ErrorCode::NoPayments) =>
             {
                 refusal = Some(peer.error(error.into()));
                 continue;
             }
             Err(error) => return Err(peer.error(error)),
         }
-        if peer.status.chain.engine != "pbft" {
+        if Consensus::of(&peer.status.chain) != Some(Consensus::Pbft) {
             break;
         }
     }
@@ -116,7 +117,7 @@ pub async fn reorganise(
     replaced: Option<TxId>,
 ) -> Result<Reorganised, LocalnetError> {
     let first = peers.first().ok_or(LocalnetError::TooFewPeers { wanted: 1, running: 0 })?;
-    if first.status.chain.engine == "pbft" {
+    if Consensus::of(&first.status.chain) == Some(Consensus::Pbft) {
         let what =
             "the blocks of pBFT are final; use `synod snapshot revert` to go back".to_owned();
         return Err(LocalnetError::Check { what });
@@ -265,7 +266,7 @@ async fn mine_anywhere(
                     .next()
                     .ok_or(LocalnetError::Check { what: "no block was made".to_owned() });
             }
-            Err(ClientError::Api(error)) if error.code == "already_signed" => {
+            Err(ClientError::Api(error)) if error.is(ErrorCode::AlreadySigned) => {
                 refusal = Some(peer.error(error.into()))
             }
             Err(error) => return Err(peer.error(error)),

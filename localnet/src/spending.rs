@@ -9,7 +9,7 @@ use std::time::Duration;
 use synod_ledger::{
     Amount, Coin, OutPoint, Output, OutputKind, PaymentBuilder, PaymentError, Tx, TxId,
 };
-use synod_node::api::client::ClientError;
+use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{AddressQuery, CoinInfo};
 use tokio::time::Instant;
 
@@ -56,7 +56,8 @@ impl Spender<'_> {
             result = self.try_until_accepted(build, &sent) => result,
             () = interrupt => Err(match sent.get() {
                 Some(id) => {
-                    LocalnetError::UnknownResult { id, reason: "interrupted before the peer answered".to_owned() }
+                    let reason = "interrupted before the peer answered".to_owned();
+                    LocalnetError::UnknownResult { id, reason }
                 }
                 None => LocalnetError::Interrupted,
             }),
@@ -230,10 +231,15 @@ fn is_shortage(error: &LocalnetError) -> bool {
 
 fn refusal(error: &ClientError) -> Refusal {
     let ClientError::Api(error) = error else { return Refusal::Final };
-    match error.code.as_str() {
-        "too_many" => Refusal::ChainTooLong,
-        "tx_conflict" | "tx_immature" | "tx_missing_coin" | "unsettled" => Refusal::Outdated,
-        _ => Refusal::Final,
+    match error.known_code() {
+        Some(ErrorCode::TooMany) => Refusal::ChainTooLong,
+        Some(
+            ErrorCode::TxConflict
+            | ErrorCode::TxImmature
+            | ErrorCode::TxMissingCoin
+            | ErrorCode::Unsettled,
+        ) => Refusal::Outdated,
+        Some(_) | None => Refusal::Final,
     }
 }
 

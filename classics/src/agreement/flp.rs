@@ -24,6 +24,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     claim: "a scheduler can keep a consensus protocol undecided for as long as one looks, and yet \
             deliver every message",
     always: "--delay 1ms",
+    has_one_schedule: true,
     excluded: |setup| {
         let is_other =
             setup.faults != Setup::calm(setup.classic, 0).faults || setup.is("scheduler", "random");
@@ -49,7 +50,7 @@ pub(crate) const CLASSIC: Classic = Classic {
         figure: "decisions",
         formula: "0",
         theory: |_| 0.0,
-        axis: "stages",
+        axis: Axis::Param("stages"),
         values: &[10, 100, 1_000],
         ..Cost::EXACT
     }],
@@ -236,7 +237,7 @@ impl Process for Node {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        if let Some((at, by, value)) = run.facts.first() {
+        if let Some(Reported { at, by, fact: value }) = run.facts.first() {
             return Err(format!(
                 "{} decides {value} after {}",
                 run.name(*by),
@@ -244,7 +245,10 @@ impl Process for Node {
             ));
         }
         if let Some((_, Self::Scheduler(copy, ..))) = run.correct().next() {
-            let is_as_planned = |(id, node): (Id, &Self)| matches!(node, Self::Process(it) if *it == copy.processes[id - 1]);
+            let is_as_planned = |(id, node): (Id, &Self)| match node {
+                Self::Process(process) => *process == copy.processes[id - 1],
+                Self::Scheduler(..) => false,
+            };
             ensure(run.correct().skip(1).all(is_as_planned), || {
                 "messages have not arrived as scheduled".into()
             })?;

@@ -15,6 +15,7 @@ pub(crate) const CLASSIC: Classic = Classic {
     file: file!(),
     claim: "two proposers that keep overtaking each other choose nothing, although nothing fails",
     always: "--delay 10ms --set patience=30",
+    has_one_schedule: true,
     excluded: |setup| {
         let is_the_duel =
             setup.faults == Setup::calm(setup.classic, 0).faults && setup.is("patience", "30");
@@ -40,7 +41,7 @@ fn judge(run: &Run<Node>) -> Finding {
     if let Some((ballot, value)) = chosen(run).first() {
         return Err(format!("the duel ends: {value} is chosen in ballot {ballot}"));
     }
-    let ballots = run.facts.iter().filter(|(.., fact)| matches!(fact, Fact::Began)).count();
+    let ballots = run.facts.iter().filter(|report| matches!(report.fact, Fact::Began)).count();
     Ok(Seen::new(format!(
         "{} in {}, and nothing is chosen",
         count(ballots, "ballot"),

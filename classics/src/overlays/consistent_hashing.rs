@@ -46,7 +46,7 @@ pub(crate) const CLASSIC: Classic = Classic {
             formula: "√((n − 1)/(nv + 1)), with 16 servers",
             theory: |v| (15.0 / (16.0 * v + 1.0)).sqrt(),
             bound: Bound::About(0.15),
-            axis: "v",
+            axis: Axis::Param("v"),
             values: &[1, 4, 16, 64],
             options: "--nodes 16",
             seeds: 50,
@@ -143,9 +143,9 @@ impl Process for Server {
     }
 
     fn judge(run: &Run<Self>) -> Finding {
-        let moved: usize = run.facts.iter().map(|(.., keys)| keys).sum();
+        let moved: usize = run.facts.iter().map(|report| report.fact).sum();
         let needless: usize =
-            run.facts.iter().filter(|(_, to, _)| *to != NEWCOMER).map(|(.., keys)| keys).sum();
+            run.facts.iter().filter(|report| report.by != NEWCOMER).map(|report| report.fact).sum();
         ensure(needless == 0, || {
             format!("{moved} of {KEYS} keys move, {needless} of them between old servers")
         })?;

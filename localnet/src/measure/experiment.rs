@@ -11,7 +11,7 @@ use synod_experiment::Experiment;
 use synod_experiment::grid::{GridCell, Workload};
 use synod_experiment::knee::{KNEE_METRIC, find_knee};
 use synod_experiment::record::{
-    RunCost, RunRecord, Runner, SentMessages, SimulationRunner, computer_name, metric,
+    RunCost, RunRecord, Runner, SentMessages, SimulationRunner, computer_name,
 };
 use synod_experiment::summary::{Metric, Platform};
 use synod_machine::MessageCount;
@@ -44,13 +44,8 @@ impl Runner for RealPeers {
 
     fn metrics(&self, experiment: &Experiment) -> Vec<Metric> {
         if experiment.search.is_empty() {
-            return experiment
-                .knee
-                .map(|_| &KNEE_METRIC)
-                .into_iter()
-                .chain(&METRICS)
-                .map(metric)
-                .collect();
+            let knee = experiment.knee.map(|_| KNEE_METRIC);
+            return knee.into_iter().chain(METRICS).map(Metric::from).collect();
         }
         // The figures of the simulator, without the distribution of load and the messages for
         // publishing, which nodes do not report.
@@ -60,9 +55,9 @@ impl Runner for RealPeers {
             .metrics(experiment)
             .into_iter()
             .filter(|metric| is_reported(&metric.name));
-        common
-            .chain(METRICS.iter().filter(|(name, ..)| PROCESS_METRICS.contains(name)).map(metric))
-            .collect()
+        let of_processes =
+            METRICS.into_iter().filter(|metric| PROCESS_METRICS.contains(&metric.name));
+        common.chain(of_processes.map(Metric::from)).collect()
     }
 
     /// One, because two networks on one machine would disturb each other's measurements.
@@ -84,7 +79,7 @@ impl Runner for RealPeers {
             let first_rate = scenario.load.as_ref().and_then(|load| load.rate).unwrap_or(1.0);
             knee_rate = find_knee(knee, first_rate, |rate| {
                 let Some(Measured { figures, .. }) =
-                    self.measure(experiment, (cell, seed), Some(rate), stop)?
+                    self.measure(experiment, cell, seed, Some(rate), stop)?
                 else {
                     return Ok(None);
                 };
@@ -98,11 +93,11 @@ impl Runner for RealPeers {
         }
         let rate = experiment.knee.zip(knee_rate).map(|(knee, rate)| knee.share * rate);
         let Some(Measured { figures, sent, cpu_seconds }) =
-            self.measure(experiment, (cell, seed), rate, stop)?
+            self.measure(experiment, cell, seed, rate, stop)?
         else {
             return Ok(None);
         };
-        let figures = figures.into_iter().chain(knee_rate.map(|rate| (KNEE_METRIC.0, rate)));
+        let figures = figures.into_iter().chain(knee_rate.map(|rate| (KNEE_METRIC.name, rate)));
         let figures = figures.map(|(name, figure)| (name.to_owned(), figure)).collect();
         let sent = sent.into_iter().map(|(kind, MessageCount { messages, bytes })| {
             (kind, SentMessages { messages, bytes })
@@ -130,7 +125,8 @@ impl RealPeers {
     fn measure(
         &self,
         experiment: &Experiment,
-        (cell, seed): (&GridCell, u64),
+        cell: &GridCell,
+        seed: u64,
         rate: Option<f64>,
         stop: &AtomicBool,
     ) -> Result<Option<Measured>, String> {
@@ -148,7 +144,9 @@ impl RealPeers {
                     }
                     Workload::Chain(scenario) => {
                         window::measure(
-                            (scenario, seed, rate),
+                            scenario,
+                            seed,
+                            rate,
                             cell.window,
                             &experiment.energy,
                             &options,

@@ -10,6 +10,7 @@ use synod_machine::{Input, Reject};
 use synod_peer::observation::Observation;
 use synod_peer::{Command, codec};
 
+use super::peer_table::Verdict;
 use super::{Engine, FAULTS_LOGGED_MAX, FAULTS_MAX, REFUSED_MAX, peer_table, reject_reason};
 use crate::api::types::{ApiEvent, RefusedPeer};
 use crate::net::{
@@ -173,7 +174,8 @@ impl Engine {
             Ok(item) => item,
             Err(error) => {
                 self.reject_bytes(source, reject_reason(error));
-                self.peer_table.verdicts.push((id, source, MessageAcceptance::Reject));
+                let acceptance = MessageAcceptance::Reject;
+                self.peer_table.verdicts.push(Verdict { id, source, acceptance });
                 return;
             }
         };
@@ -219,7 +221,11 @@ impl Engine {
         let faults = self.peer_table.count_fault(&peer);
         // The count is 0 for senders that are not peers, such as other libp2p programs.
         if (1..=FAULTS_LOGGED_MAX).contains(&faults) {
-            tracing::warn!(%peer, %reason, "rejected a message that no honest peer of this version sends");
+            tracing::warn!(
+                %peer,
+                %reason,
+                "rejected a message that no honest peer of this version sends"
+            );
         } else {
             tracing::debug!(%peer, %reason, "rejected");
         }

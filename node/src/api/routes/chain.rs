@@ -4,6 +4,7 @@ use axum::Json;
 use axum::extract::State;
 use synod_ledger::Height;
 
+use crate::api::client::ErrorCode;
 use crate::api::error::Failure;
 use crate::api::extract::{PathParam, QueryParams};
 use crate::api::lookup::BlockPosition;
@@ -52,7 +53,7 @@ pub(in crate::api) async fn chain(
         for position in &blocks {
             match summary(position) {
                 // The list ends where the pruned blocks begin.
-                Err(failure) if failure.code() == "pruned" && !summaries.is_empty() => break,
+                Err(failure) if failure.is(ErrorCode::Pruned) && !summaries.is_empty() => break,
                 summary => summaries.push(summary?),
             }
         }
@@ -90,9 +91,22 @@ pub(in crate::api) async fn tree(
     responses(
         (status = 200, description = "The block", body = BlockInfo),
         (status = 400, description = "Neither an id nor a height", body = ErrorBody),
-        (status = 404, description = "No such block: `unknown_block`; or no peer has sent it to this light peer: `unread`", body = ErrorBody),
-        (status = 409, description = "A light peer without an overlay to find blocks: `no_overlay`", body = ErrorBody),
-        (status = 410, description = "This peer has deleted the old block: `pruned`", body = ErrorBody),
+        (
+            status = 404,
+            description = "No such block: `unknown_block`; or no peer has sent it to this light \
+                peer: `unread`",
+            body = ErrorBody
+        ),
+        (
+            status = 409,
+            description = "A light peer without an overlay to find blocks: `no_overlay`",
+            body = ErrorBody
+        ),
+        (
+            status = 410,
+            description = "This peer has deleted the old block: `pruned`",
+            body = ErrorBody
+        ),
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]

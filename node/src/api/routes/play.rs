@@ -10,6 +10,7 @@ use synod_machine::Time;
 
 use super::transactions::decode;
 use crate::api::Api;
+use crate::api::client::ErrorCode;
 use crate::api::error::Failure;
 use crate::api::extract::Body;
 use crate::api::types::{ChainTime, ErrorBody, MineRequest, Mined, MinedBlock};
@@ -26,9 +27,24 @@ use crate::play::{MineError, MineOrder, PlayRequest};
     responses(
         (status = 200, description = "The new blocks", body = Mined),
         (status = 400, description = "Invalid JSON", body = ErrorBody),
-        (status = 409, description = "Not a network to play with (`no_play`), no payment waits for the validators (`no_payments`), or this peer's wallet would lose its stake (`already_signed`)", body = ErrorBody),
-        (status = 422, description = "Too many blocks, an unknown parent, or an invalid payment", body = ErrorBody),
-        (status = 503, description = "The node is stopping or reorganising, or the validators have not decided yet: `undecided`", body = ErrorBody)
+        (
+            status = 409,
+            description = "Not a network to play with (`no_play`), no payment waits for the \
+                validators (`no_payments`), or this peer's wallet would lose its stake \
+                (`already_signed`)",
+            body = ErrorBody
+        ),
+        (
+            status = 422,
+            description = "Too many blocks, an unknown parent, or an invalid payment",
+            body = ErrorBody
+        ),
+        (
+            status = 503,
+            description = "The node is stopping or reorganising, or the validators have not \
+                decided yet: `undecided`",
+            body = ErrorBody
+        )
     )
 )]
 pub(in crate::api) async fn mine(
@@ -128,9 +144,11 @@ impl From<MineError> for Failure {
                 "no_play",
                 "create such a network with `synod up --mine on-demand`",
             ),
-            MineError::Draft(DraftError::Signed { .. }) => {
-                (StatusCode::CONFLICT, "already_signed", "ask another peer for this block")
-            }
+            MineError::Draft(DraftError::Signed { .. }) => (
+                StatusCode::CONFLICT,
+                ErrorCode::AlreadySigned.name(),
+                "ask another peer for this block",
+            ),
             MineError::Draft(DraftError::Stake) => {
                 (StatusCode::CONFLICT, "no_stake", "ask a peer with a stake")
             }
@@ -157,9 +175,11 @@ impl From<MineError> for Failure {
             }
             MineError::Light => return Self::light("the coins that a block needs"),
             MineError::Loading => return Self::unsettled(),
-            MineError::NoPayments => {
-                (StatusCode::CONFLICT, "no_payments", "submit a payment to this peer first")
-            }
+            MineError::NoPayments => (
+                StatusCode::CONFLICT,
+                ErrorCode::NoPayments.name(),
+                "submit a payment to this peer first",
+            ),
             MineError::Past => (
                 StatusCode::UNPROCESSABLE_ENTITY,
                 "time_past",
