@@ -117,7 +117,7 @@ pub(super) struct RunArgs {
     resume: Option<PathBuf>,
     /// Run only one part of the runs, such as 3/8, while other processes run the rest;
     /// `synod report` shows the results
-    #[arg(long, value_name = "I/N", requires = "resume", conflicts_with = "on")]
+    #[arg(long, value_name = "I/N", requires = "resume", conflicts_with_all = ["file", "on"])]
     part: Option<RunShare>,
     #[command(flatten)]
     grid: GridArgs,
