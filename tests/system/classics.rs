@@ -132,7 +132,8 @@ fn wrong_command_lines_are_refused() {
 
 #[test]
 fn the_manual_has_the_claim_and_a_picture_of_each() {
-    let manual = include_str!("../../docs/classics.md");
+    let words: Vec<&str> = include_str!("../../docs/classics.md").split_whitespace().collect();
+    let manual = words.join(" ");
     for classic in synod_classics::all() {
         let picture = Path::new(env!("CARGO_MANIFEST_DIR"))
             .join(format!("../docs/classics/{}.svg", classic.name));
