@@ -12,8 +12,8 @@ use synod_scenario::attack::stake::{Branches, StakeAttackGrid};
 use synod_scenario::attack::strategy::{Strategy, StrategyGrid};
 use synod_scenario::attack::theory;
 use synod_scenario::config::Lottery;
-use synod_scenario::duel::Wait;
 use synod_scenario::measure::MetricInfo;
+use synod_scenario::private_mining::Wait;
 use synod_scenario::{ScenarioError, Watch};
 
 use crate::grid::field_error;

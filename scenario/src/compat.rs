@@ -92,6 +92,18 @@ pub(crate) mod config {
     pub type Who = PeerSelection;
 }
 
+/// The old name of [`private_mining`](crate::private_mining).
+#[deprecated(note = "renamed to `private_mining`")]
+pub mod duel {
+    pub use crate::private_mining::*;
+}
+
+/// The old name of [`checked_run`](crate::checked_run).
+#[deprecated(note = "renamed to `checked_run`")]
+pub mod exam {
+    pub use crate::checked_run::*;
+}
+
 /// Names in [`oracle`](crate::oracle).
 pub(crate) mod oracle {
     use synod_machine::Time;

@@ -7,38 +7,38 @@
 pub mod attack;
 pub mod averaging;
 pub mod bundled;
+mod chain_experiment;
 pub mod check;
+pub mod checked_run;
 mod churn_schedule;
 mod compat;
 pub mod config;
 mod direct_replica;
-pub mod duel;
 pub mod energy;
-pub mod exam;
 pub mod forge;
 pub mod measure;
+mod mining_process;
 mod observe;
 pub mod oracle;
 mod outcome;
 pub mod overlay;
 pub mod payer;
 mod plan;
-mod race;
+pub mod private_mining;
 mod run;
 pub mod shrink;
 pub mod stats;
 pub mod swarm;
-mod trial;
 
+pub use chain_experiment::{Acknowledged, Alarm, Trial};
 pub use churn_schedule::ChurnSchedule;
 #[expect(deprecated, reason = "old names stay exported")]
-pub use compat::{Comings, Deed};
+pub use compat::{Comings, Deed, duel, exam};
 pub use config::{Scenario, ScenarioError};
 pub use observe::{Found, Observed, REACHES};
 pub use outcome::{ChainFigures, Cost, KindFigures, Outcome, Payments, Spread, StakeFigures};
 pub use plan::{Clients, FaultAction, Load, Plan, Stop};
 pub use run::{Broken, Ended, Progress, Watch, advance, drive, run};
-pub use trial::{Acknowledged, Alarm, Trial};
 
 #[cfg(test)]
 mod testing;

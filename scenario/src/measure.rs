@@ -21,9 +21,9 @@ use synod_sim::{RunStatus, World};
 
 pub use self::client::CLIENT_METRICS;
 pub use self::theory::{THEORY_METRICS, gossip_messages};
-use crate::duel::Wait;
 use crate::energy::{EnergyModel, Usage};
 use crate::outcome::{main_chain_blocks, stakes};
+use crate::private_mining::Wait;
 use crate::run::EVENTS_PER_REPORT;
 use crate::{Broken, FaultAction, Found, Plan, Trial, Watch, advance};
 

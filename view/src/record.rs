@@ -8,7 +8,7 @@ use synod_ledger::Address;
 use synod_localnet::attack::AttackStep;
 use synod_peer::observation::ShortId;
 use synod_scenario::attack::theory;
-use synod_scenario::duel::{DuelParams, Wait};
+use synod_scenario::private_mining::{DuelParams, Wait};
 
 use crate::paths::Hop;
 

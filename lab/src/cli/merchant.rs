@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use serde_json::json;
 use synod_scenario::attack::theory;
-use synod_scenario::duel::Wait;
+use synod_scenario::private_mining::Wait;
 
 use super::context::{Context, PeerArg};
 use super::signals::wait_for_signal;

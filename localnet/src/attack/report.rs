@@ -7,7 +7,7 @@ use std::time::Instant;
 use serde::Serialize;
 use synod_ledger::{Amount, TxId};
 use synod_scenario::attack::theory;
-use synod_scenario::duel::{self, Wait};
+use synod_scenario::private_mining::{self, Wait};
 use synod_scenario::stats;
 
 use super::attacked_network::{AttackedNetwork, PRICE};
@@ -205,7 +205,7 @@ fn expected(
     target: &AttackedNetwork,
 ) -> Option<f64> {
     let attacker = (params.share * SHARE_PARTS).round() as u64;
-    let race = duel::DuelParams {
+    let race = private_mining::DuelParams {
         honest: SHARE_PARTS as u64 - attacker,
         attacker,
         confirmations: params.confirmations,
@@ -239,8 +239,8 @@ fn vector76_success(share: f64, peers: usize, confirmations: u64) -> f64 {
     theory::vector76(share, merchant, confirmations) * correction
 }
 
-/// The total hash power in [`duel::DuelParams`], which has integers: shares are rounded to a
-/// millionth.
+/// The total hash power in [`private_mining::DuelParams`], which has integers: shares are rounded
+/// to a millionth.
 const SHARE_PARTS: f64 = 1e6;
 
 impl DoubleSpendReport {

@@ -16,8 +16,8 @@ use synod_ledger::Block;
 use synod_machine::{PeerId, Rng, Time};
 
 use crate::direct_replica::{BLOCK_TIME, BLOCKS_MAX, DirectReplica, race};
-use crate::duel::{DuelOutcome, DuelParams, DuelSetup};
-use crate::race::Race;
+use crate::mining_process::Race;
+use crate::private_mining::{DuelOutcome, DuelParams, DuelSetup};
 
 /// The number of replicas that represent the honest miners. At the longest permitted delay, one
 /// block time, the probability of nine or more blocks in transit is about one in a million.
@@ -171,7 +171,7 @@ impl<'a> DoubleSpend<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::duel::Wait;
+    use crate::private_mining::Wait;
 
     const PARAMS: DuelParams = DuelParams {
         honest: 3,

@@ -1,6 +1,6 @@
 //! Simulates double spends for combinations of the attacker's share of the hash power, the
 //! merchant's number of confirmations and the delay of honest blocks. Each run is a race between
-//! real replicas ([`crate::duel`]), and the success rate is compared with [theory].
+//! real replicas ([`crate::private_mining`]), and the success rate is compared with [theory].
 //!
 //! The seed of a run is derived from the grid's seed, the cell's share and confirmations, and the
 //! run's index. The results of a cell therefore depend neither on the rest of the grid nor on the
@@ -19,7 +19,7 @@ use super::depth::{EXPECTED_MIN, ReorgDepth};
 use super::tally::{SUCCESSES_MIN, SampleSize, Sum};
 use super::{GridProgress, SIGNIFICANCE, tally, theory};
 use crate::Watch;
-use crate::duel::{DuelParams, DuelSetup, Wait};
+use crate::private_mining::{DuelParams, DuelSetup, Wait};
 use crate::stats::{Interval, probability};
 
 /// The parameters of the simulation: each share is combined with each number of confirmations and

@@ -2,9 +2,9 @@
 //! private branch. Success rates are compared with theory.
 //!
 //! The race has the same payments and ends under the same conditions as with proof of work
-//! ([`crate::duel`]). Each second, a wallet has one attempt on each tip that it knows, with a
-//! success probability proportional to its stake. Blocks therefore arrive as with proof of work,
-//! but minting on one branch does not slow down another. The attacker has two options:
+//! ([`crate::private_mining`]). Each second, a wallet has one attempt on each tip that it knows,
+//! with a success probability proportional to its stake. Blocks therefore arrive as with proof of
+//! work, but minting on one branch does not slow down another. The attacker has two options:
 //!
 //! - *Secret:* it mints only on its own branch. The next block of either branch is the attacker's
 //!   with a probability equal to its share q of the stake, as in Rosenfeld's race if the attacker
@@ -35,8 +35,8 @@ use super::{GridProgress, SIGNIFICANCE, tally, theory};
 use crate::Watch;
 pub use crate::compat::attack_stake::*;
 use crate::direct_replica::{BLOCKS_MAX, DirectReplica, LEDGER};
-use crate::duel::{DuelParams, DuelSetup, Wait};
 use crate::payer::{balances, signer};
+use crate::private_mining::{DuelParams, DuelSetup, Wait};
 use crate::stats::{Interval, probability};
 
 /// The branches on which the attacker mints.

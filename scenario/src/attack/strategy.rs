@@ -23,7 +23,7 @@ use self::outcome::{AttackOutcome, Sums};
 use super::tally::SampleSize;
 use super::{GridProgress, SIGNIFICANCE, tally, theory};
 use crate::Watch;
-use crate::duel::DuelSetup;
+use crate::private_mining::DuelSetup;
 use crate::stats::{Interval, probability};
 
 /// The strategy of the attacker.

@@ -9,13 +9,13 @@
 //! branch becomes longer, but lets the attacker mine one block in advance; Nakamoto requires only a
 //! tie. Both conditions are equivalent.
 //!
-//! **The simulated race** ([`crate::duel`]). A replica reorganises only to a branch with strictly
-//! more work, and all blocks have the same work, so the attacker's branch must be one block longer.
-//! The attacker has mined `in_hand` blocks when the payment is made. After delivery, it gives up
-//! when its branch is `behind_max` blocks behind. Let d be the attacker's deficit in blocks. The
-//! race after delivery is a random walk that starts at d = z − in_hand − m, decreases by one with
-//! the probability q and increases by one with the probability p. The attacker wins at d = −1 or
-//! below and loses at `behind_max` or above. The probability of winning satisfies
+//! **The simulated race** ([`crate::private_mining`]). A replica reorganises only to a branch with
+//! strictly more work, and all blocks have the same work, so the attacker's branch must be one
+//! block longer. The attacker has mined `in_hand` blocks when the payment is made. After delivery,
+//! it gives up when its branch is `behind_max` blocks behind. Let d be the attacker's deficit in
+//! blocks. The race after delivery is a random walk that starts at d = z − in_hand − m, decreases
+//! by one with the probability q and increases by one with the probability p. The attacker wins at
+//! d = −1 or below and loses at `behind_max` or above. The probability of winning satisfies
 //! W(d) = q·W(d − 1) + p·W(d + 1), which has the solutions 1 and (q/p)^d. With W(−1) = 1 and
 //! W(B) = 0, where B is `behind_max`, this gives
 //!
@@ -55,7 +55,7 @@
 
 use statrs::function::gamma::gamma_lr;
 
-use crate::duel::{DuelParams, Wait};
+use crate::private_mining::{DuelParams, Wait};
 
 /// Returns the probability that an attacker with this share of the hash power, which never gives
 /// up, reverts a payment with this number of confirmations (Nakamoto 2008, section 11).
@@ -69,8 +69,8 @@ pub fn rosenfeld(share: f64, confirmations: u64) -> f64 {
     Attack { share, confirmations, in_hand: 1, wait: Wait::Raced, behind_max: None }.success()
 }
 
-/// Returns the probability that [`DuelSetup::run`](crate::duel::DuelSetup::run) ends with the
-/// payment reverted. With one block mined in advance and a large `behind_max`, this is close to
+/// Returns the probability that [`DuelSetup::run`](crate::private_mining::DuelSetup::run) ends with
+/// the payment reverted. With one block mined in advance and a large `behind_max`, this is close to
 /// Rosenfeld's value or, for [`Wait::Held`], Nakamoto's.
 pub fn success(params: &DuelParams) -> f64 {
     Attack::new(params, Some(params.behind_max)).success()

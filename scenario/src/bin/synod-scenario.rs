@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 use synod_machine::text;
-use synod_scenario::exam::{RunOptions, examine};
+use synod_scenario::checked_run::{RunOptions, examine};
 use synod_scenario::{Scenario, Watch};
 
 fn main() -> Result<ExitCode, Box<dyn Error>> {

@@ -10,7 +10,7 @@ use synod_sim::World;
 use super::headers::Wide;
 use super::model::ModelCoin;
 use super::{CheckResult, Oracle, Oracles, Verdict, has_body};
-use crate::trial::body;
+use crate::chain_experiment::body;
 use crate::{FaultAction, Trial};
 
 impl Oracles {

@@ -13,7 +13,7 @@
 //! Confidence intervals are Clopper and Pearson's. Cells with fewer than 100 expected successes are
 //! not tested.
 
-use synod_scenario::duel::{DuelParams, DuelSetup, Wait};
+use synod_scenario::private_mining::{DuelParams, DuelSetup, Wait};
 use synod_scenario::stats::{Interval, probability};
 
 use crate::{SIGNIFICANCE, sample_multiplier, show};

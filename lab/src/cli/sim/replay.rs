@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::Args;
 use serde::Serialize;
-use synod_scenario::exam::{CheckedRun, RunOptions, TraceOptions, examine, show};
+use synod_scenario::checked_run::{CheckedRun, RunOptions, TraceOptions, examine, show};
 use synod_scenario::{Broken, Watch};
 
 use super::batch::run_on_thread;

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
+use synod_scenario::checked_run::{RunOptions, TraceOptions, blocks_csv, examine_observed};
 use synod_scenario::config::Check;
-use synod_scenario::exam::{RunOptions, TraceOptions, blocks_csv, examine_observed};
 use synod_scenario::{Plan, Progress, Watch};
 use synod_view::{LiveRun, Recorder, Source};
 

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use clap::Args;
 use serde::Serialize;
 use synod_localnet::LocalnetError;
-use synod_scenario::exam::{RunOptions, examine};
+use synod_scenario::checked_run::{RunOptions, examine};
 use synod_scenario::shrink::shrink;
 use synod_scenario::{Scenario, Watch};
 use synod_sim::model::{Regions, Topology};

@@ -11,8 +11,8 @@ use synod_machine::{PeerId, Rng, Time};
 
 use super::Ties;
 use crate::direct_replica::{BLOCKS_MAX, DirectReplica, race};
+use crate::mining_process::Race;
 use crate::payer::unspendable_reward_address;
-use crate::race::Race;
 
 /// Shares are stored as integers, in units of 1 / [`PARTS`].
 pub(super) const PARTS: u64 = 1_000_000;

@@ -12,7 +12,7 @@ use synod_machine::{PeerId, Time};
 
 use super::{AttackOutcome, AttackParams};
 use crate::direct_replica::{BLOCK_TIME, DirectReplica, exchange_chains, race};
-use crate::duel::DuelSetup;
+use crate::private_mining::DuelSetup;
 
 const MERCHANT: PeerId = PeerId(0);
 const OTHERS: PeerId = PeerId(1);

@@ -18,8 +18,8 @@ use synod_machine::{PeerId, Time};
 
 use super::{AttackOutcome, AttackParams};
 use crate::direct_replica::{BLOCK_TIME, BLOCKS_MAX, DirectReplica, race};
-use crate::duel::DuelSetup;
-use crate::race::Race;
+use crate::mining_process::Race;
+use crate::private_mining::DuelSetup;
 
 /// The index of the merchant's peer.
 const MERCHANT: usize = 0;

@@ -4,7 +4,7 @@ use synod_experiment::attack::confirmations_needed;
 use synod_experiment::plot::{Plot, Point, Series};
 use synod_scenario::attack::double_spend::{DoubleSpendGrid, DoubleSpendGridReport};
 use synod_scenario::attack::theory;
-use synod_scenario::duel::Wait;
+use synod_scenario::private_mining::Wait;
 
 use super::partition::{depth_plot, depth_series};
 use super::{

@@ -21,10 +21,10 @@ use synod_sim::model::ChurnEvent;
 use synod_sim::{Experiment, NetOf, Setup, UnsyncedWrites, Work, World};
 
 use self::engine_log::EngineLog;
+use crate::mining_process::Race;
 use crate::observe::Observed;
 use crate::oracle::check_view_start;
 use crate::payer::{Payer, signer};
-use crate::race::Race;
 use crate::{ChurnSchedule, Plan};
 
 /// The simulated time that a peer needs to read a record from its disk.

@@ -19,8 +19,8 @@ use synod_ledger::{Amount, Coin, OutPoint, PaymentBuilder, SecretKey, Tx};
 use synod_machine::{PeerId, Time};
 
 use crate::direct_replica::{BLOCK_TIME, BLOCKS_MAX, DirectReplica, chain, exchange_chains, race};
+use crate::mining_process::Race;
 use crate::payer::key;
-use crate::race::Race;
 
 /// The parameters of a duel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
