@@ -238,18 +238,6 @@ pub fn show(event: &TraceEvent) -> String {
     format!("{}  peer {}  {title}", event.at, event.peer.0)
 }
 
-/// The old name of [`RunOptions`].
-#[deprecated(note = "renamed to `RunOptions`")]
-pub type Wanted = RunOptions;
-
-/// The old name of [`TraceOptions`].
-#[deprecated(note = "renamed to `TraceOptions`")]
-pub type Record = TraceOptions;
-
-/// The old name of [`CheckedRun`].
-#[deprecated(note = "renamed to `CheckedRun`")]
-pub type Examined = CheckedRun;
-
 #[cfg(test)]
 mod tests {
     use super::*;

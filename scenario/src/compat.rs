@@ -96,12 +96,44 @@ pub(crate) mod config {
 #[deprecated(note = "renamed to `private_mining`")]
 pub mod duel {
     pub use crate::private_mining::*;
+
+    impl DuelSetup {
+        /// The old name of [`Self::run`].
+        #[deprecated(note = "renamed to `run`")]
+        pub fn fight(&self, seed: u64, params: &DuelParams) -> DuelOutcome {
+            self.run(seed, params)
+        }
+    }
+
+    /// The old name of [`DuelParams`].
+    #[deprecated(note = "renamed to `DuelParams`")]
+    pub type Terms = DuelParams;
+
+    /// The old name of [`DuelOutcome`].
+    #[deprecated(note = "renamed to `DuelOutcome`")]
+    pub type Fought = DuelOutcome;
+
+    /// The old name of [`DuelSetup`].
+    #[deprecated(note = "renamed to `DuelSetup`")]
+    pub type Stage = DuelSetup;
 }
 
 /// The old name of [`checked_run`](crate::checked_run).
 #[deprecated(note = "renamed to `checked_run`")]
 pub mod exam {
     pub use crate::checked_run::*;
+
+    /// The old name of [`RunOptions`].
+    #[deprecated(note = "renamed to `RunOptions`")]
+    pub type Wanted = RunOptions;
+
+    /// The old name of [`TraceOptions`].
+    #[deprecated(note = "renamed to `TraceOptions`")]
+    pub type Record = TraceOptions;
+
+    /// The old name of [`CheckedRun`].
+    #[deprecated(note = "renamed to `CheckedRun`")]
+    pub type Examined = CheckedRun;
 }
 
 /// Names in [`oracle`](crate::oracle).

@@ -268,26 +268,6 @@ impl<'a> Duel<'a> {
     }
 }
 
-impl DuelSetup {
-    /// The old name of [`Self::run`].
-    #[deprecated(note = "renamed to `run`")]
-    pub fn fight(&self, seed: u64, params: &DuelParams) -> DuelOutcome {
-        self.run(seed, params)
-    }
-}
-
-/// The old name of [`DuelParams`].
-#[deprecated(note = "renamed to `DuelParams`")]
-pub type Terms = DuelParams;
-
-/// The old name of [`DuelOutcome`].
-#[deprecated(note = "renamed to `DuelOutcome`")]
-pub type Fought = DuelOutcome;
-
-/// The old name of [`DuelSetup`].
-#[deprecated(note = "renamed to `DuelSetup`")]
-pub type Stage = DuelSetup;
-
 #[cfg(test)]
 mod tests {
     use super::*;
