@@ -46,6 +46,7 @@ pub trait Equivocable: Proposal {
 
     /// The old name of [`conflicting`](Self::conflicting).
     #[deprecated(note = "renamed to `conflicting`")]
+    #[doc(hidden)]
     fn sibling(&self) -> Self {
         self.conflicting()
     }

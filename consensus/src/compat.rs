@@ -4,8 +4,6 @@
 //! the crate's root. Traits are re-exported without a warning, because Rust has no deprecated alias
 //! for them.
 
-#![expect(missing_docs, reason = "each deprecation note links an item to its new name")]
-
 use alloc::vec::Vec;
 
 use synod_ledger::{
@@ -27,34 +25,49 @@ use crate::{
 /// Names at the root of the crate.
 pub(crate) mod root {
     #[deprecated(note = "renamed to `PbftRule`")]
+    #[doc(hidden)]
     pub type Agreed = crate::PbftRule;
     #[deprecated(note = "renamed to `AcceptedReply`")]
+    #[doc(hidden)]
     pub type Answer = crate::AcceptedReply;
     #[deprecated(note = "renamed to `ChainTip`")]
+    #[doc(hidden)]
     pub type Claim = crate::ChainTip;
     #[deprecated(note = "renamed to `TxStatus`")]
+    #[doc(hidden)]
     pub type Fate = crate::TxStatus;
     #[deprecated(note = "renamed to `GossipItem`")]
+    #[doc(hidden)]
     pub type Item = crate::GossipItem;
     #[deprecated(note = "renamed to `MiningJob`")]
+    #[doc(hidden)]
     pub type Job = crate::MiningJob;
     #[deprecated(note = "renamed to `PendingEvidence`")]
+    #[doc(hidden)]
     pub type Pending = crate::PendingEvidence;
     #[deprecated(note = "renamed to `PosRule`")]
+    #[doc(hidden)]
     pub type Pos = crate::PosRule;
     #[deprecated(note = "renamed to `PowRule`")]
+    #[doc(hidden)]
     pub type Pow = crate::PowRule;
     #[deprecated(note = "renamed to `Solution`")]
+    #[doc(hidden)]
     pub type Seen = crate::Solution;
     #[deprecated(note = "renamed to `LastSigned`")]
+    #[doc(hidden)]
     pub type Signed = crate::LastSigned;
     #[deprecated(note = "renamed to `GossipVerdict`")]
+    #[doc(hidden)]
     pub type Verdict = crate::GossipVerdict;
     #[deprecated(note = "renamed to `SafetyViolation`")]
+    #[doc(hidden)]
     pub type Violation = crate::SafetyViolation;
     #[deprecated(note = "renamed to `SEARCHED_BRANCHES_MAX`")]
+    #[doc(hidden)]
     pub const BRANCHES_MAX: usize = crate::SEARCHED_BRANCHES_MAX;
     #[deprecated(note = "renamed to `PENDING_EVIDENCE_MAX`")]
+    #[doc(hidden)]
     pub const PENDING_MAX: usize = crate::PENDING_EVIDENCE_MAX;
 }
 
@@ -64,23 +77,33 @@ pub(crate) mod adversary {
 
     use synod_ledger::Evidence;
 
+    #[deprecated(note = "renamed to `Equivocable`")]
+    #[doc(hidden)]
     pub use crate::adversary::Equivocable as Sibling;
     use crate::adversary::{self, ValidatorHarness};
     #[deprecated(note = "renamed to `SelfishAction`")]
+    #[doc(hidden)]
     pub type Move = adversary::SelfishAction;
     #[deprecated(note = "renamed to `NothingAtStakeMinter`")]
+    #[doc(hidden)]
     pub type MultiMinter = adversary::NothingAtStakeMinter;
     #[deprecated(note = "renamed to `ValidatorHarness`")]
+    #[doc(hidden)]
     pub type Party<P> = ValidatorHarness<P>;
     #[deprecated(note = "renamed to `ValidatorHarnessParams`")]
+    #[doc(hidden)]
     pub type PartyParams = adversary::ValidatorHarnessParams;
     #[deprecated(note = "renamed to `ValidatorTimer`")]
+    #[doc(hidden)]
     pub type PartyTimer = crate::ValidatorTimer;
     #[deprecated(note = "renamed to `ValidatorTimer`")]
+    #[doc(hidden)]
     pub type ValidatorHarnessTimer = crate::ValidatorTimer;
     #[deprecated(note = "renamed to `SelfishMining`")]
+    #[doc(hidden)]
     pub type Selfish = adversary::SelfishMining;
     #[deprecated(note = "renamed to `forge_evidence`")]
+    #[doc(hidden)]
     pub fn accusations(replica: &crate::Replica) -> Vec<Evidence> {
         adversary::forge_evidence(replica)
     }
@@ -90,8 +113,10 @@ pub(crate) mod adversary {
 pub(crate) mod light {
     use crate::light;
     #[deprecated(note = "renamed to `HeaderInfo`")]
+    #[doc(hidden)]
     pub type Known<'a> = light::HeaderInfo<'a>;
     #[deprecated(note = "renamed to `Inclusion`")]
+    #[doc(hidden)]
     pub type Proven = light::Inclusion;
 }
 
@@ -101,24 +126,34 @@ pub(crate) mod pbft {
 
     use crate::pbft::{self, Order, Signed, View, ViewChange};
     #[deprecated(note = "renamed to `Decision`")]
+    #[doc(hidden)]
     pub type Base = pbft::Decision;
     #[deprecated(note = "renamed to `Equivocation`")]
+    #[doc(hidden)]
     pub type Evidence = pbft::Equivocation;
     #[deprecated(note = "renamed to `ValidatorIdentity`")]
+    #[doc(hidden)]
     pub type Identity = pbft::ValidatorIdentity;
     #[deprecated(note = "renamed to `RecoveryReply`")]
+    #[doc(hidden)]
     pub type Mark = pbft::RecoveryReply;
     #[deprecated(note = "renamed to `PreparedCertificate`")]
+    #[doc(hidden)]
     pub type Prepared = pbft::PreparedCertificate;
     #[deprecated(note = "renamed to `VotingRules`")]
+    #[doc(hidden)]
     pub type Rules = pbft::VotingRules;
     #[deprecated(note = "renamed to `ReplicaStatus`")]
+    #[doc(hidden)]
     pub type Status = pbft::ReplicaStatus;
     #[deprecated(note = "renamed to `PIPELINE_DEPTH_MAX`")]
+    #[doc(hidden)]
     pub const DEPTH_MAX: u64 = pbft::PIPELINE_DEPTH_MAX;
     #[deprecated(note = "renamed to `KEYSPACES`")]
+    #[doc(hidden)]
     pub const SHELVES: u8 = pbft::KEYSPACES;
     #[deprecated(note = "renamed to `choose_orders`")]
+    #[doc(hidden)]
     pub fn choose(view: View, changes: &[Signed<ViewChange>]) -> Vec<Order> {
         pbft::choose_orders(view, changes)
     }
@@ -126,14 +161,17 @@ pub(crate) mod pbft {
 
 impl<P: Proposal> Agreement<P> {
     #[deprecated(note = "renamed to `high_watermark`")]
+    #[doc(hidden)]
     pub const fn high(&self) -> Height {
         self.high_watermark()
     }
     #[deprecated(note = "renamed to `low_watermark`")]
+    #[doc(hidden)]
     pub const fn stable(&self) -> Height {
         self.low_watermark()
     }
     #[deprecated(note = "renamed to `last_ordered`")]
+    #[doc(hidden)]
     pub fn tail(&self) -> Option<BlockId> {
         self.last_ordered()
     }
@@ -141,6 +179,7 @@ impl<P: Proposal> Agreement<P> {
 
 impl Chain {
     #[deprecated(note = "renamed to `pbft`")]
+    #[doc(hidden)]
     pub const fn agreed(&self) -> Option<&PbftRule> {
         self.pbft()
     }
@@ -148,6 +187,7 @@ impl Chain {
 
 impl Decision {
     #[deprecated(note = "renamed to `verify`")]
+    #[doc(hidden)]
     pub fn holds(&self, rules: &VotingRules) -> bool {
         self.verify(rules)
     }
@@ -155,6 +195,7 @@ impl Decision {
 
 impl PbftRule {
     #[deprecated(note = "renamed to `earliest_time`")]
+    #[doc(hidden)]
     pub fn earliest(parent: &Header) -> Time {
         Self::earliest_time(parent)
     }
@@ -162,6 +203,7 @@ impl PbftRule {
 
 impl PendingEvidence {
     #[deprecated(note = "renamed to `drop_unusable`")]
+    #[doc(hidden)]
     pub fn settle(&mut self, state: &State, rules: &Rules) {
         self.drop_unusable(state, rules);
     }
@@ -185,6 +227,7 @@ impl Parent<ValidatorHarness<Block>> for Replica {
 
 impl PosRule {
     #[deprecated(note = "renamed to `earliest_time`")]
+    #[doc(hidden)]
     pub fn earliest(parent: &Header) -> Time {
         Self::earliest_time(parent)
     }
@@ -192,6 +235,7 @@ impl PosRule {
     /// The first second in `from..until` in which a wallet may make a child of `parent`, on a chain
     /// with [`Lottery::Parent`](synod_ledger::Lottery).
     #[deprecated(note = "use `next_win`, which takes any seed")]
+    #[doc(hidden)]
     pub fn first_win(
         &self,
         parent: &BlockId,
@@ -205,18 +249,22 @@ impl PosRule {
     }
 
     #[deprecated(note = "renamed to `find_offence`")]
+    #[doc(hidden)]
     pub fn offence(&self, tree: &BlockTree, header: &Header) -> Option<Evidence> {
         self.find_offence(tree, header)
     }
     #[deprecated(note = "renamed to `find_all_offences`")]
+    #[doc(hidden)]
     pub fn offences(&self, tree: &BlockTree) -> Vec<Evidence> {
         self.find_all_offences(tree)
     }
     #[deprecated(note = "renamed to `sign_header`")]
+    #[doc(hidden)]
     pub fn seal(&self, header: Header, secret: &SecretKey) -> Header {
         self.sign_header(header, secret)
     }
     #[deprecated(note = "renamed to `unsigned_seal`")]
+    #[doc(hidden)]
     pub fn unsigned(&self, signer: &SecretKey, difficulty: u64) -> Seal {
         self.unsigned_seal(signer, difficulty)
     }
@@ -224,10 +272,12 @@ impl PosRule {
 
 impl PowRule {
     #[deprecated(note = "renamed to `earliest_time`")]
+    #[doc(hidden)]
     pub fn earliest(tree: &BlockTree, parent: &BlockId) -> Time {
         Self::earliest_time(tree, parent)
     }
     #[deprecated(note = "renamed to `next_block_limits`")]
+    #[doc(hidden)]
     pub fn outlook(&self, tree: &BlockTree, parent: &BlockId) -> NextBlockLimits {
         self.next_block_limits(tree, parent)
     }
@@ -235,6 +285,7 @@ impl PowRule {
 
 impl PreparedCertificate {
     #[deprecated(note = "renamed to `verify`")]
+    #[doc(hidden)]
     pub fn holds(&self, rules: &VotingRules) -> bool {
         self.verify(rules)
     }
@@ -242,6 +293,7 @@ impl PreparedCertificate {
 
 impl Record {
     #[deprecated(note = "renamed to `disk_loss_marker`")]
+    #[doc(hidden)]
     pub fn rejoining() -> (Key, Self) {
         Self::disk_loss_marker()
     }
@@ -249,14 +301,17 @@ impl Record {
 
 impl Replica {
     #[deprecated(note = "renamed to `accepted_reply`")]
+    #[doc(hidden)]
     pub fn answer(&self, id: &TxId) -> Option<&AcceptedReply> {
         self.accepted_reply(id)
     }
     #[deprecated(note = "renamed to `check_signatures_ahead`")]
+    #[doc(hidden)]
     pub fn check_ahead(&self, payments: &[Tx]) {
         self.check_signatures_ahead(payments);
     }
     #[deprecated(note = "renamed to `tx_status`")]
+    #[doc(hidden)]
     pub fn fate(&self, id: &TxId) -> Option<TxStatus> {
         self.tx_status(id)
     }
@@ -264,6 +319,7 @@ impl Replica {
 
 impl Rule {
     #[deprecated(note = "renamed to `earliest_time`")]
+    #[doc(hidden)]
     pub fn earliest(&self, tree: &BlockTree, parent: &BlockId) -> Time {
         self.earliest_time(tree, parent)
     }
@@ -271,18 +327,22 @@ impl Rule {
 
 impl SelfishMining {
     #[deprecated(note = "renamed to `with_branches`")]
+    #[doc(hidden)]
     pub const fn at(private: u64, public: u64) -> Self {
         Self::with_branches(private, public)
     }
     #[deprecated(note = "renamed to `has_no_branch`")]
+    #[doc(hidden)]
     pub const fn is_even(&self) -> bool {
         self.has_no_branch()
     }
     #[deprecated(note = "renamed to `on_others_block`")]
+    #[doc(hidden)]
     pub const fn on_others(&mut self) -> SelfishAction {
         self.on_others_block()
     }
     #[deprecated(note = "renamed to `on_own_block`")]
+    #[doc(hidden)]
     pub const fn on_own(&mut self) -> SelfishAction {
         self.on_own_block()
     }
@@ -290,6 +350,7 @@ impl SelfishMining {
 
 impl Settings {
     #[deprecated(note = "renamed to `is_valid`")]
+    #[doc(hidden)]
     pub fn are_sound(&self) -> bool {
         self.is_valid()
     }
@@ -297,6 +358,7 @@ impl Settings {
 
 impl ValidatorIdentity {
     #[deprecated(note = "renamed to `from_secret`")]
+    #[doc(hidden)]
     pub fn of(secret: &SecretKey, validators: &Validators) -> Option<Self> {
         Self::from_secret(secret, validators)
     }
@@ -304,10 +366,12 @@ impl ValidatorIdentity {
 
 impl Validators {
     #[deprecated(note = "renamed to `faulty_max`")]
+    #[doc(hidden)]
     pub fn faulty(&self) -> usize {
         self.faulty_max()
     }
     #[deprecated(note = "renamed to `weak_quorum`")]
+    #[doc(hidden)]
     pub fn honest(&self) -> usize {
         self.weak_quorum()
     }

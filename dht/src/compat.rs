@@ -10,17 +10,22 @@ use crate::search::Words;
 
 /// Names at the root of the crate.
 pub(crate) mod root {
+    #[deprecated(note = "renamed to `GossipItem`")]
+    #[doc(hidden)]
     pub use super::gossip::Parcel;
 
     /// The exchange of content.
     #[deprecated(note = "renamed to `ContentExchange`")]
+    #[doc(hidden)]
     pub type Content = crate::ContentExchange;
     /// Content routing.
     #[deprecated(note = "renamed to `ContentRouting`")]
+    #[doc(hidden)]
     pub type Discovery = crate::ContentRouting;
 
     /// The module of content routing.
     #[deprecated(note = "renamed to `content_routing`")]
+    #[doc(hidden)]
     pub mod discovery {
         pub use crate::content_routing::*;
     }
@@ -32,18 +37,23 @@ pub(crate) mod chord {
 
     /// The maximum number of open requests of the host.
     #[deprecated(note = "renamed to `HOST_REQUESTS_MAX`")]
+    #[doc(hidden)]
     pub const JOBS_MAX: usize = HOST_REQUESTS_MAX;
     /// The maximum number of lost nodes that a node remembers.
     #[deprecated(note = "renamed to `LOST_NODES_MAX`")]
+    #[doc(hidden)]
     pub const LOST_MAX: usize = LOST_NODES_MAX;
     /// The maximum number of messages of one lookup.
     #[deprecated(note = "renamed to `LOOKUP_MESSAGES_MAX`")]
+    #[doc(hidden)]
     pub const STEPS_MAX: u32 = LOOKUP_MESSAGES_MAX;
     /// The maximum number of keys that a node stores entries under.
     #[deprecated(note = "use `overlay::STORED_MAX`")]
+    #[doc(hidden)]
     pub const KEYS_MAX: usize = crate::overlay::STORED_MAX;
     /// How a lookup travels.
     #[deprecated(note = "renamed to `LookupStyle`")]
+    #[doc(hidden)]
     pub type Style = LookupStyle;
 }
 
@@ -51,6 +61,7 @@ pub(crate) mod chord {
 pub(crate) mod content {
     /// The exchange of content.
     #[deprecated(note = "renamed to `ContentExchange`")]
+    #[doc(hidden)]
     pub type Content = crate::ContentExchange;
 }
 
@@ -62,22 +73,27 @@ pub(crate) mod content_routing {
 
     /// Content routing.
     #[deprecated(note = "renamed to `ContentRouting`")]
+    #[doc(hidden)]
     pub type Discovery = crate::ContentRouting;
     /// How to search.
     #[deprecated(note = "renamed to `SearchMode`")]
+    #[doc(hidden)]
     pub type Mode = SearchMode;
     /// A distributed hash table.
     #[deprecated(note = "renamed to `Dht`")]
+    #[doc(hidden)]
     pub type Table = Dht;
 
     /// The keys of an item's provider records.
     #[deprecated(note = "renamed to `provider_keys`")]
+    #[doc(hidden)]
     pub fn keys_of(item: &Item) -> impl Iterator<Item = Id> + '_ {
         provider_keys(item)
     }
 
     /// The key of the provider records that answer a question.
     #[deprecated(note = "renamed to `search_key`")]
+    #[doc(hidden)]
     pub fn key_for(question: &Question) -> Id {
         search_key(question)
     }
@@ -85,17 +101,22 @@ pub(crate) mod content_routing {
 
 /// Names in [`gossip`](crate::gossip).
 pub(crate) mod gossip {
+    #[deprecated(note = "renamed to `GossipItem`")]
+    #[doc(hidden)]
     pub use crate::gossip::GossipItem as Parcel;
     use crate::gossip::{GossipVerdict, ItemId, NEIGHBOURS_MAX};
 
     /// The id of an item.
     #[deprecated(note = "renamed to `ItemId`")]
+    #[doc(hidden)]
     pub type Id = ItemId;
     /// The maximum number of neighbours that a protocol gossips with.
     #[deprecated(note = "renamed to `NEIGHBOURS_MAX`")]
+    #[doc(hidden)]
     pub const LINKS_MAX: usize = NEIGHBOURS_MAX;
     /// The host's decision on an item that arrived.
     #[deprecated(note = "renamed to `GossipVerdict`")]
+    #[doc(hidden)]
     pub type Verdict = GossipVerdict;
 }
 
@@ -108,32 +129,41 @@ pub(crate) mod kademlia {
 
     /// The maximum number of entries that a new contact is sent at once.
     #[deprecated(note = "renamed to `HANDOVER_ENTRIES_MAX`")]
+    #[doc(hidden)]
     pub const HANDED_MAX: usize = HANDOVER_ENTRIES_MAX;
     /// The bound on pending requests.
     #[deprecated(note = "renamed to `PENDING_REQUESTS_MAX`")]
+    #[doc(hidden)]
     pub const OPEN_MAX: usize = PENDING_REQUESTS_MAX;
     /// The maximum number of requests of one lookup.
     #[deprecated(note = "renamed to `LOOKUP_REQUESTS_MAX`")]
+    #[doc(hidden)]
     pub const REQUESTS_MAX: u32 = LOOKUP_REQUESTS_MAX;
     /// The maximum number of open requests of the host.
     #[deprecated(note = "renamed to `HOST_REQUESTS_MAX`")]
+    #[doc(hidden)]
     pub const TASKS_MAX: usize = HOST_REQUESTS_MAX;
     #[expect(deprecated, reason = "both tables have the same store")]
     pub use super::chord::KEYS_MAX;
     /// The maximum number of bytes of all stored values together.
     #[deprecated(note = "follows from `overlay::STORED_MAX`")]
+    #[doc(hidden)]
     pub const VALUES_BYTES_MAX: usize =
         crate::overlay::STORED_MAX * crate::overlay::ENTRY_BYTES_MAX;
     /// A contact in a k-bucket.
     #[deprecated(note = "renamed to `BucketContact`")]
+    #[doc(hidden)]
     pub type Contact = BucketContact;
     /// An entry that a node stores for its publisher.
     #[deprecated(note = "renamed to `StoredEntry`")]
+    #[doc(hidden)]
     pub type Held = StoredEntry;
 }
 
 /// Names in [`overlay`](crate::overlay).
 pub(crate) mod overlay {
+    #[deprecated(note = "renamed to `QueryId`")]
+    #[doc(hidden)]
     pub use crate::overlay::QueryId as Query;
 }
 
@@ -143,6 +173,7 @@ pub(crate) mod search {
 
     /// The maximum number of searches of the host at one time.
     #[deprecated(note = "renamed to `SEARCHES_MAX`")]
+    #[doc(hidden)]
     pub const OPEN_MAX: usize = SEARCHES_MAX;
 }
 
@@ -152,6 +183,7 @@ pub(crate) mod search_flood {
 
     /// The maximum number of walkers that wait at one peer.
     #[deprecated(note = "renamed to `WAITING_WALKERS_MAX`")]
+    #[doc(hidden)]
     pub const HELD_MAX: usize = WAITING_WALKERS_MAX;
 }
 
@@ -161,18 +193,22 @@ pub(crate) mod search_superpeer {
 
     /// The maximum number of superpeers that a peer remembers.
     #[deprecated(note = "renamed to `KNOWN_SUPERPEERS_MAX`")]
+    #[doc(hidden)]
     pub const KNOWN_MAX: usize = KNOWN_SUPERPEERS_MAX;
     /// When a peer is promoted to superpeer or demoted to leaf.
     #[deprecated(note = "renamed to `ElectionRule`")]
+    #[doc(hidden)]
     pub type Rule = ElectionRule;
     /// The maximum number of superpeers of one leaf.
     #[deprecated(note = "renamed to `REDUNDANCY_MAX`")]
+    #[doc(hidden)]
     pub const TIES_MAX: usize = REDUNDANCY_MAX;
 }
 
 impl Chord {
     /// This node.
     #[deprecated(note = "renamed to `node`")]
+    #[doc(hidden)]
     pub const fn own(&self) -> Node {
         self.node()
     }
@@ -181,6 +217,7 @@ impl Chord {
 impl Distance {
     /// The position of the highest set bit.
     #[deprecated(note = "renamed to `log2`")]
+    #[doc(hidden)]
     pub fn power(self) -> Option<u32> {
         self.log2()
     }
@@ -189,18 +226,21 @@ impl Distance {
 impl Id {
     /// The identifier `2^power` further on the circle.
     #[deprecated(note = "renamed to `finger_start`")]
+    #[doc(hidden)]
     pub fn after(self, power: u32) -> Self {
         self.finger_start(power)
     }
 
     /// A uniformly random identifier.
     #[deprecated(note = "renamed to `random`")]
+    #[doc(hidden)]
     pub fn draw(rng: &mut synod_machine::Rng) -> Self {
         Self::random(rng)
     }
 
     /// The identifier with one bit flipped.
     #[deprecated(note = "renamed to `with_flipped_bit`")]
+    #[doc(hidden)]
     pub fn with_turned(self, index: u32) -> Self {
         self.with_flipped_bit(index)
     }
@@ -209,6 +249,7 @@ impl Id {
 impl Words {
     /// Whether these words contain all of `others`.
     #[deprecated(note = "renamed to `contain_all`")]
+    #[doc(hidden)]
     pub fn have(&self, others: &Self) -> bool {
         self.contain_all(others)
     }

@@ -7,22 +7,27 @@ use crate::{
 
 /// The old name of [`MessageCount`].
 #[deprecated(note = "renamed to `MessageCount`")]
+#[doc(hidden)]
 pub type Count = MessageCount;
 
 /// The old name of [`CompactRng`].
 #[deprecated(note = "renamed to `CompactRng`")]
+#[doc(hidden)]
 pub type Folded = CompactRng;
 
 /// The old name of [`PrefetchHint`].
 #[deprecated(note = "renamed to `PrefetchHint`")]
+#[doc(hidden)]
 pub type Glance = PrefetchHint;
 
 /// The old name of [`TrafficTable`].
 #[deprecated(note = "renamed to `TrafficTable`")]
+#[doc(hidden)]
 pub type Traffics = TrafficTable;
 
 /// The old name of [`cache_lines`](crate::cache_lines).
 #[deprecated(note = "renamed to `cache_lines`")]
+#[doc(hidden)]
 pub fn lines<T>(slice: &[T]) -> impl Iterator<Item = *const u8> {
     crate::cache_lines(slice)
 }
@@ -30,6 +35,7 @@ pub fn lines<T>(slice: &[T]) -> impl Iterator<Item = *const u8> {
 impl CompactRng {
     /// The old name of [`draw`](Self::draw).
     #[deprecated(note = "renamed to `draw`")]
+    #[doc(hidden)]
     pub fn unfold<T>(&mut self, draw: impl FnOnce(&mut Rng) -> T) -> T {
         self.draw(draw)
     }
@@ -38,6 +44,7 @@ impl CompactRng {
 impl<P: Protocol> Host<P> {
     /// The old name of [`start_with_counters`](Self::start_with_counters).
     #[deprecated(note = "renamed to `start_with_counters`")]
+    #[doc(hidden)]
     pub fn start_counting(
         protocol: P,
         now: Time,
@@ -49,6 +56,7 @@ impl<P: Protocol> Host<P> {
 
     /// The old name of [`step_with_counters`](Self::step_with_counters).
     #[deprecated(note = "renamed to `step_with_counters`")]
+    #[doc(hidden)]
     pub fn step_counting(
         &mut self,
         now: Time,
@@ -61,6 +69,7 @@ impl<P: Protocol> Host<P> {
 
     /// The old name of [`step_with_len`](Self::step_with_len).
     #[deprecated(note = "renamed to `step_with_len`")]
+    #[doc(hidden)]
     pub fn step_sized(
         &mut self,
         now: Time,
@@ -76,6 +85,7 @@ impl<P: Protocol> Host<P> {
 impl Rng {
     /// The old name of [`to_compact`](Self::to_compact).
     #[deprecated(note = "renamed to `to_compact`")]
+    #[doc(hidden)]
     pub fn fold(&self) -> CompactRng {
         self.to_compact()
     }

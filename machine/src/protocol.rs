@@ -77,6 +77,7 @@ pub trait Protocol: Sized {
 
     /// The old name of [`prefetch`](Self::prefetch). By default, `prefetch` calls this method.
     #[deprecated(note = "renamed to `prefetch`")]
+    #[doc(hidden)]
     fn foresee(&self, _: &Self::Message, _: PrefetchHint, _: impl FnMut(*const u8)) {}
 }
 
@@ -160,6 +161,7 @@ pub trait Parent<C: Protocol>: Protocol {
 
     /// The old name of [`KEYSPACE`](Self::KEYSPACE).
     #[deprecated(note = "renamed to `KEYSPACE`")]
+    #[doc(hidden)]
     const SHELF: u8 = Self::KEYSPACE;
 
     /// Wraps a message of the child.

@@ -36,8 +36,10 @@ pub const SIGNIFICANCE: f64 = 0.01;
 
 /// The old name of [`SIGNIFICANCE`].
 #[deprecated(note = "renamed to `SIGNIFICANCE`")]
+#[doc(hidden)]
 pub const DOUBT: f64 = SIGNIFICANCE;
 
 /// The old name of [`GridProgress`].
 #[deprecated(note = "renamed to `GridProgress`")]
+#[doc(hidden)]
 pub type Progress = GridProgress;

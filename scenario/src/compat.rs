@@ -8,15 +8,18 @@ use crate::{ChurnSchedule, FaultAction};
 
 /// The old name of [`ChurnSchedule`].
 #[deprecated(note = "renamed to `ChurnSchedule`")]
+#[doc(hidden)]
 pub type Comings = ChurnSchedule;
 
 /// The old name of [`FaultAction`].
 #[deprecated(note = "renamed to `FaultAction`")]
+#[doc(hidden)]
 pub type Deed = FaultAction;
 
 impl crate::Trial {
     /// The old name of [`Self::dishonest`].
     #[deprecated(note = "renamed to `dishonest`")]
+    #[doc(hidden)]
     pub fn turned(&self) -> impl Iterator<Item = synod_machine::PeerId> + '_ {
         self.dishonest()
     }
@@ -32,20 +35,25 @@ pub(crate) mod attack_stake {
 
     /// The old name of [`StakeAttackGrid`].
     #[deprecated(note = "renamed to `StakeAttackGrid`")]
+    #[doc(hidden)]
     pub type Grid = StakeAttackGrid;
     /// The old name of [`StakeAttackGridError`].
     #[deprecated(note = "renamed to `StakeAttackGridError`")]
+    #[doc(hidden)]
     pub type GridError = StakeAttackGridError;
     /// The old name of [`StakeAttackGridReport`].
     #[deprecated(note = "renamed to `StakeAttackGridReport`")]
+    #[doc(hidden)]
     pub type Report = StakeAttackGridReport;
     /// The old name of [`StakeAttackCell`].
     #[deprecated(note = "renamed to `StakeAttackCell`")]
+    #[doc(hidden)]
     pub type Cell = StakeAttackCell;
 
     impl StakeAttackGrid {
         /// The old name of [`StakeAttackGrid::run`].
         #[deprecated(note = "renamed to `run`")]
+        #[doc(hidden)]
         pub fn fight(
             &self,
             threads: usize,
@@ -62,6 +70,7 @@ pub(crate) mod averaging {
 
     /// The old name of [`AveragingRun`].
     #[deprecated(note = "renamed to `AveragingRun`")]
+    #[doc(hidden)]
     pub type Averaged = AveragingRun;
 }
 
@@ -73,33 +82,40 @@ pub(crate) mod config {
 
     /// The old name of [`PeerBehaviour`].
     #[deprecated(note = "renamed to `PeerBehaviour`")]
+    #[doc(hidden)]
     pub type Conduct = PeerBehaviour;
 
     /// The old name of [`TextPosition`].
     #[deprecated(note = "renamed to `TextPosition`")]
+    #[doc(hidden)]
     pub type Place = TextPosition;
 
     /// The old name of [`PeerRange`].
     #[deprecated(note = "renamed to `PeerRange`")]
+    #[doc(hidden)]
     pub type Stretch = PeerRange;
 
     /// The old name of [`ValidatorBehaviour`].
     #[deprecated(note = "renamed to `ValidatorBehaviour`")]
+    #[doc(hidden)]
     pub type Vice = ValidatorBehaviour;
 
     /// The old name of [`PeerSelection`].
     #[deprecated(note = "renamed to `PeerSelection`")]
+    #[doc(hidden)]
     pub type Who = PeerSelection;
 }
 
 /// The old name of [`private_mining`](crate::private_mining).
 #[deprecated(note = "renamed to `private_mining`")]
+#[doc(hidden)]
 pub mod duel {
     pub use crate::private_mining::*;
 
     impl DuelSetup {
         /// The old name of [`Self::run`].
         #[deprecated(note = "renamed to `run`")]
+        #[doc(hidden)]
         pub fn fight(&self, seed: u64, params: &DuelParams) -> DuelOutcome {
             self.run(seed, params)
         }
@@ -107,32 +123,39 @@ pub mod duel {
 
     /// The old name of [`DuelParams`].
     #[deprecated(note = "renamed to `DuelParams`")]
+    #[doc(hidden)]
     pub type Terms = DuelParams;
 
     /// The old name of [`DuelOutcome`].
     #[deprecated(note = "renamed to `DuelOutcome`")]
+    #[doc(hidden)]
     pub type Fought = DuelOutcome;
 
     /// The old name of [`DuelSetup`].
     #[deprecated(note = "renamed to `DuelSetup`")]
+    #[doc(hidden)]
     pub type Stage = DuelSetup;
 }
 
 /// The old name of [`checked_run`](crate::checked_run).
 #[deprecated(note = "renamed to `checked_run`")]
+#[doc(hidden)]
 pub mod exam {
     pub use crate::checked_run::*;
 
     /// The old name of [`RunOptions`].
     #[deprecated(note = "renamed to `RunOptions`")]
+    #[doc(hidden)]
     pub type Wanted = RunOptions;
 
     /// The old name of [`TraceOptions`].
     #[deprecated(note = "renamed to `TraceOptions`")]
+    #[doc(hidden)]
     pub type Record = TraceOptions;
 
     /// The old name of [`CheckedRun`].
     #[deprecated(note = "renamed to `CheckedRun`")]
+    #[doc(hidden)]
     pub type Examined = CheckedRun;
 }
 
@@ -148,24 +171,29 @@ pub(crate) mod oracle {
 
     /// The old name of [`Oracles`].
     #[deprecated(note = "renamed to `Oracles`")]
+    #[doc(hidden)]
     pub type Judge = Oracles;
 
     /// The old name of [`RunReport`].
     #[deprecated(note = "renamed to `RunReport`")]
+    #[doc(hidden)]
     pub type Judgement = RunReport;
 
     /// The old name of [`VerdictKind`].
     #[deprecated(note = "renamed to `VerdictKind`")]
+    #[doc(hidden)]
     pub type Kind = VerdictKind;
 
     /// The old name of [`run_with_oracles`].
     #[deprecated(note = "renamed to `run_with_oracles`")]
+    #[doc(hidden)]
     pub fn judge(plan: Plan) -> RunReport {
         run_with_oracles(plan)
     }
 
     /// The old name of [`run_world_with_oracles`].
     #[deprecated(note = "renamed to `run_world_with_oracles`")]
+    #[doc(hidden)]
     pub fn watched(
         world: &mut World<Trial>,
         go: impl FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>,
@@ -176,12 +204,14 @@ pub(crate) mod oracle {
     impl Oracles {
         /// The old name of [`check`](Self::check).
         #[deprecated(note = "renamed to `check`")]
+        #[doc(hidden)]
         pub fn look(&mut self, world: &World<Trial>) -> Result<(), Verdict> {
             self.check(world)
         }
 
         /// The old name of [`check_final`](Self::check_final).
         #[deprecated(note = "renamed to `check_final`")]
+        #[doc(hidden)]
         pub fn look_at_the_end(&mut self, world: &World<Trial>) -> Result<(), Verdict> {
             self.check_final(world)
         }
@@ -194,14 +224,17 @@ pub(crate) mod overlay {
 
     /// The old name of [`OverlayRun`].
     #[deprecated(note = "renamed to `OverlayRun`")]
+    #[doc(hidden)]
     pub type Run = OverlayRun;
 
     /// The old name of [`OverlayVerdict`].
     #[deprecated(note = "renamed to `OverlayVerdict`")]
+    #[doc(hidden)]
     pub type Verdict = OverlayVerdict;
 
     /// The old name of [`replay_command`].
     #[deprecated(note = "renamed to `replay_command`")]
+    #[doc(hidden)]
     pub fn replay(overlay: Overlay, seed: u64) -> String {
         replay_command(overlay, seed)
     }
@@ -209,6 +242,7 @@ pub(crate) mod overlay {
     impl OverlayRun {
         /// The old name of [`replay_command`](Self::replay_command).
         #[deprecated(note = "renamed to `replay_command`")]
+        #[doc(hidden)]
         pub fn replay(&self) -> String {
             self.replay_command()
         }
@@ -225,16 +259,19 @@ pub(crate) mod swarm {
 
     /// The old name of [`SwarmRun`].
     #[deprecated(note = "renamed to `SwarmRun`")]
+    #[doc(hidden)]
     pub type Run = SwarmRun;
 
     /// The old name of [`run_scenario`].
     #[deprecated(note = "renamed to `run_scenario`")]
+    #[doc(hidden)]
     pub fn judge_scenario(scenario: &Scenario, seed: u64) -> RunReport {
         run_scenario(scenario, seed)
     }
 
     /// The old name of [`run_seeds`].
     #[deprecated(note = "renamed to `run_seeds`")]
+    #[doc(hidden)]
     pub fn swarm(of: Swarm, seeds: Range<u64>, jobs: usize, tell: impl FnMut(SwarmRun) -> bool) {
         run_seeds(of, seeds, jobs, tell);
     }
@@ -242,6 +279,7 @@ pub(crate) mod swarm {
     impl Swarm {
         /// The old name of [`scenario`](Self::scenario).
         #[deprecated(note = "renamed to `scenario`")]
+        #[doc(hidden)]
         pub fn draw(self, seed: u64) -> Scenario {
             self.scenario(seed)
         }
@@ -250,6 +288,7 @@ pub(crate) mod swarm {
     impl SwarmRun {
         /// The old name of [`not_started`](Self::not_started).
         #[deprecated(note = "renamed to `not_started`")]
+        #[doc(hidden)]
         pub const fn before(swarm: Swarm, seed: u64, reason: String) -> Self {
             Self::not_started(swarm, seed, reason)
         }
@@ -259,6 +298,7 @@ pub(crate) mod swarm {
 impl ChurnSchedule {
     /// The old name of [`starts_online`](Self::starts_online).
     #[deprecated(note = "renamed to `starts_online`")]
+    #[doc(hidden)]
     pub const fn is_up_first(&self) -> bool {
         self.starts_online()
     }

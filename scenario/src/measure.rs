@@ -557,14 +557,17 @@ fn ratio(part: f64, whole: f64) -> Option<f64> {
 
 /// The old name of [`MeasureParams`].
 #[deprecated(note = "renamed to `MeasureParams`")]
+#[doc(hidden)]
 pub type Terms = MeasureParams;
 
 /// The old name of [`MeasuredPayment`].
 #[deprecated(note = "renamed to `MeasuredPayment`")]
+#[doc(hidden)]
 pub type Paid = MeasuredPayment;
 
 /// The old name of [`MetricInfo`].
 #[deprecated(note = "renamed to `MetricInfo`")]
+#[doc(hidden)]
 pub type About = MetricInfo;
 
 #[cfg(test)]

@@ -34,6 +34,7 @@ pub trait Statement: Clone + fmt::Debug + PartialEq {
 
     /// The old name of [`check_content`](Self::check_content).
     #[deprecated(note = "renamed to `check_content`")]
+    #[doc(hidden)]
     fn holds(&self, by: ValidatorId, rules: &VotingRules) -> Result<(), Reject> {
         self.check_content(by, rules)
     }

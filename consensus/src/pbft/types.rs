@@ -31,6 +31,7 @@ pub trait Proposal: Wire + PartialEq {
 
     /// The old name of [`matches_id`](Self::matches_id).
     #[deprecated(note = "renamed to `matches_id`")]
+    #[doc(hidden)]
     fn is_whole(&self) -> bool {
         self.matches_id()
     }

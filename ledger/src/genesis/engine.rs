@@ -54,6 +54,7 @@ impl Engine {
 
     /// Like [`as_str`](Self::as_str), but returns `other` for all engines that are not built in.
     #[deprecated(note = "use `as_str`")]
+    #[doc(hidden)]
     pub const fn name(&self) -> &'static str {
         match self {
             Self::Other(_) => "other",

@@ -358,23 +358,29 @@ impl Sum for Sums {
 
 /// The old name of [`PartitionGrid`].
 #[deprecated(note = "renamed to `PartitionGrid`")]
+#[doc(hidden)]
 pub type Grid = PartitionGrid;
 /// The old name of [`PartitionGridError`].
 #[deprecated(note = "renamed to `PartitionGridError`")]
+#[doc(hidden)]
 pub type GridError = PartitionGridError;
 /// The old name of [`PartitionGridReport`].
 #[deprecated(note = "renamed to `PartitionGridReport`")]
+#[doc(hidden)]
 pub type Report = PartitionGridReport;
 /// The old name of [`PartitionCell`].
 #[deprecated(note = "renamed to `PartitionCell`")]
+#[doc(hidden)]
 pub type Cell = PartitionCell;
 /// The old name of [`ReorgDepth`].
 #[deprecated(note = "renamed to `ReorgDepth`")]
+#[doc(hidden)]
 pub type Depth = ReorgDepth;
 
 impl PartitionGrid {
     /// The old name of [`PartitionGrid::run`].
     #[deprecated(note = "renamed to `run`")]
+    #[doc(hidden)]
     pub fn play(
         &self,
         threads: usize,

@@ -485,20 +485,25 @@ impl Sum for Sums {
 
 /// The old name of [`DoubleSpendGrid`].
 #[deprecated(note = "renamed to `DoubleSpendGrid`")]
+#[doc(hidden)]
 pub type Grid = DoubleSpendGrid;
 /// The old name of [`DoubleSpendGridError`].
 #[deprecated(note = "renamed to `DoubleSpendGridError`")]
+#[doc(hidden)]
 pub type GridError = DoubleSpendGridError;
 /// The old name of [`DoubleSpendGridReport`].
 #[deprecated(note = "renamed to `DoubleSpendGridReport`")]
+#[doc(hidden)]
 pub type Report = DoubleSpendGridReport;
 /// The old name of [`DoubleSpendCell`].
 #[deprecated(note = "renamed to `DoubleSpendCell`")]
+#[doc(hidden)]
 pub type Cell = DoubleSpendCell;
 
 impl DoubleSpendGrid {
     /// The old name of [`DoubleSpendGrid::run`].
     #[deprecated(note = "renamed to `run`")]
+    #[doc(hidden)]
     pub fn fight(
         &self,
         threads: usize,

@@ -326,20 +326,25 @@ fn gain(revenue: Interval, alpha: f64) -> Gain {
 
 /// The old name of [`SelfishMiningGrid`].
 #[deprecated(note = "renamed to `SelfishMiningGrid`")]
+#[doc(hidden)]
 pub type Grid = SelfishMiningGrid;
 /// The old name of [`SelfishMiningGridError`].
 #[deprecated(note = "renamed to `SelfishMiningGridError`")]
+#[doc(hidden)]
 pub type GridError = SelfishMiningGridError;
 /// The old name of [`SelfishMiningGridReport`].
 #[deprecated(note = "renamed to `SelfishMiningGridReport`")]
+#[doc(hidden)]
 pub type Report = SelfishMiningGridReport;
 /// The old name of [`SelfishMiningCell`].
 #[deprecated(note = "renamed to `SelfishMiningCell`")]
+#[doc(hidden)]
 pub type Cell = SelfishMiningCell;
 
 impl SelfishMiningGrid {
     /// The old name of [`SelfishMiningGrid::run`].
     #[deprecated(note = "renamed to `run`")]
+    #[doc(hidden)]
     pub fn mine(
         &self,
         threads: usize,

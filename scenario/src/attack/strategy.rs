@@ -490,20 +490,25 @@ impl CellPlan {
 
 /// The old name of [`StrategyGrid`].
 #[deprecated(note = "renamed to `StrategyGrid`")]
+#[doc(hidden)]
 pub type Grid = StrategyGrid;
 /// The old name of [`StrategyGridError`].
 #[deprecated(note = "renamed to `StrategyGridError`")]
+#[doc(hidden)]
 pub type GridError = StrategyGridError;
 /// The old name of [`StrategyGridReport`].
 #[deprecated(note = "renamed to `StrategyGridReport`")]
+#[doc(hidden)]
 pub type Report = StrategyGridReport;
 /// The old name of [`StrategyCell`].
 #[deprecated(note = "renamed to `StrategyCell`")]
+#[doc(hidden)]
 pub type Cell = StrategyCell;
 
 impl StrategyGrid {
     /// The old name of [`StrategyGrid::run`].
     #[deprecated(note = "renamed to `run`")]
+    #[doc(hidden)]
     pub fn play(
         &self,
         threads: usize,

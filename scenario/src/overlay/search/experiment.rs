@@ -23,6 +23,7 @@ pub trait SearchProtocol: Protocol<Command = Command<Self::Options>, Event = Eve
 
     /// The old name of [`next_hops`](Self::next_hops).
     #[deprecated(note = "renamed to `next_hops`")]
+    #[doc(hidden)]
     fn ways(&self) -> Vec<PeerId> {
         self.next_hops()
     }
