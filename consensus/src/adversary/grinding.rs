@@ -3,7 +3,7 @@
 use synod_ledger::{Block, Lottery, SecretKey};
 use synod_machine::{Bytes, Time};
 
-use super::proof_of_stake::empty_block;
+use super::proof_of_stake::{Win, empty_block};
 use crate::{LastSigned, Replica};
 
 /// A wallet that grinds the lottery: it makes many variants of each block, and publishes the one
@@ -49,7 +49,7 @@ impl GrindingMinter {
         next_win(&pos.seed_after(tree, &tip.id()), second, 1)?;
         self.last_signed = LastSigned { height, second };
         let variant =
-            |extra| empty_block(replica, tip.header(), secret, (difficulty, second), extra);
+            |extra| empty_block(replica, tip.header(), secret, Win { difficulty, second }, extra);
         if pos.lottery() == Lottery::Epoch {
             let epoch_blocks = pos.epoch_blocks();
             if !height.0.is_multiple_of(epoch_blocks) {

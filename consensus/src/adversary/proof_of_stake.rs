@@ -66,7 +66,7 @@ impl NothingAtStakeMinter {
             let seed = pos.seed_after(tree, &id);
             let win = pos.next_win(&seed, &address, stake, difficulty, from..until);
             blocks.extend(win.map(|second| {
-                empty_block(replica, parent.header(), secret, (difficulty, second), second)
+                empty_block(replica, parent.header(), secret, Win { difficulty, second }, second)
             }));
         }
         blocks
@@ -85,13 +85,19 @@ fn is_by(header: &Header, owner: PublicKey) -> bool {
     }
 }
 
+/// A second that a stake has won, and the difficulty at which it did.
+pub(super) struct Win {
+    pub(super) difficulty: u64,
+    pub(super) second: u64,
+}
+
 /// A block without payments for the second that the stake has won. Different values of `extra` give
 /// different blocks.
 pub(super) fn empty_block(
     replica: &Replica,
     parent: &Header,
     secret: &SecretKey,
-    (difficulty, second): (u64, u64),
+    Win { difficulty, second }: Win,
     extra: u64,
 ) -> Block {
     let rules = replica.chain().rules();

@@ -32,12 +32,19 @@ pub(super) struct MessageRewriter<P> {
     rng: Rng,
     /// Old messages for a replayer.
     archive: VecDeque<Message<P>>,
-    /// The proposals that a slow primary holds back, each with the time at which it must be sent.
-    delayed: VecDeque<(Time, Vec<PeerId>, Message<P>)>,
+    /// The proposals that a slow primary holds back.
+    delayed: VecDeque<DelayedProposal<P>>,
     /// The connected peers that are validators.
     peers: BTreeSet<PeerId>,
     /// The assignments for which a colluder has voted, each with the peer that got the votes.
     voted: BTreeSet<(Order, PeerId)>,
+}
+
+#[derive(Debug)]
+struct DelayedProposal<P> {
+    send_at: Time,
+    to: Vec<PeerId>,
+    message: Message<P>,
 }
 
 impl<P: Equivocable> MessageRewriter<P> {
@@ -73,13 +80,13 @@ impl<P: Equivocable> MessageRewriter<P> {
 
     /// When the next delayed proposal must be sent.
     pub(super) fn next_due(&self) -> Option<Time> {
-        self.delayed.front().map(|(at, ..)| *at)
+        self.delayed.front().map(|delayed| delayed.send_at)
     }
 
     /// Removes and returns the delayed proposals that are due.
     pub(super) fn take_due(&mut self, now: Time) -> Outgoing<P> {
-        let count = self.delayed.iter().take_while(|(at, ..)| *at <= now).count();
-        self.delayed.drain(..count).map(|(_, to, message)| (to, message)).collect()
+        let count = self.delayed.iter().take_while(|delayed| delayed.send_at <= now).count();
+        self.delayed.drain(..count).map(|delayed| (delayed.to, delayed.message)).collect()
     }
 
     /// Returns the messages to send instead of `message`.
@@ -93,7 +100,7 @@ impl<P: Equivocable> MessageRewriter<P> {
         let is_proposal = matches!(message, Message::PrePrepare { .. });
         match self.behaviour {
             Behaviour::Slow(delay) if is_proposal && self.delayed.len() < DELAYED_MAX => {
-                self.delayed.push_back((now + delay, to, message));
+                self.delayed.push_back(DelayedProposal { send_at: now + delay, to, message });
                 Vec::new()
             }
             Behaviour::Honest | Behaviour::Other(_) | Behaviour::Slow(_) => vec![(to, message)],

@@ -37,8 +37,10 @@ pub(super) struct Host<E: Addable> {
     is_retired: bool,
     /// The tip that the engine knows. `None` until it has started.
     tip: Option<BlockId>,
-    /// Messages that wait for the engine, and their total length.
-    inbox: (VecDeque<(PeerId, OtherMessage)>, usize),
+    /// Messages that wait for the engine.
+    inbox: VecDeque<(PeerId, OtherMessage)>,
+    /// Their total length.
+    inbox_bytes: usize,
     /// The deadlines of each twin.
     timers: BTreeMap<(u8, E::Timer), Time>,
     /// What an adversary holds back, and until when.
@@ -48,7 +50,20 @@ pub(super) struct Host<E: Addable> {
     /// The time and the size of the mempool when the engine last asked for something at the end of
     /// a step. The replica then repeats that event, and an engine whose block is refused would add
     /// it again without end.
-    asked_at: Option<(Time, usize)>,
+    asked_at: Option<Moment>,
+}
+
+/// What tells a new end of a step from a repeated one.
+#[derive(Debug, PartialEq, Eq)]
+struct Moment {
+    now: Time,
+    mempool_len: usize,
+}
+
+impl Moment {
+    fn of(cx: &Context<'_>) -> Self {
+        Self { now: cx.now, mempool_len: cx.mempool().len() }
+    }
 }
 
 #[derive(Debug)]
@@ -103,7 +118,8 @@ impl<E: Addable> Host<E> {
             })),
             forwarding: E::request_interval(config).map(Forwarding::new),
             tip: None,
-            inbox: Default::default(),
+            inbox: VecDeque::new(),
+            inbox_bytes: 0,
             timers: BTreeMap::new(),
             late: VecDeque::new(),
             deadline: None,
@@ -172,25 +188,24 @@ impl<E: Addable> Host<E> {
 
     /// Keeps a message for the engine. Only validators talk to it.
     fn keep(&mut self, from: PeerId, message: OtherMessage, cx: &Context<'_>) {
-        let (messages, bytes) = &mut self.inbox;
         if cx.validator_at(from).is_some() && !cx.is_halted() {
-            *bytes += message.len() + MESSAGE_OVERHEAD_BYTES;
-            messages.push_back((from, message));
+            self.inbox_bytes += message.len() + MESSAGE_OVERHEAD_BYTES;
+            self.inbox.push_back((from, message));
         }
-        while self.inbox.1 > INBOX_BYTES_MAX {
+        while self.inbox_bytes > INBOX_BYTES_MAX {
             self.next_message();
         }
     }
 
     fn next_message(&mut self) -> Option<(PeerId, OtherMessage)> {
-        let (from, message) = self.inbox.0.pop_front()?;
-        self.inbox.1 -= message.len() + MESSAGE_OVERHEAD_BYTES;
+        let (from, message) = self.inbox.pop_front()?;
+        self.inbox_bytes -= message.len() + MESSAGE_OVERHEAD_BYTES;
         Some((from, message))
     }
 
     /// Gives the engine what has waited for it, until it asks the replica for something.
     fn finish_step(&mut self, cx: &mut Context<'_>) {
-        let mut has_news = self.asked_at.take() != Some((cx.now, cx.mempool().len()));
+        let mut has_news = self.asked_at.take() != Some(Moment::of(cx));
         while cx.requests.is_empty() && self.deliver_next(cx) {
             has_news = true;
         }
@@ -198,8 +213,7 @@ impl<E: Addable> Host<E> {
             self.tell_all(cx, || ChainEvent::StepDone);
             let waits_for_coins =
                 cx.requests.iter().any(|request| matches!(request, Request::LoadCoins(_)));
-            self.asked_at =
-                (!cx.requests.is_empty() && !waits_for_coins).then(|| (cx.now, cx.mempool().len()));
+            self.asked_at = (!cx.requests.is_empty() && !waits_for_coins).then(|| Moment::of(cx));
         }
         self.forwarding.iter_mut().for_each(|forwarding| forwarding.update(cx));
     }

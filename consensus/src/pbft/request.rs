@@ -24,11 +24,18 @@ const INTERVAL_MAX: u32 = 32;
 /// What was last said about requests, to the agreement protocol and to other validators.
 #[derive(Debug, Default)]
 pub(super) struct Requests {
-    /// The last report: the number of requests that are in no proposal, and the oldest request.
-    /// `None` if the next report must be made even if nothing has changed.
-    pub(super) reported: Option<(u32, Option<RequestId>)>,
+    /// The last report. `None` if the next report must be made even if nothing has changed.
+    pub(super) reported: Option<RequestReport>,
     /// When the payments of this peer's user are sent to all validators again.
     resends: BTreeMap<TxId, Resend>,
+}
+
+/// What the agreement is told about the requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct RequestReport {
+    /// The number of requests that are in no proposal.
+    pending: u32,
+    oldest: Option<RequestId>,
 }
 
 /// The intervals double, so that payments that wait for long do not congest the connections over
@@ -55,7 +62,7 @@ impl PbftEngine {
         let pending = cx.arrivals_count().saturating_sub(self.proposed_txs().count());
         let pending = u32::try_from(pending).unwrap_or(u32::MAX);
         let oldest = cx.oldest_payments().next().map(|tx| tx.id().0);
-        let report = Some((pending, oldest));
+        let report = Some(RequestReport { pending, oldest });
         (core::mem::replace(&mut self.requests.reported, report) != report)
             .then_some(Command::Requests { pending, oldest })
     }

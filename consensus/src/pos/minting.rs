@@ -49,10 +49,16 @@ pub(crate) struct Minting {
     /// The id of that block, once the replica adds it again.
     resent: Option<BlockId>,
     /// The next second that the stake wins, and the parent for which it does.
-    next_win: Option<(BlockId, u64)>,
+    next_win: Option<NextWin>,
     /// Whether the disk has the marker of a disk loss ([`Record::disk_loss_marker`]).
     has_lost_disk: bool,
     is_suspended: bool,
+}
+
+#[derive(Debug)]
+struct NextWin {
+    parent: BlockId,
+    second: u64,
 }
 
 impl Minting {
@@ -143,7 +149,9 @@ impl Minting {
             }
             // Otherwise the search starts again when the reorganisation is finished.
             ChainEvent::Timer(Timer::Mint) if cx.is_settled() => match self.next_win.take() {
-                Some((parent, second)) if parent == cx.tip().id() && second <= cx.now.as_secs() => {
+                Some(NextWin { parent, second })
+                    if parent == cx.tip().id() && second <= cx.now.as_secs() =>
+                {
                     self.mint(pos, second, slashing, cx);
                 }
                 Some(_) | None => self.schedule(pos, cx),
@@ -166,7 +174,7 @@ impl Minting {
             parent.header().time.as_secs().max(cx.now.as_secs()).max(self.last_signed.second) + 1;
         let seed = pos.seed_after(cx.tree(), &parent.id());
         let win = pos.next_win(&seed, &address, stake, difficulty, first..first + SEARCH_SECS);
-        self.next_win = win.map(|second| (parent.id(), second));
+        self.next_win = win.map(|second| NextWin { parent: parent.id(), second });
         cx.out.set(Timer::Mint, Time::from_secs(win.unwrap_or(first + SEARCH_SECS - 1)));
     }
 

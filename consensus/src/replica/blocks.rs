@@ -188,12 +188,11 @@ impl Replica {
     /// Requests the coins that the pool looks up after a reorganisation. Returns whether all of
     /// them are in memory.
     fn load_coins_of_pool(&mut self, out: &mut Out<Self>) -> bool {
-        let (is_new, has_disconnected) = self.store.has_new_tip();
-        if !is_new || !self.store.has_coins_on_disk() {
+        if !self.store.has_new_tip() || !self.store.has_coins_on_disk() {
             return true;
         }
-        let missing =
-            self.store.unloaded_coins(self.pool.mempool(), self.pool.unchecked(has_disconnected));
+        let unchecked = self.pool.unchecked(self.store.has_disconnected());
+        let missing = self.store.unloaded_coins(self.pool.mempool(), unchecked);
         self.store.load_for_chain(missing, out)
     }
 

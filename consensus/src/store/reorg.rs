@@ -280,10 +280,14 @@ impl ChainStore {
         Some(Change::Waiting)
     }
 
-    /// Whether [`settle`](Self::settle) will return a change, and whether a block was disconnected.
-    pub(crate) fn has_new_tip(&self) -> (bool, bool) {
-        let has_disconnected = self.reorg.has_disconnected;
-        (has_disconnected || self.reorg.settled_tip != Some(self.state.tip()), has_disconnected)
+    /// Whether [`settle`](Self::settle) will return a change.
+    pub(crate) fn has_new_tip(&self) -> bool {
+        self.has_disconnected() || self.reorg.settled_tip != Some(self.state.tip())
+    }
+
+    /// Whether a block was disconnected since the last [`settle`](Self::settle).
+    pub(crate) const fn has_disconnected(&self) -> bool {
+        self.reorg.has_disconnected
     }
 
     /// Called once the best chain is active. Returns what has changed since the last time, if

@@ -28,9 +28,17 @@ pub(crate) enum Fact {
 #[derive(Debug, Default)]
 pub(crate) struct Figure3 {
     applied: BTreeMap<Height, BlockId>,
-    committed: Vec<(u64, Height, BlockId)>,
+    committed: Vec<CommittedEntry>,
     leaders: BTreeMap<u64, Leader>,
     stored: BTreeMap<Position, BlockId>,
+}
+
+/// An entry, and the term whose leader has committed it.
+#[derive(Debug)]
+struct CommittedEntry {
+    term: u64,
+    index: Height,
+    id: BlockId,
 }
 
 /// A leader, and its log when it was elected.
@@ -48,16 +56,15 @@ impl Oracle for Figure3 {
                 Err(format!("State Machine Safety: two entries are applied at index {index}"))
             }
             Fact::Committed { term, index, id } => {
-                self.committed.push((term, index, id));
+                self.committed.push(CommittedEntry { term, index, id });
                 self.leaders
                     .range(term + 1..)
                     .try_for_each(|(later, leader)| leader.check_has(*later, index, id))
             }
             Fact::Elected { term, base, ref entries } => {
                 let leader = Leader { id: by, base, entries: entries.clone() };
-                let mut earlier =
-                    self.committed.iter().filter(|(committed_in, ..)| *committed_in < term);
-                earlier.try_for_each(|(_, index, id)| leader.check_has(term, *index, *id))?;
+                let mut earlier = self.committed.iter().filter(|entry| entry.term < term);
+                earlier.try_for_each(|entry| leader.check_has(term, entry.index, entry.id))?;
                 match self.leaders.insert(term, leader) {
                     Some(_) => Err(format!("Election Safety: term {term} has two leaders")),
                     None => Ok(()),

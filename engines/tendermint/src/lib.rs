@@ -78,9 +78,8 @@ pub struct Tendermint {
     /// `validValue` and `validRound`, with the prevotes that made them so.
     valid: Option<(Block, Polka)>,
     votes: Votes,
-    /// The proposals of this height and the next, by height and round, and whether they are valid
-    /// once that is known.
-    proposals: BTreeMap<(Height, u64), (Proposal, Option<bool>)>,
+    /// The proposals of this height and the next, by height and round.
+    proposals: BTreeMap<(Height, u64), KnownProposal>,
     /// The rules of this round that apply only once, and have done so.
     done: Vec<rounds::Once>,
     /// Whether another validator has shown a greater height since the last [`Timer::Resend`].
@@ -88,6 +87,13 @@ pub struct Tendermint {
     is_resend_set: bool,
     /// Whether this height has taken longer than a timeout.
     is_late: bool,
+}
+
+#[derive(Debug)]
+struct KnownProposal {
+    proposal: Proposal,
+    /// `None` until the block has been validated.
+    is_valid: Option<bool>,
 }
 
 /// The variables of lines 2 to 7 that a validator saves before it votes.
@@ -317,7 +323,7 @@ impl Tendermint {
         // Line 28.
         let is_proved = |polka: &Polka| polka.round < round && polka.proves(&proposal.block, cx);
         if is_wanted && proposal.polka.as_ref().is_none_or(is_proved) {
-            self.proposals.insert((height, round), (proposal, None));
+            self.proposals.insert((height, round), KnownProposal { proposal, is_valid: None });
         }
     }
 
@@ -337,7 +343,7 @@ impl Tendermint {
         if core::mem::take(&mut self.is_behind) {
             cx.request_headers();
         }
-        if let Some((proposal, _)) =
+        if let Some(KnownProposal { proposal, .. }) =
             self.proposals.get(&(height, round)).filter(|_| self.proposer(height, round) == me)
         {
             cx.broadcast(Message::Proposal(proposal.clone()));

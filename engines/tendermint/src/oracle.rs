@@ -20,16 +20,31 @@ pub(crate) struct Voted {
 
 #[derive(Debug, Default)]
 pub(crate) struct Lemmas {
-    cast: BTreeMap<(Height, u64, Kind, ValidatorId), Option<BlockId>>,
+    cast: BTreeMap<Ballot, Option<BlockId>>,
     /// Those who have locked a block in a round.
-    locks: BTreeMap<Height, BTreeMap<(u64, BlockId), BTreeSet<ValidatorId>>>,
+    locks: BTreeMap<Height, BTreeMap<Lock, BTreeSet<ValidatorId>>>,
+}
+
+/// An occasion on which a validator may vote once.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Ballot {
+    height: Height,
+    round: u64,
+    kind: Kind,
+    by: ValidatorId,
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Lock {
+    round: u64,
+    id: BlockId,
 }
 
 impl Oracle for Lemmas {
     fn on_fact(&mut self, by: ValidatorId, fact: &dyn Any) -> Result<(), String> {
         let Voted { vote: Vote { kind, height, round, id, .. }, blocking } =
             *fact.downcast_ref().ok_or("a fact of another engine")?;
-        if *self.cast.entry((height, round, kind, by)).or_insert(id) != id {
+        if *self.cast.entry(Ballot { height, round, kind, by }).or_insert(id) != id {
             return Err(format!(
                 "validator {} has voted twice in round {round} of height {height}",
                 by.0
@@ -37,16 +52,15 @@ impl Oracle for Lemmas {
         }
         let (Some(id), locks) = (id, self.locks.entry(height).or_default()) else { return Ok(()) };
         if kind == Kind::Precommit {
-            locks.entry((round, id)).or_default().insert(by);
+            locks.entry(Lock { round, id }).or_default().insert(by);
         }
         // If f + 1 honest validators lock a block, they vote for no other in later rounds.
-        let is_broken =
-            |((locked_in, locked), lockers): (&(u64, BlockId), &BTreeSet<ValidatorId>)| {
-                *locked_in < round
-                    && *locked != id
-                    && lockers.len() >= blocking
-                    && lockers.contains(&by)
-            };
+        let is_broken = |(lock, lockers): (&Lock, &BTreeSet<ValidatorId>)| {
+            lock.round < round
+                && lock.id != id
+                && lockers.len() >= blocking
+                && lockers.contains(&by)
+        };
         if locks.iter().any(is_broken) {
             return Err(format!(
                 "validator {} has voted against its lock in round {round} of height {height}",

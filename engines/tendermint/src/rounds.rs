@@ -6,7 +6,9 @@ use synod_consensus::engine::{
 
 use crate::oracle::Voted;
 use crate::votes::{Kind, Polka, Vote};
-use crate::{Message, Proposal, ROUNDS_AHEAD_MAX, Record, State, Step, Tendermint, Timer};
+use crate::{
+    KnownProposal, Message, Proposal, ROUNDS_AHEAD_MAX, Record, State, Step, Tendermint, Timer,
+};
 
 /// The rules that say "for the first time".
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,7 +67,8 @@ impl Tendermint {
                 None => Proposal { round, block: cx.propose(&()), polka: None },
             };
             cx.broadcast(Message::Proposal(proposal.clone()));
-            self.proposals.insert((self.state.height, round), (proposal, None));
+            self.proposals
+                .insert((self.state.height, round), KnownProposal { proposal, is_valid: None });
         }
     }
 
@@ -85,7 +88,7 @@ impl Tendermint {
 
     /// Lines 22 to 33.
     fn on_round_proposal(&mut self, me: ValidatorId, cx: &mut Context<'_>) -> bool {
-        let Some((Proposal { block, polka, .. }, is_valid)) =
+        let Some(KnownProposal { proposal: Proposal { block, polka, .. }, is_valid }) =
             self.proposals.get_mut(&(self.state.height, self.state.round))
         else {
             return false;
@@ -186,8 +189,8 @@ impl Tendermint {
         let mut proposed = self
             .proposals
             .iter_mut()
-            .filter(|((of, _), (it, _))| *of == height && it.block.id() == id);
-        let found = proposed.find_map(|(_, (proposal, is_valid))| {
+            .filter(|((of, _), known)| *of == height && known.proposal.block.id() == id);
+        let found = proposed.find_map(|(_, KnownProposal { proposal, is_valid })| {
             *is_valid = is_valid.or_else(|| cx.validate(&proposal.block));
             (*is_valid)?.then(|| proposal.block.clone())
         });

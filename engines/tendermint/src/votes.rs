@@ -78,10 +78,24 @@ impl Polka {
 #[derive(Debug)]
 pub(crate) struct Votes {
     validators: usize,
-    /// By height, round and kind, and then by validator.
-    tallies: BTreeMap<(Height, u64, Kind), BTreeMap<ValidatorId, Vec<Vote>>>,
+    /// By stage, and then by validator.
+    tallies: BTreeMap<Stage, BTreeMap<ValidatorId, Vec<Vote>>>,
     /// By height and validator: the latest round in which it has voted.
     rounds: BTreeMap<Height, BTreeMap<ValidatorId, u64>>,
+}
+
+/// The prevotes or the precommits of a round. Earlier stages are smaller.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Stage {
+    height: Height,
+    round: u64,
+    kind: Kind,
+}
+
+impl Stage {
+    const fn of(vote: &Vote) -> Self {
+        Self { height: vote.height, round: vote.round, kind: vote.kind }
+    }
 }
 
 /// The votes of one validator that a tally keeps. A faulty one's second vote may be the one that
@@ -99,10 +113,7 @@ impl Votes {
     }
 
     pub(crate) fn has(&self, vote: &Vote) -> bool {
-        let known = self
-            .tallies
-            .get(&(vote.height, vote.round, vote.kind))
-            .and_then(|tally| tally.get(&vote.by));
+        let known = self.tallies.get(&Stage::of(vote)).and_then(|tally| tally.get(&vote.by));
         known.is_some_and(|known| {
             known.len() == EQUIVOCATIONS_MAX || known.iter().any(|known| known.id == vote.id)
         })
@@ -112,7 +123,7 @@ impl Votes {
         self.note_round(&vote);
         if !self.has(&vote) {
             self.tallies
-                .entry((vote.height, vote.round, vote.kind))
+                .entry(Stage::of(&vote))
                 .or_default()
                 .entry(vote.by)
                 .or_default()
@@ -127,16 +138,16 @@ impl Votes {
 
     /// Forgets the votes before this round of this height.
     pub(crate) fn forget_before(&mut self, height: Height, round: u64) {
-        self.tallies = self.tallies.split_off(&(height, round, Kind::Prevote));
+        self.tallies = self.tallies.split_off(&Stage { height, round, kind: Kind::Prevote });
         self.rounds = self.rounds.split_off(&height);
     }
 
     /// The votes of a round and the one before.
     pub(crate) fn recent(&self, height: Height, round: u64) -> Vec<Vote> {
-        let rounds =
-            (height, round.saturating_sub(1), Kind::Prevote)..=(height, round, Kind::Precommit);
+        let first = Stage { height, round: round.saturating_sub(1), kind: Kind::Prevote };
+        let last = Stage { height, round, kind: Kind::Precommit };
         self.tallies
-            .range(rounds)
+            .range(first..=last)
             .flat_map(|(_, tally)| tally.values().flatten().copied())
             .collect()
     }
@@ -155,7 +166,7 @@ impl Votes {
     /// Whether a quorum has voted, for whatever.
     pub(crate) fn has_quorum(&self, height: Height, round: u64, kind: Kind) -> bool {
         self.tallies
-            .get(&(height, round, kind))
+            .get(&Stage { height, round, kind })
             .is_some_and(|tally| tally.len() >= quorum(self.validators))
     }
 
@@ -168,7 +179,7 @@ impl Votes {
     ) -> Option<(Option<BlockId>, Signatures)> {
         let tally = self
             .tallies
-            .get(&(height, round, kind))
+            .get(&Stage { height, round, kind })
             .filter(|_| self.has_quorum(height, round, kind))?;
         let mut by_id: BTreeMap<_, Signatures> = BTreeMap::new();
         tally
