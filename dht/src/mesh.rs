@@ -384,13 +384,14 @@ impl<T: GossipItem> Mesh<T> {
             }
             Some(_) | None => None,
         };
-        let gossip = self.cache.heartbeats().map(|(oldest, newest)| {
-            let is_recent = self.heartbeats.tick_number(now) < newest + self.params.gossip_beats;
+        let gossip = self.cache.heartbeats().map(|cached| {
+            let is_recent =
+                self.heartbeats.tick_number(now) < cached.end() + self.params.gossip_beats;
             let must_announce = is_recent && self.neighbours.has_outside_mesh();
             if must_announce {
                 next
             } else {
-                self.heartbeats.tick_time(oldest + self.params.history_beats)
+                self.heartbeats.tick_time(cached.start() + self.params.history_beats)
             }
         });
         [graft, gossip].into_iter().flatten().min()

@@ -141,10 +141,16 @@ pub struct Rumour<T: GossipItem> {
     requested: Vec<(ItemId, Time)>,
     is_round_pending: bool,
     rounds: TickSchedule,
-    /// The times of shuffles, and the number of entries to swap.
-    shuffles: Option<(TickSchedule, usize)>,
+    shuffles: Option<ShuffleSchedule>,
     /// Boxed, so that the fields that every step reads stay close together.
     params: Box<Params>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct ShuffleSchedule {
+    ticks: TickSchedule,
+    /// The number of entries to swap.
+    length: usize,
 }
 
 /// A rumour that this peer spreads or can still send on request.
@@ -354,8 +360,8 @@ impl<T: GossipItem> Rumour<T> {
     }
 
     fn on_shuffle_timer(&mut self, now: Time, out: &mut Out<Self>) {
-        let Some((schedule, length)) = self.shuffles else { return };
-        out.set(Timer::Shuffle, schedule.next_tick(now));
+        let Some(ShuffleSchedule { ticks, length }) = self.shuffles else { return };
+        out.set(Timer::Shuffle, ticks.next_tick(now));
         self.refill_view();
         if let Some((peer, descriptors)) = self.view.begin_shuffle(length, &mut self.params.rng) {
             out.send(PeerId(peer), Message::Shuffle(descriptors));
@@ -366,7 +372,9 @@ impl<T: GossipItem> Rumour<T> {
         if descriptors.len() > DESCRIPTORS_MAX {
             return out.reject(from, Reject::Oversized);
         }
-        let Some((_, length)) = self.shuffles else { return out.reject(from, Reject::Unsolicited) };
+        let Some(ShuffleSchedule { length, .. }) = self.shuffles else {
+            return out.reject(from, Reject::Unsolicited);
+        };
         let answer = self.view.answer_shuffle(descriptors, length, &mut self.params.rng);
         out.send(from, Message::Shuffled(answer));
     }
@@ -442,9 +450,10 @@ impl<T: GossipItem> Protocol for Rumour<T> {
             Phase::Aligned => TickSchedule::aligned(params.period),
             Phase::Random => TickSchedule::random(params.period, &mut params.rng),
         };
-        let shuffles = params
-            .shuffle
-            .map(|shuffle| (TickSchedule::random(shuffle.period, &mut params.rng), shuffle.length));
+        let shuffles = params.shuffle.map(|shuffle| ShuffleSchedule {
+            ticks: TickSchedule::random(shuffle.period, &mut params.rng),
+            length: shuffle.length,
+        });
         Self {
             validation: ValidationQueue::new(&mut params.rng),
             view: PartialView::new(params.own.0, params.view_max),
@@ -460,8 +469,8 @@ impl<T: GossipItem> Protocol for Rumour<T> {
     }
 
     fn start(&mut self, now: Time, out: &mut Out<Self>) {
-        if let Some((schedule, _)) = self.shuffles {
-            out.set(Timer::Shuffle, schedule.next_tick(now));
+        if let Some(ShuffleSchedule { ticks, .. }) = self.shuffles {
+            out.set(Timer::Shuffle, ticks.next_tick(now));
         }
     }
 

@@ -143,9 +143,16 @@ pub fn unlock_stake(
 #[derive(Clone, Debug)]
 pub struct PaymentBuilder<'a> {
     chain: ChainId,
-    coins: Vec<(OutPoint, Coin, &'a SecretKey)>,
+    coins: Vec<SpentCoin<'a>>,
     outputs: Vec<Output>,
     fee: Amount,
+}
+
+#[derive(Clone, Debug)]
+struct SpentCoin<'a> {
+    outpoint: OutPoint,
+    coin: Coin,
+    owner: &'a SecretKey,
 }
 
 impl<'a> PaymentBuilder<'a> {
@@ -157,7 +164,7 @@ impl<'a> PaymentBuilder<'a> {
     /// Spends a coin. `owner` is the secret key of its owner.
     #[must_use]
     pub fn spend(mut self, outpoint: OutPoint, coin: Coin, owner: &'a SecretKey) -> Self {
-        self.coins.push((outpoint, coin, owner));
+        self.coins.push(SpentCoin { outpoint, coin, owner });
         self
     }
 
@@ -196,7 +203,7 @@ impl<'a> PaymentBuilder<'a> {
     /// difference is paid to the address `change`.
     pub fn build(mut self, change: Address) -> Result<Tx, PaymentError> {
         let available =
-            Amount::checked_sum(self.coins.iter().map(|(_, coin, _)| coin.output.amount));
+            Amount::checked_sum(self.coins.iter().map(|spent| spent.coin.output.amount));
         let available = available.ok_or(PaymentError::Overflow)?;
         let paid = Amount::checked_sum(self.outputs.iter().map(|output| output.amount));
         let needed =
@@ -207,22 +214,22 @@ impl<'a> PaymentBuilder<'a> {
             self.outputs.push(Output::plain(remainder, change));
         }
         self.check()?;
-        let unsigned = |(outpoint, _, owner): &(OutPoint, Coin, &SecretKey)| TxInput {
-            coin: *outpoint,
-            key: owner.public(),
+        let unsigned = |spent: &SpentCoin<'_>| TxInput {
+            coin: spent.outpoint,
+            key: spent.owner.public(),
             signature: Signature::NONE,
         };
         let inputs = self.coins.iter().map(unsigned).collect();
         let mut payment = Payment { chain: self.chain, inputs, outputs: self.outputs };
         let id = payment.digest();
-        for (input, (_, _, owner)) in payment.inputs.iter_mut().zip(&self.coins) {
-            input.signature = owner.sign(id.0.as_slice());
+        for (input, spent) in payment.inputs.iter_mut().zip(&self.coins) {
+            input.signature = spent.owner.sign(id.0.as_slice());
         }
         Ok(Tx::from(payment))
     }
 
     fn check(&self) -> Result<(), PaymentError> {
-        for (outpoint, coin, owner) in &self.coins {
+        for SpentCoin { outpoint, coin, owner } in &self.coins {
             let expected = coin.output.to;
             let got = owner.address();
             if expected != got {

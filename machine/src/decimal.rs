@@ -55,7 +55,7 @@ impl Decimal {
 
     /// The number times `factor`, or `None` if that is not a whole number of 64 bits.
     pub fn exact(self, factor: u64) -> Option<u64> {
-        let (numerator, denominator) = self.fraction(factor)?;
+        let Fraction { numerator, denominator } = self.fraction(factor)?;
         let is_whole = numerator.is_multiple_of(denominator);
         u64::try_from(numerator / denominator).ok().filter(|_| is_whole)
     }
@@ -63,7 +63,7 @@ impl Decimal {
     /// The number times `factor`, rounded to a whole number. Returns `None` if that exceeds 64
     /// bits, or if a number above 0 would become 0.
     pub fn rounded(self, factor: u64) -> Option<u64> {
-        let (numerator, denominator) = self.fraction(factor)?;
+        let Fraction { numerator, denominator } = self.fraction(factor)?;
         let rounded = numerator.checked_add(denominator / 2)? / denominator;
         u64::try_from(rounded).ok().filter(|rounded| *rounded > 0 || self.digits == 0)
     }
@@ -99,15 +99,20 @@ impl Decimal {
     }
 
     /// The number times `factor` as a fraction, or `None` if that exceeds 128 bits.
-    fn fraction(self, factor: u64) -> Option<(u128, u128)> {
+    fn fraction(self, factor: u64) -> Option<Fraction> {
         let numerator = self.digits.checked_mul(u128::from(factor))?;
         let power = 10_u128.checked_pow(self.exponent.unsigned_abs())?;
         if self.exponent < 0 {
-            Some((numerator, power))
+            Some(Fraction { numerator, denominator: power })
         } else {
-            Some((numerator.checked_mul(power)?, 1))
+            Some(Fraction { numerator: numerator.checked_mul(power)?, denominator: 1 })
         }
     }
+}
+
+struct Fraction {
+    numerator: u128,
+    denominator: u128,
 }
 
 /// Whether a text starts with a space and a group of three digits, as in `10 000`.

@@ -27,7 +27,13 @@ pub(super) struct RoundState {
     /// ring. They come first in the list of lost nodes.
     pub(super) reported_count: u8,
     /// The first successor, and the version of its neighbours in its last answer.
-    successor_version: Option<(Id, u32)>,
+    successor_version: Option<SuccessorVersion>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct SuccessorVersion {
+    id: Id,
+    version: u32,
 }
 
 /// The fields of [`Message::Stable`].
@@ -86,7 +92,7 @@ impl Chord {
         if self.requests.is_pending(&node, RequestKind::Stabilise) {
             return;
         }
-        let version_of = |(id, version)| if id == node.id { version } else { 0 };
+        let version_of = |SuccessorVersion { id, version }| if id == node.id { version } else { 0 };
         let seen = self.rounds.successor_version.map_or(0, version_of);
         let own = self.ring.own;
         let message = |number| Message::Stabilise { number, node: own, seen };
@@ -192,7 +198,8 @@ impl Chord {
         }
         self.forget_lost(node.id);
         self.ring.set_successors(node, &stable.successors);
-        self.rounds.successor_version = Some((node.id, stable.version));
+        self.rounds.successor_version =
+            Some(SuccessorVersion { id: node.id, version: stable.version });
         if let Some(old) = old.filter(|old| *old != node) {
             out.send(old.peer, Message::Between { node });
         }

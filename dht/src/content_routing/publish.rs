@@ -74,13 +74,21 @@ pub(super) struct Publisher {
     keys: BTreeMap<Id, u32>,
     records: BTreeMap<(Dht, Id), ProviderRecord>,
     /// The records with a due time, the earliest first.
-    due: BTreeSet<(Time, Dht, Id)>,
+    due: BTreeSet<DueWrite>,
     /// The pending writes.
     open: BTreeMap<QueryId, (Dht, Id)>,
     last_query: u64,
     /// Whether [`ContentRouting::publish`] is running. A write that fails at once must not call it
     /// again.
     is_running: bool,
+}
+
+/// A scheduled write of a record. Earlier writes are smaller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct DueWrite {
+    at: Time,
+    table: Dht,
+    key: Id,
 }
 
 impl Publisher {
@@ -112,9 +120,9 @@ impl Publisher {
     fn schedule(&mut self, table: Dht, key: Id, at: Option<Time>) {
         let record = self.records.entry((table, key)).or_default();
         if let Some(due) = core::mem::replace(&mut record.due, at) {
-            self.due.remove(&(due, table, key));
+            self.due.remove(&DueWrite { at: due, table, key });
         }
-        self.due.extend(at.map(|at| (at, table, key)));
+        self.due.extend(at.map(|at| DueWrite { at, table, key }));
     }
 }
 
@@ -191,7 +199,7 @@ impl ContentRouting {
             return;
         }
         while self.publisher.open.len() < OPEN_PUTS_MAX
-            && let Some(&(at, table, key)) = self.publisher.due.first()
+            && let Some(&DueWrite { at, table, key }) = self.publisher.due.first()
         {
             if at > now {
                 out.set(Timer::Publish, at);

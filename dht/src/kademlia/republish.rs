@@ -191,7 +191,7 @@ impl Kademlia {
         let next_stored = self
             .store
             .next_due()
-            .map(|(expiry, republish)| republish.min(expiry.max(now + SWEEP_INTERVAL)));
+            .map(|due| due.republish_at.min(due.expires_at.max(now + SWEEP_INTERVAL)));
         if let Some(at) = next_publication.into_iter().chain(next_stored).min() {
             // What is still due is tried again when a running lookup ends, or after a while.
             let is_still_due = at <= now;

@@ -4,6 +4,7 @@
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use core::num::NonZeroU32;
+use core::ops::RangeInclusive;
 
 use synod_machine::PeerId;
 
@@ -26,7 +27,13 @@ struct CachedItem<T> {
     /// The number of the last heartbeat before the item was added.
     heartbeat: u64,
     /// The peers that requested the item, and how often each of them did.
-    requests: Vec<(PeerId, u8)>,
+    requests: Vec<Requester>,
+}
+
+#[derive(Debug)]
+struct Requester {
+    peer: PeerId,
+    times: u8,
 }
 
 /// The answer to a request for an item.
@@ -57,9 +64,9 @@ impl<T: GossipItem> MessageCache<T> {
         NonZeroU32::new(self.first_seq.wrapping_add(self.items.len() as u32))
     }
 
-    /// The heartbeats of the oldest and the newest item.
-    pub(super) fn heartbeats(&self) -> Option<(u64, u64)> {
-        Some((self.items.front()?.heartbeat, self.items.back()?.heartbeat))
+    /// The heartbeats from that of the oldest item to that of the newest.
+    pub(super) fn heartbeats(&self) -> Option<RangeInclusive<u64>> {
+        Some(self.items.front()?.heartbeat..=self.items.back()?.heartbeat)
     }
 
     /// Adds an item and removes the oldest ones until the cache is within `bytes_max`. An item
@@ -96,11 +103,13 @@ impl<T: GossipItem> MessageCache<T> {
         // More than `NEIGHBOURS_MAX` peers request an item only if peers reconnect under new
         // handles.
         let is_full = cached.requests.len() >= NEIGHBOURS_MAX;
-        match cached.requests.iter_mut().find(|(requester, _)| *requester == peer) {
-            Some((_, times)) if *times >= times_max => return CacheAnswer::LimitReached,
-            Some((_, times)) => *times += 1,
+        match cached.requests.iter_mut().find(|requester| requester.peer == peer) {
+            Some(Requester { times, .. }) if *times >= times_max => {
+                return CacheAnswer::LimitReached;
+            }
+            Some(Requester { times, .. }) => *times += 1,
             None if is_full => return CacheAnswer::LimitReached,
-            None => cached.requests.push((peer, 1)),
+            None => cached.requests.push(Requester { peer, times: 1 }),
         }
         CacheAnswer::Found(cached.item.clone())
     }

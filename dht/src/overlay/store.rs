@@ -162,18 +162,24 @@ impl Store {
         let mut all = Vec::with_capacity(self.len);
         for (key, stored) in &self.keys {
             let entries = stored.entries.iter().zip(&stored.leases);
-            all.extend(entries.map(|(entry, lease)| {
-                (0, Reverse(lease.expires_at), lease.sender, *key, entry.publisher)
+            all.extend(entries.map(|(entry, lease)| EvictionCandidate {
+                rank: 0,
+                expiry: Reverse(lease.expires_at),
+                sender: lease.sender,
+                key: *key,
+                publisher: entry.publisher,
             }));
         }
-        all.sort_unstable_by_key(|&(_, expiry, sender, key, publisher)| {
-            (sender, expiry, key, publisher)
-        });
-        for of_sender in all.chunk_by_mut(|one, other| one.2 == other.2) {
-            of_sender.iter_mut().zip(0_u32..).for_each(|(entry, rank)| entry.0 = rank);
+        all.sort_unstable_by_key(
+            |&EvictionCandidate { expiry, sender, key, publisher, .. }| {
+                (sender, expiry, key, publisher)
+            },
+        );
+        for of_sender in all.chunk_by_mut(|one, other| one.sender == other.sender) {
+            of_sender.iter_mut().zip(0_u32..).for_each(|(entry, rank)| entry.rank = rank);
         }
         all.select_nth_unstable(self.len - EVICTED);
-        for &(.., key, publisher) in &all[self.len - EVICTED..] {
+        for &EvictionCandidate { key, publisher, .. } in &all[self.len - EVICTED..] {
             self.remove(key, publisher);
         }
     }
@@ -207,14 +213,15 @@ impl Store {
     }
 
     /// Returns when the next entry expires, and when the next key must be republished.
-    pub(crate) fn next_due(&self) -> Option<(Time, Time)> {
+    pub(crate) fn next_due(&self) -> Option<NextDue> {
         let expires_at = self
             .keys
             .values()
             .flat_map(|stored| &stored.leases)
             .map(|lease| lease.expires_at)
             .min()?;
-        Some((expires_at, self.keys.values().map(|stored| stored.republish_at).min()?))
+        let republish_at = self.keys.values().map(|stored| stored.republish_at).min()?;
+        Some(NextDue { expires_at, republish_at })
     }
 
     /// Returns a key that must be republished now.
@@ -231,6 +238,23 @@ impl Store {
         assert!(self.len <= STORED_MAX, "a node must store at most {STORED_MAX} entries");
         assert!(self.keys.len() <= self.len, "a key must have an entry");
     }
+}
+
+/// The next times at which a store needs attention.
+pub(crate) struct NextDue {
+    pub(crate) expires_at: Time,
+    pub(crate) republish_at: Time,
+}
+
+/// An entry of a full store. The greatest are evicted.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct EvictionCandidate {
+    /// The number of the sender's entries that come before this one.
+    rank: u32,
+    expiry: Reverse<Time>,
+    sender: PeerId,
+    key: Id,
+    publisher: Id,
 }
 
 impl KeyEntries {

@@ -243,7 +243,8 @@ fn lists_longer_than_the_limits_are_rejected() {
 fn a_view_is_shuffled_once_in_each_shuffle_period() {
     let shuffle = Some(Shuffle { length: 2, period: Duration::from_secs(10) });
     let mut rumour = rumour(Params { shuffle, ..params() }, [7, 8]);
-    rumour.shuffles = Some((TickSchedule::aligned(Duration::from_secs(10)), 2));
+    rumour.shuffles =
+        Some(ShuffleSchedule { ticks: TickSchedule::aligned(Duration::from_secs(10)), length: 2 });
     assert_eq!(start(&mut rumour), ["set Shuffle at 10.000000000s"]);
     let effects = step(&mut rumour, at(10_000), Input::Timer(Timer::Shuffle));
     let sent =

@@ -31,9 +31,16 @@ pub(super) struct ActiveSearch<S> {
     pub(super) question: Question,
     pub(super) wanted: u16,
     pub(super) cost: Cost,
-    /// The hits reported so far: prefixes of the holder's id and of the item's hash.
-    reported: Vec<(u64, u64)>,
+    /// The hits reported so far.
+    reported: Vec<HitId>,
     pub(super) state: S,
+}
+
+/// Prefixes of the holder's id and of the item's hash.
+#[derive(Debug, PartialEq, Eq)]
+struct HitId {
+    holder: u64,
+    item: u64,
 }
 
 impl<S> ActiveSearches<S> {
@@ -117,7 +124,10 @@ impl<S> ActiveSearch<S> {
                 are_answers = false;
                 continue;
             }
-            let hit_id = (hash_prefix(&Bytes::from(hit.holder.id)), hash_prefix(&hit.item.hash));
+            let hit_id = HitId {
+                holder: hash_prefix(&Bytes::from(hit.holder.id)),
+                item: hash_prefix(&hit.item.hash),
+            };
             if hit.holder.id == own.id || self.has_enough_hits() || self.reported.contains(&hit_id)
             {
                 continue;

@@ -15,9 +15,16 @@ pub(super) struct Catalogue {
     /// The items by entry number. `None` marks a free number.
     entries: Vec<Option<Hit>>,
     free: Vec<u32>,
-    /// The inverted index: pairs of a hashed search term and the number of an entry that it finds.
-    terms: BTreeSet<(u64, u32)>,
+    /// The inverted index.
+    terms: BTreeSet<Posting>,
     holders: BTreeMap<PeerId, Holder>,
+}
+
+/// A hashed search term and the number of an entry that it finds.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Posting {
+    term: u64,
+    number: u32,
 }
 
 /// A peer that has registered its items.
@@ -140,8 +147,8 @@ impl Catalogue {
     /// no further entries. If the result is `number` itself, that entry matches all terms.
     fn next_candidate(&self, terms: &[u64], number: u32) -> Option<u32> {
         let first_entry = |term: &u64| {
-            let next = self.terms.range((*term, number)..).next()?;
-            (next.0 == *term).then_some(next.1)
+            let next = self.terms.range(Posting { term: *term, number }..).next()?;
+            (next.term == *term).then_some(next.number)
         };
         terms.iter().map(first_entry).try_fold(number, |greatest, first| Some(greatest.max(first?)))
     }
@@ -157,7 +164,7 @@ impl Catalogue {
         holder.items.insert(index, (item.hash, number));
         holder.digest ^= hash_prefix(&item.hash);
         for term in terms_of_item(&item) {
-            self.terms.insert((term, number));
+            self.terms.insert(Posting { term, number });
         }
         if self.entries.len() == number as usize {
             self.entries.push(None);
@@ -170,7 +177,7 @@ impl Catalogue {
         let entry =
             self.entries[number as usize].take().expect("each item of a holder has an entry");
         for term in terms_of_item(&entry.item) {
-            self.terms.remove(&(term, number));
+            self.terms.remove(&Posting { term, number });
         }
         self.free.push(number);
     }

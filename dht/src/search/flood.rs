@@ -23,8 +23,8 @@ use core::time::Duration;
 use synod_machine::{Input, Key, Out, PeerId, PrefetchHint, Protocol, Reject, Rng, Time};
 
 pub use self::message::{Message, Walk};
-use self::random_walk::WaitingWalker;
 pub use self::random_walk::{WAITING_WALKERS_MAX, WALK_HOPS_MAX};
+use self::random_walk::{WaitingWalker, WalkParams};
 use super::active_searches::{ActiveSearches, Searcher, new_message_query_id, refused_search};
 use super::neighbours::{Sampling, SearchNeighbours};
 use super::query_routes::QueryRoutes;
@@ -198,14 +198,8 @@ impl FloodSearch {
             }
             Strategy::Walks { walkers, hops_max, check_every } => {
                 let hops_max = hops_max.clamp(1, WALK_HOPS_MAX);
-                self.send_walkers(
-                    now,
-                    query,
-                    question,
-                    wanted,
-                    (walkers, hops_max, check_every.max(1)),
-                    out,
-                );
+                let params = WalkParams { walkers, hops_max, check_every: check_every.max(1) };
+                self.send_walkers(now, query, question, wanted, params, out);
             }
         }
     }

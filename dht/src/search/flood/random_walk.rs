@@ -39,6 +39,13 @@ pub(super) struct WaitingWalker {
     since: Time,
 }
 
+/// The fields of [`Strategy::Walks`](super::Strategy::Walks), within their bounds.
+pub(super) struct WalkParams {
+    pub(super) walkers: u16,
+    pub(super) hops_max: u16,
+    pub(super) check_every: u8,
+}
+
 impl FloodSearch {
     pub(super) fn send_walkers(
         &mut self,
@@ -46,7 +53,7 @@ impl FloodSearch {
         query: QueryId,
         question: Question,
         wanted: u16,
-        (walkers, hops_max, check_every): (u16, u16, u8),
+        WalkParams { walkers, hops_max, check_every }: WalkParams,
         out: &mut Out<Self>,
     ) {
         let id = new_message_query_id(&mut self.params.rng, now);
