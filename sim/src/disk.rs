@@ -161,10 +161,17 @@ impl<R> RecentWrites<R> {
 
 /// Effects that wait until the disk has synced the writes before them.
 pub(crate) struct Outbox<P: Protocol> {
-    /// The effects of each step, in order, with the step's number in the trace.
-    steps: VecDeque<(u64, Vec<Effect<P>>)>,
+    /// The oldest first.
+    steps: VecDeque<WaitingStep<P>>,
     /// The number of steps that the current sync covers, or 0 if no sync is running.
     covered_steps: usize,
+}
+
+/// The effects of one step, in order.
+pub(crate) struct WaitingStep<P: Protocol> {
+    /// The step's number in the trace.
+    pub(crate) number: u64,
+    pub(crate) effects: Vec<Effect<P>>,
 }
 
 impl<P: Protocol> Outbox<P> {
@@ -177,7 +184,7 @@ impl<P: Protocol> Outbox<P> {
     }
 
     pub(crate) fn push(&mut self, step: u64, effects: Vec<Effect<P>>) {
-        self.steps.push_back((step, effects));
+        self.steps.push_back(WaitingStep { number: step, effects });
     }
 
     /// Begins a sync that covers all waiting steps. Returns false if a sync is already running or
@@ -192,21 +199,21 @@ impl<P: Protocol> Outbox<P> {
 
     /// The number of writes that the current sync covers.
     pub(crate) fn covered_writes(&self) -> u64 {
-        let effects = self.steps.range(..self.covered_steps).flat_map(|(_, effects)| effects);
+        let effects = self.steps.range(..self.covered_steps).flat_map(|step| &step.effects);
         effects.filter(|effect| is_write(effect)).count() as u64
     }
 
     /// Removes and returns all steps, because the peer has crashed.
-    pub(crate) fn take(&mut self) -> VecDeque<(u64, Vec<Effect<P>>)> {
+    pub(crate) fn take(&mut self) -> VecDeque<WaitingStep<P>> {
         self.covered_steps = 0;
         std::mem::take(&mut self.steps)
     }
 
     /// Ends the current sync. Removes and returns the steps that it covers. The later steps are
     /// also removed and returned if none of them writes, because they do not need another sync.
-    pub(crate) fn finish_sync(&mut self) -> Vec<(u64, Vec<Effect<P>>)> {
+    pub(crate) fn finish_sync(&mut self) -> Vec<WaitingStep<P>> {
         let mut count = std::mem::take(&mut self.covered_steps);
-        if !self.steps.range(count..).flat_map(|(_, effects)| effects).any(is_write) {
+        if !self.steps.range(count..).flat_map(|step| &step.effects).any(is_write) {
             count = self.steps.len();
         }
         self.steps.drain(..count).collect()

@@ -314,10 +314,7 @@ impl<P: Protocol, A> Net<P, A> {
             steps = faults.outbox.take();
         }
         if unsynced == UnsyncedWrites::Kept {
-            steps
-                .into_iter()
-                .flat_map(|(_, effects)| effects)
-                .for_each(|effect| state.write(effect));
+            steps.into_iter().flat_map(|step| step.effects).for_each(|effect| state.write(effect));
         }
         if let Some(processors) = &mut self.processors {
             processors.forget(peer.0);

@@ -62,8 +62,7 @@ impl Work {
         }
     }
 
-    /// The nanoseconds that one core must spend, and those that any core can.
-    fn nanos(&self, processor: &Processor) -> (u64, u64) {
+    fn nanos(&self, processor: &Processor) -> Nanos {
         let serial = self.verified * processor.verify.nanos()
             + self.signed * processor.sign.nanos()
             + self.executed * processor.execute.nanos()
@@ -72,8 +71,16 @@ impl Work {
             + self.records * processor.record.nanos()
             + self.commits * processor.commit.nanos()
             + self.requests * processor.request.nanos();
-        (serial, parallel)
+        Nanos { serial, parallel }
     }
+}
+
+/// The processor time that some work takes, in nanoseconds.
+struct Nanos {
+    /// The part that one core must spend.
+    serial: u64,
+    /// The part that any core can spend.
+    parallel: u64,
 }
 
 /// The processors of all peers.
@@ -188,7 +195,8 @@ impl<P: Protocol> Processors<P> {
     /// Counts the work of a commit, and returns how long it takes.
     pub(crate) fn spend_on_commit(&mut self, peer: u32, records: u64) -> Duration {
         let work = Work { records, commits: 1, ..Work::default() };
-        let time = Duration::from_nanos(work.nanos(&self.workers[peer as usize].processor).1);
+        let time =
+            Duration::from_nanos(work.nanos(&self.workers[peer as usize].processor).parallel);
         self.used += time;
         time
     }
@@ -196,7 +204,7 @@ impl<P: Protocol> Processors<P> {
     /// Counts the work of a step, and returns how long the step takes.
     pub(crate) fn spend(&mut self, peer: u32, work: &Work) -> Duration {
         let Worker { processor, was_idle, .. } = &self.workers[peer as usize];
-        let (serial, parallel) = work.nanos(processor);
+        let Nanos { serial, parallel } = work.nanos(processor);
         let serial = serial + u64::from(*was_idle) * processor.wake.nanos();
         self.used += Duration::from_nanos(serial + parallel);
         // The other cores of a shared processor are there for the other peers.

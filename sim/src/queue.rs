@@ -56,9 +56,15 @@ pub(crate) struct Queue {
     day_shift: u32,
     len: usize,
     next_sequence: u64,
-    /// The number of entries and of days with entries since [`Self::adjust_day_length`] was last
-    /// called.
-    load: (u64, u64),
+    /// Since [`Self::adjust_day_length`] was last called.
+    load: Load,
+}
+
+#[derive(Debug, Default)]
+struct Load {
+    entries: u64,
+    /// The number of days with entries.
+    days: u64,
 }
 
 /// How many entries [`Queue::ahead`] can see, if the current year has that many.
@@ -89,7 +95,7 @@ impl Queue {
             day_shift: DAY_SHIFT_FIRST,
             len: 0,
             next_sequence: 0,
-            load: (0, 0),
+            load: Load::default(),
         }
     }
 
@@ -213,7 +219,8 @@ impl Queue {
         self.spare.push(std::mem::replace(&mut self.today, next));
         sort(&mut self.today);
         self.sort_upcoming();
-        self.load = (self.load.0 + self.today.len() as u64, self.load.1 + 1);
+        self.load.entries += self.today.len() as u64;
+        self.load.days += 1;
         true
     }
 
@@ -259,7 +266,7 @@ impl Queue {
     /// Halves the length of a day if days have too many entries, and doubles it if they have too
     /// few. The current year must be over, because its buckets would no longer fit.
     fn adjust_day_length(&mut self) {
-        let (entries, days) = std::mem::take(&mut self.load);
+        let Load { entries, days } = std::mem::take(&mut self.load);
         let Some(average) = entries.checked_div(days) else { return };
         let day_shift = if average > *ENTRIES_PER_DAY.end() {
             self.day_shift - 1

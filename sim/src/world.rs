@@ -34,8 +34,10 @@ pub struct World<E: Experiment> {
     experiment: E,
     out: Out<E::Protocol>,
     recent_writes: RecentWrites<<E::Protocol as Protocol>::Record>,
-    /// The number of events and the time when the time last advanced by [`STALL_TIME`].
-    last_advance: (u64, Time),
+    /// When the time last advanced by [`STALL_TIME`].
+    advanced_at: Time,
+    /// The number of events until then.
+    events_at_advance: u64,
     /// See [`STALL_EVENTS_MAX`].
     stall_events_max: u64,
 }
@@ -60,7 +62,8 @@ impl<E: Experiment> World<E> {
             experiment,
             out: Out::new(),
             recent_writes: RecentWrites::new(),
-            last_advance: (0, Time::ZERO),
+            advanced_at: Time::ZERO,
+            events_at_advance: 0,
             stall_events_max: STALL_EVENTS_MAX,
         }
     }
@@ -128,10 +131,11 @@ impl<E: Experiment> World<E> {
     fn check_advance(&mut self) {
         let events = self.net.stats.events;
         let now = self.net.now;
-        if now.since(self.last_advance.1) >= STALL_TIME {
-            self.last_advance = (events, now);
+        if now.since(self.advanced_at) >= STALL_TIME {
+            self.advanced_at = now;
+            self.events_at_advance = events;
         }
-        let stalled = events - self.last_advance.0;
+        let stalled = events - self.events_at_advance;
         assert!(
             stalled <= self.stall_events_max,
             "the simulation stands still at {now}, after {stalled} events"

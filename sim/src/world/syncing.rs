@@ -4,7 +4,7 @@ use synod_machine::{Effect, Out};
 
 use super::World;
 use crate::Experiment;
-use crate::disk::is_write;
+use crate::disk::{WaitingStep, is_write};
 
 impl<E: Experiment> World<E> {
     /// Releases the effects of a step at once if the step writes nothing and no earlier step waits
@@ -32,8 +32,9 @@ impl<E: Experiment> World<E> {
     pub(super) fn finish_sync(&mut self, peer: u32) {
         let Some(faults) = &mut self.net.peer_states[peer as usize].faults else { return };
         let steps = faults.outbox.finish_sync().into_iter();
-        let effects =
-            steps.flat_map(|(step, effects)| effects.into_iter().map(move |effect| (step, effect)));
+        let effects = steps.flat_map(|WaitingStep { number, effects }| {
+            effects.into_iter().map(move |effect| (number, effect))
+        });
         let (writes, synced): (Vec<_>, Vec<_>) = effects.partition(|(_, effect)| is_write(effect));
         let is_paused = faults.is_paused;
         for (_, write) in writes {

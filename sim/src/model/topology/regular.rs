@@ -81,19 +81,28 @@ fn mix(links: &mut Links, rng: &mut Rng) {
 fn join(links: &mut Links, components: &[u32], rng: &mut Rng) {
     // A uniform choice among the links of each component (Vitter 1985, algorithm R with a sample of
     // one).
-    let mut chosen: BTreeMap<u32, (u64, usize)> = BTreeMap::new();
+    let mut chosen: BTreeMap<u32, Reservoir> = BTreeMap::new();
     for (index, &(a, _)) in links.list.iter().enumerate() {
-        let (count, choice) = chosen.entry(components[a as usize]).or_default();
+        let Reservoir { count, choice } = chosen.entry(components[a as usize]).or_default();
         *count += 1;
         if rng.below(*count) == 0 {
             *choice = index;
         }
     }
-    let indices: Vec<_> = chosen.into_values().map(|(_, index)| index).collect();
+    let indices: Vec<_> = chosen.into_values().map(|reservoir| reservoir.choice).collect();
     for pair in indices.windows(2) {
         let is_switched = links.switch(pair[0], pair[1], false);
         assert!(is_switched, "a switch must be possible, because no link joins two components");
     }
+}
+
+/// A random one of the links seen so far.
+#[derive(Default)]
+struct Reservoir {
+    /// The number of links seen.
+    count: u64,
+    /// The index of the chosen link.
+    choice: usize,
 }
 
 /// The links of an unfinished graph, as a list and by peer.
