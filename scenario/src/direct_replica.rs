@@ -73,6 +73,14 @@ pub(crate) struct DirectReplica {
     published: Option<Block>,
 }
 
+/// A block that only its finder has so far.
+pub(crate) struct BlockInTransit {
+    pub(crate) arrives_at: Time,
+    /// The index of the replica that found the block.
+    pub(crate) finder: usize,
+    pub(crate) block: Block,
+}
+
 impl DirectReplica {
     /// Creates a miner.
     pub(crate) fn new(chain: &Arc<Chain>, own: PeerId) -> Self {

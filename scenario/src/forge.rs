@@ -115,7 +115,7 @@ pub(crate) fn forge(
     match forgery {
         Forgery::Claim => draft.reward.0 += 1,
         Forgery::DoubleSpend => {
-            let (outpoint, coin, owner) = draft.coin(|_| true)?;
+            let OwnCoin { outpoint, coin, owner } = draft.coin(|_| true)?;
             draft.payments = vec![
                 draft.pay(outpoint, coin, owner, FEE)?,
                 draft.pay(outpoint, coin, owner, FEE + 1)?,
@@ -125,7 +125,7 @@ pub(crate) fn forge(
         Forgery::Early => {
             let next = replica.state().height().next();
             let rules = replica.chain().rules();
-            let (outpoint, coin, owner) = draft.coin(|coin| {
+            let OwnCoin { outpoint, coin, owner } = draft.coin(|coin| {
                 coin.coinbase && coin.height.0 + rules.params.maturity == next.0 + 1
             })?;
             payment = draft.pay(outpoint, coin, owner, FEE);
@@ -146,7 +146,7 @@ pub(crate) fn forge(
             }
         }
         Forgery::Overspend => {
-            let (outpoint, coin, owner) = draft.coin(|_| true)?;
+            let OwnCoin { outpoint, coin, owner } = draft.coin(|_| true)?;
             let output = Output::plain(Amount(coin.output.amount.0 + 1), owner.address());
             payment = Some(draft.sign(vec![(outpoint, owner)], output, owner));
         }
@@ -163,19 +163,19 @@ pub(crate) fn forge(
         Forgery::Root => draft.root = Some(Bytes([draw as u8; 32])),
         Forgery::Seal => draft.has_proof_of_work = true,
         Forgery::Stranger => {
-            let (outpoint, coin, owner) = draft.coin(|_| true)?;
+            let OwnCoin { outpoint, coin, owner } = draft.coin(|_| true)?;
             let thief = keys.iter().find(|key| key.address() != owner.address())?;
             let output = Output::plain(Amount(coin.output.amount.0 - FEE), thief.address());
             payment = Some(draft.sign(vec![(outpoint, thief)], output, thief));
             draft.reward.0 += FEE;
         }
         Forgery::Twice => {
-            let (outpoint, coin, owner) = draft.coin(|_| true)?;
+            let OwnCoin { outpoint, coin, owner } = draft.coin(|_| true)?;
             let output = Output::plain(Amount(coin.output.amount.0 + 1), owner.address());
             payment = Some(draft.sign(vec![(outpoint, owner), (outpoint, owner)], output, owner));
         }
         Forgery::Unsigned => {
-            let (outpoint, coin, owner) = draft.coin(|_| true)?;
+            let OwnCoin { outpoint, coin, owner } = draft.coin(|_| true)?;
             let signer = keys.iter().find(|key| key.address() != owner.address())?;
             let output = Output::plain(Amount(coin.output.amount.0 - FEE), owner.address());
             payment = Some(draft.sign(vec![(outpoint, owner)], output, signer));
@@ -194,7 +194,9 @@ pub(crate) fn spend_rewards(replica: &Replica, keys: &[SecretKey], max: usize) -
     let is_spendable =
         |coin: &Coin| coin.coinbase && coin.spendable_from(replica.chain().rules()) <= next;
     let coins = draft.coins(is_spendable).take(max);
-    coins.filter_map(|(outpoint, coin, owner)| draft.pay(outpoint, coin, owner, FEE)).collect()
+    coins
+        .filter_map(|OwnCoin { outpoint, coin, owner }| draft.pay(outpoint, coin, owner, FEE))
+        .collect()
 }
 
 /// A payment of a random coin that the replica's next block may spend and that no payment in its
@@ -210,7 +212,7 @@ pub(crate) fn spend_twice(replica: &Replica, keys: &[SecretKey], draw: u64) -> O
     let next = replica.state().height().next();
     let is_spendable =
         |coin: &Coin| coin.spendable_from(rules) <= next && coin.output.amount > Amount(FEES_MAX);
-    let (outpoint, coin, owner) = draft.coins(is_spendable).next()?;
+    let OwnCoin { outpoint, coin, owner } = draft.coins(is_spendable).next()?;
     draft.pay(outpoint, coin, owner, FEE).zip(draft.pay(outpoint, coin, owner, FEE + 1))
 }
 
@@ -234,6 +236,13 @@ struct BlockDraft<'a> {
     draw: u64,
 }
 
+/// A coin with the key that can spend it.
+struct OwnCoin<'a> {
+    outpoint: OutPoint,
+    coin: Coin,
+    owner: &'a SecretKey,
+}
+
 impl<'a> BlockDraft<'a> {
     fn new(replica: &'a Replica, keys: &'a [SecretKey], now: Time, draw: u64) -> Self {
         let chain = replica.chain();
@@ -255,23 +264,20 @@ impl<'a> BlockDraft<'a> {
 
     /// The unspent coins that belong to one of the keys and that no payment in the mempool spends,
     /// starting at a random one.
-    fn coins(
-        &self,
-        is_suitable: impl Fn(&Coin) -> bool,
-    ) -> impl Iterator<Item = (OutPoint, Coin, &'a SecretKey)> {
+    fn coins(&self, is_suitable: impl Fn(&Coin) -> bool) -> impl Iterator<Item = OwnCoin<'a>> {
         let pool = self.replica.mempool();
         let owners: Vec<(Address, &SecretKey)> =
             self.keys.iter().map(|key| (key.address(), key)).collect();
         let owner = move |coin: &Coin| {
             owners.iter().find(|(address, _)| *address == coin.output.to).map(|(_, key)| *key)
         };
-        let mut coins: Vec<(OutPoint, Coin, &SecretKey)> = self
+        let mut coins: Vec<OwnCoin<'a>> = self
             .replica
             .state()
             .coins()
             .into_iter()
             .filter(|(outpoint, coin)| is_suitable(coin) && pool.spender(outpoint).is_none())
-            .filter_map(|(outpoint, coin)| Some((outpoint, coin, owner(&coin)?)))
+            .filter_map(|(outpoint, coin)| Some(OwnCoin { outpoint, coin, owner: owner(&coin)? }))
             .collect();
         let first = self.draw.checked_rem(coins.len() as u64).unwrap_or_default() as usize;
         coins.rotate_left(first);
@@ -280,14 +286,14 @@ impl<'a> BlockDraft<'a> {
 
     /// A suitable coin that the next block may spend. If there is none, a suitable coin that it may
     /// not spend yet.
-    fn coin(&self, is_suitable: impl Fn(&Coin) -> bool) -> Option<(OutPoint, Coin, &'a SecretKey)> {
+    fn coin(&self, is_suitable: impl Fn(&Coin) -> bool) -> Option<OwnCoin<'a>> {
         let next = self.replica.state().height().next();
         let rules = self.replica.chain().rules();
         let mut all = self.coins(|coin| is_suitable(coin) && coin.output.amount > Amount(FEES_MAX));
         let first = all.next()?;
         // Spending an immature coin violates a rule of its own, so use one only if all suitable
         // coins are immature.
-        Some(all.find(|(_, coin, _)| coin.spendable_from(rules) <= next).unwrap_or(first))
+        Some(all.find(|own| own.coin.spendable_from(rules) <= next).unwrap_or(first))
     }
 
     /// A valid payment of a coin back to its owner.

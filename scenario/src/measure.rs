@@ -335,7 +335,7 @@ fn measured(
     );
     figures.set_latencies(in_window.iter().filter_map(latency));
     client::set_figures(&mut figures, trial, &ids, (&main, &heights));
-    let (messages, bytes) = totals(&sent);
+    let Totals { messages, bytes } = totals(&sent);
     figures.set("messages_per_payment", ratio(messages, paid));
     figures.set("bytes_per_payment", ratio(bytes, paid));
     figures.set("bytes_per_peer_second", Some(bytes / span / world.net().len() as f64));
@@ -369,7 +369,7 @@ fn set_block_figures(
     }
     let found = heights.values().sum::<u64>() as f64;
     let count = blocks.len() as f64;
-    let (messages, bytes) = totals(sent);
+    let Totals { messages, bytes } = totals(sent);
     figures.set("messages_per_block", ratio(messages, count));
     let votes: u64 = trial
         .chain()
@@ -380,7 +380,12 @@ fn set_block_figures(
         .map(|count| count.messages)
         .sum();
     figures.set("votes_per_block", ratio(votes as f64, count).filter(|_| votes > 0));
-    theory::set_figures(figures, trial.plan(), sent, (votes as f64, count));
+    theory::set_figures(
+        figures,
+        trial.plan(),
+        sent,
+        theory::Window { votes: votes as f64, blocks: count },
+    );
     figures.set("bytes_per_block", ratio(bytes, count));
     figures.set("blocks_found", Some(found));
     figures.set("blocks_per_second", Some(count / params.span()));
@@ -414,9 +419,19 @@ impl MeasureParams {
 }
 
 /// The messages and bytes of all kinds.
-fn totals(sent: &SentByKind) -> (f64, f64) {
-    sent.values()
-        .fold((0.0, 0.0), |sum, count| (sum.0 + count.messages as f64, sum.1 + count.bytes as f64))
+#[derive(Default)]
+struct Totals {
+    messages: f64,
+    bytes: f64,
+}
+
+fn totals(sent: &SentByKind) -> Totals {
+    let mut totals = Totals::default();
+    for count in sent.values() {
+        totals.messages += count.messages as f64;
+        totals.bytes += count.bytes as f64;
+    }
+    totals
 }
 
 #[derive(Default)]

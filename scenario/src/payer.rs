@@ -42,13 +42,20 @@ pub(crate) struct Payer {
     addresses: Vec<Address>,
     coins_of: Vec<VecDeque<(OutPoint, Coin)>>,
     /// The coins of each unanswered payment, returned to the user if the payment is refused.
-    unanswered: BTreeMap<TxId, (usize, Vec<(OutPoint, Coin)>)>,
+    unanswered: BTreeMap<TxId, SpentCoins>,
     // These four are the fields of the same names in `Load`.
     inputs: usize,
     outputs: usize,
     conflicts: f64,
     hot: f64,
     rng: Rng,
+}
+
+/// The coins that a user has put into a payment.
+#[derive(Debug)]
+struct SpentCoins {
+    user: usize,
+    coins: Vec<(OutPoint, Coin)>,
 }
 
 impl Payer {
@@ -104,7 +111,7 @@ impl Payer {
         // It is unknown which of two conflicting payments will be confirmed, so their outputs are
         // never spent.
         if conflicting.is_none() {
-            self.unanswered.insert(tx.id(), (user, coins));
+            self.unanswered.insert(tx.id(), SpentCoins { user, coins });
         }
         Some(PaymentOrder { tx, conflicting: conflicting.filter(|_| is_double_spend) })
     }
@@ -140,7 +147,7 @@ impl Payer {
 
     /// Records that a peer refused the payment: its coins return to the user.
     pub(crate) fn on_refused(&mut self, id: &TxId) {
-        if let Some((user, coins)) = self.unanswered.remove(id) {
+        if let Some(SpentCoins { user, coins }) = self.unanswered.remove(id) {
             self.coins_of[user].extend(coins);
         }
     }

@@ -12,10 +12,9 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use synod_ledger::Block;
 use synod_machine::{PeerId, Rng, Time};
 
-use crate::direct_replica::{BLOCK_TIME, BLOCKS_MAX, DirectReplica, race};
+use crate::direct_replica::{BLOCK_TIME, BLOCKS_MAX, BlockInTransit, DirectReplica, race};
 use crate::mining_process::Race;
 use crate::private_mining::{DuelOutcome, DuelParams, DuelSetup};
 
@@ -41,7 +40,7 @@ pub(super) fn run_double_spend(
     loop {
         let next_block_at = attack.now + attack.race.wait();
         while let Some(at) =
-            attack.in_transit.front().map(|(at, ..)| *at).filter(|at| *at <= next_block_at)
+            attack.in_transit.front().map(|next| next.arrives_at).filter(|at| *at <= next_block_at)
         {
             attack.now = at;
             attack.deliver();
@@ -68,9 +67,8 @@ struct DoubleSpend<'a> {
     attacker: DirectReplica,
     merchant: DirectReplica,
     miners: Vec<DirectReplica>,
-    /// Blocks that the other miners have not received yet: arrival time, index of the miner that
-    /// found it, and block.
-    in_transit: VecDeque<(Time, usize, Block)>,
+    /// Blocks that the other miners have not received yet.
+    in_transit: VecDeque<BlockInTransit>,
     /// The height of the highest honest block.
     honest_height: u64,
     /// The number of honest blocks found.
@@ -115,7 +113,7 @@ impl<'a> DoubleSpend<'a> {
             self.attacker.mine(self.now, nonce);
             return;
         }
-        let is_idle = |index: &usize| self.in_transit.iter().all(|(_, finder, _)| finder != index);
+        let is_idle = |index: &usize| self.in_transit.iter().all(|sent| sent.finder != *index);
         let idle: Vec<usize> = (0..MINERS).filter(is_idle).collect();
         let index = self
             .finder
@@ -125,12 +123,17 @@ impl<'a> DoubleSpend<'a> {
         let block = self.miners[index].mine(self.now, nonce);
         self.honest_height = self.honest_height.max(block.height().0);
         self.honest_found += 1;
-        self.in_transit.push_back((self.now + self.delay, index, block));
+        self.in_transit.push_back(BlockInTransit {
+            arrives_at: self.now + self.delay,
+            finder: index,
+            block,
+        });
     }
 
     /// Delivers the oldest block in transit to all other honest replicas.
     fn deliver(&mut self) {
-        let (_, finder, block) = self.in_transit.pop_front().expect("a block is in transit");
+        let BlockInTransit { finder, block, .. } =
+            self.in_transit.pop_front().expect("a block is in transit");
         let from = self.miners[finder].own;
         let others = self.miners.iter_mut().filter(|miner| miner.own != from);
         for honest in others.chain([&mut self.merchant]) {

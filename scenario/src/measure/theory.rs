@@ -31,12 +31,18 @@ pub const THEORY_METRICS: [MetricInfo; 3] = [
     ),
 ];
 
-/// Sets the figures of a window with this many votes and blocks.
+/// The numbers of votes and blocks in the measured window.
+pub(super) struct Window {
+    pub(super) votes: f64,
+    pub(super) blocks: f64,
+}
+
+/// Sets the figures of a window.
 pub(super) fn set_figures(
     figures: &mut Figures,
     plan: &Plan,
     sent: &SentByKind,
-    (votes, blocks): (f64, f64),
+    Window { votes, blocks }: Window,
 ) {
     let about = plan.chain.about();
     let votes_theory = plan.chain.rule().votes_per_block();

@@ -85,10 +85,17 @@ pub(super) fn check_work(
     Ok(())
 }
 
+/// What a genesis says about proof of stake.
+pub(super) struct StakeRule {
+    pub(super) params: PosParams,
+    pub(super) version: RulesVersion,
+    pub(super) lottery: Lottery,
+}
+
 /// Checks a header on top of `chain`, which begins with the newest block, for a producer with this
 /// eligible stake.
 pub(super) fn check_stake(
-    (params, version, lottery): &(PosParams, RulesVersion, Lottery),
+    StakeRule { params, version, lottery }: &StakeRule,
     header: &Header,
     chain: &[HeaderSummary],
     stake: u64,
@@ -156,7 +163,8 @@ pub(super) fn target_after(
     });
     let sum = targets.sum::<Wide>();
     let ahead_ms = (10 * params.block_time_ms).max(10_000);
-    let (weighted, on_time) = intervals(version, window, params.block_time_ms, ahead_ms, chain);
+    let IntervalSums { weighted, on_time } =
+        intervals(version, window, params.block_time_ms, ahead_ms, chain);
     let next = sum / Wide::from(window) * weighted / on_time;
     to_compact(next.clamp(Wide::from(1), from_compact(EASIEST_TARGET)))
 }
@@ -172,7 +180,7 @@ fn difficulty_after(params: &PosParams, version: RulesVersion, chain: &[HeaderSu
         Wide::from(chain.get(age).and_then(|summary| summary.difficulty).unwrap_or(initial))
     });
     let sum = difficulties.sum::<Wide>();
-    let (weighted, on_time) =
+    let IntervalSums { weighted, on_time } =
         intervals(version, window, params.block_time_ms, params.future_max_ms, chain);
     let next = sum * on_time / (weighted * Wide::from(window));
     u64::try_from(next).unwrap_or(u64::MAX).max(1)
@@ -191,7 +199,7 @@ fn intervals(
     block_time_ms: u64,
     ahead_ms: u64,
     chain: &[HeaderSummary],
-) -> (Wide, Wide) {
+) -> IntervalSums {
     let block_time = block_time_ms * 1_000_000;
     let is_first = version == RulesVersion::FIRST;
     let interval_max = INTERVAL_MAX * block_time + if is_first { 0 } else { ahead_ms * 1_000_000 };
@@ -207,7 +215,13 @@ fn intervals(
     }
     let on_time =
         (1..=window).map(|weight| Wide::from(weight) * Wide::from(block_time)).sum::<Wide>();
-    (weighted.max(on_time / Wide::from(DIFFICULTY_GROWTH_MAX)), on_time)
+    IntervalSums { weighted: weighted.max(on_time / Wide::from(DIFFICULTY_GROWTH_MAX)), on_time }
+}
+
+struct IntervalSums {
+    weighted: Wide,
+    /// What `weighted` is if every interval equals the block time.
+    on_time: Wide,
 }
 
 const NANOS_PER_SEC: u64 = 1_000_000_000;

@@ -10,12 +10,12 @@ use ed25519_zebra::VerificationKey;
 use sha2::{Digest, Sha256};
 use synod_consensus::Chain;
 use synod_ledger::{
-    Block, BlockId, Engine, Header, LedgerParams, Lottery, OutPoint, OutputKind, Payment,
-    PosParams, PowParams, RulesVersion, Seal, SharedHeader, Tx, TxId,
+    Block, BlockId, Engine, Header, LedgerParams, OutPoint, OutputKind, Payment, PowParams,
+    RulesVersion, Seal, SharedHeader, Tx, TxId,
 };
 use synod_machine::{Bytes, wire};
 
-use super::headers::{self, HeaderSummary, Wide};
+use super::headers::{self, HeaderSummary, StakeRule, Wide};
 use super::votes::CertificateChecker;
 use super::{Oracle, stakes};
 
@@ -55,7 +55,7 @@ pub(super) enum Rule {
     /// pBFT: votes of a quorum.
     Agreed(CertificateChecker),
     /// Proof of stake.
-    Stake((PosParams, RulesVersion, Lottery)),
+    Stake(StakeRule),
     /// Proof of work, whose hashes are only declared in a simulation.
     Work(PowParams, RulesVersion),
 }
@@ -84,9 +84,11 @@ impl Model {
             Engine::Pbft(params) => {
                 Rule::Agreed(CertificateChecker::new(params, genesis.chain_id()))
             }
-            Engine::Pos(params) => {
-                Rule::Stake((params.clone(), genesis.version(), genesis.lottery()))
-            }
+            Engine::Pos(params) => Rule::Stake(StakeRule {
+                params: params.clone(),
+                version: genesis.version(),
+                lottery: genesis.lottery(),
+            }),
             Engine::Pow(params) => Rule::Work(params.clone(), genesis.version()),
         };
         let block = chain.block().clone();
@@ -183,7 +185,7 @@ impl Model {
                 checker.check(header).and_then(|()| check_time(header, &summaries))
             }
             Rule::Stake(rule) => {
-                let depth = rule.0.stake_depth as usize;
+                let depth = rule.params.stake_depth as usize;
                 let stake = eligible_stake(&self.blocks, parent, depth, header);
                 headers::check_stake(rule, header, &summaries, stake)
             }
@@ -207,7 +209,7 @@ impl Model {
                 ),
             ));
         }
-        let (coins, supply, slashed_owners) = self.apply(parent, block, height)?;
+        let AppliedBlock { coins, supply, slashed_owners } = self.apply(parent, block, height)?;
         let work = self.blocks[parent].work + self.weight(block.shared_header());
         let summary = HeaderSummary::of(header);
         self.blocks.push(ModelBlock {
@@ -278,7 +280,8 @@ impl Model {
             coinbase.outputs.iter().map(|output| u128::from(output.amount.0)).sum::<u128>();
         let subsidy = subsidy(&self.ledger, height);
         coins.extend(created_coins(coinbase_id(block), &coinbase.outputs, height, true));
-        let (slashed_owners, lost, reward) = self.slash(parent, block, height, &mut coins)?;
+        let Slashing { slashed_owners, lost, reward } =
+            self.slash(parent, block, height, &mut coins)?;
         // Simulated producers always claim the full reward, so a smaller claim is wrong as well.
         if claimed != u128::from(subsidy) + u128::from(fees) + u128::from(reward) {
             let reason = format!(
@@ -295,24 +298,23 @@ impl Model {
                 format!("the sum of all coins is {sum}, expected {supply}"),
             ));
         }
-        Ok((coins, supply, slashed_owners))
+        Ok(AppliedBlock { coins, supply, slashed_owners })
     }
 
-    /// Slashes the stakes of the owners against whom a block has evidence. Returns the owners, the
-    /// sum of the slashed stakes, and the part of this sum that the block's producer may claim.
+    /// Slashes the stakes of the owners against whom a block has evidence.
     fn slash(
         &self,
         parent: usize,
         block: &Block,
         height: u64,
         coins: &mut BTreeMap<OutPoint, ModelCoin>,
-    ) -> Result<(Vec<Bytes<20>>, u64, u64), Violation> {
+    ) -> Result<Slashing, Violation> {
         let mut slashed_owners = Vec::new();
         let mut lost_sum = 0;
         let mut reward = 0;
         for (index, evidence) in block.evidence().iter().enumerate() {
             let wrong = |reason: String| (Oracle::Block, format!("evidence {index}: {reason}"));
-            let Rule::Stake((params, ..)) = &self.rule else {
+            let Rule::Stake(StakeRule { params, .. }) = &self.rule else {
                 return Err(wrong("this chain has no proof of stake".to_string()));
             };
             let (owner, offence_height) =
@@ -333,7 +335,7 @@ impl Model {
             // The share is in 256ths.
             reward += (u128::from(lost) * u128::from(params.finder_share) / 256) as u64;
         }
-        Ok((slashed_owners, lost_sum, reward))
+        Ok(Slashing { slashed_owners, lost: lost_sum, reward })
     }
 
     /// Whether all signatures of a payment are valid.
@@ -357,7 +359,20 @@ impl Model {
 }
 
 /// The coins and the supply after a block, and the owners whose stakes it slashes.
-type AppliedBlock = (BTreeMap<OutPoint, ModelCoin>, u64, Vec<Bytes<20>>);
+struct AppliedBlock {
+    coins: BTreeMap<OutPoint, ModelCoin>,
+    supply: u64,
+    slashed_owners: Vec<Bytes<20>>,
+}
+
+/// What the evidence in a block does.
+struct Slashing {
+    slashed_owners: Vec<Bytes<20>>,
+    /// The sum of the slashed stakes.
+    lost: u64,
+    /// The part of this sum that the block's producer may claim.
+    reward: u64,
+}
 
 impl Model {
     /// The work that a header adds to its chain.

@@ -40,7 +40,7 @@ impl Oracles {
         if self.plan.chain.pos().is_none() {
             return Ok(());
         }
-        let mut wins: BTreeMap<(BlockId, Time, PublicKey), usize> = BTreeMap::new();
+        let mut wins: BTreeMap<Win, usize> = BTreeMap::new();
         for header in host.replica().tree().iter().map(synod_ledger::BlockNode::header) {
             let Seal::Stake { key, .. } = header.seal else { continue };
             let id = header.id().0;
@@ -49,7 +49,8 @@ impl Oracles {
                     format!("peer {} stores block {id:?}, whose signer has no stake", peer.0);
                 return Err(Verdict::OverBounds(reason));
             }
-            let blocks = wins.entry((header.parent, header.time, key)).or_default();
+            let blocks =
+                wins.entry(Win { parent: header.parent, time: header.time, key }).or_default();
             *blocks += 1;
             if *blocks > self.peers.len() {
                 let reason = format!(
@@ -61,6 +62,14 @@ impl Oracles {
         }
         Ok(())
     }
+}
+
+/// A key's right to one block on a parent at a time.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Win {
+    parent: BlockId,
+    time: Time,
+    key: PublicKey,
 }
 
 /// The stake of an owner.

@@ -16,10 +16,18 @@ pub(super) struct CertificateChecker {
     keys: Vec<VerificationKey>,
     quorum: usize,
     chain: ChainId,
-    /// Valid votes: validator, view, height, block and signature.
-    valid_votes: BTreeSet<(u8, u64, u64, BlockId, Signature)>,
+    valid_votes: BTreeSet<Vote>,
     /// By height: the first certified block that was checked, and its certificate.
     first_certified: BTreeMap<u64, (BlockId, Certificate)>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Vote {
+    validator: u8,
+    view: u64,
+    height: u64,
+    block: BlockId,
+    signature: Signature,
 }
 
 impl CertificateChecker {
@@ -43,7 +51,13 @@ impl CertificateChecker {
         let message = commit_digest(self.chain, view, height, id);
         let mut voters = BTreeSet::new();
         for (validator, signature) in certificate.votes() {
-            let vote = (*validator, view, height.0, id, *signature);
+            let vote = Vote {
+                validator: *validator,
+                view,
+                height: height.0,
+                block: id,
+                signature: *signature,
+            };
             if !self.valid_votes.contains(&vote) {
                 let key = self
                     .keys

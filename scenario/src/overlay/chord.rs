@@ -113,13 +113,21 @@ pub struct ChordExperiment<P = Chord> {
     /// By peer: whether it is in `members`.
     is_member: Vec<bool>,
     rng: Rng,
-    /// By request number: the peer that executes the request, the key and the start time.
-    requests: Vec<(PeerId, Id, Time)>,
+    /// By request number.
+    requests: Vec<StartedRequest>,
     /// By request number.
     completed: Vec<Option<CompletedRequest>>,
     /// See [`Ring::rejects`].
     rejects: Vec<(PeerId, PeerId, Reject)>,
     protocol: PhantomData<P>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct StartedRequest {
+    /// The peer that executes the request.
+    peer: PeerId,
+    key: Id,
+    started_at: Time,
 }
 
 /// A peer repeats a failed join after this time.
@@ -185,7 +193,7 @@ impl<P: ChordProtocol> ChordExperiment<P> {
         cost: Cost,
     ) {
         let index = query.0 as usize;
-        let (_, key, started_at) = self.requests[index];
+        let StartedRequest { key, started_at, .. } = self.requests[index];
         assert!(self.completed[index].is_none(), "a request must complete only once");
         self.completed[index] =
             Some(CompletedRequest { peer, key, what, cost, took: net.now().since(started_at) });
@@ -467,7 +475,7 @@ impl<P: ChordProtocol> Ring<P> {
     ) -> usize {
         let (experiment, net) = self.world.parts_mut();
         let number = experiment.requests.len();
-        experiment.requests.push((peer, key, net.now()));
+        experiment.requests.push(StartedRequest { peer, key, started_at: net.now() });
         experiment.completed.push(None);
         net.command(net.now(), peer, command(QueryId(number as u64)));
         number
@@ -475,7 +483,7 @@ impl<P: ChordProtocol> Ring<P> {
 
     /// The peer that executes a request.
     pub fn requester(&self, number: usize) -> PeerId {
-        self.experiment().requests[number].0
+        self.experiment().requests[number].peer
     }
 
     /// A request with its result, if it has completed.

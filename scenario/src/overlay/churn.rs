@@ -14,13 +14,17 @@ const SESSIONS_PER_SPAN_MAX: u64 = 8;
 /// The mean gap length is the mean session length divided by at most this.
 const GAP_DIVISOR_MAX: u64 = 4;
 
+/// A peer goes offline or online. Earlier events are smaller.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct PeerChurn {
+    pub(super) at: Duration,
+    pub(super) peer: PeerId,
+    pub(super) event: ChurnEvent,
+}
+
 /// The churn events of a seed's network within `span`, ordered by time; empty in most networks. A
 /// peer that begins offline has a [`ChurnEvent::Down`] at time zero.
-pub(super) fn churn_events(
-    seed: u64,
-    peers: u32,
-    span: Duration,
-) -> Vec<(Duration, PeerId, ChurnEvent)> {
+pub(super) fn churn_events(seed: u64, peers: u32, span: Duration) -> Vec<PeerChurn> {
     let mut rng = Rng::new(seed, 0, "swarm sessions");
     if rng.below(CHURN_ONE_IN) > 0 {
         return Vec::new();
@@ -33,11 +37,12 @@ pub(super) fn churn_events(
     let events_of = |peer: u32| {
         let schedule = model.process(Time::ZERO, Rng::new(seed, u64::from(peer), "swarm session"));
         let first = (!schedule.starts_online()).then_some((Time::ZERO, ChurnEvent::Down));
-        let events = first
-            .into_iter()
-            .chain(schedule)
-            .map(|(at, event)| (at.since(Time::ZERO), PeerId(peer), event));
-        events.take_while(|(at, ..)| *at < span).collect::<Vec<_>>()
+        let events = first.into_iter().chain(schedule).map(|(at, event)| PeerChurn {
+            at: at.since(Time::ZERO),
+            peer: PeerId(peer),
+            event,
+        });
+        events.take_while(|churn| churn.at < span).collect::<Vec<_>>()
     };
     let mut all: Vec<_> = (0..peers).flat_map(events_of).collect();
     all.sort();
@@ -77,12 +82,12 @@ mod tests {
         assert!((70..=130).contains(&with_churn), "{with_churn} of 300 networks have churn");
         for events in &networks {
             assert!(events.is_sorted(), "events must be ordered by time");
-            assert!(events.iter().all(|(at, ..)| *at < span), "events must lie within the span");
+            assert!(events.iter().all(|churn| churn.at < span), "events must lie within the span");
             for peer in (0..10).map(PeerId) {
                 let events_of_peer: Vec<ChurnEvent> = events
                     .iter()
-                    .filter(|(_, other, _)| *other == peer)
-                    .map(|(.., event)| *event)
+                    .filter(|churn| churn.peer == peer)
+                    .map(|churn| churn.event)
                     .collect();
                 let first = events_of_peer.first();
                 assert!(

@@ -28,10 +28,17 @@ pub(super) enum MessageRole {
     Other,
 }
 
+/// A request that the host has made.
+pub(super) struct HostRequest {
+    query: QueryId,
+    key: Id,
+    purpose: Purpose,
+}
+
 /// A protocol whose messages can be tagged.
 pub(super) trait Classify: Protocol {
-    /// The request that a command begins: its id, key and purpose.
-    fn started_request(command: &Self::Command) -> Option<(QueryId, Id, Purpose)>;
+    /// The request that a command begins.
+    fn started_request(command: &Self::Command) -> Option<HostRequest>;
 
     /// The request that an event completes.
     fn finished_request(event: &Self::Event) -> Option<QueryId>;
@@ -41,10 +48,14 @@ pub(super) trait Classify: Protocol {
 }
 
 impl Classify for Chord {
-    fn started_request(command: &chord::Command) -> Option<(QueryId, Id, Purpose)> {
+    fn started_request(command: &chord::Command) -> Option<HostRequest> {
         match command {
-            chord::Command::Get { query, key, .. } => Some((*query, *key, Some(QUERY_KIND))),
-            chord::Command::Put { query, key, .. } => Some((*query, *key, Some(STORE_KIND))),
+            chord::Command::Get { query, key, .. } => {
+                Some(HostRequest { query: *query, key: *key, purpose: Some(QUERY_KIND) })
+            }
+            chord::Command::Put { query, key, .. } => {
+                Some(HostRequest { query: *query, key: *key, purpose: Some(STORE_KIND) })
+            }
             chord::Command::Join { .. } | chord::Command::Leave | chord::Command::Lookup { .. } => {
                 None
             }
@@ -83,10 +94,14 @@ impl Classify for Chord {
 }
 
 impl Classify for Kademlia {
-    fn started_request(command: &kademlia::Command) -> Option<(QueryId, Id, Purpose)> {
+    fn started_request(command: &kademlia::Command) -> Option<HostRequest> {
         match command {
-            kademlia::Command::Get { query, key, .. } => Some((*query, *key, Some(QUERY_KIND))),
-            kademlia::Command::Put { query, key, .. } => Some((*query, *key, Some(STORE_KIND))),
+            kademlia::Command::Get { query, key, .. } => {
+                Some(HostRequest { query: *query, key: *key, purpose: Some(QUERY_KIND) })
+            }
+            kademlia::Command::Put { query, key, .. } => {
+                Some(HostRequest { query: *query, key: *key, purpose: Some(STORE_KIND) })
+            }
             kademlia::Command::Join { .. } | kademlia::Command::Lookup { .. } => None,
         }
     }
@@ -139,8 +154,8 @@ impl<M: Wire> Wire for TaggedMessage<M> {
 /// A protocol whose messages are tagged.
 pub(super) struct Tagged<P: Classify> {
     inner: P,
-    /// The host's outstanding requests, the latest last: their ids, keys and purposes.
-    outstanding: Vec<(QueryId, Id, Purpose)>,
+    /// The host's outstanding requests, the latest last.
+    outstanding: Vec<HostRequest>,
     /// The effects of the inner protocol.
     effects: Out<P>,
 }
@@ -158,8 +173,8 @@ impl<P: Classify> Tagged<P> {
         let purpose = match P::role(&message) {
             MessageRole::Response => handled,
             MessageRole::Request(key) => {
-                let request = self.outstanding.iter().rfind(|(_, requested, _)| *requested == key);
-                request.and_then(|(_, _, purpose)| *purpose)
+                let request = self.outstanding.iter().rfind(|request| request.key == key);
+                request.and_then(|request| request.purpose)
             }
             MessageRole::Other => None,
         };
@@ -176,7 +191,7 @@ impl<P: Classify> Tagged<P> {
                 Effect::Cancel(timer) => out.cancel(timer),
                 Effect::Emit(event) => {
                     let finished = P::finished_request(&event);
-                    self.outstanding.retain(|(query, ..)| Some(*query) != finished);
+                    self.outstanding.retain(|request| Some(request.query) != finished);
                     out.emit(event);
                 }
                 Effect::Forget(key) => out.forget(key),

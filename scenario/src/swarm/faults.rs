@@ -51,14 +51,21 @@ impl FaultConfig {
     }
 }
 
-/// Generates three things: the actions before the network heals (in no particular order), the
-/// churn, and the peers that start late. `byzantine_sampler` makes the choices about dishonest
-/// peers.
+/// What goes wrong in a generated scenario.
+pub(super) struct FaultPlan {
+    /// The actions before the network heals, in no particular order.
+    pub(super) actions: Vec<Action>,
+    pub(super) churn: Option<ChurnConfig>,
+    /// The peers that start late.
+    pub(super) absent: Vec<PeerId>,
+}
+
+/// Generates the faults of a scenario. `byzantine_sampler` makes the choices about dishonest peers.
 pub(super) fn faults(
     sampler: &mut Sampler,
     byzantine_sampler: &mut Sampler,
     config: &FaultConfig,
-) -> (Vec<Action>, Option<ChurnConfig>, Vec<PeerId>) {
+) -> FaultPlan {
     let &FaultConfig { peers, time_unit, heal_after, .. } = config;
     let mut generator = FaultGenerator { sampler, config, actions: Vec::new() };
     for kind in config.kinds {
@@ -76,7 +83,7 @@ pub(super) fn faults(
     let mut actions = generator.actions;
     actions.extend(misbehaviour(byzantine_sampler, config));
     let churn = sampler.one_in(4).then(|| churn(sampler, peers, time_unit, heal_after));
-    (actions, churn, absent)
+    FaultPlan { actions, churn, absent }
 }
 
 /// Generates actions that make peers dishonest for a while. `sampler` is used for nothing else, so

@@ -9,7 +9,7 @@ use synod_consensus::engine::{EngineType, SwarmSetting};
 use synod_machine::{PeerId, Rng};
 use synod_sim::model::{Span, Topology};
 
-use super::faults::{BEHAVIOURS, COMMON_FAULTS, FaultConfig, faults, severe_faults};
+use super::faults::{BEHAVIOURS, COMMON_FAULTS, FaultConfig, FaultPlan, faults, severe_faults};
 use super::pow::Sampler;
 use super::{pbft, pos};
 use crate::config::{
@@ -44,7 +44,7 @@ pub(super) fn draw(name: &str, seed: u64) -> Scenario {
         is_paced: true,
         ..pbft::fault_config(peers, time_unit, heal_after)
     };
-    let (mut actions, churn, absent) =
+    let FaultPlan { mut actions, churn, absent } =
         faults(sampler, &mut Sampler::new(seed, "added, lies"), &config);
     actions.extend(severe_faults(&mut Sampler::new(seed, "added, severe"), &config));
     let units = |count: u64| Span::from_nanos(time_unit.nanos() * count);

@@ -7,7 +7,7 @@ use synod_machine::PeerId;
 use synod_sim::model::{Links, Rate, Span, Topology};
 
 use super::faults::{
-    BEHAVIOURS, COMMON_FAULTS, FaultConfig, faults, lengthen_payments, severe_faults,
+    BEHAVIOURS, COMMON_FAULTS, FaultConfig, FaultPlan, faults, lengthen_payments, severe_faults,
 };
 use super::pow::{Sampler, bare, chain, gossip, limits, links, load};
 use crate::config::{
@@ -36,7 +36,7 @@ pub(super) fn draw(seed: u64) -> Scenario {
     let wipeable = Some(wipeable.into_iter().chain((validators..peers).map(PeerId)).collect());
     let config = FaultConfig { wipeable, ..fault_config(peers, time_unit, heal_after) };
     let mut byzantine_sampler = Sampler::new(seed, "swarm pbft, lies");
-    let (mut actions, churn, absent) = faults(sampler, &mut byzantine_sampler, &config);
+    let FaultPlan { mut actions, churn, absent } = faults(sampler, &mut byzantine_sampler, &config);
     actions.extend(severe_faults(&mut severe_sampler, &config));
     // A run that does not heal need not make progress.
     actions.extend((!is_beyond_f).then_some(Action::Heal { at: units(heal_after) }));

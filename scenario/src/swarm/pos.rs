@@ -10,7 +10,8 @@
 use synod_sim::model::{Links, Span, Topology};
 
 use super::faults::{
-    COMMON_FAULTS, FaultConfig, STAKE_BEHAVIOURS, faults, lengthen_payments, severe_faults,
+    COMMON_FAULTS, FaultConfig, FaultPlan, STAKE_BEHAVIOURS, faults, lengthen_payments,
+    severe_faults,
 };
 use super::pow::{Sampler, bare, chain, gossip, limits, links, load, peers, topology, upload};
 use crate::config::{
@@ -34,7 +35,7 @@ pub(super) fn draw(seed: u64) -> Scenario {
         ..FaultConfig::for_pow(peers, block_time, heal_after)
     };
     let mut byzantine_sampler = Sampler::new(seed, "swarm pos, lies");
-    let (mut actions, churn, absent) = faults(sampler, &mut byzantine_sampler, &config);
+    let FaultPlan { mut actions, churn, absent } = faults(sampler, &mut byzantine_sampler, &config);
     let mut severe_sampler = Sampler::new(seed, "severe pos");
     actions.extend(severe_faults(&mut severe_sampler, &config));
     actions.push(Action::Heal { at: blocks(heal_after) });

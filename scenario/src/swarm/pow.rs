@@ -8,7 +8,7 @@ use synod_ledger::Amount;
 use synod_machine::{PeerId, Rng};
 use synod_sim::model::{Distribution, Links, Rate, Span, Topology};
 
-use super::faults::{FaultConfig, faults, lengthen_payments, severe_faults};
+use super::faults::{FaultConfig, FaultPlan, faults, lengthen_payments, severe_faults};
 use crate::config::{
     Action, Arrivals, ChainConfig, Check, ChurnConfig, Coins, DiskConfig, EngineConfig,
     FloodConfig, GossipConfig, Interest, LimitsConfig, LoadConfig, MeshConfig, MiningConfig, Mode,
@@ -72,7 +72,7 @@ pub(super) fn draw(seed: u64) -> Scenario {
     let gossip = gossip(sampler);
     let mut byzantine_sampler = Sampler::new(seed, "swarm, byzantine");
     let config = FaultConfig::for_pow(peers, block_time, heal_after);
-    let (mut actions, churn, absent) = faults(sampler, &mut byzantine_sampler, &config);
+    let FaultPlan { mut actions, churn, absent } = faults(sampler, &mut byzantine_sampler, &config);
     let mut severe_sampler = Sampler::new(seed, "severe");
     actions.extend(severe_faults(&mut severe_sampler, &config));
     let quiet_blocks = long_chain(&mut Sampler::new(seed, "long chain"), &config, &mut actions);

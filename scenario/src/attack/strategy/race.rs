@@ -13,11 +13,10 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use synod_ledger::Block;
 use synod_machine::{PeerId, Time};
 
 use super::{AttackOutcome, AttackParams};
-use crate::direct_replica::{BLOCK_TIME, BLOCKS_MAX, DirectReplica, race};
+use crate::direct_replica::{BLOCK_TIME, BLOCKS_MAX, BlockInTransit, DirectReplica, race};
 use crate::mining_process::Race;
 use crate::private_mining::DuelSetup;
 
@@ -61,9 +60,8 @@ struct Mesh {
     now: Time,
     /// The time at which the next block is found.
     tick: Time,
-    /// Blocks that the other peers have not received yet: arrival time, index of the peer that
-    /// found it, and block.
-    in_transit: VecDeque<(Time, usize, Block)>,
+    /// Blocks that the other peers have not received yet.
+    in_transit: VecDeque<BlockInTransit>,
     /// The number of blocks that the attacker found.
     attacker_blocks: u64,
 }
@@ -91,13 +89,13 @@ impl Mesh {
 
     /// Delivers the oldest block in transit or mines the next one, whichever happens first.
     fn step(&mut self) {
-        if self.in_transit.front().is_some_and(|(at, ..)| *at <= self.tick)
-            && let Some((at, finder, block)) = self.in_transit.pop_front()
+        if self.in_transit.front().is_some_and(|next| next.arrives_at <= self.tick)
+            && let Some(BlockInTransit { arrives_at, finder, block }) = self.in_transit.pop_front()
         {
-            self.now = at;
+            self.now = arrives_at;
             let from = self.peers[finder].own;
             for peer in self.peers.iter_mut().filter(|peer| peer.own != from) {
-                peer.receive_block(at, from, &block);
+                peer.receive_block(arrives_at, from, &block);
             }
             return;
         }
@@ -111,7 +109,11 @@ impl Mesh {
             block.height().0 < BLOCKS_MAX as u64,
             "the race exceeded the maximum length of a branch"
         );
-        self.in_transit.push_back((self.now + self.delay, finder, block));
+        self.in_transit.push_back(BlockInTransit {
+            arrives_at: self.now + self.delay,
+            finder,
+            block,
+        });
     }
 
     /// Whether all peers have the same tip, above the genesis, and no block is in transit.

@@ -11,7 +11,7 @@ use synod_machine::{PeerId, Rng};
 use synod_sim::Direction;
 use synod_sim::model::{ChurnEvent, Distribution, Span};
 
-use super::super::churn::churn_events;
+use super::super::churn::{PeerChurn, churn_events};
 use super::{OverlayVerdict, RequestResult, Ring, RingConfig, owner};
 use crate::run::reason_of;
 
@@ -27,10 +27,16 @@ struct SeedRun {
     rng: Rng,
     ring: Ring,
     peers: u32,
-    /// All writes: the key, the entry and the number of the request.
-    written: Vec<(Id, Entry, usize)>,
+    written: Vec<Write>,
     /// Peers that have left the ring.
     left: Vec<PeerId>,
+}
+
+struct Write {
+    key: Id,
+    entry: Entry,
+    /// The number of the request.
+    number: usize,
 }
 
 /// The number of rounds within which a ring must recover. Peers join again within one round. After
@@ -100,7 +106,7 @@ impl SeedRun {
             let quorum = Quorum::new(1 + self.rng.below(2) as u8, REPLICAS)
                 .expect("1 and 2 of 3 are valid quorums");
             if let Some(number) = self.ring.put(key, entry.clone(), quorum) {
-                self.written.push((key, entry, number));
+                self.written.push(Write { key, entry, number });
             }
         }
     }
@@ -140,7 +146,7 @@ impl SeedRun {
     /// disks.
     fn run_churn(&mut self) {
         let mut now = Duration::ZERO;
-        for (index, (at, peer, event)) in
+        for (index, PeerChurn { at, peer, event }) in
             churn_events(self.seed, self.peers, CHURN_TIME).into_iter().enumerate()
         {
             self.ring.run_for(at - now);
@@ -204,7 +210,7 @@ impl SeedRun {
 
     /// Checks that all acknowledged entries can be read.
     fn read_back(&mut self) -> Result<(), OverlayVerdict> {
-        for (key, entry, number) in std::mem::take(&mut self.written) {
+        for Write { key, entry, number } in std::mem::take(&mut self.written) {
             // The peer that executed the write may have crashed before the write completed.
             let was_stored = self
                 .ring

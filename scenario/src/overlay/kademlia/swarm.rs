@@ -21,7 +21,7 @@ use synod_machine::{PeerId, Rng, Time};
 use synod_sim::Direction;
 use synod_sim::model::{ChurnEvent, Distribution, Links, Span};
 
-use super::super::churn::churn_events;
+use super::super::churn::{PeerChurn, churn_events};
 use super::{Network, NetworkConfig, RequestResult, compile_links};
 use crate::oracle::{Oracle, Verdict};
 
@@ -153,7 +153,7 @@ pub fn generate(seed: u64) -> RandomNetwork {
     // Churn is not combined with a partition: if all peers of one side restarted during the
     // partition, none of them would know the other side any more.
     if !actions.iter().any(|(_, action)| matches!(action, NetworkAction::Cut(_))) {
-        for (at, peer, event) in churn_events(seed, peers, Duration::from_secs(secs)) {
+        for PeerChurn { at, peer, event } in churn_events(seed, peers, Duration::from_secs(secs)) {
             let action = if event == ChurnEvent::Up {
                 NetworkAction::Start(vec![peer])
             } else {

@@ -15,7 +15,7 @@ use synod_dht::search::{FloodSearch, HITS_MAX, Index, Item, Question, Sampling, 
 use synod_machine::{PeerId, Rng, Time};
 use synod_sim::model::{ChurnEvent, Distribution, Graph, LinkModel, Links, Span, Topology};
 
-use super::super::churn::churn_events;
+use super::super::churn::{PeerChurn, churn_events};
 use super::super::kademlia::compile_links;
 use super::content::item;
 use super::expected::{check_ended, found_items, matching_items, reachable};
@@ -271,7 +271,7 @@ impl RandomNetwork {
             let action = self.random_action(|rng| options(rng));
             world.net_mut().alarm(at, action);
         }
-        for (at, peer, event) in
+        for PeerChurn { at, peer, event } in
             churn_events(self.seed, self.peers, Duration::from_secs(FAULTS_SECS))
         {
             let action = if event == ChurnEvent::Up {
