@@ -52,7 +52,7 @@ impl fmt::Display for Amount {
             return write!(f, "{coins}");
         }
         let mut places = PLACES_MAX;
-        while units % 10 == 0 {
+        while units.is_multiple_of(10) {
             units /= 10;
             places -= 1;
         }

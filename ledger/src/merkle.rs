@@ -59,7 +59,7 @@ impl Proof {
         while width > 1 {
             if position ^ 1 < width {
                 let Some(sibling) = siblings.next() else { return false };
-                hash = if position % 2 == 0 {
+                hash = if position.is_multiple_of(2) {
                     hash_node(&hash, sibling)
                 } else {
                     hash_node(sibling, &hash)

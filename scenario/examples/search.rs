@@ -140,8 +140,8 @@ fn run_seeds(kind: SearchKind, from: u64, to: u64) -> ExitCode {
     let mut hits = 0;
     for seed in from..to {
         let run = run_seed(kind, seed);
-        exams = exams + run.exams;
-        hits = hits + run.hits;
+        exams += run.exams;
+        hits += run.hits;
         if run.verdict != OverlayVerdict::Pass {
             failed += 1;
             println!("{}", failure(&run, "unknown"));

@@ -300,7 +300,7 @@ impl<E: Addable> Host<E> {
                 }
                 Output::Send(to, message) => self.send(twin, to, unbox(message), delay, cx),
                 Output::Timer(timer, Some(at)) => {
-                    drop(self.timers.insert((twin, unbox(timer)), at))
+                    self.timers.insert((twin, unbox(timer)), at);
                 }
                 Output::Timer(timer, None) => drop(self.timers.remove(&(twin, unbox(timer)))),
             }

@@ -190,7 +190,7 @@ impl<P: Proposal> Agreement<P> {
             match sender {
                 _ if height > *until => self.set_recovery_point(height, out),
                 Some(sender) if height == *until && sender != by => {
-                    drop(replies.insert(sender, height))
+                    replies.insert(sender, height);
                 }
                 Some(_) | None => {}
             }

@@ -232,7 +232,7 @@ fn a_maker_with_many_variants_of_a_block_can_choose_between_two_seeds() {
             for at in 1..=6 {
                 let header = minter.header(if at == height { wallet } else { 1 }, 1);
                 minter.tip = header.id();
-                minter.second = minter.second + 1;
+                minter.second += 1;
                 minter.tree.insert(header, U256::from(1)).expect("it builds on the tip");
             }
             // The later blocks of the epoch have other parents, so their bits change, too.

@@ -50,7 +50,7 @@ impl Message {
         while let Some((&byte, after)) = rest.split_first() {
             bytes.push(byte);
             rest = after;
-            gap = gap + 1;
+            gap += 1;
             if usize::from(byte) == ID_BYTES
                 && nodes.len() < NODES_MAX
                 && let Some((id, after)) = rest.split_first_chunk::<ID_BYTES>()

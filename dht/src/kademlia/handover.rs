@@ -52,7 +52,7 @@ impl Kademlia {
                 entries.extend(wanted.map(|stored| (key, stored)));
             }
             cursor = Some(key);
-            visited = visited + 1;
+            visited += 1;
             if entries.len() >= HANDOVER_ENTRIES_MAX {
                 break;
             }

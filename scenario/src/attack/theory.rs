@@ -19,8 +19,9 @@
 //! W(d) = q·W(d − 1) + p·W(d + 1), which has the solutions 1 and (q/p)^d. With W(−1) = 1 and
 //! W(B) = 0, where B is `behind_max`, this gives
 //!
-//! > W(d) = (r^(d + 1) − r^(B + 1)) / (1 − r^(B + 1)), with r = q/p, and 1 − (d + 1)/(B + 1) where
-//! r = 1.
+//! > W(d) = (r^(d + 1) − r^(B + 1)) / (1 − r^(B + 1)), with r = q/p,
+//!
+//! and 1 − (d + 1)/(B + 1) where r = 1.
 //!
 //! If the attacker never gives up, W(d) is r^(d + 1), or 1 for q ≥ p. With one block mined in
 //! advance, d + 1 = z − m, which gives the formulas of both papers.

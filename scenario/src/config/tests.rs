@@ -361,6 +361,10 @@ fn invalid_values_name_the_field_and_the_line() {
     ] {
         assert_eq!(error_message(more), expected);
     }
+}
+
+#[test]
+fn invalid_values_of_required_fields_name_the_field_and_the_line() {
     let error_after_replacing =
         |from: &str, to: &str| parse(&MINIMAL.replace(from, to)).expect_err(to);
     assert_eq!(
