@@ -451,3 +451,48 @@ pub(crate) mod overlay_search {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use synod_dht::search::{Command, Event, Index};
+    use synod_machine::{Input, Key, Out, PeerId, Protocol, Time};
+
+    use crate::overlay::search::Mode;
+
+    /// A search protocol that implements the deprecated method.
+    struct Old;
+
+    impl Protocol for Old {
+        type Params = ();
+        type Message = <Index as Protocol>::Message;
+        type Timer = ();
+        type Command = Command<()>;
+        type Event = Event;
+        type Record = <Index as Protocol>::Record;
+
+        fn restore((): (), _: impl Iterator<Item = (Key, Self::Record)>) -> Self {
+            Self
+        }
+
+        fn start(&mut self, _: Time, _: &mut Out<Self>) {}
+
+        fn handle(&mut self, _: Time, _: Input<Self>, _: &mut Out<Self>) {}
+    }
+
+    impl Mode for Old {
+        type Options = ();
+
+        fn ways(&self) -> Vec<PeerId> {
+            vec![PeerId(7)]
+        }
+
+        fn serves(&self) -> bool {
+            false
+        }
+    }
+
+    #[test]
+    fn an_implementation_of_ways_takes_effect_as_next_hops() {
+        assert_eq!(Old.next_hops(), [PeerId(7)]);
+    }
+}

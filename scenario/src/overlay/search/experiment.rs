@@ -19,7 +19,13 @@ pub trait SearchProtocol: Protocol<Command = Command<Self::Options>, Event = Eve
     type Options: Clone + Debug;
 
     /// The peers to which this peer forwards queries.
-    fn next_hops(&self) -> Vec<PeerId>;
+    ///
+    /// Every new protocol must implement this method: its default calls the old method `ways`,
+    /// whose default calls this one.
+    fn next_hops(&self) -> Vec<PeerId> {
+        #[expect(deprecated, reason = "implementations of the old method still take effect")]
+        self.ways()
+    }
 
     /// The old name of [`next_hops`](Self::next_hops).
     #[deprecated(note = "renamed to `next_hops`")]
