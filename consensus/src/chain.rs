@@ -168,7 +168,7 @@ impl Chain {
     }
 
     /// The intended time from one block to the next.
-    pub fn block_time(&self) -> Duration {
+    pub const fn block_time(&self) -> Duration {
         self.rule.block_time()
     }
 }

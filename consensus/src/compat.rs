@@ -385,6 +385,7 @@ mod tests {
     use crate::adversary::Equivocable;
     use crate::pbft::testing::rules;
     use crate::pbft::{Proposal, Statement, ValidatorId, VotingRules};
+    use crate::{Chain, Replica, Rule};
 
     /// Implements the deprecated methods of the traits.
     #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -437,5 +438,15 @@ mod tests {
         assert!(Old(1).matches_id() && !Old(2).matches_id());
         assert_eq!(Old(1).conflicting(), Old(2));
         assert_eq!(Old(1).check_content(ValidatorId(0), &rules(4)), Err(Reject::VoteProposal));
+    }
+
+    #[test]
+    fn constant_functions_can_call_the_getters_of_chains_and_replicas() {
+        const fn _call(chain: &Chain, rule: &Rule, replica: &Replica) {
+            let _ = chain.block_time();
+            let _ = rule.block_time();
+            let _ = replica.job();
+            let _ = replica.signer();
+        }
     }
 }

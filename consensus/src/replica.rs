@@ -120,8 +120,8 @@ impl Replica {
     }
 
     /// The current mining job, as in the last [`Event::Mine`].
-    pub fn job(&self) -> Option<&MiningJob> {
-        self.engine.pow().and_then(|engine| engine.job.as_ref())
+    pub const fn job(&self) -> Option<&MiningJob> {
+        if let Some(engine) = self.engine.pow() { engine.job.as_ref() } else { None }
     }
 
     /// The header of the last block candidate.
@@ -131,8 +131,8 @@ impl Replica {
     }
 
     /// The key that signs minted blocks or a validator's votes.
-    pub fn signer(&self) -> Option<&SecretKey> {
-        self.signer.as_deref()
+    pub const fn signer(&self) -> Option<&SecretKey> {
+        if let Some(signer) = &self.signer { Some(signer) } else { None }
     }
 
     /// What this replica's wallet has signed last, if it mints on a proof-of-stake chain.

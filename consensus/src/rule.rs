@@ -168,7 +168,7 @@ impl Rule {
     }
 
     /// The intended time from one block to the next.
-    pub fn block_time(&self) -> Duration {
+    pub const fn block_time(&self) -> Duration {
         match self {
             Self::Other(rule) => rule.block_time(),
             Self::Pbft(rule) => Duration::from_millis(rule.params().batch_delay_ms),
