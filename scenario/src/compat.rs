@@ -303,3 +303,14 @@ impl ChurnSchedule {
         self.starts_online()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::Trial;
+
+    #[test]
+    fn threads_can_share_a_trial() {
+        fn is_sync<T: Sync>() {}
+        is_sync::<Trial>();
+    }
+}

@@ -1,6 +1,7 @@
 //! What an added engine counts and reports during a run.
 
 use std::collections::BTreeMap;
+use std::sync::Mutex;
 
 use synod_consensus::Chain;
 use synod_consensus::engine::{EngineEvent, Oracle};
@@ -8,7 +9,9 @@ use synod_consensus::engine::{EngineEvent, Oracle};
 pub(crate) struct EngineLog {
     /// The sums over all peers.
     pub(crate) counts: BTreeMap<&'static str, u64>,
-    oracle: Option<Box<dyn Oracle>>,
+    /// The mutex is never locked. It keeps a [`Trial`](super::Trial) `Sync` although an oracle need
+    /// not be.
+    oracle: Option<Mutex<Box<dyn Oracle>>>,
     /// The first violation that the engine's oracle has found.
     pub(crate) violation: Option<String>,
 }
@@ -17,7 +20,7 @@ impl EngineLog {
     pub(super) fn new(chain: &Chain) -> Self {
         Self {
             counts: BTreeMap::new(),
-            oracle: chain.other().and_then(|rule| rule.engine().oracle()),
+            oracle: chain.other().and_then(|rule| rule.engine().oracle()).map(Mutex::new),
             violation: None,
         }
     }
@@ -28,6 +31,7 @@ impl EngineLog {
             (EngineEvent::Fact(by, fact), Some(oracle))
                 if is_honest && self.violation.is_none() =>
             {
+                let oracle = oracle.get_mut().expect("only a lock can poison a mutex");
                 self.violation = oracle.on_fact(by, &*fact).err();
             }
             _ => {}
