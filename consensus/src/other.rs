@@ -21,6 +21,7 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt::Debug;
+use core::panic::{RefUnwindSafe, UnwindSafe};
 use core::time::Duration;
 
 use serde::Serialize;
@@ -79,6 +80,10 @@ pub struct OtherRule {
     block_time: Duration,
     pub(crate) erased: Arc<dyn ErasedRule>,
 }
+
+// A rule never changes.
+impl UnwindSafe for OtherRule {}
+impl RefUnwindSafe for OtherRule {}
 
 impl OtherRule {
     pub(crate) fn new(params: &OtherParams) -> Result<Self, EngineError> {

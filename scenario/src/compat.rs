@@ -306,11 +306,26 @@ impl ChurnSchedule {
 
 #[cfg(test)]
 mod tests {
+    use std::panic::{RefUnwindSafe, UnwindSafe};
+
     use crate::Trial;
+    use crate::overlay::{chord, kademlia};
 
     #[test]
     fn threads_can_share_a_trial() {
         fn is_sync<T: Sync>() {}
         is_sync::<Trial>();
+    }
+
+    #[test]
+    fn rules_and_overlays_can_be_passed_to_catch_unwind() {
+        fn can_be_moved<T: UnwindSafe>() {}
+        fn can_be_borrowed<T: RefUnwindSafe>() {}
+        can_be_moved::<synod_consensus::Rule>();
+        can_be_borrowed::<synod_consensus::Rule>();
+        can_be_moved::<synod_dht::ContentRouting>();
+        can_be_borrowed::<synod_dht::ContentRouting>();
+        can_be_moved::<chord::Ring>();
+        can_be_moved::<kademlia::Network>();
     }
 }

@@ -1,5 +1,7 @@
 //! An observer sees everything that happens in a simulation, and changes nothing.
 
+use std::panic::UnwindSafe;
+
 use synod_machine::{Effect, Input, PeerId, Protocol, Time};
 
 use crate::{CutId, Net};
@@ -27,18 +29,29 @@ pub enum NetEvent<'a, P: Protocol> {
     Started(PeerId),
 }
 
-pub(crate) type Observer<P> = Box<dyn FnMut(Time, NetEvent<'_, P>) + Send>;
-
 impl<P: Protocol, A> Net<P, A> {
     /// Calls `observer` for everything that happens from now on, with its time.
     pub fn observe(&mut self, observer: impl FnMut(Time, NetEvent<'_, P>) + Send + 'static) {
-        self.observer = Some(Box::new(observer));
+        self.observer = Some(Observer(Box::new(observer)));
     }
 
     #[inline(always)]
     pub(crate) fn notify(&mut self, event: NetEvent<'_, P>) {
         if let Some(observer) = &mut self.observer {
-            observer(self.now, event);
+            observer.notify(self.now, event);
         }
     }
 }
+
+pub(crate) struct Observer<P: Protocol>(Box<Callback<P>>);
+
+type Callback<P> = dyn FnMut(Time, NetEvent<'_, P>) + Send;
+
+impl<P: Protocol> Observer<P> {
+    pub(crate) fn notify(&mut self, now: Time, event: NetEvent<'_, P>) {
+        (self.0)(now, event);
+    }
+}
+
+// A simulation does not depend on its observer's state, so a panic there cannot corrupt it.
+impl<P: Protocol> UnwindSafe for Observer<P> {}

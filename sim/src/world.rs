@@ -240,7 +240,7 @@ impl<E: Experiment> World<E> {
         state.traffic.received.add(1, u64::from(bytes));
         let input = Input::Message { from, message };
         if let Some(observer) = &mut self.net.observer {
-            observer(self.net.now, NetEvent::Input(PeerId(peer), &input, bytes));
+            observer.notify(self.net.now, NetEvent::Input(PeerId(peer), &input, bytes));
         }
         host.step_with_len(now, input, Some(bytes), &mut self.out, &mut self.net.counters);
         self.process_effects(peer);
@@ -283,7 +283,7 @@ impl<E: Experiment> World<E> {
             state.traffic.received.add(1, u64::from(bytes));
         }
         if let Some(observer) = &mut self.net.observer {
-            observer(
+            observer.notify(
                 self.net.now,
                 NetEvent::Input(PeerId(peer), &input, bytes.unwrap_or_default()),
             );
@@ -461,7 +461,7 @@ impl<E: Experiment> World<E> {
             return;
         }
         if let Some(observer) = &mut self.net.observer {
-            observer(self.net.now, NetEvent::Effect(PeerId(peer), &effect));
+            observer.notify(self.net.now, NetEvent::Effect(PeerId(peer), &effect));
         }
         match effect {
             Effect::Broadcast { to, message } => self.net.broadcast(peer, to, message),

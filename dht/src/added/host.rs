@@ -4,6 +4,7 @@ use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::fmt::Debug;
+use core::panic::{RefUnwindSafe, UnwindSafe};
 
 use synod_machine::registry::{Tag, tag_of};
 use synod_machine::{Bytes, Input, Key, Out, PeerId, Protocol, Reject, Rng, Time, wire};
@@ -30,6 +31,11 @@ pub struct AddedSearch {
     overlay: Box<dyn ErasedOverlay>,
     peer: Peer,
 }
+
+// Like the protocols that are built in, an overlay owns its state and changes it only through
+// `&mut`.
+impl UnwindSafe for AddedSearch {}
+impl RefUnwindSafe for AddedSearch {}
 
 /// What the peer keeps for its overlay.
 #[derive(Debug)]
