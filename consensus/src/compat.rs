@@ -120,6 +120,20 @@ pub(crate) mod light {
     pub type Proven = light::Inclusion;
 }
 
+/// Names in [`crate::message`].
+pub(crate) mod message {
+    #[deprecated(note = "renamed to `ChainTip`")]
+    #[doc(hidden)]
+    pub type Claim = crate::ChainTip;
+}
+
+/// Names in [`crate::pow`].
+pub(crate) mod pow {
+    #[deprecated(note = "renamed to `PowRule`")]
+    #[doc(hidden)]
+    pub type Pow = crate::PowRule;
+}
+
 /// Names in [`crate::pbft`].
 pub(crate) mod pbft {
     use alloc::vec::Vec;
@@ -448,5 +462,12 @@ mod tests {
             let _ = replica.job();
             let _ = replica.signer();
         }
+    }
+
+    #[test]
+    #[expect(deprecated, reason = "the old names are tested")]
+    fn old_names_are_in_their_modules_as_well_as_at_the_root() {
+        let _: Option<crate::message::Claim> = None::<crate::Claim>;
+        let _: Option<crate::pow::Pow> = None::<crate::Pow>;
     }
 }

@@ -11,6 +11,7 @@ use synod_ledger::{Block, BlockId, Evidence, Height, PublicKey, SharedHeader, Tx
 use synod_machine::{Bytes, Wire};
 
 use crate::Reply;
+pub use crate::compat::message::*;
 use crate::engine::OtherMessage;
 use crate::pbft::{self, Signed};
 

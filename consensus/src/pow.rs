@@ -19,6 +19,7 @@ use synod_machine::Time;
 
 pub(crate) use self::mining::PowEngine;
 pub use self::mining::{MiningJob, Solution};
+pub use crate::compat::pow::*;
 use crate::retarget::Intervals;
 use crate::rule::check_successor;
 pub use crate::rule::{FUTURE_MIN, HeaderError};
