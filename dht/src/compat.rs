@@ -254,3 +254,21 @@ impl Words {
         self.contain_all(others)
     }
 }
+
+/// Lets a protocol without records be a child of content routing.
+#[doc(hidden)]
+impl From<crate::gossip::Record> for crate::content_routing::Record {
+    fn from(record: crate::gossip::Record) -> Self {
+        match record {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{content_routing, gossip};
+
+    #[test]
+    fn the_record_of_gossip_converts_to_that_of_content_routing() {
+        let _: fn(gossip::Record) -> content_routing::Record = From::from;
+    }
+}
