@@ -16,8 +16,8 @@ use synod_ledger::{
 };
 use synod_machine::{Effect, Host, Input, PeerId, Protocol, Time};
 
+use crate::mining_process::Race;
 use crate::payer::{balances, unspendable_reward_address};
-use crate::race::Race;
 
 /// Bitcoin's block time.
 pub(crate) const BLOCK_TIME: Duration = Duration::from_secs(600);
@@ -71,6 +71,14 @@ pub(crate) struct DirectReplica {
     pub(crate) depth: u64,
     /// The last block that the replica published, until a caller takes it.
     published: Option<Block>,
+}
+
+/// A block that only its finder has so far.
+pub(crate) struct BlockInTransit {
+    pub(crate) arrives_at: Time,
+    /// The index of the replica that found the block.
+    pub(crate) finder: usize,
+    pub(crate) block: Block,
 }
 
 impl DirectReplica {

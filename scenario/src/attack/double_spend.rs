@@ -1,6 +1,6 @@
 //! Simulates double spends for combinations of the attacker's share of the hash power, the
 //! merchant's number of confirmations and the delay of honest blocks. Each run is a race between
-//! real replicas ([`crate::duel`]), and the success rate is compared with [theory].
+//! real replicas ([`crate::private_mining`]), and the success rate is compared with [theory].
 //!
 //! The seed of a run is derived from the grid's seed, the cell's share and confirmations, and the
 //! run's index. The results of a cell therefore depend neither on the rest of the grid nor on the
@@ -19,7 +19,7 @@ use super::depth::{EXPECTED_MIN, ReorgDepth};
 use super::tally::{SUCCESSES_MIN, SampleSize, Sum};
 use super::{GridProgress, SIGNIFICANCE, tally, theory};
 use crate::Watch;
-use crate::duel::{DuelParams, DuelSetup, Wait};
+use crate::private_mining::{DuelParams, DuelSetup, Wait};
 use crate::stats::{Interval, probability};
 
 /// The parameters of the simulation: each share is combined with each number of confirmations and
@@ -485,20 +485,25 @@ impl Sum for Sums {
 
 /// The old name of [`DoubleSpendGrid`].
 #[deprecated(note = "renamed to `DoubleSpendGrid`")]
+#[doc(hidden)]
 pub type Grid = DoubleSpendGrid;
 /// The old name of [`DoubleSpendGridError`].
 #[deprecated(note = "renamed to `DoubleSpendGridError`")]
+#[doc(hidden)]
 pub type GridError = DoubleSpendGridError;
 /// The old name of [`DoubleSpendGridReport`].
 #[deprecated(note = "renamed to `DoubleSpendGridReport`")]
+#[doc(hidden)]
 pub type Report = DoubleSpendGridReport;
 /// The old name of [`DoubleSpendCell`].
 #[deprecated(note = "renamed to `DoubleSpendCell`")]
+#[doc(hidden)]
 pub type Cell = DoubleSpendCell;
 
 impl DoubleSpendGrid {
     /// The old name of [`DoubleSpendGrid::run`].
     #[deprecated(note = "renamed to `run`")]
+    #[doc(hidden)]
     pub fn fight(
         &self,
         threads: usize,

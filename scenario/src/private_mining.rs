@@ -19,8 +19,8 @@ use synod_ledger::{Amount, Coin, OutPoint, PaymentBuilder, SecretKey, Tx};
 use synod_machine::{PeerId, Time};
 
 use crate::direct_replica::{BLOCK_TIME, BLOCKS_MAX, DirectReplica, chain, exchange_chains, race};
+use crate::mining_process::Race;
 use crate::payer::key;
-use crate::race::Race;
 
 /// The parameters of a duel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -267,26 +267,6 @@ impl<'a> Duel<'a> {
         }
     }
 }
-
-impl DuelSetup {
-    /// The old name of [`Self::run`].
-    #[deprecated(note = "renamed to `run`")]
-    pub fn fight(&self, seed: u64, params: &DuelParams) -> DuelOutcome {
-        self.run(seed, params)
-    }
-}
-
-/// The old name of [`DuelParams`].
-#[deprecated(note = "renamed to `DuelParams`")]
-pub type Terms = DuelParams;
-
-/// The old name of [`DuelOutcome`].
-#[deprecated(note = "renamed to `DuelOutcome`")]
-pub type Fought = DuelOutcome;
-
-/// The old name of [`DuelSetup`].
-#[deprecated(note = "renamed to `DuelSetup`")]
-pub type Stage = DuelSetup;
 
 #[cfg(test)]
 mod tests {
