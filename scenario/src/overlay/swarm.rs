@@ -147,7 +147,7 @@ impl OverlayRun {
 
 /// The command that runs one seed of an overlay.
 pub fn replay_command(overlay: Overlay, seed: u64) -> String {
-    format!("synod swarm --overlay {overlay} --from {seed} --seeds 1")
+    format!("synod swarm --overlay {overlay} --first-seed {seed} --seeds 1")
 }
 
 #[cfg(test)]
@@ -169,6 +169,6 @@ mod tests {
         let failed = Some("no progress: a lookup did not complete: timeout".to_owned());
         let run = OverlayRun { overlay: Overlay::Chord, seed: 7, failed, wall: Duration::ZERO };
         assert_eq!(run.verdict(), "no progress");
-        assert_eq!(run.replay_command(), "synod swarm --overlay chord --from 7 --seeds 1");
+        assert_eq!(run.replay_command(), "synod swarm --overlay chord --first-seed 7 --seeds 1");
     }
 }

@@ -21,8 +21,8 @@ fn small_networks_recover_from_faults() {
         if !report.verdict.is_pass() {
             let at = report.at;
             failures.push(format!(
-                "seed {seed} at {at}: {}\nreplay: synod swarm --overlay kademlia --from {seed} \
-                 --seeds 1",
+                "seed {seed} at {at}: {}\nreplay: synod swarm --overlay kademlia --first-seed \
+                 {seed} --seeds 1",
                 report.verdict
             ));
         }

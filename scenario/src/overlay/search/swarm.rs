@@ -92,7 +92,7 @@ pub fn failure(run: &SearchRun, commit: &str) -> String {
     let SearchRun { kind, seed, verdict, steps, at, .. } = run;
     format!(
         "FAILED scenario=swarm/{kind} seed={seed} commit={commit} step={steps} time={at}: \
-         {verdict}\nreplay: synod swarm --overlay {kind} --from {seed} --seeds 1"
+         {verdict}\nreplay: synod swarm --overlay {kind} --first-seed {seed} --seeds 1"
     )
 }
 
