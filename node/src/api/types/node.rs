@@ -285,6 +285,6 @@ pub struct Faults {
     pub default: Shape,
     /// Faults of the links to single peers, by id.
     pub links: BTreeMap<String, Shape>,
-    /// Whether the miner is paused. Minting and voting continue.
+    /// Whether mining and minting are suspended. Voting continues.
     pub resting: bool,
 }
