@@ -299,11 +299,11 @@ pub enum LocalnetError {
         got: u32,
     },
     /// An invalid setting.
-    #[error("setting {name}: {expected}")]
+    #[error("invalid setting `{name}`: {expected}")]
     Setting {
         /// The setting's name.
         name: &'static str,
-        /// The valid values.
+        /// What the setting must be, or how to correct it.
         expected: &'static str,
     },
     /// An operation exceeded its time limit.

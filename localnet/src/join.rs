@@ -96,7 +96,8 @@ pub fn create_peer(
     if genesis.is_play() {
         return Err(LocalnetError::Setting {
             name: "genesis",
-            expected: "not one that says `play`: its network takes no other peers",
+            expected: "it belongs to a network to play with, which accepts no other peers; use \
+                       the genesis of an ordinary network",
         });
     }
     let chain_id = genesis.chain_id();

@@ -274,15 +274,19 @@ impl Settings {
     pub fn check(&self) -> Result<(), LocalnetError> {
         let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
         if self.nodes == 0 || self.nodes > NODES_MAX {
-            return setting("nodes", "from 1 to 500");
+            return setting("nodes", "a network must have from 1 to 500 peers");
         }
         if self.light >= self.nodes {
-            return setting("light", "less than `nodes`: at least one peer must store the blocks");
+            return setting(
+                "light",
+                "at least one peer must store the blocks; use fewer light peers than `nodes`",
+            );
         }
         if self.light > 0 && self.consensus == Consensus::Pos {
             return setting(
                 "light",
-                "0 with proof of stake: a header cannot be verified without the stakes",
+                "light peers do not work with proof of stake, because they cannot verify a header \
+                 without the stakes; use pow or pbft",
             );
         }
         if self.consensus == Consensus::Pos
@@ -290,7 +294,7 @@ impl Settings {
         {
             return setting(
                 "block_time",
-                "at least 2s with proof of stake, where stakers have one attempt per second",
+                "proof of stake needs 2s or more, because stakers have one attempt per second",
             );
         }
         let max = self.full_count().min(VALIDATORS_MAX);
@@ -299,13 +303,14 @@ impl Settings {
         {
             return setting(
                 "validators",
-                "from 4 to 128, and at most the number of full peers (`--nodes`)",
+                "pbft needs from 4 to 128 validators, and each must be a full peer; change \
+                 `--validators` or `--nodes`",
             );
         }
         if self.block_time < Duration::from_millis(100)
             || self.block_time > Duration::from_secs(86_400)
         {
-            return setting("block_time", "from 100ms to 24h");
+            return setting("block_time", "it must be from 100ms to 24h");
         }
         self.check_added_engine()?;
         self.check_adversaries()?;
@@ -313,7 +318,7 @@ impl Settings {
         let mut names: Vec<&str> = self.wallets.iter().map(|wallet| wallet.name.as_str()).collect();
         names.sort_unstable();
         if names.windows(2).any(|pair| pair[0] == pair[1]) {
-            return setting("wallets", "each name once");
+            return setting("wallets", "two wallets have the same name; rename one");
         }
         names.into_iter().try_for_each(crate::wallets::check_name)
     }
@@ -324,19 +329,27 @@ impl Settings {
             return if self.params.is_empty() {
                 Ok(())
             } else {
-                setting("params", "none with a built-in engine")
+                setting("params", "pow, pos and pbft take no engine parameters; remove them")
             };
         };
-        if self.light > 0 || self.play.is_some() {
+        if self.light > 0 {
             return setting(
                 "consensus",
-                "a built-in engine with light peers, and in a network to play with",
+                "light peers do not work with an added engine; use pow or pbft",
+            );
+        }
+        if self.play.is_some() {
+            return setting(
+                "consensus",
+                "a network to play with (`--mine`, `--seed` or `--api-port`) does not work with \
+                 an added engine; use pow, pos or pbft",
             );
         }
         if self.validator_count() > self.full_count().min(VALIDATORS_MAX) {
             return setting(
                 "validators",
-                "at most 128, and at most the number of peers (`--nodes`)",
+                "there can be at most 128 validators, and each must be a peer; change \
+                 `--validators` or `--nodes`",
             );
         }
         let checked = engine.check(&self.params, self.validator_count());
@@ -349,31 +362,40 @@ impl Settings {
             return match self.wallets.iter().any(|wallet| wallet.key.is_some()) {
                 true => setting(
                     "wallets.key",
-                    "only in a network to play with, which has a section [play]",
+                    "only a network to play with accepts a given key; remove the key, or add a \
+                     section [play]",
                 ),
                 false => Ok(()),
             };
         };
         if self.light > 0 {
-            return setting("light", "0 in a network to play with");
+            return setting("light", "a network to play with cannot have light peers; set it to 0");
         }
         if self.prune {
             return setting(
                 "prune",
-                "false in a network to play with, which can return to any block",
+                "a network to play with keeps all blocks, so that it can return to any of them; \
+                 turn pruning off",
             );
         }
         if !self.adversaries.is_empty() {
-            return setting("adversaries", "none in a network to play with");
+            return setting(
+                "adversaries",
+                "a network to play with cannot have adversaries; remove them",
+            );
         }
         if play.seed.is_some_and(|seed| i64::try_from(seed).is_err()) {
-            return setting("play.seed", "from 0 to 9223372036854775807");
+            return setting("play.seed", "it must be from 0 to 9223372036854775807");
         }
         match play.api_port {
             Some(port)
                 if usize::from(port) + self.nodes > usize::from(u16::MAX) + 1 || port == 0 =>
             {
-                setting("play.api_port", "from 1 to 65535, with room for one port a peer")
+                setting(
+                    "play.api_port",
+                    "the peers take consecutive ports from this one, and all must be from 1 to \
+                     65535",
+                )
             }
             Some(_) | None => Ok(()),
         }
@@ -397,7 +419,7 @@ impl Settings {
                 }
                 return Err(LocalnetError::Setting {
                     name: "dht",
-                    expected: "an overlay for the saboteur",
+                    expected: "a saboteur needs an overlay to attack; add `--dht` or `--search`",
                 });
             }
             if !names_allowed.contains(peer) {

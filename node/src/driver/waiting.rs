@@ -18,8 +18,9 @@ pub(super) struct HostState<'a> {
     pub(super) clock_wait: Option<ClockWait>,
 }
 
-const NO_PAYMENT: &str = "no payment is pending, and validators make blocks for payments only";
-const MINING_PAUSED: &str = "mining is paused at this peer, so others make the blocks";
+const NO_PAYMENT: &str = "no payment is pending; validators make a block when one arrives";
+const MINING_PAUSED: &str =
+    "mining is paused at this peer, so it waits for blocks from other peers";
 
 /// What the replica's next block waits for.
 pub(super) fn waiting(replica: &Replica, host: &HostState<'_>) -> Option<WaitingInfo> {
@@ -40,8 +41,7 @@ pub(super) fn waiting(replica: &Replica, host: &HostState<'_>) -> Option<Waiting
         Rule::Other(_) => waiting_added(replica),
         Rule::Pbft(_) => waiting_votes(replica, host),
         Rule::Pos(_) | Rule::Pow(_) if replica.chain().genesis().is_play() => {
-            let message = "the next block is made when somebody asks for it or pays, as `synod up \
-                           --mine` was told";
+            let message = "blocks are made on demand; run `synod mine`";
             Some(WaitingInfo::new(WaitingFor::Request, message.to_owned()))
         }
         Rule::Pos(_) => Some(waiting_stake(replica, host)),
@@ -99,7 +99,8 @@ fn waiting_votes(replica: &Replica, host: &HostState<'_>) -> Option<WaitingInfo>
         // The validator does not wait for these payments, because their coins do not exist.
         None if agreement.is_active() => return None,
         None => {
-            let message = format!("view {view}: too few validators have left the previous view");
+            let message =
+                format!("view {view}: waiting for more validators to join the view change");
             WaitingInfo::new(WaitingFor::Leader, message)
         }
     })
@@ -108,7 +109,7 @@ fn waiting_votes(replica: &Replica, host: &HostState<'_>) -> Option<WaitingInfo>
 fn waiting_stake(replica: &Replica, host: &HostState<'_>) -> WaitingInfo {
     let stake = replica.signer().map(|signer| replica.state().eligible_stake(&signer.address()));
     if stake.is_none_or(|stake| stake.0 == 0) {
-        let message = "this peer has no stake, so others make the blocks".to_owned();
+        let message = "this peer has no stake, so it waits for blocks from other peers".to_owned();
         return WaitingInfo::new(WaitingFor::Others, message);
     }
     if host.mining_paused {
@@ -126,7 +127,7 @@ fn waiting_work(replica: &Replica, host: &HostState<'_>) -> WaitingInfo {
         let message = if host.mining_paused {
             MINING_PAUSED
         } else {
-            "this peer does not mine, so others make the blocks"
+            "this peer does not mine, so it waits for blocks from other peers"
         };
         return WaitingInfo::new(WaitingFor::Others, message.to_owned());
     };
