@@ -134,6 +134,8 @@ impl fmt::Display for Overlay {
 impl OverlayRun {
     /// The verdict without its reason.
     pub fn verdict(&self) -> &str {
+        // Programs construct this struct from its public fields, so it cannot gain one for the
+        // kind. `failed` is a displayed verdict, which has its kind before the first colon.
         self.failed
             .as_deref()
             .map_or("pass", |reason| reason.split_once(": ").map_or(reason, |(kind, _)| kind))

@@ -143,6 +143,10 @@ fn failure_reason(
 
 /// The kind of a failure, by which two failures are compared: the reason without its details and
 /// digits.
+///
+/// The kind is read from the text because a run reports a failed check and a panic alike as a
+/// `Broken`, which has only a message. That struct is exported with public fields, so a field for
+/// the kind would break programs that construct or destructure it.
 fn failure_kind(reason: &str) -> String {
     let line = reason.lines().next().unwrap_or_default();
     // A failed check starts with one of these kinds, and details follow after a colon. Other
