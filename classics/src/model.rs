@@ -13,7 +13,7 @@ use crate::setup::Setup;
 pub(crate) const DELAY_MAX: Duration = ms(20);
 /// and at least this long.
 pub(crate) const DELAY_MIN: Duration = ms(2);
-/// The most by which a good quartz clock runs fast or slow.
+/// The maximum drift of a good quartz clock, as a share of the elapsed time.
 pub(crate) const DRIFT_MAX: f64 = 1e-4;
 
 #[derive(Clone, Copy, Debug)]

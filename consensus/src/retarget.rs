@@ -8,8 +8,8 @@ use core::time::Duration;
 use synod_ledger::RulesVersion;
 use synod_machine::Time;
 
-/// The most block times that one interval counts for. Without this limit, a network that was
-/// offline for long would resume with a flood of easy blocks.
+/// The maximum number of block times that one interval counts for. Without this limit, a network
+/// that was offline for long would resume with a flood of easy blocks.
 const INTERVAL_BLOCKS_MAX: u64 = 6;
 /// The greatest factor by which one retarget makes the next block harder. With a short window, a
 /// few quick blocks in a row could otherwise stop the chain.

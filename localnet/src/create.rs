@@ -187,7 +187,7 @@ fn network_config(manifest: &Manifest, validators: usize) -> NetworkConfig {
     NetworkConfig { gossip: manifest.settings.gossip.kind(), connections_max, ..defaults }
 }
 
-/// The most connections of a peer, besides those to validators.
+/// The maximum number of connections of a peer, besides those to validators.
 const CONNECTIONS_MAX: usize = 256;
 
 /// Writes a peer's configuration to `path`. The peer's data folder must be in the same directory.

@@ -66,7 +66,7 @@ pub(crate) enum Command {
     },
 }
 
-/// The most attacks of one command.
+/// The maximum number of attacks of one command.
 const TRIES_MAX: u64 = 100;
 const SPEED_MAX: f64 = 1e6;
 /// More nodes are counted, not named.

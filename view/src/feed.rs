@@ -30,7 +30,7 @@ impl Class {
         }
     }
 
-    /// The most records.
+    /// The maximum number of records that are kept.
     const fn max(self) -> usize {
         match self {
             Self::Detail => 400_000,    // About 50 MB.

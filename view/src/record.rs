@@ -17,7 +17,7 @@ pub(crate) const FORMAT: u64 = 1;
 /// The number of blocks behind the honest chain at which an attacker gives up, as in
 /// `synod attack double-spend`.
 pub(crate) const GIVE_UP: u64 = 10;
-/// The most confirmations that an attack on the page waits for.
+/// The maximum number of confirmations that an attack on the page waits for.
 pub(crate) const CONFIRMATIONS_MAX: u64 = 12;
 
 /// The first record: what the others are about.

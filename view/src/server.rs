@@ -24,7 +24,7 @@ use tokio::net::TcpListener;
 use crate::command::Command;
 use crate::{Feed, LiveRun, RealNetwork, ViewError, page};
 
-/// The most records in one event of the stream.
+/// The maximum number of records in one event of the stream.
 const BATCH_MAX: usize = 5_000;
 /// The interval at which a stream looks for new records.
 const POLL: Duration = Duration::from_millis(50);

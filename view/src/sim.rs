@@ -21,7 +21,7 @@ use self::overlays::Overlays;
 use crate::record::{FORMAT, Header, NodeFacts, Note, success_by_theory};
 use crate::{Feed, ViewError};
 
-/// The most peers of a simulation that is shown.
+/// The maximum number of peers of a simulation that is shown.
 pub const PEERS_MAX: usize = 20_000;
 /// Only messages between this many peers, the first ones, are recorded.
 const WATCHED_PEERS_MAX: usize = 200;

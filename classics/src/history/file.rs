@@ -6,9 +6,9 @@ use synod_machine::Decimal;
 
 use super::{History, Operation};
 
-/// The most operations in a file.
+/// The maximum number of operations in a file.
 pub const OPERATIONS_MAX: usize = 100_000;
-/// The most processes in a file.
+/// The maximum number of processes in a file.
 pub const PROCESSES_MAX: usize = 256;
 
 const COLUMNS: [&str; 6] = ["process", "operation", "key", "value", "begin", "end"];

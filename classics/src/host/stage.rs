@@ -49,7 +49,7 @@ pub(super) enum Alarm {
 /// Ends a run in which a fault makes messages multiply. The largest run that a classic means to
 /// make has a fifth of it.
 const EVENTS_MAX: u64 = 20_000_000;
-/// The most by which clocks differ at the start, if the model lets them.
+/// The maximum difference between clocks at the start, if the model lets them differ.
 const OFFSET_MAX_NS: u64 = 500_000_000;
 
 impl Stage {

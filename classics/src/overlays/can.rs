@@ -96,7 +96,7 @@ const TICK: Duration = Duration::from_secs(1);
 const CALM_TICK: Duration = Duration::from_secs(10);
 /// A node sends updates after so many ticks, and has failed if it has missed three.
 const UPDATE_TICKS: u32 = 10;
-/// The most contacts, zones and neighbours of a node.
+/// The maximum number of contacts, zones and neighbours of a node.
 const TABLE_MAX: usize = NODES_MAX;
 
 impl Configured for CanRouting {

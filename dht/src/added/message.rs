@@ -24,8 +24,8 @@ pub struct Message<N = Node> {
     nodes: Vec<(u16, N)>,
 }
 
-/// The most nodes whose addresses a message has, besides the sender's. Further ids reach only those
-/// who know them.
+/// The maximum number of nodes whose addresses a message has, besides the sender's. Further ids
+/// reach only those who know them.
 pub const NODES_MAX: usize = crate::chord::FINGERS_SENT_MAX - 1;
 /// The longest encoding of an overlay's own message.
 pub(super) const ENCODING_MAX: usize = u16::MAX as usize;

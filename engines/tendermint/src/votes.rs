@@ -107,7 +107,7 @@ impl Votes {
         Self { validators, tallies: BTreeMap::new(), rounds: BTreeMap::new() }
     }
 
-    /// The most votes that [`recent`](Self::recent) returns.
+    /// The maximum number of votes that [`recent`](Self::recent) returns.
     pub(crate) const fn recent_max(validators: usize) -> usize {
         4 * EQUIVOCATIONS_MAX * validators
     }

@@ -44,7 +44,7 @@ struct Stored {
     payments: u64,
 }
 
-/// The most that any peer has used.
+/// The highest use of each resource by any peer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Peaks {
     pub(crate) memory: u64,
@@ -223,9 +223,9 @@ impl Sample {
     }
 }
 
-/// The most memory that a peer may use: that of an idle one, its limits on pending payments, on
-/// blocks and coins in memory and on the store's cache, the overlays, and the headers of all
-/// blocks. It does not grow with the number of payments.
+/// The maximum amount of memory that a peer may use: that of an idle one, its limits on pending
+/// payments, on blocks and coins in memory and on the store's cache, the overlays, and the headers
+/// of all blocks. It does not grow with the number of payments.
 fn memory_max(stored: Stored) -> u64 {
     let limits = Limits::default();
     // Recent blocks, orphans and changed coins may take as much as the longest block each, coins
@@ -244,7 +244,7 @@ const OVERLAY_BYTES: usize = 60 << 20;
 /// A header and its place in the block tree.
 const HEADER_BYTES: u64 = 1_000;
 
-/// The most disk space that a peer may use. A store that is full doubles its file.
+/// The maximum disk space that a peer may use. A store that is full doubles its file.
 fn disk_max(stored: Stored) -> u64 {
     EMPTY_DISK_BYTES + 2 * (stored.blocks * BLOCK_DISK_BYTES + stored.payments * PAYMENT_DISK_BYTES)
 }

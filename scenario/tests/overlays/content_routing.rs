@@ -231,7 +231,7 @@ impl Network {
             .all(|chord| chord.successors().first() == Some(&next[&chord.node()]))
     }
 
-    /// The most keys that any peer stores in one table.
+    /// The largest number of keys that any peer stores in one table.
     fn keys_max(&self) -> usize {
         let keys = |peer: &ContentRouting| {
             Some(peer.chord()?.keys().count().max(peer.kademlia()?.keys().count()))

@@ -19,7 +19,7 @@ use crate::record::Note;
 
 /// The real time between two steps of the simulation.
 const TICK: Duration = Duration::from_millis(50);
-/// The most events between two looks at the commands.
+/// The maximum number of events between two checks for commands.
 const EVENTS_MAX: u64 = 50_000;
 /// An attacker looks at the chains this many times per block.
 const LOOKS_PER_BLOCK: u32 = 50;
