@@ -70,9 +70,14 @@ pub(crate) struct Relay {
 impl Relay {
     /// The relay of a network with these parameters, if it needs one.
     pub(crate) fn new(params: BlockRelay) -> Option<Box<Self>> {
-        let (offered, known, incomplete) = Default::default();
-        (params != BlockRelay::default())
-            .then(|| Box::new(Self { params, offered, known, incomplete }))
+        (params != BlockRelay::default()).then(|| {
+            Box::new(Self {
+                params,
+                offered: Default::default(),
+                known: Default::default(),
+                incomplete: Default::default(),
+            })
+        })
     }
 
     /// Moves the `effects` of a step to `out`, replaces each push of a block, and pads downloads.

@@ -133,8 +133,8 @@ impl<P: Protocol> Processors<P> {
             was_idle: true,
             effects: Vec::new(),
         };
-        let (mut workers, mut machines): (Vec<_>, _) =
-            ((0..peers).map(worker).collect(), Vec::new());
+        let mut workers: Vec<_> = (0..peers).map(worker).collect();
+        let mut machines = Vec::new();
         for (place, processor) in places.iter().filter_map(|place| Some((place, place.processor?)))
         {
             for (index, &peer) in place.peers.iter().enumerate() {

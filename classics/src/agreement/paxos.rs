@@ -92,7 +92,8 @@ impl Process for Node {
             if self.stable.ballot == 0 { cx.me + 1 } else { self.stable.ballot + PROPOSALS.len() };
         self.stable.ballot = ballot;
         cx.save(self.stable);
-        (self.promises, self.accepted_by) = Default::default();
+        self.promises = Default::default();
+        self.accepted_by = Default::default();
         cx.say(format!("begins ballot {ballot}"));
         cx.report(Fact::Began);
         cx.send_to(PROPOSALS.len()..cx.n, Message::Prepare(ballot));

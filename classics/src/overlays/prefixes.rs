@@ -141,8 +141,8 @@ impl Gossiper {
             .map(|(node, _)| *node)
             .collect();
         cx.send(self.pinged.iter().copied(), Message::Upkeep(Gossip::Ping));
-        let (leaves, known): (Vec<Id>, Vec<Id>) =
-            (self.table.leaves.values().copied().collect(), known.into_iter().collect());
+        let leaves: Vec<Id> = self.table.leaves.values().copied().collect();
+        let known: Vec<Id> = known.into_iter().collect();
         let partners: BTreeSet<Id> =
             [cx.rng.pick(&leaves), cx.rng.pick(&known)].into_iter().flatten().copied().collect();
         cx.send(partners, Message::Upkeep(Gossip::Ask(self.news())));

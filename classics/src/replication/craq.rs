@@ -87,8 +87,9 @@ impl Replica for Node {
         let sum = |of: fn(&Self) -> usize| {
             run.correct().flat_map(|(_, node)| &node.replica).map(of).sum()
         };
-        let (seen, clean, dirty): (_, _, usize) =
-            (linearizable(history)?, sum(|it| it.clean_reads), sum(|it| it.dirty_reads));
+        let seen = linearizable(history)?;
+        let clean = sum(|it| it.clean_reads);
+        let dirty: usize = sum(|it| it.dirty_reads);
         Ok(Seen {
             text: format!(
                 "{}; {} were clean, and {dirty} needed the tail",

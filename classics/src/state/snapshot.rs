@@ -119,10 +119,8 @@ impl<M: Money> Process for Bank<M> {
     fn judge(run: &Run<Self>) -> Finding {
         let done = || run.correct().map(|(_, bank)| bank).filter(|bank| bank.open.is_empty());
         ensure(done().count() == run.n, || "the snapshot never ends".into())?;
-        let (banks, under_way): (Vec<_>, Vec<_>) = (
-            done().flat_map(|bank| &bank.recorded).collect(),
-            done().flat_map(|bank| &bank.under_way).collect(),
-        );
+        let banks: Vec<_> = done().flat_map(|bank| &bank.recorded).collect();
+        let under_way: Vec<_> = done().flat_map(|bank| &bank.under_way).collect();
         Ok(Seen::new(M::audit(&banks, &under_way)?).with("markers", run.facts.len() as f64))
     }
 }
@@ -161,8 +159,8 @@ impl Money for Balance {
     }
 
     fn audit(banks: &[&Self], under_way: &[&u64]) -> Result<String, String> {
-        let (held, moving): (u64, u64) =
-            (banks.iter().map(|bank| bank.0).sum(), under_way.iter().copied().sum());
+        let held: u64 = banks.iter().map(|bank| bank.0).sum();
+        let moving: u64 = under_way.iter().copied().sum();
         let text = format!("{held} in banks and {moving} under way");
         let total = OPENING_BALANCE * banks.len() as u64;
         if held + moving == total {

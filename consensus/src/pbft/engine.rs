@@ -440,7 +440,8 @@ impl PbftEngine {
 fn select_requests(state: &State, branch: &[&Block], cx: &Context<'_>) -> Vec<Tx> {
     let count_max = cx.chain().pbft().map_or(0, |rule| rule.params().batch_max as usize);
     let mut bytes_left = cx.chain().rules().payload_bytes_max();
-    let (mut payments, mut chosen): (Vec<Tx>, BTreeSet<TxId>) = (Vec::new(), BTreeSet::new());
+    let mut payments: Vec<Tx> = Vec::new();
+    let mut chosen: BTreeSet<TxId> = BTreeSet::new();
     for tx in cx.pool.oldest_after(branch.iter().rev().flat_map(|block| block.payments())) {
         // A rival of the open proposals may have created the coin.
         let is_unspent = |coin: &OutPoint| state.is_loaded(coin) && state.coin(coin).is_some();

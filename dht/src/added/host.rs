@@ -235,10 +235,16 @@ impl AddedSearch {
             Input::Command(Command::Find { query, question, wanted, options: () }) => {
                 let id = SearchId(peer.params.rng.next_u64());
                 let ends_at = now + SEARCH_TIME_MAX;
-                let (hits, cost) = Default::default();
                 peer.searches.insert(
                     id,
-                    Search { query, question: question.clone(), wanted, hits, cost, ends_at },
+                    Search {
+                        query,
+                        question: question.clone(),
+                        wanted,
+                        hits: Default::default(),
+                        cost: Default::default(),
+                        ends_at,
+                    },
                 );
                 Some(ErasedEvent::Find(id, question))
             }
@@ -309,8 +315,15 @@ impl Protocol for AddedSearch {
     fn restore(params: Params, _: impl Iterator<Item = (Key, gossip::Record)>) -> Self {
         let overlay = (params.overlay.create)();
         let tag = tag_of(params.overlay.about.name);
-        let (items, nodes, searches) = Default::default();
-        Self { overlay, peer: Peer { params, tag, items, nodes, searches, deadline: None } }
+        let peer = Peer {
+            params,
+            tag,
+            items: Default::default(),
+            nodes: Default::default(),
+            searches: Default::default(),
+            deadline: None,
+        };
+        Self { overlay, peer }
     }
 
     fn start(&mut self, now: Time, out: &mut Out<Self>) {

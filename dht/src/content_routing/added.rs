@@ -24,8 +24,8 @@ impl ContentRouting {
         let params = added::Params { overlay, own: self.own, rng: Rng::new(seed, now.0, name) };
         let mut search = AddedSearch::restore(params, core::iter::empty());
         step(Some(&mut search), out, |search, out| search.start(now, out));
-        let (tag, items): (Tag, Vec<Item>) =
-            (search.tag(), self.content.items().cloned().collect());
+        let tag: Tag = search.tag();
+        let items: Vec<Item> = self.content.items().cloned().collect();
         self.added.push(search);
         items
             .into_iter()

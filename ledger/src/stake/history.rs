@@ -61,8 +61,8 @@ impl StakeHistory {
     pub fn restore(stored: StoredStakeHistory, state: &State) -> Self {
         let StoredStakeHistory { first, amounts } = stored;
         let amounts = amounts.into_iter().map(|(owner, amounts)| (owner, VecDeque::from(amounts)));
-        let (amounts, last): (BTreeMap<_, _>, _) =
-            (amounts.collect(), state.stake_tables().cloned());
+        let amounts: BTreeMap<_, _> = amounts.collect();
+        let last = state.stake_tables().cloned();
         Self { amounts, first, last, blocks_max: STAKE_HISTORY_BLOCKS }
     }
 

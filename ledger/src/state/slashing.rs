@@ -77,7 +77,8 @@ impl State {
         rules: &Rules,
         candidates: impl IntoIterator<Item = &'a Evidence>,
     ) -> (Vec<Evidence>, Amount) {
-        let (mut chosen, mut reward): (Vec<Evidence>, Amount) = (Vec::new(), Amount::ZERO);
+        let mut chosen: Vec<Evidence> = Vec::new();
+        let mut reward = Amount::ZERO;
         let mut bytes_left = rules.payload_bytes_max();
         for evidence in candidates {
             if chosen.len() == EVIDENCE_MAX {

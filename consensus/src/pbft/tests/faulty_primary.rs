@@ -117,8 +117,8 @@ fn the_view_timeout_shrinks_after_progress() {
         let view = cluster.view();
         let primary = (view.0 % 4) as usize;
         cluster.crash(primary);
-        let (others, begin): (Vec<usize>, Time) =
-            ((0..4).filter(|node| *node != primary).collect(), cluster.now);
+        let others: Vec<usize> = (0..4).filter(|node| *node != primary).collect();
+        let begin: Time = cluster.now;
         cluster.execute(100, &others, 3_000);
         let elapsed = cluster.now.since(begin).as_millis();
         assert!(expected.contains(&elapsed), "after {completed} requests: {elapsed} ms");
