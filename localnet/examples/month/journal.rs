@@ -6,6 +6,7 @@ use std::time::Duration;
 use std::{fmt, fs, io};
 
 use serde::{Deserialize, Serialize};
+use synod_localnet::settings::Consensus;
 
 use crate::schedule::Kind;
 use crate::tools::SmallDisk;
@@ -14,7 +15,7 @@ use crate::tools::SmallDisk;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Plan {
     pub(crate) seed: u64,
-    pub(crate) consensus: String,
+    pub(crate) consensus: Consensus,
     pub(crate) nodes: usize,
     /// Payments per second.
     pub(crate) rate: f64,
@@ -25,6 +26,7 @@ pub(crate) struct Plan {
 impl fmt::Display for Plan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { seed, consensus, nodes, rate, seconds } = self;
+        let consensus = consensus.about().name;
         let minutes = seconds / 60;
         write!(
             f,
@@ -152,7 +154,7 @@ mod tests {
     use super::*;
 
     fn plan(seed: u64) -> Plan {
-        Plan { seed, consensus: "pow".to_owned(), nodes: 5, rate: 20.0, seconds: 600 }
+        Plan { seed, consensus: Consensus::Pow, nodes: 5, rate: 20.0, seconds: 600 }
     }
 
     fn entry(kind: Option<Kind>, seconds: f64) -> Entry {

@@ -22,6 +22,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::Parser;
+use synod_localnet::settings::Consensus;
 use synod_machine::Rng;
 use synod_sim::model::Span;
 use tokio::signal::unix::{SignalKind, signal};
@@ -165,7 +166,8 @@ async fn go_on(
     let elapsed = || earlier + start.elapsed();
     let nodes = journal.plan.nodes;
     // Of four validators one may fail, and of five miners two leave a majority.
-    let away_max = if journal.plan.consensus == "pow" { (nodes - 1) / 2 } else { (nodes - 1) / 3 };
+    let away_max =
+        if journal.plan.consensus == Consensus::Pow { (nodes - 1) / 2 } else { (nodes - 1) / 3 };
     let schedule = Schedule { seed: journal.plan.seed, peers: nodes, away_max };
     network.start(&journal.plan, duration.saturating_sub(earlier) + LATE_MAX).await?;
     network.settle().await?;
@@ -227,7 +229,8 @@ fn open_journal(options: &Options) -> Result<Journal, String> {
         seed: options.seed.unwrap_or_else(|| {
             Rng::new(network::unix_ms(), 0, "month-seed").next_u64() % 1_000_000
         }),
-        consensus: options.consensus.clone(),
+        consensus: Consensus::named(&options.consensus)
+            .expect("the option takes built-in engines only"),
         nodes: usize::from(options.nodes),
         rate: options.rate,
         seconds: if options.short { 600 } else { options.duration.duration().as_secs() },

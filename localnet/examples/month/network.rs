@@ -7,6 +7,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use synod_ledger::Height;
 use synod_localnet::network::Network;
+use synod_localnet::settings::Consensus;
 use synod_localnet::status::NetworkStatus;
 use synod_node::api::client::Client;
 use synod_node::api::types::ChainQuery;
@@ -37,7 +38,7 @@ impl<'a> LoadedNetwork<'a> {
         plan: &Plan,
     ) -> Self {
         // Blocks that validators have certified are final.
-        let open_blocks = if plan.consensus == "pbft" { 0 } else { OPEN_BLOCKS };
+        let open_blocks = if plan.consensus == Consensus::Pbft { 0 } else { OPEN_BLOCKS };
         Self {
             program,
             acknowledgements,
@@ -52,7 +53,7 @@ impl<'a> LoadedNetwork<'a> {
     pub(crate) async fn start(&mut self, plan: &Plan, duration: Duration) -> Result<(), String> {
         let is_new = !self.program.dir.exists();
         let nodes = plan.nodes.to_string();
-        let chosen = ["--nodes", &nodes, "--consensus", &plan.consensus];
+        let chosen = ["--nodes", &nodes, "--consensus", plan.consensus.about().name];
         self.up(if is_new { &chosen } else { &[] }).await?;
         self.load = Some(Load::start(&self.program, plan.rate, duration, &self.acknowledgements)?);
         Ok(())
