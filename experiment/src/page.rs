@@ -407,7 +407,7 @@ fn write_recordings(html: &mut String, recordings: &[(&str, Option<&str>)]) {
     if recordings.iter().any(|(_, file)| file.is_none()) {
         html.push_str(
             "<p>To watch the first run of each cell, give this folder to <code>synod report \
-             --record</code>.</p>\n",
+             --record-pages</code>.</p>\n",
         );
     }
     html.push_str("</section>\n");

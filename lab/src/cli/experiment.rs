@@ -66,8 +66,8 @@ struct GridArgs {
     #[arg(long, alias = "runs", value_name = "DIR", default_value = "runs")]
     results: PathBuf,
     /// Record the first run of each cell with up to 200 peers as a page, to which the report links
-    #[arg(long, conflicts_with = "real")]
-    record: bool,
+    #[arg(long, alias = "record", conflicts_with = "real")]
+    record_pages: bool,
     /// Print the experiment file instead of running it
     #[arg(long)]
     print: bool,
@@ -201,8 +201,8 @@ pub(super) struct ReportArgs {
     #[arg(long, value_name = "FILE")]
     out: Option<PathBuf>,
     /// Record the first run of each cell with up to 200 peers as a page, to which the report links
-    #[arg(long)]
-    record: bool,
+    #[arg(long, alias = "record")]
+    record_pages: bool,
 }
 
 /// `synod diff`.
@@ -407,7 +407,7 @@ pub(super) fn report(context: &Context, args: &ReportArgs) -> Result<Exit, Comma
     for path in &args.folders {
         let StoredExperiment { folder, experiment, cells } = open(path)?;
         let to_error = |source| CommandError::Experiment { file: path.clone(), source };
-        if args.record {
+        if args.record_pages {
             // Ctrl-C ends the process, which loses nothing: each page is written whole or not at
             // all.
             recordings::record_runs(context.shell, &folder, &cells, &AtomicBool::new(false))

@@ -13,10 +13,11 @@ struct Renamed {
     required: &'static str,
     old: &'static str,
     new: &'static str,
+    /// Empty for a flag.
     value: &'static str,
 }
 
-const RENAMED: [Renamed; 8] = [
+const RENAMED: [Renamed; 12] = [
     Renamed {
         command: "attack selfish-mining",
         required: "",
@@ -26,7 +27,10 @@ const RENAMED: [Renamed; 8] = [
     },
     Renamed { command: "bench sync", required: "", old: "full", new: "full-blocks", value: "7" },
     Renamed { command: "classic", required: "", old: "check", new: "history", value: "a.csv" },
+    Renamed { command: "compare", required: "load", old: "record", new: "record-pages", value: "" },
     Renamed { command: "compare", required: "load", old: "runs", new: "results", value: "here" },
+    Renamed { command: "report", required: "here", old: "record", new: "record-pages", value: "" },
+    Renamed { command: "run", required: "a.toml", old: "record", new: "record-pages", value: "" },
     Renamed { command: "run", required: "a.toml", old: "runs", new: "results", value: "here" },
     Renamed {
         command: "sim run",
@@ -37,6 +41,7 @@ const RENAMED: [Renamed; 8] = [
     },
     Renamed { command: "swarm", required: "", old: "from", new: "first-seed", value: "7" },
     Renamed { command: "up", required: "", old: "from", new: "copy-of", value: "other" },
+    Renamed { command: "up", required: "", old: "light", new: "light-peers", value: "1" },
 ];
 
 /// Returns all that a command line sets, as text.
@@ -53,7 +58,9 @@ fn an_old_spelling_sets_what_the_new_one_sets() {
         assert!(expected.is_ok(), "{line} --{new}: {expected:?}");
         assert_ne!(parse(&line), expected, "{line} --{new} must have an effect");
         assert_eq!(parse(&format!("{line} --{old} {value}")), expected);
-        assert_eq!(parse(&format!("{line} --{old}={value}")), expected);
+        if !value.is_empty() {
+            assert_eq!(parse(&format!("{line} --{old}={value}")), expected);
+        }
     }
 }
 
@@ -62,6 +69,7 @@ fn an_old_spelling_has_the_conflicts_of_the_new_one() {
     for line in [
         "attack selfish-mining --sim --from bob",
         "classic --all --check a.csv",
+        "run a.toml --real --record",
         "run --resume there --runs here",
         "sim run forks --seed 1 --seeds 1..3",
         "up --nodes 3 --from other",
@@ -105,12 +113,21 @@ fn help_completions_and_man_pages_show_only_the_new_spelling() {
 }
 
 #[test]
-fn runs_and_seeds_are_numbers_and_from_is_a_wallet_in_every_command() {
+fn an_option_takes_the_same_kind_of_value_in_every_command() {
     fn check(command: &clap::Command) {
         for argument in command.get_arguments() {
             let expected = match argument.get_long() {
                 Some("runs" | "seeds") => "N",
                 Some("from") => "WALLET",
+                Some("record") => "FILE",
+                Some("light") => {
+                    assert!(
+                        !argument.get_action().takes_values(),
+                        "{} --light",
+                        command.get_name()
+                    );
+                    continue;
+                }
                 _ => continue,
             };
             let names = argument.get_value_names().expect("the option takes a value");

@@ -40,7 +40,7 @@ Example:
   synod up --consensus pbft --nodes 7 --validators 4
   synod up --consensus pos
   synod up --nodes 20 --dht chord,kademlia --search all
-  synod up --nodes 6 --dht kademlia --light 1
+  synod up --nodes 6 --dht kademlia --light-peers 1
   synod up --consensus pbft --nodes 4 --adversary peer1=equivocator
   synod up --dir /tmp/fast --block-time 500ms
   synod up --nodes 1 --seed 7 --mine on-demand --api-port 8001   # for tests; see `synod help mine`
@@ -57,8 +57,8 @@ pub(super) struct UpArgs {
     consensus: Option<Consensus>,
     /// The number of light peers, which store headers only and fetch blocks from others; needs
     /// --dht [default: 0]
-    #[arg(long, value_name = "N")]
-    light: Option<usize>,
+    #[arg(long, alias = "light", value_name = "N")]
+    light_peers: Option<usize>,
     /// Delete old blocks, which no reorganisation can reach; `--prune=false` stops that
     #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
     prune: Option<bool>,
@@ -270,7 +270,7 @@ impl UpArgs {
         settings
             .params
             .extend(self.params.iter().map(|(name, text)| (name.replace('-', "_"), json(text))));
-        settings.light = self.light.unwrap_or(settings.light);
+        settings.light = self.light_peers.unwrap_or(settings.light);
         settings.prune = self.prune.unwrap_or(settings.prune);
         settings.slasher &= !self.no_slasher;
         settings.lottery = self.lottery.unwrap_or(settings.lottery);

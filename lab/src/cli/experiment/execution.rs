@@ -87,7 +87,7 @@ impl Execution {
             real,
             jobs: args.jobs.map_or_else(cores, usize::from),
             cluster,
-            records: args.record,
+            records: args.record_pages,
         })
     }
 }

@@ -1,5 +1,5 @@
-//! `--record`: repeats runs of an experiment with a recorder, and writes the pages that its report
-//! links to.
+//! `--record-pages`: repeats runs of an experiment with a recorder, and writes the pages that its
+//! report links to.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
