@@ -107,7 +107,8 @@ pub(super) fn run(context: &Context, command: &NewCommand) -> Result<(), Command
     context.shell.result(&serde_json::json!({ "folder": name, "files": names }), || {
         let command = fill(template.first_command);
         format!(
-            "created {name}; the protocol is in {name}/src/lib.rs\n\nTry (the first build takes \
+            "created {name}; the protocol is in {name}/src/lib.rs\nIt depends on synod from \
+             {source}; `--synod FOLDER|URL` chooses another source.\n\nTry (the first build takes \
              some minutes):\n  cd {}\n  cargo run -- {command}",
             quote_path(folder)
         )

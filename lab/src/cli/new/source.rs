@@ -1,7 +1,7 @@
 //! Finds the sources of synod on which a crate of `synod new` depends.
 
-use std::fs;
 use std::path::{Path, PathBuf};
+use std::{fmt, fs};
 
 use crate::error::CommandError;
 
@@ -14,6 +14,16 @@ pub(super) enum Source {
     Commit { url: &'static str, hash: &'static str },
     /// The default branch of a git repository.
     Repository { url: String },
+}
+
+impl fmt::Display for Source {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Checkout(folder) => write!(f, "{}", folder.display()),
+            Self::Commit { url, hash } => write!(f, "{url} at commit {hash}"),
+            Self::Repository { url } => f.write_str(url),
+        }
+    }
 }
 
 impl Source {
