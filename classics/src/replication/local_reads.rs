@@ -5,8 +5,8 @@
 //! which puts them in order, and return when the client's own replica has applied them. A read can
 //! miss a write that has returned elsewhere, so this is not linearizable. But all see the writes in
 //! one order, and their own in time, so it is sequentially consistent. The paper proves that no
-//! linearizable store can read so fast. `synod classic --check FILE` gives any other history to the
-//! same checkers.
+//! linearizable store can read so fast. `synod classic --history FILE` gives any other history to
+//! the same checkers.
 
 use super::service::{CLIENTS, Cx, Replica, Request, SERVICE, Service, Store, replicas};
 use crate::history::{Answer, History};
