@@ -2,8 +2,9 @@
 //! the block tree.
 //!
 //! The functions here are pure: they use neither the clock nor randomness nor the disk. (The only
-//! global state is a [count of signatures](SignatureCount) for benchmarks.) The consensus engines
-//! decide what else a chain requires of a block, such as its seal, target and time.
+//! global state is a [count of signatures](SignatureCount) for benchmarks, and a [memo of valid
+//! ones](remember_valid_signatures) for simulations.) The consensus engines decide what else a
+//! chain requires of a block, such as its seal, target and time.
 
 #![no_std]
 

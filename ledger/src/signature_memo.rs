@@ -1,6 +1,6 @@
 //! Remembers valid signatures, for simulations. Hundreds of simulated replicas in one process
 //! receive messages that others of them have signed, and not verifying them saves most of the time.
-//! The simulator's oracles verify them.
+//! In runs that have oracles, the oracles verify the signatures.
 //!
 //! Each slot of a fixed table has 64 bits of a digest over key, message and signature, and the
 //! slot's position stands for 16 more. That rules out mistakes, but would be a poor defence against
