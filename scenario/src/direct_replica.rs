@@ -99,6 +99,8 @@ impl DirectReplica {
     }
 
     fn start(chain: &Arc<Chain>, own: PeerId, signer: Option<SecretKey>, now: Time) -> Self {
+        // This saves real time only, and changes no result.
+        synod_ledger::remember_valid_signatures();
         // All blocks stay in memory, because there is no disk to read them from.
         let limits =
             Limits { bodies_max: BLOCKS_MAX, bodies_bytes_max: usize::MAX, ..Limits::default() };
