@@ -263,7 +263,12 @@ impl Neighbours {
         let overdue: Vec<Identity> = self
             .known
             .iter()
-            .filter(|(_, known)| matches!(known.state, State::Dialling { since } if now.since(since) >= DIAL_TIME_MAX))
+            .filter(|(_, known)| {
+                matches!(
+                    known.state,
+                    State::Dialling { since } if now.since(since) >= DIAL_TIME_MAX
+                )
+            })
             .map(|(&identity, _)| identity)
             .collect();
         for identity in overdue {
@@ -290,7 +295,9 @@ impl Neighbours {
     fn dialable(&self, now: Time) -> impl Iterator<Item = Identity> {
         self.known
             .iter()
-            .filter(move |(_, known)| matches!(known.state, State::Idle { not_before } if not_before <= now))
+            .filter(move |(_, known)| {
+                matches!(known.state, State::Idle { not_before } if not_before <= now)
+            })
             .filter(|(_, known)| !known.addresses.is_empty())
             .map(|(&identity, _)| identity)
     }

@@ -48,7 +48,8 @@ use signals::unless_interrupted;
 
 /// Run, attack and compare peer-to-peer overlays and blockchains, on real sockets or in a simulator
 #[derive(Debug, Parser)]
-#[command(name = "synod", version, propagate_version = true, arg_required_else_help = true, after_help = EXAMPLES)]
+#[command(name = "synod", version, propagate_version = true, arg_required_else_help = true)]
+#[command(after_help = EXAMPLES)]
 struct Cli {
     #[command(flatten)]
     global: Global,

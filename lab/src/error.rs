@@ -62,7 +62,10 @@ pub enum CommandError {
         message: String,
     },
     /// The live page cannot be shown.
-    #[error("{}{source}", path.as_ref().map(|path| format!("{}: ", path.display())).unwrap_or_default())]
+    #[error(
+        "{}{source}",
+        path.as_ref().map(|path| format!("{}: ", path.display())).unwrap_or_default()
+    )]
     View {
         /// The recording, if the error is in one.
         path: Option<PathBuf>,

@@ -101,7 +101,9 @@ fn prompt(wallet: &str, text: &str) -> Result<Zeroizing<String>, CommandError> {
             // The signal handlers must be in place before the echo is turned off.
             biased;
             () = wait_for_signal() => Err(LocalnetError::Interrupted.into()),
-            line = read_hidden_line(text) => line.map_err(|error| CommandError::io(Path::new("/dev/tty"), error)),
+            line = read_hidden_line(text) => {
+                line.map_err(|error| CommandError::io(Path::new("/dev/tty"), error))
+            }
         }
     };
     let line = block_in_place(|| Handle::current().block_on(read));

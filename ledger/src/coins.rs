@@ -268,9 +268,12 @@ mod tests {
                     prop_assert_eq!(coins.get(&outpoint(number)), model.get(&outpoint(number)));
                 }
                 for owner in (0..4).map(|number| Address(Bytes([number; 20]))) {
-                    let found: BTreeMap<_, _> = coins.iter_of(&owner).map(|(outpoint, coin)| (*outpoint, *coin)).collect();
+                    let found: BTreeMap<_, _> =
+                        coins.iter_of(&owner).map(|(outpoint, coin)| (*outpoint, *coin)).collect();
                     prop_assert_eq!(found.len(), coins.iter_of(&owner).count());
-                    prop_assert_eq!(found, model.clone().into_iter().filter(|(_, coin)| coin.output.to == owner).collect());
+                    let owned =
+                        model.clone().into_iter().filter(|(_, coin)| coin.output.to == owner);
+                    prop_assert_eq!(found, owned.collect());
                 }
             }
         }

@@ -262,7 +262,8 @@ mod tests {
         let secret = SecretKey::from_bytes(seed.0);
         let public = "d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a";
         assert_eq!(format!("{}", secret.public().0), public);
-        let signature = "e5564300c360ac729086e2cc806e828a84877f1eb8e5d974d873e065224901555fb8821590a33bacc61e39701cf9\
+        let signature = "e5564300c360ac729086e2cc806e828a84877f1eb8e5d974d873e06522490155\
+                         5fb8821590a33bacc61e39701cf9\
                          b46bd25bf5f0595bbe24655141438e7a100b";
         assert_eq!(format!("{}", secret.sign(b"").0), signature);
     }

@@ -116,7 +116,8 @@ mod tests {
         ) {
             let target = (U256::from_limbs(limbs) >> shift).max(U256::from(1));
             let compact = CompactTarget::from_target(target);
-            let rounded = compact.to_target().expect("the compact form of a positive target is valid");
+            let rounded =
+                compact.to_target().expect("the compact form of a positive target is valid");
             prop_assert!(rounded <= target);
             prop_assert!(target - rounded <= target >> 15);
             prop_assert!(compact.is_canonical());

@@ -378,7 +378,10 @@ fn open_store(
         peer: Bytes(public_key(identity)),
     };
     if !is_key_unused && !path.exists() {
-        tracing::warn!(path = %path.display(), "the store is missing; the node fetches the chain from its peers again");
+        tracing::warn!(
+            path = %path.display(),
+            "the store is missing; the node fetches the chain from its peers again"
+        );
     }
     let marker = (!is_key_unused && chain.pow().is_none()).then(|| {
         let (key, record) = synod_consensus::Record::disk_loss_marker();

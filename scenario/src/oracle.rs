@@ -365,7 +365,11 @@ impl Oracles {
         let dishonest: BTreeSet<PeerId> = world.experiment().dishonest().collect();
         let silence = self.plan.chain.block_time() * SILENT_BLOCK_TIMES;
         let has_long_error = self.plan.deeds.iter().any(|(_, action)| {
-            matches!(action, FaultAction::Clock { ahead_ns, .. } if 2 * u128::from(ahead_ns.unsigned_abs()) > silence.as_nanos())
+            matches!(
+                action,
+                FaultAction::Clock { ahead_ns, .. }
+                    if 2 * u128::from(ahead_ns.unsigned_abs()) > silence.as_nanos()
+            )
         });
         let wiped_count = self.peers.iter().filter(|peer| peer.wiped.is_some()).count();
         let is_chain_slow = 2 * wiped_count >= self.peers.len();

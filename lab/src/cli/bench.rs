@@ -21,7 +21,8 @@ pub(super) enum BenchCommand {
     Agree {
         /// The duration of each measurement: throughput, latency, and throughput with a faulty
         /// validator
-        #[arg(long, value_name = "TIME", default_value = "15s", value_parser = units::positive_duration)]
+        #[arg(long, value_name = "TIME", default_value = "15s")]
+        #[arg(value_parser = units::positive_duration)]
         duration: Duration,
     },
     /// Run all benchmarks
@@ -37,21 +38,24 @@ pub(super) enum BenchCommand {
     #[command(after_help = "Example:\n  synod bench find --duration 20s")]
     Find {
         /// The duration of each measurement
-        #[arg(long, value_name = "TIME", default_value = "10s", value_parser = units::positive_duration)]
+        #[arg(long, value_name = "TIME", default_value = "10s")]
+        #[arg(value_parser = units::positive_duration)]
         duration: Duration,
     },
     /// Measure the miner's hash rate on one core, relative to plain SHA-256 compressions
     #[command(after_help = "Example:\n  synod bench grind --duration 5s")]
     Grind {
         /// The duration of the measurement
-        #[arg(long, value_name = "TIME", default_value = "3s", value_parser = units::positive_duration)]
+        #[arg(long, value_name = "TIME", default_value = "3s")]
+        #[arg(value_parser = units::positive_duration)]
         duration: Duration,
     },
     /// Measure the memory and CPU time of idle peers
     #[command(after_help = "Example:\n  synod bench idle --duration 30s")]
     Idle {
         /// The duration of the measurement
-        #[arg(long, value_name = "TIME", default_value = "20s", value_parser = units::positive_duration)]
+        #[arg(long, value_name = "TIME", default_value = "20s")]
+        #[arg(value_parser = units::positive_duration)]
         duration: Duration,
     },
     /// Measure the speed, memory use and scaling of the simulator; takes minutes

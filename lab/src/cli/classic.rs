@@ -24,7 +24,7 @@ use crate::shell::Shell;
 #[command(group = ArgGroup::new("protocols").args(["name", "all"]), after_help = "\
 Example:
   synod classic                                  # lists them
-  synod classic raft-election                    # one run as a diagram, then 1,000 seeds with faults
+  synod classic raft-election                    # one run's diagram, then 1,000 seeds with faults
   synod classic two-phase-commit --crash coordinator@after-votes+10s
   synod classic oral-messages --break            # the case in which it must fail
   synod classic vector-clocks --of pow-small     # clocks on another run

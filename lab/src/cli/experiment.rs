@@ -113,7 +113,10 @@ pub(super) struct RunArgs {
     #[arg(value_name = "FILE", required_unless_present = "resume")]
     file: Option<PathBuf>,
     /// Continue an interrupted experiment, and repeat its failed runs
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["file", "only", "repetitions", "precision", "print", "real", "results"])]
+    #[arg(long, value_name = "DIR")]
+    #[arg(conflicts_with_all = [
+        "file", "only", "repetitions", "precision", "print", "real", "results",
+    ])]
     resume: Option<PathBuf>,
     /// Run only one part of the runs, such as 3/8, while other processes run the rest;
     /// `synod report` shows the results

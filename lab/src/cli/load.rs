@@ -44,7 +44,8 @@ pub(super) struct LoadArgs {
     #[arg(long, value_delimiter = ',', value_name = "NAMES")]
     wallets: Vec<String>,
     /// The amount of each payment, in coins
-    #[arg(long, default_value = "0.01", allow_negative_numbers = true, value_parser = units::positive_amount)]
+    #[arg(long, default_value = "0.01", allow_negative_numbers = true)]
+    #[arg(value_parser = units::positive_amount)]
     amount: Amount,
     /// The fee of each payment, in coins [default: the network's minimum]
     #[arg(long, allow_negative_numbers = true)]

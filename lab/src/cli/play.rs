@@ -21,7 +21,8 @@ use crate::units;
 #[derive(Debug, Args)]
 pub(super) struct MineArgs {
     /// The number of blocks
-    #[arg(default_value_t = 1, value_name = "BLOCKS", value_parser = clap::value_parser!(u32).range(1..=1_000))]
+    #[arg(default_value_t = 1, value_name = "BLOCKS")]
+    #[arg(value_parser = clap::value_parser!(u32).range(1..=1_000))]
     blocks: u32,
     /// Who gets the rewards: a wallet or an address [default: the peer that makes the blocks]
     #[arg(long, value_name = "WALLET|ADDRESS")]

@@ -45,7 +45,8 @@ pub(super) struct SwarmArgs {
     #[arg(long, conflicts_with = "engine", value_parser = super::choices::overlay())]
     overlay: Option<Overlay>,
     /// The number of seeds to run
-    #[arg(long, value_name = "N", default_value_t = 1_000, value_parser = clap::value_parser!(u64).range(1..=SEEDS_MAX))]
+    #[arg(long, value_name = "N", default_value_t = 1_000)]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=SEEDS_MAX))]
     seeds: u64,
     /// The first seed
     #[arg(long, alias = "from", value_name = "SEED", default_value_t = 0)]

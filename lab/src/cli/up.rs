@@ -50,7 +50,8 @@ alice, bob, carol, dave and erin are for tests: everyone who can read the direct
 their coins.")]
 pub(super) struct UpArgs {
     /// The number of peers [default: 5]
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=NODES_MAX as i64))]
+    #[arg(long, value_name = "N")]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..=NODES_MAX as i64))]
     nodes: Option<u16>,
     /// The consensus engine [default: pow]
     #[arg(long, value_parser = choices::consensus())]
@@ -60,7 +61,8 @@ pub(super) struct UpArgs {
     #[arg(long, alias = "light", value_name = "N")]
     light_peers: Option<usize>,
     /// Delete old blocks, which no reorganisation can reach; `--prune=false` stops that
-    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
+    #[arg(default_missing_value = "true")]
     prune: Option<bool>,
     /// From what stakes draw the next producer, with --consensus pos [default: epoch]
     #[arg(long, value_parser = choices::lottery())]

@@ -161,7 +161,12 @@ fn show(context: &Context, name: &str) -> Result<(), CommandError> {
     let wallets = context.wallets();
     let file = wallets.load(name)?;
     let path = wallets.path(name);
-    let value = json!({ "wallet": name, "address": file.address, "public_key": file.public_key, "file": path.display().to_string() });
+    let value = json!({
+        "wallet": name,
+        "address": file.address,
+        "public_key": file.public_key,
+        "file": path.display().to_string(),
+    });
     context.shell.result(&value, || {
         format!(
             "wallet      {name}\naddress     {}\npublic key  {}\nfile        {}",

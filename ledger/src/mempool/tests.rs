@@ -469,7 +469,9 @@ enum Step {
 fn steps() -> impl Strategy<Value = Vec<Step>> {
     let pay = (1_u8..5, any::<u16>(), 1_u8..5, 1_u8..20, prop::bool::weighted(0.1));
     let step = prop_oneof![
-        8 => pay.prop_map(|(user, pick, to, fee, pinned)| Step::Pay { user, pick, to, fee, pinned }),
+        8 => pay.prop_map(|(user, pick, to, fee, pinned)| {
+            Step::Pay { user, pick, to, fee, pinned }
+        }),
         1 => (0_usize..2_000).prop_map(|bytes_max| Step::Mine { bytes_max }),
         1 => (1_usize..3, 0_usize..2_000)
             .prop_map(|(block_count, bytes_max)| Step::Reorganise { block_count, bytes_max }),
@@ -580,13 +582,23 @@ proptest! {
         payments_max in 3_usize..40,
     ) {
         let (rules, state) = chain();
-        let limits = MempoolLimits { payments_max, ancestors_max: 5, bytes_max: 6_000, conflicts_max: 3 };
+        let limits =
+            MempoolLimits { payments_max, ancestors_max: 5, bytes_max: 6_000, conflicts_max: 3 };
         let pinned = BTreeSet::new(); let blocks = Vec::new();
-        let mut peer = Peer { rules, pool: Mempool::new(limits), states: vec![state], blocks, pinned, producer: 0 };
+        let mut peer = Peer {
+            rules,
+            pool: Mempool::new(limits),
+            states: vec![state],
+            blocks,
+            pinned,
+            producer: 0,
+        };
         for step in steps {
             match step {
                 Step::Mine { bytes_max } => peer.mine(bytes_max),
-                Step::Reorganise { block_count, bytes_max } => peer.reorganise(block_count, bytes_max),
+                Step::Reorganise { block_count, bytes_max } => {
+                    peer.reorganise(block_count, bytes_max)
+                }
                 Step::Pay { user, pick, to, fee, pinned } => peer.pay(user, pick, to, fee, pinned),
             }
             peer.pool.check();

@@ -87,11 +87,16 @@ mod tests {
         ) {
             let hash = U256::from_be_bytes(hash);
             for stake in [stake, stake >> shift, difficulty.wrapping_sub(1), difficulty, 1] {
-                prop_assert_eq!(wins(hash, stake, difficulty), wins_by_multiplication(hash, stake, difficulty));
+                prop_assert_eq!(
+                    wins(hash, stake, difficulty),
+                    wins_by_multiplication(hash, stake, difficulty)
+                );
                 let Some(threshold) = stake_threshold(Amount(stake), difficulty) else { continue };
                 prop_assert!(wins_by_multiplication(threshold, stake, difficulty));
                 if threshold < U256::MAX {
-                    prop_assert!(!wins_by_multiplication(threshold + U256::from(1), stake, difficulty));
+                    prop_assert!(
+                        !wins_by_multiplication(threshold + U256::from(1), stake, difficulty)
+                    );
                 }
             }
         }

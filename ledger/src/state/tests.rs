@@ -530,7 +530,10 @@ proptest! {
 
     #[test]
     fn random_blocks_have_the_same_effect_as_in_a_simple_model_and_can_be_disconnected(
-        choices in prop::collection::vec(prop::collection::vec(any::<(u16, u8, u8, u8)>(), 0..6), 1..8),
+        choices in prop::collection::vec(
+            prop::collection::vec(any::<(u16, u8, u8, u8)>(), 0..6),
+            1..8,
+        ),
         faults in prop::collection::vec(0_u8..40, 48),
         rewards in prop::collection::vec(0_u64..54, 8),
     ) {
@@ -542,7 +545,10 @@ proptest! {
         for (choices, reward) in choices.into_iter().zip(rewards) {
             let model_before = model.clone();
             model.height += 1;
-            let mut payments = Vec::new(); let mut valid = true; let mut spent = Vec::new(); let mut fees = 0;
+            let mut payments = Vec::new();
+            let mut valid = true;
+            let mut spent = Vec::new();
+            let mut fees = 0;
             for (pick, outputs, to, fee) in choices {
                 let choice = (pick, outputs, to, fee, faults.next().unwrap_or(99));
                 let Some(tx) = chosen_payment(&rules, &model, &spent, choice) else { continue };
@@ -562,7 +568,10 @@ proptest! {
                 continue;
             };
             for (outpoint, output) in block.coinbase().created_outputs() {
-                model.coins.insert(outpoint, Coin { output, height: after.height(), coinbase: true });
+                model.coins.insert(
+                    outpoint,
+                    Coin { output, height: after.height(), coinbase: true },
+                );
             }
             model.claimed += reward;
             // The model's `fees` do not include those of rejected blocks, because the model was
@@ -572,7 +581,8 @@ proptest! {
             prop_assert_eq!(after.supply(), supply);
             prop_assert_eq!(after.audit(), supply);
             prop_assert_eq!(after.coin_count(), model.coins.len());
-            let trusted = state.connect(&rules, &block, Signatures::Trust).expect("the block is valid");
+            let trusted =
+                state.connect(&rules, &block, Signatures::Trust).expect("the block is valid");
             prop_assert_eq!(&trusted.0, &after);
             history.push((state, block, undo));
             state = after;

@@ -324,7 +324,14 @@ proptest! {
         steps in prop::collection::vec((0_u8..8, any::<u16>(), any::<u16>(), 1_u64..4), 1..60),
     ) {
         let (mut tree, genesis) = tree();
-        let root = ModelNode { id: genesis, parent: 0, weight: 1, has_body: true, completed: Some(0), invalid: false };
+        let root = ModelNode {
+            id: genesis,
+            parent: 0,
+            weight: 1,
+            has_body: true,
+            completed: Some(0),
+            invalid: false,
+        };
         let mut model = Model(vec![root]);
         let mut next_completion = 1;
         for (kind, pick, draw, own_weight) in steps {
@@ -350,18 +357,27 @@ proptest! {
                     }
                 }
                 4..=6 => {
-                    tree.set_status(&id, if kind == 6 { BlockStatus::Valid } else { BlockStatus::Body });
+                    tree.set_status(
+                        &id,
+                        if kind == 6 { BlockStatus::Valid } else { BlockStatus::Body },
+                    );
                     if !model.is_invalid(at) {
                         model.0[at].has_body = true;
                     }
                     // Newly complete blocks are numbered after their parents.
                     let mut stack = vec![at];
                     while let Some(at) = stack.pop() {
-                        let is_new = model.0[at].completed.is_none() && model.is_complete(at) && !model.is_invalid(at);
+                        let is_new = model.0[at].completed.is_none()
+                            && model.is_complete(at)
+                            && !model.is_invalid(at);
                         if is_new {
                             model.0[at].completed = Some(next_completion);
                             next_completion += 1;
-                            stack.extend((at + 1..model.0.len()).rev().filter(|&child| model.0[child].parent == at));
+                            stack.extend(
+                                (at + 1..model.0.len())
+                                    .rev()
+                                    .filter(|&child| model.0[child].parent == at),
+                            );
                         }
                     }
                 }

@@ -257,7 +257,9 @@ impl ValidatorGroup {
             }
             tokio::select! {
                 Some(result) = in_flight.next() => result?,
-                changed = self.progress.changed() => changed.expect("the watcher runs until `self` is dropped"),
+                changed = self.progress.changed() => {
+                    changed.expect("the watcher runs until `self` is dropped")
+                }
                 () = tokio::time::sleep(TICK) => {}
             }
         }

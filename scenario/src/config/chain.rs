@@ -450,7 +450,11 @@ impl JsonSchema for Coins {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "type": ["string", "number"], "description": COINS, "examples": ["50", "12.5"] })
+        json_schema!({
+            "type": ["string", "number"],
+            "description": COINS,
+            "examples": ["50", "12.5"]
+        })
     }
 }
 

@@ -264,15 +264,18 @@ impl JsonSchema for PeerSelection {
     fn json_schema(generator: &mut SchemaGenerator) -> Schema {
         let random_selection = generator.subschema_for::<RandomSelection>();
         json_schema!({
-            "description": "All peers, a list, or a random selection. A random selection takes the first peers of an \
-                order that depends on the seed and the group's name, so the same selection means the same peers in \
-                all actions.",
+            "description": "All peers, a list, or a random selection. A random selection takes \
+                the first peers of an order that depends on the seed and the group's name, so the \
+                same selection means the same peers in all actions.",
             "oneOf": [
                 { "const": "all", "description": "All peers." },
                 {
                     "type": "array",
                     "description": "Numbers from 0, and ranges.",
-                    "items": { "oneOf": [{ "type": "integer", "minimum": 0 }, { "type": "string", "pattern": "^\\d+-\\d+$" }] },
+                    "items": { "oneOf": [
+                        { "type": "integer", "minimum": 0 },
+                        { "type": "string", "pattern": "^\\d+-\\d+$" }
+                    ] },
                 },
                 random_selection,
             ],

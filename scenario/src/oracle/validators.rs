@@ -70,7 +70,11 @@ pub(crate) fn check_view_start(
     }
     let is_void = |change: &&Signed<ViewChange>| {
         let point = vote_record(net, peer, VoteRecord::recovery_point_key(change.by()));
-        matches!(point, Some(VoteRecord::RecoveryPoint(point)) if change.body().base.height < point.body().height)
+        matches!(
+            point,
+            Some(VoteRecord::RecoveryPoint(point))
+                if change.body().base.height < point.body().height
+        )
     };
     match new_view.body().changes.iter().find(is_void).filter(|_| disk_sync.is_zero()) {
         Some(change) if new_view.body().view > View(decided.certificate.view()) => Err(format!(

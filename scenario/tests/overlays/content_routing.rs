@@ -277,7 +277,10 @@ fn a_shared_item_is_found_by_every_search_mode_until_it_is_removed() {
     network.run(SECOND);
     let fetched = network.0.experiment().events.last();
     assert!(
-        matches!(fetched, Some(Event::Fetched { result: Ok((bytes, _)), .. }) if bytes == b"grey fox"),
+        matches!(
+            fetched,
+            Some(Event::Fetched { result: Ok((bytes, _)), .. }) if bytes == b"grey fox"
+        ),
         "{fetched:?}"
     );
     network.command(3, Command::Remove(grey.hash));

@@ -117,9 +117,10 @@ fn an_entry_survives_until_its_last_replica_is_lost_and_returns_with_its_publish
     let of_three_replicas = |needed| Quorum::new(needed, 3).expect("the quorum is valid");
     network.put(publisher, key, b"value".to_vec(), of_three_replicas(3));
     network.run_for(Duration::from_secs(10));
-    assert!(
-        matches!(network.take_completed()[..], [ref completed] if completed.answer == RequestResult::Stored(Ok(3)))
-    );
+    assert!(matches!(
+        network.take_completed()[..],
+        [ref completed] if completed.answer == RequestResult::Stored(Ok(3))
+    ));
     let holders: Vec<_> = network.closest_nodes(key, 3);
     for holder in &holders[1..] {
         network.crash(holder.peer);

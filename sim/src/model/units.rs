@@ -230,7 +230,11 @@ impl JsonSchema for Span {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "type": "string", "description": SPAN_FORM, "examples": ["50 ms", "1.5 s", "10 min"] })
+        json_schema!({
+            "type": "string",
+            "description": SPAN_FORM,
+            "examples": ["50 ms", "1.5 s", "10 min"]
+        })
     }
 }
 
@@ -240,7 +244,11 @@ impl JsonSchema for Rate {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        json_schema!({ "type": ["string", "number"], "description": RATE_FORM, "examples": ["20 Mbit/s", "2.5 MB/s"] })
+        json_schema!({
+            "type": ["string", "number"],
+            "description": RATE_FORM,
+            "examples": ["20 Mbit/s", "2.5 MB/s"]
+        })
     }
 }
 

@@ -122,11 +122,10 @@ fn a_lookup_fails_if_all_its_requests_time_out() {
     let mut kademlia = member(&[1, 2]);
     let effects = command(&mut kademlia, 2, lookup(9));
     assert_eq!(receivers(&effects), [1, 2]);
-    assert!(
-        effects
-            .iter()
-            .any(|effect| matches!(effect, Effect::Set { timer: Timer::Request, at } if *at == Time::from_secs(7)))
-    );
+    assert!(effects.iter().any(|effect| matches!(
+        effect,
+        Effect::Set { timer: Timer::Request, at } if *at == Time::from_secs(7)
+    )));
     let early = step(&mut kademlia, at(6), Input::Timer(Timer::Request));
     assert_eq!(early, ["set Request at 7.000000000s"]);
     let [Event::Found { result: Err(Failure::Silence), cost, .. }] =

@@ -61,11 +61,13 @@ pub(in crate::cli) struct DoubleSpendArgs {
     pub(super) stake: bool,
     /// With --sim: the durations of an eclipse or partition, in block times [default: 1 to 160 for
     /// eclipse, 2,12,48 for partition]
-    #[arg(long, value_name = "TIMES", value_delimiter = ',', value_parser = units::non_negative_number, requires = "sim")]
+    #[arg(long, value_name = "TIMES", value_delimiter = ',')]
+    #[arg(value_parser = units::non_negative_number, requires = "sim")]
     pub(super) span: Vec<f64>,
     /// With --sim: the shares of the honest hash rate on the merchant's side [default: 0 for
     /// eclipse, 0.2 for race and vector76]
-    #[arg(long, value_name = "SHARE", value_delimiter = ',', value_parser = units::share, requires = "sim")]
+    #[arg(long, value_name = "SHARE", value_delimiter = ',', value_parser = units::share)]
+    #[arg(requires = "sim")]
     pub(super) merchant_share: Vec<f64>,
     /// With --sim: the number of blocks that the attacker has mined before the payment [default: 1]
     #[arg(long, value_name = "N", requires = "sim")]
@@ -76,7 +78,8 @@ pub(in crate::cli) struct DoubleSpendArgs {
     pub(super) held: bool,
     /// With --sim: the propagation delays of honest blocks between honest miners, in block times
     /// [default: 0, for race 0,0.021,0.5]
-    #[arg(long, value_name = "TIMES", value_delimiter = ',', value_parser = units::share, requires = "sim")]
+    #[arg(long, value_name = "TIMES", value_delimiter = ',', value_parser = units::share)]
+    #[arg(requires = "sim")]
     pub(super) delay: Vec<f64>,
     /// With --sim: the maximum number of runs per cell; a cell that would need more to reach 100
     /// successes is marked as untested [default: 50000, with --stake 5000]
@@ -105,7 +108,8 @@ pub(in crate::cli) struct DoubleSpendArgs {
     )]
     timeout: Duration,
     /// The energy per hash in joules, to compute the cost of the attack
-    #[arg(long, value_name = "JOULES", default_value_t = JOULES_PER_HASH, value_parser = units::non_negative_number)]
+    #[arg(long, value_name = "JOULES", default_value_t = JOULES_PER_HASH)]
+    #[arg(value_parser = units::non_negative_number)]
     joules_per_hash: f64,
     /// Also write the report to this HTML file
     #[arg(long, conflicts_with = "sim", value_name = "FILE")]

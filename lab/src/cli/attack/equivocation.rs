@@ -29,7 +29,8 @@ pub(in crate::cli) struct EquivocationArgs {
     #[arg(long, value_name = "N")]
     colluders: Option<usize>,
     /// Stop after this time if the chain has not forked
-    #[arg(long = "for", value_name = "TIME", default_value = "60s", value_parser = units::positive_duration)]
+    #[arg(long = "for", value_name = "TIME", default_value = "60s")]
+    #[arg(value_parser = units::positive_duration)]
     time_limit: Duration,
     #[command(flatten)]
     page: PageArg,

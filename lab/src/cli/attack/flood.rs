@@ -24,7 +24,8 @@ Example:
 An honest client sends payments to the same peer, first without the flood and then during it.")]
 pub(in crate::cli) struct FloodArgs {
     /// What the peer is flooded with
-    #[arg(long, value_name = "KIND", default_value = "transactions", value_parser = choices::flood_kind())]
+    #[arg(long, value_name = "KIND", default_value = "transactions")]
+    #[arg(value_parser = choices::flood_kind())]
     kind: FloodKind,
     /// The number of payments, requests or connections per second in the flood
     #[arg(long, value_name = "RATE", default_value = "200", value_parser = units::rate)]
@@ -36,7 +37,8 @@ pub(in crate::cli) struct FloodArgs {
     #[arg(long, value_name = "WALLET", default_value = "alice")]
     payer: String,
     /// The duration of each of the two phases
-    #[arg(long = "for", value_name = "TIME", default_value = "20s", value_parser = units::positive_duration)]
+    #[arg(long = "for", value_name = "TIME", default_value = "20s")]
+    #[arg(value_parser = units::positive_duration)]
     duration: Duration,
     #[command(flatten)]
     page: PageArg,

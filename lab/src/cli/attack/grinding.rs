@@ -33,19 +33,24 @@ pub(in crate::cli) struct GrindingArgs {
     #[arg(long, conflicts_with = "sim", value_name = "PEER", default_value = "peer1")]
     minter: String,
     /// How long the attack lasts
-    #[arg(long = "for", conflicts_with = "sim", value_name = "TIME", default_value = "2m", value_parser = units::positive_duration)]
+    #[arg(long = "for", conflicts_with = "sim", value_name = "TIME", default_value = "2m")]
+    #[arg(value_parser = units::positive_duration)]
     duration: Duration,
     /// With --sim: a list of the attacker's shares of the stake
-    #[arg(long, value_name = "SHARES", value_delimiter = ',', value_parser = units::share, requires = "sim")]
+    #[arg(long, value_name = "SHARES", value_delimiter = ',', value_parser = units::share)]
+    #[arg(requires = "sim")]
     share: Vec<f64>,
     /// With --sim: a list of the numbers of variants that the attacker tries for each block
     #[arg(long, value_name = "NUMBERS", value_delimiter = ',', requires = "sim")]
     variants: Vec<u64>,
     /// With --sim: the number of independent runs per cell
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(2..=grinding::RUNS_MAX), requires = "sim")]
+    #[arg(long, value_name = "N")]
+    #[arg(value_parser = clap::value_parser!(u64).range(2..=grinding::RUNS_MAX), requires = "sim")]
     runs: Option<u64>,
     /// With --sim: the number of blocks per run
-    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=grinding::BLOCKS_MAX), requires = "sim")]
+    #[arg(long, value_name = "N")]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..=grinding::BLOCKS_MAX))]
+    #[arg(requires = "sim")]
     blocks: Option<u64>,
     #[command(flatten)]
     page: PageArg,

@@ -24,7 +24,8 @@ pub(in crate::cli) struct NothingAtStakeArgs {
     #[arg(long, value_name = "PEER", default_value = "peer1")]
     minter: String,
     /// Stop after this time if the stake has not been slashed
-    #[arg(long = "for", value_name = "TIME", default_value = "5m", value_parser = units::positive_duration)]
+    #[arg(long = "for", value_name = "TIME", default_value = "5m")]
+    #[arg(value_parser = units::positive_duration)]
     time_limit: Duration,
     #[command(flatten)]
     page: PageArg,

@@ -37,7 +37,8 @@ pub(in crate::cli) struct SelfishArgs {
     #[arg(long)]
     sim: bool,
     /// The pool's share of the total hash rate; the total includes the pool
-    #[arg(long, conflicts_with = "sim", value_name = "SHARE", default_value = "0.4", value_parser = share)]
+    #[arg(long, conflicts_with = "sim", value_name = "SHARE", default_value = "0.4")]
+    #[arg(value_parser = share)]
     share: f64,
     /// The time limit of the attack
     #[arg(
@@ -66,10 +67,12 @@ pub(in crate::cli) struct SelfishArgs {
     #[command(flatten)]
     page: PageArg,
     /// With --sim: a list of the pool's shares of the total hash rate
-    #[arg(long, value_name = "SHARES", value_delimiter = ',', value_parser = units::share, requires = "sim")]
+    #[arg(long, value_name = "SHARES", value_delimiter = ',', value_parser = units::share)]
+    #[arg(requires = "sim")]
     alpha: Vec<f64>,
     /// With --sim: a list of the shares of honest miners that choose the pool's block in a tie
-    #[arg(long, value_name = "SHARES", value_delimiter = ',', value_parser = units::share, requires = "sim")]
+    #[arg(long, value_name = "SHARES", value_delimiter = ',', value_parser = units::share)]
+    #[arg(requires = "sim")]
     gamma: Vec<f64>,
     /// With --sim: the number of independent runs per cell
     #[arg(

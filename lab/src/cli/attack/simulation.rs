@@ -41,7 +41,8 @@ pub(in crate::cli) struct SimulationArgs {
     #[arg(long, value_name = "N", default_value_t = 1, requires = "sim")]
     pub(super) seed: u64,
     /// With --sim: the number of parallel runs [default: one per core]
-    #[arg(long, value_name = "N", requires = "sim", value_parser = clap::value_parser!(u16).range(1..=1_024))]
+    #[arg(long, value_name = "N", requires = "sim")]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..=1_024))]
     jobs: Option<u16>,
     /// With --sim: write a plot of the results, with theory as lines, to this SVG or PDF file
     #[arg(long, value_name = "FILE", requires = "sim")]

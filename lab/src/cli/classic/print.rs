@@ -24,7 +24,8 @@ pub(super) fn list_json() -> Value {
             classic.params.iter().map(|it| json!({ "name": it.name, "about": it.about })).collect();
         let Classic { name, source, file, claim, moments, broken_by, .. } = classic;
         json!({
-            "name": name, "subject": subject, "source": source, "file": file, "claim": claim, "assumes": classic.assumptions(),
+            "name": name, "subject": subject, "source": source, "file": file, "claim": claim,
+            "assumes": classic.assumptions(),
             "moments": moments, "params": params, "broken_by": broken_by,
         })
     };

@@ -32,7 +32,8 @@ pub(in crate::cli) struct ReplayArgs {
     #[arg(long, value_name = "N")]
     until_step: Option<u64>,
     /// The number of latest events to show
-    #[arg(long, value_name = "N", default_value_t = 40, value_parser = clap::value_parser!(u16).range(1..=10_000))]
+    #[arg(long, value_name = "N", default_value_t = 40)]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..=10_000))]
     last: u16,
     #[command(flatten)]
     trace: TraceArgs,

@@ -668,7 +668,8 @@ proptest! {
         for (choices, double_signing, producer, reward) in blocks {
             let choice_of_restart = reward;
             let model_before = model.clone();
-            let eligible: Vec<u8> = (1..=4).filter(|&user| model.eligible(&address(user)) > 0).collect();
+            let eligible: Vec<u8> =
+                (1..=4).filter(|&user| model.eligible(&address(user)) > 0).collect();
             let producer = if producer < 8 || eligible.is_empty() {
                 1 + producer % 4
             } else {
@@ -708,7 +709,10 @@ proptest! {
                 continue;
             };
             for (outpoint, output) in block.coinbase().created_outputs() {
-                model.coins.insert(outpoint, Coin { output, height: after.height(), coinbase: true });
+                model.coins.insert(
+                    outpoint,
+                    Coin { output, height: after.height(), coinbase: true },
+                );
             }
             model.supply = model.supply + reward - fees - lost;
             model.staked.push(model.stakes());
@@ -718,7 +722,10 @@ proptest! {
             for user in 1..=6 {
                 let owner = address(user);
                 let expected = model.stakes().get(&owner).copied().unwrap_or(0);
-                prop_assert_eq!(stake_and_eligible(&after, user), (expected, model.eligible(&owner)));
+                prop_assert_eq!(
+                    stake_and_eligible(&after, user),
+                    (expected, model.eligible(&owner))
+                );
             }
             on_disk.connect(&rules, &block);
             on_disk.assert_equals(&after);
@@ -728,7 +735,8 @@ proptest! {
                 on_disk.assert_equals(&after);
             }
             let undo = synod_machine::wire::encode(&*undo);
-            let undo = synod_machine::wire::decode::<Undo>(&undo).expect("encoded undo data can be decoded");
+            let undo = synod_machine::wire::decode::<Undo>(&undo)
+                .expect("encoded undo data can be decoded");
             history.push((state, block, undo));
             state = after;
         }
