@@ -5,13 +5,13 @@
 
 #![expect(unreachable_pub, reason = "the fuzz targets share these modules")]
 
-#[path = "../../fuzz/src/agreement.rs"]
+#[path = "../fuzz/src/agreement.rs"]
 mod agreement;
-#[path = "../../fuzz/src/overlays.rs"]
+#[path = "../fuzz/src/overlays.rs"]
 mod overlays;
-#[path = "../../fuzz/src/peers.rs"]
+#[path = "../fuzz/src/peers.rs"]
 mod peers;
-#[path = "../../fuzz/src/samples.rs"]
+#[path = "../fuzz/src/samples.rs"]
 #[expect(dead_code, reason = "some samples are used only by the fuzz targets")]
 mod samples;
 
