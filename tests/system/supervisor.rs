@@ -101,7 +101,7 @@ async fn a_network_starts_again_after_another_program_took_a_port() {
         .expect("the port is free");
     let started = net.synod_json(&["up", "--detach"]);
     assert_eq!(started["new_ports"], serde_json::json!(["peer1"]), "{started}");
-    assert_eq!(net.synod_json(&["status"])["agree"], true);
+    wait("the peers to agree", async || net.synod_json(&["status"])["agree"] == true).await;
     net.synod_json(&["down"]);
 }
 
