@@ -33,6 +33,8 @@ const CRATES: [&str; 10] = [
 ];
 /// The number of seeds within which the swarm must find a bug.
 const SEEDS: u64 = 2_000;
+/// The patches that plain `cargo test` tries.
+const PATCHES_DEFAULT: &str = "consensus-cheap-headers consensus-ends-of-window";
 /// The minimum number of patches, so that a moved folder does not pass as success.
 const PATCHES_MIN: usize = 12;
 /// The minimum number of patches to consensus rules.
@@ -69,7 +71,7 @@ fn every_patch_applies_and_changes_its_file() {
 
 #[test]
 fn every_planted_bug_is_found_and_replayed() {
-    let wanted = std::env::var("SYNOD_PLANTED").unwrap_or_default();
+    let wanted = std::env::var("SYNOD_PLANTED").unwrap_or_else(|_| PATCHES_DEFAULT.to_owned());
     let all = patches();
     let tried: Vec<&Patch> = all.iter().filter(|patch| is_selected(&patch.name, &wanted)).collect();
     assert!(!tried.is_empty(), "SYNOD_PLANTED={wanted}: no patch has such a name");

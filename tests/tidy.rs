@@ -241,6 +241,26 @@ fn without_parent_steps(path: &Path) -> PathBuf {
     plain
 }
 
+/// `scripts/test` skips every name in the list, so a name in another section would run nowhere.
+#[test]
+fn every_long_test_exists_and_belongs_to_a_part() {
+    let list = fs::read_to_string(root().join("tests/long.txt")).expect("the file can be read");
+    let lines: Vec<&str> =
+        list.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).collect();
+    let (sections, names): (Vec<&str>, Vec<&str>) =
+        lines.iter().partition(|line| line.starts_with('['));
+    assert_eq!(sections, ["[samples]", "[published]", "[networks]", "[calibration]", "[planted]"]);
+    assert_eq!(lines[0], sections[0], "a name stands before the first section");
+    let sources = our_files("rs");
+    for name in names {
+        let function = format!("fn {}(", name.rsplit("::").next().unwrap_or(name));
+        assert!(
+            sources.iter().any(|(_, text)| text.contains(&function)),
+            "no test is called {name}"
+        );
+    }
+}
+
 #[test]
 fn added_engines_are_short_and_only_the_main_function_names_them() {
     for engine in ["raft", "tendermint"] {

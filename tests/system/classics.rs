@@ -30,16 +30,26 @@ fn all(line: &str) -> Vec<Value> {
     reports
 }
 
+/// Checks that every claim holds over the seeds, and returns the largest number of seeds that did
+/// not put a claim to the test.
+fn assert_claims_hold(options: &str, seeds: u64) -> u64 {
+    let idle_seeds = all(options).into_iter().map(|report| {
+        assert_eq!(report["verdict"], "holds", "{report}");
+        assert_eq!(report["seeds"]["runs"], seeds, "{report}");
+        report["seeds"]["idle"].as_u64().unwrap_or_default()
+    });
+    idle_seeds.max().expect("there are classics")
+}
+
+#[test]
+fn every_claim_holds_over_some_seeds() {
+    assert_claims_hold("--all --seeds 30", 30);
+}
+
 #[test]
 fn every_claim_holds_over_a_thousand_seeds_of_which_many_put_it_to_the_test() {
-    for report in all("--all") {
-        assert_eq!(
-            (&report["verdict"], &report["seeds"]["runs"]),
-            (&"holds".into(), &1_000.into()),
-            "{report}"
-        );
-        assert!(report["seeds"]["idle"].as_u64() < Some(700), "{report}");
-    }
+    let idle_max = assert_claims_hold("--all", 1_000);
+    assert!(idle_max < 700, "{idle_max} seeds did not put a claim to the test");
 }
 
 #[test]
