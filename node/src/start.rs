@@ -318,12 +318,20 @@ async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), St
     if let Err(error) = server.await {
         tracing::warn!(%error, "the API has failed");
     }
+    shut_down(engine_thread, network).await.and(result)
+}
+
+/// Waits for the protocol thread to end, and then stops the network.
+async fn shut_down(
+    engine_thread: thread::JoinHandle<()>,
+    network: Arc<net::Network>,
+) -> Result<(), StartError> {
     let joined = tokio::task::spawn_blocking(move || engine_thread.join()).await;
     if let Ok(network) = Arc::try_unwrap(network) {
         network.stop().await;
     }
     match joined {
-        Ok(Ok(())) => result,
+        Ok(Ok(())) => Ok(()),
         Ok(Err(_)) | Err(_) => Err(StartError::Internal),
     }
 }
