@@ -3,10 +3,12 @@
 
 use std::collections::BTreeMap;
 
+use futures::future::try_join_all;
 use serde_json::Value;
 use synod_localnet::settings::{Consensus, Settings};
+use synod_node::api::client::Client;
 
-use crate::support::{Net, metric, synod_in, wait};
+use crate::support::{Net, metric, metric_on, synod_in, wait};
 
 /// Configures four validators. Each adversarial behaviour is given to one of them, in order from
 /// peer1.
@@ -147,15 +149,13 @@ fn invalid_adversary_options_are_refused() {
 
 /// Returns the total number of messages of each kind that the peers sent.
 async fn count_sent(net: &Net, kinds: &[&str]) -> Vec<u64> {
-    let mut sums = vec![0; kinds.len()];
-    for index in 0..net.network.peers().len() {
-        let url = format!("http://{}", net.api_address(index));
-        for (sum, kind) in sums.iter_mut().zip(kinds) {
-            *sum +=
-                metric(&url, "synod_messages_sent_total", &format!("kind=\"{kind}\"")).await as u64;
-        }
-    }
-    sums
+    let clients = net.clients();
+    let pages = try_join_all(clients.iter().map(Client::metrics)).await.expect("the peers answer");
+    let count = |kind: &&str| {
+        let label = format!("kind=\"{kind}\"");
+        pages.iter().map(|page| metric_on(page, "synod_messages_sent_total", &label) as u64).sum()
+    };
+    kinds.iter().map(count).collect()
 }
 
 /// Checks with the nodes' counters that a payment costs as many messages as the PBFT paper states.

@@ -59,6 +59,24 @@ async fn find(net: &Net, index: usize, mode: FindMode, question: FindQuestion) -
     net.client(index).find(&request).await.expect("an answer with hits or a reason")
 }
 
+/// Searches until there is a hit. A superpeer may not have registered all of its leaves yet, and on
+/// a busy machine a lookup may give up on a slow peer.
+async fn wait_found(
+    net: &Net,
+    index: usize,
+    mode: FindMode,
+    question: &FindQuestion,
+) -> FindAnswer {
+    let mut found = None;
+    wait(&format!("{} to find {question:?}", mode.name()), async || {
+        let answer = find(net, index, mode, question.clone()).await;
+        found = answer.failure.is_none().then_some(answer);
+        found.is_some()
+    })
+    .await;
+    found.expect("the last search has succeeded")
+}
+
 /// Returns the content of the item with this number.
 fn content(number: usize) -> Vec<u8> {
     // Item 0 is longer than one piece.
@@ -110,14 +128,8 @@ async fn every_overlay_finds_every_item_and_dhts_recover_when_a_quarter_of_the_p
     for mode in FindMode::ALL {
         for (number, item) in items.iter().enumerate() {
             let searcher = (number * 7 + 4) % PEERS;
-            let question = || FindQuestion::Name(item.name.clone());
-            // A superpeer may not have registered all of its leaves yet.
-            wait(&format!("{} to find {}", mode.name(), item.name), async || {
-                find(&net, searcher, mode, question()).await.failure.is_none()
-            })
-            .await;
-            let answer = find(&net, searcher, mode, question()).await;
-            assert!(answer.failure.is_none(), "{}: {answer:?}", mode.name());
+            let question = FindQuestion::Name(item.name.clone());
+            let answer = wait_found(&net, searcher, mode, &question).await;
             assert_eq!(
                 fetch(&net, searcher, &answer, item).await,
                 content(number),
@@ -125,7 +137,7 @@ async fn every_overlay_finds_every_item_and_dhts_recover_when_a_quarter_of_the_p
                 mode.name()
             );
         }
-        let answer = find(&net, 0, mode, FindQuestion::Words("item kind1".into())).await;
+        let answer = wait_found(&net, 0, mode, &FindQuestion::Words("item kind1".into())).await;
         let names: BTreeSet<&str> = answer.hits.iter().map(|hit| hit.item.name.as_str()).collect();
         assert!(
             names.iter().all(|name| ["item 1", "item 4", "item 7"].contains(name)),
@@ -133,7 +145,7 @@ async fn every_overlay_finds_every_item_and_dhts_recover_when_a_quarter_of_the_p
             mode.name()
         );
         assert!(!names.is_empty(), "{}: {answer:?}", mode.name());
-        let answer = find(&net, 0, mode, FindQuestion::Hash(items[2].hash)).await;
+        let answer = wait_found(&net, 0, mode, &FindQuestion::Hash(items[2].hash)).await;
         assert_eq!(
             answer.hits.first().map(|hit| hit.item.hash),
             Some(items[2].hash),

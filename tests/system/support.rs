@@ -1,14 +1,16 @@
 //! Helpers for tests: networks in temporary folders, and functions that wait until a peer reaches a
 //! state.
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::Path;
 use std::process::{Child, Command, Output};
 use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
+use futures::future::join_all;
 use serde_json::Value;
-use synod_ledger::TxId;
+use synod_ledger::{BlockId, TxId};
 use synod_localnet::network::Network;
 use synod_localnet::settings::Settings;
 use synod_node::api::client::Client;
@@ -92,29 +94,31 @@ impl Net {
 
     /// Returns the status of each peer, `None` for those that do not answer.
     pub(crate) async fn statuses(&self) -> Vec<Option<Status>> {
-        let mut statuses = Vec::new();
-        for client in self.clients() {
-            statuses.push(client.status().await.ok());
-        }
-        statuses
+        let clients = self.clients();
+        join_all(clients.iter().map(async |client| client.status().await.ok())).await
     }
 
     pub(crate) async fn status(&self, index: usize) -> Status {
         self.client(index).status().await.expect("the peer answers")
     }
 
-    /// Waits until all peers have the same tip at `height` or above, and returns the first peer's
-    /// status.
+    /// Waits until all peers have had the same tip at `height` or above, and returns the first
+    /// peer's status with that tip.
+    ///
+    /// They need not have it at the same moment: on a busy machine, the next block may be made
+    /// before the last one has reached everybody.
     pub(crate) async fn wait_same_tip(&self, height: u64) -> Status {
+        let peers = self.network.peers().len();
+        let mut seen: BTreeMap<BlockId, BTreeMap<usize, Status>> = BTreeMap::new();
         let mut common = None;
         wait("all peers to have the same tip", async || {
-            let statuses = self.statuses().await;
-            let Some(Some(first)) = statuses.first() else { return false };
-            let is_same = statuses
-                .iter()
-                .all(|status| status.as_ref().is_some_and(|status| status.tip == first.tip));
-            common = Some(first.clone());
-            is_same && first.height.0 >= height
+            for (index, status) in self.statuses().await.into_iter().enumerate() {
+                if let Some(status) = status.filter(|status| status.height.0 >= height) {
+                    seen.entry(status.tip).or_default().insert(index, status);
+                }
+            }
+            common = seen.values().find(|at| at.len() == peers).map(|at| at[&0].clone());
+            common.is_some()
         })
         .await;
         common.expect("the peers have just answered")
@@ -190,6 +194,11 @@ pub(crate) async fn wait(state: &str, mut is_reached: impl AsyncFnMut() -> bool)
 /// `label`.
 pub(crate) async fn metric(api_url: &str, name: &str, label: &str) -> f64 {
     let page = Client::new(api_url).metrics().await.expect("the peer answers");
+    metric_on(&page, name, label)
+}
+
+/// Like [`metric`], on a page of metrics that was fetched already.
+pub(crate) fn metric_on(page: &str, name: &str, label: &str) -> f64 {
     let lines = page.lines().filter(|line| line.starts_with(name) && line.contains(label));
     lines.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum()
 }
