@@ -1,5 +1,7 @@
 //! Gossip and verdicts on its messages.
 
+use futures::{StreamExt, stream};
+
 use super::*;
 
 /// Three nodes in a line. The outer nodes ban each other, because lookups would connect them
@@ -98,7 +100,8 @@ async fn nodes_that_dial_each_other_at_the_same_time_exchange_gossip() {
         assert_eq!(first.wait_gossip().await.2, second.peer().to_bytes());
         assert_eq!(second.wait_gossip().await.2, first.peer().to_bytes());
     });
-    futures::future::join_all(pairs).await;
+    // All pairs share this thread. Together, their handshakes would time out on a busy machine.
+    stream::iter(pairs).buffer_unordered(4).collect::<()>().await;
 }
 
 /// The second dial is later in each pair, by up to the time that the first one takes.
