@@ -19,6 +19,15 @@ pub enum ExperimentError {
         /// The position of the invalid field in the experiment's text, if it is there.
         place: Option<TextPosition>,
     },
+    /// A saved run is not one of the experiment in its folder.
+    Changed {
+        /// The experiment's file.
+        file: PathBuf,
+        /// The run's file, relative to the folder.
+        run: String,
+        /// What differs, with the name of the field.
+        change: String,
+    },
     /// Nothing is left to run or to show.
     Empty(String),
     /// A field has an invalid value.
@@ -62,6 +71,9 @@ impl fmt::Display for ExperimentError {
         }
         match self {
             Self::Cell { cell, error, .. } => write!(f, "{cell}: {error}"),
+            Self::Changed { run, change, .. } => {
+                write!(f, "{run} is a run of another experiment: {change}")
+            }
             Self::Field { field, expected, got, .. } => {
                 write!(f, "{field}: expected {expected}, got {got}")
             }
@@ -107,7 +119,7 @@ impl ExperimentError {
                 Self::Field { field, expected, got, place: None }
             }
             Self::Syntax { message, .. } => Self::Syntax { message, place: None },
-            Self::File { .. } | Self::Empty(_) | Self::Slurm(_) => self,
+            Self::Changed { .. } | Self::File { .. } | Self::Empty(_) | Self::Slurm(_) => self,
         }
     }
 
@@ -119,6 +131,7 @@ impl ExperimentError {
                 Self::Field { field, expected, got, place }
             }
             Self::Cell { .. }
+            | Self::Changed { .. }
             | Self::File { .. }
             | Self::Empty(_)
             | Self::Slurm(_)

@@ -8,6 +8,8 @@
 //! from the runs' files at any time. If the runs were simulated, the experiment determines every
 //! byte of the tables and the summary, except for `costs.csv`.
 
+mod runs;
+
 use std::fs;
 use std::io::Write as _;
 use std::os::unix::fs::symlink;
@@ -17,6 +19,7 @@ use std::time::{Duration, Instant, SystemTime};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use crate::definition::digest;
 use crate::grid::GridCell;
 use crate::record::{RunCost, RunOutcome, RunRecord};
 use crate::summary::{Metric, Platform, RunFailure, Summary};
@@ -57,6 +60,10 @@ pub struct Origin {
     /// The [`MODELS`] of the release that began the experiment; 0 in the first release.
     #[serde(default)]
     pub models: u32,
+    /// The digest of the experiment as it was begun, which [`ExperimentFolder::create`] sets. Once
+    /// the experiment is edited, `command` and `left_out` no longer describe it.
+    #[serde(default)]
+    pub digest: Option<String>,
 }
 
 /// Raised when a correction makes records incomparable with earlier ones.
@@ -100,10 +107,15 @@ impl ComputerInfo {
     }
 }
 
-/// The directory of an experiment.
+/// The directory of an experiment. The experiment and the manifest are read once, so an edit does
+/// not reach runs that are under way.
 #[derive(Clone, Debug)]
 pub struct ExperimentFolder {
     path: PathBuf,
+    experiment: Experiment,
+    /// The text of the experiment, in which errors are located.
+    text: String,
+    manifest: Manifest,
 }
 
 /// The experiment and the results of its runs.
@@ -142,9 +154,12 @@ impl ExperimentFolder {
                 Err(error) => return Err(ExperimentError::file(&path, "creating", error)),
             }
         }
-        let folder = Self { path };
-        folder.write(EXPERIMENT_FILE, experiment.to_toml().as_bytes())?;
-        folder.write_manifest(manifest)?;
+        let text = experiment.to_toml();
+        let mut manifest = manifest.clone();
+        manifest.origin.digest = Some(digest(&text));
+        let folder = Self { path, experiment: experiment.clone(), text, manifest };
+        folder.write(EXPERIMENT_FILE, folder.text.as_bytes())?;
+        folder.write_manifest(&folder.manifest)?;
         folder.create_dir(RUNS_DIR)?;
         folder.link_latest(&parent);
         Ok(folder)
@@ -152,12 +167,17 @@ impl ExperimentFolder {
 
     /// Opens an existing directory.
     pub fn open(path: &Path) -> Result<Self, ExperimentError> {
-        let folder = Self { path: path.to_path_buf() };
-        let file = folder.path.join(EXPERIMENT_FILE);
+        let file = path.join(EXPERIMENT_FILE);
         if !file.is_file() {
             return Err(ExperimentError::file(file, "reading", "no experiment was run here"));
         }
-        Ok(folder)
+        let text = read(&file)?;
+        let experiment = Experiment::parse(&text)?;
+        let manifest = read_json(&path.join(MANIFEST_FILE))?;
+        // `latest` links to another directory as soon as the experiment is begun anew.
+        let target = fs::read_link(path.components().as_path()).ok();
+        let path = target.map_or_else(|| path.to_path_buf(), |target| path.with_file_name(target));
+        Ok(Self { path, experiment, text, manifest })
     }
 
     /// Locks the directory for a process that runs the whole experiment. The lock lasts until the
@@ -215,98 +235,19 @@ impl ExperimentFolder {
         &self.path
     }
 
-    /// The experiment and its text.
-    pub fn experiment(&self) -> Result<(Experiment, String), ExperimentError> {
-        let text = self.read(EXPERIMENT_FILE)?;
-        Ok((Experiment::parse(&text)?, text))
+    /// The experiment.
+    pub const fn experiment(&self) -> &Experiment {
+        &self.experiment
     }
 
     /// Reads the manifest.
     pub fn manifest(&self) -> Result<Manifest, ExperimentError> {
-        self.read_json(MANIFEST_FILE)
+        read_json(&self.path.join(MANIFEST_FILE))
     }
 
     /// Writes the manifest.
     pub fn write_manifest(&self, manifest: &Manifest) -> Result<(), ExperimentError> {
         self.write(MANIFEST_FILE, to_json(manifest).as_bytes())
-    }
-
-    /// Saves the outcome of a run.
-    pub fn save(
-        &self,
-        cell: &GridCell,
-        seed: u64,
-        outcome: &RunOutcome,
-    ) -> Result<(), ExperimentError> {
-        // On one line, because the times of the payments would take four lines each.
-        self.write(
-            &run_file(cell, seed),
-            &serde_json::to_vec(outcome).expect("the outcome can be written as JSON"),
-        )
-    }
-
-    /// Saves the outcome of a run unless the run already has one. Returns whether it was saved.
-    pub fn save_if_absent(
-        &self,
-        cell: &GridCell,
-        seed: u64,
-        outcome: &RunOutcome,
-    ) -> Result<bool, ExperimentError> {
-        let path = self.path.join(run_file(cell, seed));
-        let draft = path.with_extension(format!("{}.draft", std::process::id()));
-        let written =
-            fs::write(&draft, to_json(outcome)).and_then(|()| fs::hard_link(&draft, &path));
-        let _ = fs::remove_file(&draft);
-        match written {
-            Ok(()) => Ok(true),
-            Err(error) if error.kind() == std::io::ErrorKind::AlreadyExists => Ok(false),
-            Err(error) => Err(ExperimentError::file(path, "writing", error)),
-        }
-    }
-
-    /// Removes the outcome of a run.
-    pub fn remove(&self, cell: &GridCell, seed: u64) -> Result<(), ExperimentError> {
-        let path = self.path.join(run_file(cell, seed));
-        match fs::remove_file(&path) {
-            Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
-                Err(ExperimentError::file(path, "removing", error))
-            }
-            Ok(()) | Err(_) => Ok(()),
-        }
-    }
-
-    /// Makes files visible that other computers wrote. Over NFS, a new file may otherwise seem to
-    /// be missing for a minute.
-    pub fn refresh(&self) {
-        // Opening a directory makes an NFS client update it. An error would also show when the
-        // files are read.
-        let _ = fs::read_dir(self.path.join(RUNS_DIR)).map(Iterator::count);
-    }
-
-    /// Whether a run has an outcome.
-    pub fn has_ended(&self, cell: &GridCell, seed: u64) -> bool {
-        self.path.join(run_file(cell, seed)).exists()
-    }
-
-    /// The outcome of a run, or `None` if it has not ended.
-    pub fn load(&self, cell: &GridCell, seed: u64) -> Result<Option<RunOutcome>, ExperimentError> {
-        let name = run_file(cell, seed);
-        if !self.path.join(&name).exists() {
-            return Ok(None);
-        }
-        let outcome: RunOutcome = self.read_json(&name)?;
-        let (values, saved_seed) = match &outcome {
-            RunOutcome::Done { record, .. } => (&record.cell, record.seed),
-            RunOutcome::Failed(failure) => (&failure.cell, failure.seed),
-        };
-        if (values, saved_seed) != (&cell.values, seed) {
-            let reason = format!(
-                "it belongs to cell {}, so the axes were changed after this run",
-                values.join(" ")
-            );
-            return Err(ExperimentError::file(self.path.join(name), "reading", reason));
-        }
-        Ok(Some(outcome))
     }
 
     /// The number of runs that a cell needs: the first stage until that has ended, and then also
@@ -327,12 +268,12 @@ impl ExperimentFolder {
                 Some(RunOutcome::Failed(_)) | None => return Ok(first_stage),
             }
         }
-        Ok(precision::runs_needed(experiment, &self.manifest()?.metrics, &records))
+        Ok(precision::runs_needed(experiment, &self.manifest.metrics, &records))
     }
 
     /// The results of all runs so far.
     pub fn results(&self, cells: &[GridCell]) -> Result<Results, ExperimentError> {
-        let (experiment, _) = self.experiment()?;
+        let experiment = self.experiment.clone();
         let mut records = Vec::new();
         let mut costs = Vec::new();
         let mut failures = Vec::new();
@@ -348,12 +289,17 @@ impl ExperimentFolder {
                 }
             }
         }
-        Ok(Results { experiment, manifest: self.manifest()?, records, costs, failures })
+        let mut manifest = self.manifest.clone();
+        if manifest.origin.digest.as_ref().is_some_and(|it| *it != digest(&experiment.to_toml())) {
+            manifest.origin.command.clear();
+            manifest.origin.left_out.clear();
+        }
+        Ok(Results { experiment, manifest, records, costs, failures })
     }
 
     /// Reads the summary.
     pub fn summary(&self) -> Result<Summary, ExperimentError> {
-        self.read_json(SUMMARY_FILE)
+        read_json(&self.path.join(SUMMARY_FILE))
     }
 
     /// Writes a file atomically.
@@ -370,17 +316,6 @@ impl ExperimentFolder {
     pub fn create_dir(&self, name: &str) -> Result<(), ExperimentError> {
         let path = self.path.join(name);
         fs::create_dir_all(&path).map_err(|error| ExperimentError::file(path, "creating", error))
-    }
-
-    fn read(&self, name: &str) -> Result<String, ExperimentError> {
-        let path = self.path.join(name);
-        fs::read_to_string(&path).map_err(|error| ExperimentError::file(path, "reading", error))
-    }
-
-    fn read_json<T: DeserializeOwned>(&self, name: &str) -> Result<T, ExperimentError> {
-        let text = self.read(name)?;
-        serde_json::from_str(&text)
-            .map_err(|error| ExperimentError::file(self.path.join(name), "reading", error))
     }
 
     /// Links `latest` to this directory. The link is a convenience, so errors are ignored.
@@ -403,8 +338,13 @@ pub fn now() -> String {
     humantime::format_rfc3339_seconds(SystemTime::now()).to_string()
 }
 
-fn run_file(cell: &GridCell, seed: u64) -> String {
-    format!("{RUNS_DIR}/{:04}-{seed}.json", cell.number)
+fn read(path: &Path) -> Result<String, ExperimentError> {
+    fs::read_to_string(path).map_err(|error| ExperimentError::file(path, "reading", error))
+}
+
+fn read_json<T: DeserializeOwned>(path: &Path) -> Result<T, ExperimentError> {
+    serde_json::from_str(&read(path)?)
+        .map_err(|error| ExperimentError::file(path, "reading", error))
 }
 
 pub(crate) fn to_json<T: Serialize>(value: &T) -> String {

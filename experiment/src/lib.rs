@@ -10,6 +10,7 @@ pub mod attack;
 #[cfg(feature = "parquet")]
 mod columns;
 pub mod config;
+mod definition;
 pub mod diff;
 pub mod effort;
 mod error;

@@ -43,6 +43,10 @@ pub struct RunRecord {
     /// seconds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub curve: Vec<(f64, f64)>,
+    /// The digest of all that determines the run. A record gets it from the folder in which it is
+    /// saved; those of early releases have none.
+    #[serde(skip)]
+    pub digest: Option<String>,
 }
 
 /// The messages of one kind.

@@ -43,7 +43,7 @@ pub fn recordable_runs<'a>(
     folder: &ExperimentFolder,
     cells: &'a [GridCell],
 ) -> Result<Vec<RecordableRun<'a>>, ExperimentError> {
-    let (experiment, _) = folder.experiment()?;
+    let experiment = folder.experiment();
     let axes: Vec<String> = experiment.axes.iter().map(|axis| axis.name.clone()).collect();
     let seed = experiment.first_seed;
     let is_simulated = folder.manifest()?.place == Platform::Simulated;

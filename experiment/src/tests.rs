@@ -2,6 +2,7 @@
 
 mod answers;
 mod clusters;
+mod edits;
 mod grids;
 mod runs;
 

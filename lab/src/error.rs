@@ -126,6 +126,13 @@ impl CommandError {
             Self::Experiment { source: ExperimentError::Slurm(_), .. } => {
                 "check the cluster with `sinfo`; continue with `synod run --resume DIR --on slurm`"
             }
+            Self::Experiment { source: ExperimentError::Changed { file, .. }, .. } => {
+                return Some(format!(
+                    "only repetitions and cells can be added; undo the change, or begin anew with \
+                     `synod run {}`",
+                    crate::quote::quote_path(file)
+                ));
+            }
             Self::Experiment { .. } => {
                 "`synod compare consensus --print` prints a valid experiment; docs/experiments.md \
                  describes the fields"

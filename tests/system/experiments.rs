@@ -188,6 +188,39 @@ fn an_interrupted_experiment_can_be_resumed() {
 }
 
 #[test]
+fn every_command_refuses_an_edited_experiment_and_accepts_a_larger_one() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let latest = "runs/double-spend/latest";
+    let first =
+        "compare double-spend --only share=0.1 --only confirmations=2 --only attack.tries=20";
+    let first: Vec<&str> = first.split(' ').chain(["--repetitions", "2"]).collect();
+    let output = synod(folder.path(), &first);
+    assert_eq!(output.status.code(), Some(0), "{}", text(&output));
+    let file = folder.path().join(latest).join("experiment.toml");
+    let original = fs::read_to_string(&file).expect("a readable file");
+    let edited = original.replace("[attack]", "[attack]\ndelay = 0.5");
+    fs::write(&file, edited).expect("a writable folder");
+    let commands: [&[&str]; 6] = [
+        &["run", "--resume", latest],
+        &["run", "--resume", latest, "--part", "1/2"],
+        &["run", "--resume", latest, "--on", "slurm"],
+        &["report", latest],
+        &["report", latest, "--record-pages"],
+        &["diff", latest, latest],
+    ];
+    for arguments in commands {
+        let output = synod(folder.path(), arguments);
+        assert_eq!(output.status.code(), Some(3), "{arguments:?}: {}", text(&output));
+        assert!(text(&output).contains("`attack.delay` was 0.0"), "{}", text(&output));
+    }
+    let larger = original.replace("values = [2]", "values = [1, 2]");
+    fs::write(&file, larger).expect("a writable folder");
+    let summary = &json(&synod(folder.path(), &["run", "--resume", latest, "--json"]))["summary"];
+    assert_eq!(summary["cells"].as_array().map(Vec::len), Some(2), "{summary}");
+    assert_eq!(summary["answer"]["command"], "synod run experiment.toml");
+}
+
+#[test]
 fn errors_name_the_position_or_the_expected_values() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     fs::write(folder.path().join("bad.toml"), "name = \"bad\"\nwarm = 3\n")

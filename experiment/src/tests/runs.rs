@@ -101,17 +101,17 @@ fn the_same_experiment_writes_the_same_bytes_and_summarises_every_cell() {
 
 /// A runner that makes up its measurements: a time that is proportional to the number of peers,
 /// with noise.
-struct FakeRunner {
+pub(super) struct FakeRunner {
     /// The time per peer.
     scale: f64,
     /// The seed with which the second cell fails.
     failing_seed: Option<u64>,
     /// The number of runs so far.
-    run_count: AtomicUsize,
+    pub(super) run_count: AtomicUsize,
 }
 
 impl FakeRunner {
-    fn new(scale: f64) -> Self {
+    pub(super) fn new(scale: f64) -> Self {
         Self { scale, failing_seed: None, run_count: AtomicUsize::new(0) }
     }
 }
@@ -206,7 +206,7 @@ fn a_failed_run_is_saved_with_its_reason_and_repeated_by_the_next_execution() {
     let text =
         fs::read_to_string(folder.path().join("summary.md")).expect("the summary was written");
     assert!(text.contains("- 4, pbft, seed 3: this run is meant to fail"), "{text}");
-    let (experiment, _) = folder.experiment().expect("the experiment was written");
+    let experiment = folder.experiment().clone();
     let working_runner = FakeRunner::new(1.0);
     let is_complete = pool::run(
         &experiment,
@@ -230,7 +230,7 @@ fn an_interrupted_experiment_can_be_resumed_with_the_same_results() {
     let runs = tempfile::tempdir().expect("a temporary directory can be created");
     let (uninterrupted, cells, summary) =
         run(runs.path(), &with_eight_repetitions(), &FakeRunner::new(1.0));
-    let (experiment, _) = uninterrupted.experiment().expect("the experiment was written");
+    let experiment = uninterrupted.experiment().clone();
     let folder = ExperimentFolder::create(
         runs.path(),
         &experiment,
@@ -438,7 +438,7 @@ fn the_knee_is_the_capacity_and_cells_are_measured_at_a_share_of_it() {
     );
     assert_eq!(
         measure_cell(&results.experiment, &cells[0]),
-        results.records[0],
+        RunRecord { digest: None, ..results.records[0].clone() },
         "the seed must determine the knee"
     );
 }

@@ -6,6 +6,7 @@ mod recordings;
 mod text;
 
 use std::fs;
+use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
@@ -320,7 +321,7 @@ fn choose_grid(
     // Validate the changed experiment like one from a file. Errors omit the line, because this text
     // is in no file.
     *experiment = Experiment::parse(&experiment.to_toml()).map_err(ExperimentError::unplaced)?;
-    Ok(Origin { command, left_out, models: MODELS })
+    Ok(Origin { command, left_out, models: MODELS, digest: None })
 }
 
 /// Runs a new experiment.
@@ -373,18 +374,30 @@ fn resume(
         .folder
         .manifest()
         .map_err(|source| CommandError::Experiment { file: path.to_path_buf(), source })?;
-    if manifest.origin.models != MODELS {
-        shell.print_progress(
-            "warning: another release began this experiment, with other models of lines, energy \
-             and searches; for figures that can be compared, run its experiment.toml anew",
-        );
-    }
+    warn_of_other_program(&manifest);
     let mut execution = Execution::new(manifest.place == Platform::Real, args)?;
     execution.log_to(&stored.folder);
     match part {
         Some(part) => run_part(shell, &stored, part, &execution, stop),
         None => run_all(shell, &stored, &execution, stop),
     }
+}
+
+/// Warns if this program may not do the runs in the way of the one that began the experiment.
+fn warn_of_other_program(manifest: &Manifest) {
+    let Manifest { version, commit, origin, .. } = manifest;
+    let difference = if origin.models != MODELS {
+        "another release began this experiment, with other models of lines, energy and searches"
+            .to_owned()
+    } else if version != env!("CARGO_PKG_VERSION") || commit != COMMIT {
+        format!("another build began this experiment (version {version}, commit {commit})")
+    } else {
+        return;
+    };
+    let _ = writeln!(
+        std::io::stderr(),
+        "warning: {difference}; for runs that can be compared, run its experiment.toml anew"
+    );
 }
 
 /// An experiment that has a results folder, with the cells of its grid.
@@ -397,8 +410,8 @@ struct StoredExperiment {
 fn open(path: &Path) -> Result<StoredExperiment, CommandError> {
     let opened = || -> Result<_, ExperimentError> {
         let folder = ExperimentFolder::open(path)?;
-        let (experiment, text) = folder.experiment()?;
-        let cells = cells(&experiment, &text)?;
+        let experiment = folder.experiment().clone();
+        let cells = folder.cells()?;
         Ok(StoredExperiment { folder, experiment, cells })
     };
     opened().map_err(|source| CommandError::Experiment { file: path.to_path_buf(), source })
@@ -411,6 +424,7 @@ pub(super) fn report(context: &Context, args: &ReportArgs) -> Result<Exit, Comma
         let StoredExperiment { folder, experiment, cells } = open(path)?;
         let to_error = |source| CommandError::Experiment { file: path.clone(), source };
         if args.record_pages {
+            warn_of_other_program(&folder.manifest().map_err(to_error)?);
             // Ctrl-C ends the process, which loses nothing: each page is written whole or not at
             // all.
             recordings::record_runs(context.shell, &folder, &cells, &AtomicBool::new(false))

@@ -107,8 +107,8 @@ impl Runner for RealPeers {
             seed,
             figures,
             sent: sent.collect(),
-            payments: Vec::new(),
             curve,
+            ..RunRecord::default()
         };
         let cost = RunCost {
             machine: computer_name(),
