@@ -1,4 +1,4 @@
-"""A shop: it waits for two confirmations, refunds, and notices when a reorganisation takes a payment back."""
+"""A shop that waits for two confirmations, refunds, and notices a reorganisation."""
 
 from dataclasses import dataclass
 
@@ -31,8 +31,14 @@ class Shop:
         """The state of an order: `open`, `seen` in a block or the mempool, or `paid`."""
         order = self.orders[name]
         height = self.node.height()
-        payments = [entry for entry in self.node.history(order.wallet.address) if entry["amount"] > 0]
-        settled = [entry for entry in payments if height - entry.get("height", height + 1) + 1 >= CONFIRMATIONS]
+        payments = [
+            entry for entry in self.node.history(order.wallet.address) if entry["amount"] > 0
+        ]
+        settled = [
+            entry
+            for entry in payments
+            if height - entry.get("height", height + 1) + 1 >= CONFIRMATIONS
+        ]
         if sum(entry["amount"] for entry in settled) >= order.price:
             return "paid"
         return "seen" if sum(entry["amount"] for entry in payments) >= order.price else "open"

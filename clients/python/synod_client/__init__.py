@@ -7,4 +7,15 @@ from .network import Network
 from .node import ApiError, Block, Node
 from .wallet import COIN, Address, Coin, Payment, Wallet, coins
 
-__all__ = ["COIN", "Address", "ApiError", "Block", "Coin", "Network", "Node", "Payment", "Wallet", "coins"]
+__all__ = [
+    "COIN",
+    "Address",
+    "ApiError",
+    "Block",
+    "Coin",
+    "Network",
+    "Node",
+    "Payment",
+    "Wallet",
+    "coins",
+]

@@ -73,18 +73,27 @@ class Wallet:
             raise ValueError(f"{amount} and the fee of {fee} cannot be paid with these coins")
         outputs = [(amount, to)] + ([(change, self.address)] if change else [])
         head = _bytes(bytes.fromhex(chain))
-        points = [_bytes(bytes.fromhex(coin.tx)) + _number(coin.index) + _bytes(self.public) for coin in spent]
+        points = [
+            _bytes(bytes.fromhex(coin.tx)) + _number(coin.index) + _bytes(self.public)
+            for coin in spent
+        ]
         # The last number is the kind of the output: 0 is an ordinary coin.
-        tail = _list(_number(value) + _bytes(decode_address(owner)) + _number(0) for value, owner in outputs)
+        tail = _list(
+            _number(value) + _bytes(decode_address(owner)) + _number(0) for value, owner in outputs
+        )
         digest = _digest("payment", head + _list(points) + tail)
         signature = _bytes(self._key.sign(digest))
-        return Payment(digest.hex(), (head + _list(point + signature for point in points) + tail).hex())
+        return Payment(
+            digest.hex(), (head + _list(point + signature for point in points) + tail).hex()
+        )
 
 
 def choose(available: Iterable[Coin], needed: int) -> list[Coin]:
     """Chooses the fewest coins that suffice, the largest first."""
     chosen: list[Coin] = []
-    for coin in sorted(available, key=lambda coin: (-coin.amount, coin.tx, coin.index))[:INPUTS_MAX]:
+    for coin in sorted(available, key=lambda coin: (-coin.amount, coin.tx, coin.index))[
+        :INPUTS_MAX
+    ]:
         if sum(coin.amount for coin in chosen) >= needed:
             break
         chosen.append(coin)
@@ -131,7 +140,9 @@ def encode_address(payload: bytes) -> Address:
 
 def decode_address(address: Address) -> bytes:
     """Reads the 20 bytes of an address, and refuses mistyped ones."""
-    prefix, _, text = (address.lower() if address.isascii() and address.isupper() else address).rpartition("1")
+    prefix, _, text = (
+        address.lower() if address.isascii() and address.isupper() else address
+    ).rpartition("1")
     digits = [_CHARACTERS.find(character) for character in text]
     if prefix != _PREFIX or len(address) != 42 or -1 in digits or _checksum(digits) != _BECH32M:
         raise ValueError(f"{address!r} is not an address; check for typing errors")
@@ -147,11 +158,15 @@ def _regroup(values: Iterable[int], size: int, new_size: int) -> list[int]:
 
 
 def _checksum(digits: Iterable[int]) -> int:
-    expanded = [ord(letter) >> 5 for letter in _PREFIX] + [0] + [ord(letter) & 31 for letter in _PREFIX]
+    expanded = (
+        [ord(letter) >> 5 for letter in _PREFIX] + [0] + [ord(letter) & 31 for letter in _PREFIX]
+    )
     check = 1
     for digit in expanded + list(digits):
         top = check >> 25
         check = (check & 0x1FFFFFF) << 5 ^ digit
-        for place, factor in enumerate((0x3B6A57B2, 0x26508E6D, 0x1EA119FA, 0x3D4233DD, 0x2A1462B3)):
+        for place, factor in enumerate(
+            (0x3B6A57B2, 0x26508E6D, 0x1EA119FA, 0x3D4233DD, 0x2A1462B3)
+        ):
             check ^= factor if top >> place & 1 else 0
     return check

@@ -1,4 +1,4 @@
-"""Tests of the client against real nodes, and of its formats against the vector of docs/wallet.md."""
+"""Tests of the client against real nodes, and of its formats against docs/wallet.md."""
 
 import json
 import re
@@ -37,7 +37,11 @@ def test_a_mistyped_address_is_refused():
 
 @pytest.mark.parametrize("number", range(100))
 def test_a_payment_survives_a_reorganisation(synod_network, number):
-    node, alice, shop = synod_network.node, synod_network.wallet("alice"), Wallet.seeded(number, "shop")
+    node, alice, shop = (
+        synod_network.node,
+        synod_network.wallet("alice"),
+        Wallet.seeded(number, "shop"),
+    )
     payment = node.pay(alice, shop.address, coins("1.5"))
     assert node.transaction(payment)["confirmations"] == 0
     (block,) = node.mine()
@@ -78,7 +82,11 @@ def test_equal_payments_at_the_same_time_are_all_made(synod_network):
 
 
 def test_events_name_the_blocks_of_an_address(synod_network):
-    node, alice, bob = synod_network.node, synod_network.wallet("alice"), synod_network.wallet("bob")
+    node, alice, bob = (
+        synod_network.node,
+        synod_network.wallet("alice"),
+        synod_network.wallet("bob"),
+    )
     events = node.events(address=bob.address)
     payment = node.pay(alice, bob.address, 5)
     node.mine(2)
