@@ -1,12 +1,17 @@
 /** Local networks for tests and demonstrations, run by the program `synod`. */
-import { execFile, spawn } from "node:child_process";
+import { execFile, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after } from "node:test";
 import { Node } from "./node.js";
 import { Wallet } from "./wallet.js";
+
+/**
+ * @typedef {Record<string, string | number | bigint | boolean | string[] | undefined>} Options
+ * Options of `synod up`. `true` sets a flag, and a list repeats the option.
+ */
 
 /**
  * The first line that `synod up` prints, or an error, which has several lines.
@@ -18,7 +23,7 @@ function readStart(child) {
     let text = "";
     let isStarted = false;
     child.once("error", reject);
-    child.stdout?.on("data", (part) => {
+    child.stdout?.setEncoding("utf8").on("data", (part) => {
       if (isStarted) return; // The program must be able to write what follows.
       text += part;
       if (!text.startsWith("{\n") && text.includes("\n")) {
@@ -27,8 +32,7 @@ function readStart(child) {
       }
     });
     child.once("close", () => {
-      const reason = text.startsWith("{\n") ? JSON.parse(text).error.message : "the program has ended";
-      reject(new Error(`the network did not start: ${reason}`));
+      reject(new Error(`the network did not start: ${reason(text)}`));
     });
   });
 }
@@ -36,7 +40,7 @@ function readStart(child) {
 /** The program: `SYNOD` in the environment, or `synod` in `PATH`. */
 const PROGRAM = process.env.SYNOD ?? "synod";
 
-/** A network in a temporary folder. If this process is killed, the nodes end too, but the folder stays. */
+/** A network in a temporary folder. If this process is killed, the nodes end; the folder stays. */
 export class Network {
   /** @type {import("node:child_process").ChildProcess | undefined} */
   #process;
@@ -45,25 +49,39 @@ export class Network {
   constructor(/** @type {string} */ folder, /** @type {number} */ seed) {
     this.#folder = folder;
     this.dir = join(folder, "net");
+    /** The seed of all keys, or `NaN` for a copy of a network without one. */
     this.seed = seed;
     /** @type {Node[]} */
     this.nodes = [];
   }
 
   /**
-   * Starts a network. `seed` determines all keys, and so the ids of payments and blocks. Further options are those of
-   * `synod up`, such as `{ consensus: "pbft" }`.
-   * @param {Record<string, string | number>} [options]
+   * Starts a network. By default it has one node and the seed 1, and makes blocks on demand. The
+   * seed determines all keys, and so the ids of payments and blocks. Further options are those of
+   * `synod up`, such as `{ consensus: "pbft" }`. With `copyOf`, the folder of a network or a
+   * snapshot, the settings are those of the original.
+   * @param {Options} [options]
    */
   static async start(options = {}) {
-    const all = { nodes: 1, seed: 1, mine: "on-demand", ...options };
-    const network = new Network(await mkdtemp(join(tmpdir(), "synod-")), Number(all.seed));
+    const given = normalise(options);
+    const isCopy = "copy-of" in given;
+    const all = isCopy ? given : { nodes: 1, seed: 1, mine: "on-demand", ...given };
+    const inherited = isCopy ? INHERITED.filter((name) => name in given) : [];
+    const network = new Network(await mkdtemp(join(tmpdir(), "synod-")), NaN);
     try {
-      const words = Object.entries(all).flatMap(([name, value]) => [`--${name.replaceAll("_", "-")}`, String(value)]);
-      const command = ["up", "--dir", network.dir, "--json", "--with-parent", ...words];
+      const passed = Object.entries(all).filter(([name]) => !inherited.includes(name));
+      const command = ["up", "--dir", network.dir, "--json", "--with-parent"];
+      command.push(...passed.flatMap(([name, value]) => optionWords(name, value)));
       network.#process = spawn(PROGRAM, command, { stdio: ["ignore", "pipe", "inherit"] });
-      const answer = await readStart(network.#process);
-      network.nodes = answer.peers.map((/** @type {{ api: string }} */ peer) => new Node(peer.api));
+      const { consensus, peers } = await readStart(network.#process);
+      network.nodes = peers.map((/** @type {{ api: string }} */ peer) => new Node(peer.api));
+      const seed = /^seed = (\d+)$/m.exec(await readFile(join(network.dir, "net.toml"), "utf8"));
+      network.seed = Number(seed?.[1]);
+      /** @type {Options} */
+      const got = { consensus, nodes: peers.length, seed: seed?.[1] };
+      const wrong = inherited.find((name) => String(given[name]) !== String(got[name]));
+      if (wrong)
+        throw new Error(`the original does not have ${wrong}=${given[wrong]}; leave it out`);
       return network;
     } catch (error) {
       await network.close();
@@ -72,20 +90,26 @@ export class Network {
   }
 
   /**
-   * Starts a network for one test of Node's test runner, and ends it with the test. The test's name is the seed.
+   * Starts a network for one test of Node's test runner, and ends it with the test. The test's name
+   * is the seed.
    * @param {import("node:test").TestContext} context
-   * @param {Record<string, string | number>} [options]
+   * @param {Options} [options]
    */
   static async forTest(context, options = {}) {
-    const seed = [...context.name].reduce((sum, letter) => (sum * 31 + letter.charCodeAt(0)) % 2 ** 32, 7);
-    const network = await Network.start({ seed, ...options });
+    const seed = [...context.name].reduce(
+      (sum, letter) => (sum * 31 + letter.charCodeAt(0)) % 2 ** 32,
+      7,
+    );
+    const isCopy = "copy-of" in normalise(options);
+    const network = await Network.start(isCopy ? options : { seed, ...options });
     context.after(() => network.close());
     return network;
   }
 
   /**
-   * Starts a network for all tests of a file, and ends it after the last. Await it before the file's first test.
-   * @param {Record<string, string | number>} [options]
+   * Starts a network for all tests of a file, and ends it after the last. Await it before the
+   * file's first test.
+   * @param {Options} [options]
    */
   static async forFile(options = {}) {
     const network = await Network.start(options);
@@ -103,23 +127,29 @@ export class Network {
    * @param {string} name
    */
   wallet(name) {
-    return Wallet.seeded(this.seed, name);
+    if (Number.isSafeInteger(this.seed)) return Wallet.seeded(this.seed, name);
+    // There is no seed, or a number has rounded it.
+    const command = ["wallet", "export", name, "--secret", "--dir", this.dir, "--json"];
+    const { status, stdout, stderr } = spawnSync(PROGRAM, command, { encoding: "utf8" });
+    if (status !== 0) throw new Error(reason(stdout, stderr));
+    return new Wallet(Buffer.from(JSON.parse(stdout).secret_key, "hex"));
   }
 
   /**
-   * Runs a command of `synod` on this network, such as `"snapshot", "save", "paid"`, and returns its result.
+   * Runs a command of `synod` on this network, such as `"snapshot", "save", "paid"`, and returns
+   * its result.
    * @param {...(string | number)} words
    * @returns {Promise<any>}
    */
-  synod(...words) {
-    return new Promise((resolve, reject) => {
-      execFile(PROGRAM, [...words.map(String), "--dir", this.dir, "--json"], (error, output) => {
-        if (!output) return reject(error);
-        const answer = JSON.parse(output);
-        if (error) reject(new Error(answer.error.message));
-        else resolve(answer);
+  async synod(...words) {
+    const command = [...words.map(String), "--dir", this.dir, "--json"];
+    const output = await new Promise((resolve, reject) => {
+      execFile(PROGRAM, command, { maxBuffer: Infinity }, (error, output, errors) => {
+        if (!error) resolve(output);
+        else reject(output ? new Error(reason(output, errors)) : error);
       });
     });
+    return JSON.parse(output);
   }
 
   /** Stops all nodes and removes the folder. */
@@ -131,5 +161,35 @@ export class Network {
       await ended;
     }
     await rm(this.#folder, { recursive: true, force: true });
+  }
+}
+
+/** The options that `synod up` refuses for a copy. They are compared with the original instead. */
+const INHERITED = ["consensus", "nodes", "seed"];
+
+/**
+ * Spells the names as `synod up` does. `from` is the other name of `copy-of`.
+ * @type {(options: Options) => Options}
+ */
+function normalise(options) {
+  const given = Object.entries(options).filter(([, value]) => value !== undefined);
+  const spell = (/** @type {string} */ name) =>
+    name === "from" ? "copy-of" : name.replace(/_|(?<=[a-z])(?=[A-Z])/g, "-").toLowerCase();
+  return Object.fromEntries(given.map(([name, value]) => [spell(name), value]));
+}
+
+/** @type {(name: string, value: Options[string]) => string[]} */
+function optionWords(name, value) {
+  if (typeof value === "boolean") return value ? [`--${name}`] : [];
+  return [value].flat().map((one) => `--${name}=${one}`);
+}
+
+/** Why a command has failed. One that was killed, for example, has printed no JSON. */
+function reason(/** @type {string} */ output, errors = "") {
+  try {
+    const { message, hint } = JSON.parse(output).error;
+    return hint ? `${message}; ${hint}` : message;
+  } catch {
+    return (errors || output)?.trim() || "the program has ended";
   }
 }

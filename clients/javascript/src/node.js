@@ -1,32 +1,53 @@
 /** The HTTP API of a node. */
-import { spawnSync } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
+import { follow, readTip } from "./events.js";
+import { ApiError, Transport, isConnectionError, isTemporary, timeoutError } from "./transport.js";
 import { choose } from "./wallet.js";
 
+export { ApiError };
+
+/** @import { Request } from "./transport.js" */
 /** @import { Coin, Payment, Wallet } from "./wallet.js" */
 /** @typedef {{ id: string, height: number }} Block A block that was made on demand. */
 
-/** How often `pay` chooses coins. Payments at the same time choose the same ones, and only one gets them. */
+/** The most coins that one answer lists. */
+const PAGE = 10_000;
+/** How often `pay` chooses coins. Simultaneous payments choose the same, and only one gets them. */
 const ATTEMPTS = 100;
-
-/** A refusal. `code` does not change between releases. */
-export class ApiError extends Error {
-  /**
-   * @param {number} status
-   * @param {{ code: string, message: string, hint?: string }} error
-   */
-  constructor(status, { code, message, hint }) {
-    super(hint ? `${message}; ${hint}` : message);
-    this.status = status;
-    this.code = code;
-  }
-}
+/** The number of submitted payments that a `Node` remembers, to tell lost ones from late ones. */
+const ACKNOWLEDGED_MAX = 10_000;
+/** The time between two lookups of `wait`. */
+const POLL_INTERVAL_MS = 20;
+/** The time that a lookup of `wait` may take, however little is left. */
+const LOOKUP_MS_MIN = 1000;
+/** How long a payment must be gone until `wait` gives it up. */
+const DROPPED_AFTER_MS = 2000;
+/** The time in which a restarted node gets the payments of others again. They offer every 15 s. */
+const OFFERED_WITHIN_MS = 20_000;
 
 /** A node, at an address such as `127.0.0.1:8001`. */
 export class Node {
-  /** @param {string} address */
-  constructor(address) {
-    this.url = address.includes("://") ? address : `http://${address}`;
+  #transport;
+  /** @type {string[]} */
+  #acknowledged = [];
+
+  /**
+   * `timeoutMs` is the limit for a request with all its attempts, 30 s by default. `token` is that
+   * of the node's API, by default `SYNOD_API_TOKEN`.
+   * @param {string} address
+   * @param {{ timeoutMs?: number, token?: string }} [options]
+   */
+  constructor(address, options = {}) {
+    this.#transport = new Transport(address, options);
+  }
+
+  /** The URL to which every route is appended. */
+  get url() {
+    return this.#transport.url;
+  }
+
+  set url(url) {
+    this.#transport.url = url;
   }
 
   /**
@@ -37,11 +58,8 @@ export class Node {
    * @returns {Promise<any>}
    */
   async send(method, path, body) {
-    const headers = { "content-type": "application/json" };
-    const response = await fetch(this.url + path, { method, ...(body && { headers, body: JSON.stringify(body) }) });
-    const answer = await response.json();
-    if (!response.ok) throw new ApiError(response.status, answer.error);
-    return answer;
+    const isIdempotent = ["GET", "PUT"].includes(method);
+    return this.#transport.call({ method, path, body, isIdempotent });
   }
 
   /** The chain, its height and tip, and the state of the node. */
@@ -54,7 +72,7 @@ export class Node {
    * @param {string} address
    */
   async balance(address) {
-    return BigInt((await this.send("GET", `/v1/addresses/${address}?coins=0`)).balance);
+    return BigInt((await this.#address(address, "coins=0")).balance);
   }
 
   /**
@@ -63,13 +81,33 @@ export class Node {
    * @returns {Promise<Coin[]>}
    */
   async coins(address) {
-    const all = /** @type {any[]} */ ((await this.send("GET", `/v1/addresses/${address}?coins=10000`)).coins);
-    const free = all.filter((coin) => coin.mature && !coin.spent_by_pending);
-    return free.map(({ tx, index, amount }) => ({ tx, index, amount: BigInt(amount) }));
+    // A payment between two pages can move a coin from one to the next.
+    const usable = new Map();
+    for (let skip = 0; ; skip += PAGE) {
+      const { coins } = await this.#address(address, `coins=${PAGE}${skip ? `&skip=${skip}` : ""}`);
+      for (const { tx, index, amount, mature, spent_by_pending: isSpent } of coins) {
+        if (mature && !isSpent) usable.set(`${tx}:${index}`, { tx, index, amount: BigInt(amount) });
+      }
+      if (coins.length < PAGE) return [...usable.values()];
+    }
+  }
+
+  /**
+   * Reads an address with its amounts as text, because a number rounds them above 2^53.
+   * @type {(address: string, query: string) => Promise<any>}
+   */
+  #address(address, query) {
+    return this.#transport.call({
+      ...getRequest(`/v1/addresses/${encodeURIComponent(address)}?${query}`),
+      parse: (text) => JSON.parse(text.replace(/"(amount|balance)":\s*(\d+)/g, '"$1":"$2"')),
+    });
   }
 
   /**
    * Pays `amount` base units, and returns the payment's id. The payment then waits for a block.
+   *
+   * If an error has the property `payment`, the node may have that payment: `submit` it again,
+   * because another `pay` could pay twice.
    * @param {Wallet} wallet
    * @param {string} to
    * @param {bigint} amount
@@ -80,14 +118,21 @@ export class Node {
     fee ??= BigInt(chain.fee_min);
     for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
       const coins = choose(await this.coins(wallet.address), amount + fee);
-      const { id, transaction } = wallet.pay(chain.id, coins, to, amount, fee);
+      const payment = wallet.pay(chain.id, coins, to, amount, fee);
+      const request = paymentRequest("/v1/transactions", payment);
       try {
-        if (!(await this.send("POST", "/v1/transactions", { transaction })).known) return id;
+        // A known payment is somebody else's equal one, unless an earlier attempt arrived.
+        if (!(await this.#submit(request)).known || request.isInDoubt) return payment.id;
       } catch (error) {
-        if (!(error instanceof ApiError && ["tx_conflict", "tx_missing_coin"].includes(error.code))) throw error;
+        if (request.isInDoubt) throw Object.assign(/** @type {Error} */ (error), { payment });
+        const code = error instanceof ApiError ? error.code : "";
+        if (!["tx_conflict", "tx_missing_coin"].includes(code)) throw error;
       }
     }
-    throw new ApiError(409, { code: "tx_conflict", message: `other payments took the chosen coins ${ATTEMPTS} times` });
+    throw new ApiError(409, {
+      code: "tx_conflict",
+      message: `other payments took the chosen coins ${ATTEMPTS} times`,
+    });
   }
 
   /**
@@ -95,16 +140,22 @@ export class Node {
    * @param {Payment} payment
    * @returns {Promise<string>}
    */
-  async submit({ transaction }) {
-    return (await this.send("POST", "/v1/transactions", { transaction })).id;
+  async submit(payment) {
+    return (await this.#submit(paymentRequest("/v1/transactions", payment))).id;
+  }
+
+  async #submit(/** @type {Request} */ request) {
+    const answer = await this.#transport.call(request);
+    if (this.#acknowledged.push(answer.id) > ACKNOWLEDGED_MAX) this.#acknowledged.shift();
+    return answer;
   }
 
   /**
    * Whether the node would accept a payment (`accepted`), and why not (`reason`).
    * @param {Payment} payment
    */
-  check({ transaction }) {
-    return this.send("POST", "/v1/transactions/check", { transaction });
+  check(payment) {
+    return this.#transport.call(paymentRequest("/v1/transactions/check", payment));
   }
 
   /**
@@ -112,63 +163,101 @@ export class Node {
    * @param {string} id
    */
   transaction(id) {
-    return this.send("GET", `/v1/transactions/${id}`);
+    return this.send("GET", `/v1/transactions/${encodeURIComponent(id)}`);
   }
 
   /**
    * The transactions of an address, newest first.
+   *
+   * If the node has pruned blocks, the list ends with the `ApiError` `pruned`, unless a `partial`
+   * one is enough.
    * @param {string} address
+   * @param {{ partial?: boolean }} [options]
    */
-  async *history(address) {
-    for (let next = ""; next !== undefined; ) {
-      const page = await this.send("GET", `/v1/addresses/${address}/transactions${next && `?before=${next}`}`);
+  async *history(address, { partial = false } = {}) {
+    const path = `/v1/addresses/${encodeURIComponent(address)}/transactions`;
+    let page;
+    do {
+      const query = page ? `?${new URLSearchParams({ before: page.next })}` : "";
+      page = await this.send("GET", path + query);
       yield* page.transactions;
-      next = page.next;
+    } while (page.next);
+    if ("pruned_up_to" in page && !partial) {
+      const message = `the list lacks the blocks up to ${page.pruned_up_to}, which are pruned`;
+      const hint = "ask a peer that runs without `prune`, or pass { partial: true }";
+      throw new ApiError(410, { code: "pruned", message, hint });
     }
   }
 
   /**
    * Waits for the confirmations of a payment, and returns the transaction.
+   *
+   * The payment may still be on its way, and the node may restart. Throws an `ApiError` if the
+   * payment is lost: `tx_conflict` if another one spends its coins, and `unknown_transaction` if
+   * the node has dropped it. Throws an error with the name `TimeoutError` after `timeoutMs`.
    * @param {string} id
+   * @returns {Promise<any>}
    */
   async wait(id, confirmations = 1, timeoutMs = 60_000) {
-    for (const deadline = Date.now() + timeoutMs; ; await sleep(20)) {
-      const info = await this.transaction(id);
-      if (info.confirmations >= confirmations) return info;
-      if (Date.now() > deadline) throw new Error(`${id} has ${info.confirmations} of ${confirmations} confirmations`);
+    const request = getRequest(`/v1/transactions/${encodeURIComponent(id)}`);
+    const isAcknowledged = this.#acknowledged.includes(id);
+    const deadline = performance.now() + timeoutMs;
+    let seenAt = isAcknowledged ? performance.now() : undefined;
+    for (; ; await sleep(POLL_INTERVAL_MS)) {
+      let failure;
+      try {
+        const leftMs = Math.max(deadline - performance.now(), LOOKUP_MS_MIN);
+        const info = await this.#transport.call(request, { timeoutMs: leftMs });
+        if (info.status === "conflicted") {
+          const message = `another payment spends a coin of ${id}`;
+          throw new ApiError(409, { code: "tx_conflict", message });
+        }
+        if (info.confirmations >= confirmations) return info;
+        seenAt = performance.now();
+        failure = timeoutError(`${id} has ${info.confirmations} of ${confirmations} confirmations`);
+      } catch (error) {
+        failure = error;
+        if (!(error instanceof ApiError)) {
+          if (!isConnectionError(error)) throw error;
+        } else if (error.code === "unknown_transaction" && seenAt !== undefined) {
+          const message = `the node had the payment ${id}, but has dropped it`;
+          const hint = "another payment may have replaced it, or a snapshot was restored";
+          failure = new ApiError(error.status, { code: error.code, message, hint });
+          if (await this.#staysDropped(performance.now() - seenAt, isAcknowledged)) throw failure;
+        } else if (["unknown_transaction", "unread"].includes(error.code)) {
+          const message = `${id} has 0 of ${confirmations} confirmations: ${error.message}`;
+          failure = new ApiError(error.status, { code: error.code, message });
+          failure.name = "TimeoutError";
+        } else if (!isTemporary(error)) {
+          throw error;
+        }
+      }
+      if (performance.now() >= deadline) throw failure;
     }
   }
 
   /**
-   * The blocks that join (`connected`) and leave (`disconnected`) the chain since the block `after`, and then the new
-   * ones. Goes on after interruptions, without gaps. Ends with `signal`. Without `after`, blocks until it has the tip.
+   * Whether a payment that the node had `goneMs` ago will not come back.
+   * @type {(goneMs: number, isAcknowledged: boolean) => Promise<boolean>}
+   */
+  async #staysDropped(goneMs, isAcknowledged) {
+    if (goneMs < DROPPED_AFTER_MS) return false;
+    if (isAcknowledged) return true;
+    // A restart loses the payments of other peers, until these offer them again.
+    return this.#transport.call(getRequest("/v1/status"), { timeoutMs: LOOKUP_MS_MIN }).then(
+      (status) => status.uptime_ms > Math.min(goneMs, OFFERED_WITHIN_MS),
+      () => false,
+    );
+  }
+
+  /**
+   * The blocks that join (`connected`) and leave (`disconnected`) the chain since the block
+   * `after`, and then the new ones. Goes on after interruptions, without gaps. Ends with `signal`.
+   * Without `after`, blocks until it has the tip.
    * @param {{ after?: string | number, address?: string, signal?: AbortSignal }} [options]
    */
   events({ after, address, signal } = {}) {
-    return this.#follow(after ?? readTip(this.url), address, signal);
-  }
-
-  /** @type {(last: string | number, address?: string, signal?: AbortSignal) => AsyncGenerator<any, void>} */
-  async *#follow(last, address, signal) {
-    while (!signal?.aborted) {
-      const query = new URLSearchParams({ after: String(last), ...(address && { address }) });
-      try {
-        const response = await fetch(`${this.url}/v1/events?${query}`, { signal });
-        if (!response.ok) throw new ApiError(response.status, /** @type {any} */ (await response.json()).error);
-        let text = "";
-        for await (const part of /** @type {any} */ (response.body).pipeThrough(new TextDecoderStream())) {
-          const lines = (text + part).split("\n");
-          text = lines.pop() ?? "";
-          for (const line of lines) {
-            if (line.startsWith("id:")) last = line.slice(3).trim();
-            if (line.startsWith("data:")) yield JSON.parse(line.slice(5));
-          }
-        }
-      } catch (error) {
-        if (error instanceof ApiError) throw error;
-      }
-      await sleep(100);
-    }
+    return follow(this.#transport, String(after ?? readTip(this.#transport)), { address, signal });
   }
 
   /**
@@ -181,8 +270,9 @@ export class Node {
   }
 
   /**
-   * Replaces the last `depth` blocks by a longer branch. Their payments wait for a block again, unless `payment` spends
-   * the same coins. With proof of stake, call a node that has made none of these blocks.
+   * Replaces the last `depth` blocks by a longer branch. Their payments wait for a block again,
+   * unless `payment` spends the same coins. With proof of stake, call a node that has made none of
+   * these blocks.
    * @param {number} depth
    * @param {Payment} [payment]
    * @returns {Promise<Block[]>}
@@ -195,12 +285,10 @@ export class Node {
   }
 }
 
-/** Reads the tip synchronously, in a child process: the caller's next block could overtake a `fetch` in this one. */
-function readTip(/** @type {string} */ url) {
-  const script = "fetch(process.argv[1]).then(async (got) => console.log(`[${got.status}, ${await got.text()}]`))";
-  const child = spawnSync(process.execPath, ["-e", script, `${url}/v1/status`], { encoding: "utf8", timeout: 60_000 });
-  if (!child.stdout) throw new Error(`the node at ${url} did not answer`, { cause: child.error ?? child.stderr });
-  const [status, answer] = JSON.parse(child.stdout);
-  if (status !== 200) throw new ApiError(status, answer.error);
-  return answer.tip;
+/** @type {(path: string) => Request} */
+const getRequest = (path) => ({ method: "GET", path, isIdempotent: true });
+
+/** @type {(path: string, payment: Payment) => Request} */
+function paymentRequest(path, { transaction }) {
+  return { method: "POST", path, body: { transaction }, isIdempotent: true };
 }

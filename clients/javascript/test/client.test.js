@@ -55,6 +55,16 @@ test("events begin at the call, whoever makes the next block", async (context) =
   await events.return(undefined);
 });
 
+test("a node is reached after a restart that blocked this process", async (context) => {
+  const network = await Network.forTest(context);
+  for (let round = 0; round < 3; round++) {
+    await network.node.status();
+    await network.synod("status");
+    execFileSync(process.env.SYNOD ?? "synod", ["fault", "restart", "peer1", "--dir", network.dir]);
+    await network.node.mine();
+  }
+});
+
 test("events fail at the call if the tip cannot be read", async (context) => {
   const network = await Network.forTest(context);
   assert.throws(() => new Node(`${network.node.url}/wrong`).events(), { status: 404 });

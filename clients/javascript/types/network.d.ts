@@ -1,24 +1,29 @@
-/** A network in a temporary folder. If this process is killed, the nodes end too, but the folder stays. */
+/** A network in a temporary folder. If this process is killed, the nodes end; the folder stays. */
 export class Network {
     /**
-     * Starts a network. `seed` determines all keys, and so the ids of payments and blocks. Further options are those of
-     * `synod up`, such as `{ consensus: "pbft" }`.
-     * @param {Record<string, string | number>} [options]
+     * Starts a network. By default it has one node and the seed 1, and makes blocks on demand. The
+     * seed determines all keys, and so the ids of payments and blocks. Further options are those of
+     * `synod up`, such as `{ consensus: "pbft" }`. With `copyOf`, the folder of a network or a
+     * snapshot, the settings are those of the original.
+     * @param {Options} [options]
      */
-    static start(options?: Record<string, string | number>): Promise<Network>;
+    static start(options?: Options): Promise<Network>;
     /**
-     * Starts a network for one test of Node's test runner, and ends it with the test. The test's name is the seed.
+     * Starts a network for one test of Node's test runner, and ends it with the test. The test's name
+     * is the seed.
      * @param {import("node:test").TestContext} context
-     * @param {Record<string, string | number>} [options]
+     * @param {Options} [options]
      */
-    static forTest(context: import("node:test").TestContext, options?: Record<string, string | number>): Promise<Network>;
+    static forTest(context: import("node:test").TestContext, options?: Options): Promise<Network>;
     /**
-     * Starts a network for all tests of a file, and ends it after the last. Await it before the file's first test.
-     * @param {Record<string, string | number>} [options]
+     * Starts a network for all tests of a file, and ends it after the last. Await it before the
+     * file's first test.
+     * @param {Options} [options]
      */
-    static forFile(options?: Record<string, string | number>): Promise<Network>;
+    static forFile(options?: Options): Promise<Network>;
     constructor(folder: string, seed: number);
     dir: string;
+    /** The seed of all keys, or `NaN` for a copy of a network without one. */
     seed: number;
     /** @type {Node[]} */
     nodes: Node[];
@@ -30,7 +35,8 @@ export class Network {
      */
     wallet(name: string): Wallet;
     /**
-     * Runs a command of `synod` on this network, such as `"snapshot", "save", "paid"`, and returns its result.
+     * Runs a command of `synod` on this network, such as `"snapshot", "save", "paid"`, and returns
+     * its result.
      * @param {...(string | number)} words
      * @returns {Promise<any>}
      */
@@ -39,5 +45,9 @@ export class Network {
     close(): Promise<void>;
     #private;
 }
+/**
+ * Options of `synod up`. `true` sets a flag, and a list repeats the option.
+ */
+export type Options = Record<string, string | number | bigint | boolean | string[] | undefined>;
 import { Node } from "./node.js";
 import { Wallet } from "./wallet.js";

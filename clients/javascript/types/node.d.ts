@@ -1,22 +1,19 @@
-/** A refusal. `code` does not change between releases. */
-export class ApiError extends Error {
-    /**
-     * @param {number} status
-     * @param {{ code: string, message: string, hint?: string }} error
-     */
-    constructor(status: number, { code, message, hint }: {
-        code: string;
-        message: string;
-        hint?: string;
-    });
-    status: number;
-    code: string;
-}
+export { ApiError };
 /** A node, at an address such as `127.0.0.1:8001`. */
 export class Node {
-    /** @param {string} address */
-    constructor(address: string);
-    url: string;
+    /**
+     * `timeoutMs` is the limit for a request with all its attempts, 30 s by default. `token` is that
+     * of the node's API, by default `SYNOD_API_TOKEN`.
+     * @param {string} address
+     * @param {{ timeoutMs?: number, token?: string }} [options]
+     */
+    constructor(address: string, options?: {
+        timeoutMs?: number;
+        token?: string;
+    });
+    set url(url: string);
+    /** The URL to which every route is appended. */
+    get url(): string;
     /**
      * Sends a request to any route, and returns the parsed answer.
      * @param {string} method
@@ -40,6 +37,9 @@ export class Node {
     coins(address: string): Promise<Coin[]>;
     /**
      * Pays `amount` base units, and returns the payment's id. The payment then waits for a block.
+     *
+     * If an error has the property `payment`, the node may have that payment: `submit` it again,
+     * because another `pay` could pay twice.
      * @param {Wallet} wallet
      * @param {string} to
      * @param {bigint} amount
@@ -51,12 +51,12 @@ export class Node {
      * @param {Payment} payment
      * @returns {Promise<string>}
      */
-    submit({ transaction }: Payment): Promise<string>;
+    submit(payment: Payment): Promise<string>;
     /**
      * Whether the node would accept a payment (`accepted`), and why not (`reason`).
      * @param {Payment} payment
      */
-    check({ transaction }: Payment): Promise<any>;
+    check(payment: Payment): Promise<any>;
     /**
      * The status, the confirmations and the content of a transaction.
      * @param {string} id
@@ -64,17 +64,29 @@ export class Node {
     transaction(id: string): Promise<any>;
     /**
      * The transactions of an address, newest first.
+     *
+     * If the node has pruned blocks, the list ends with the `ApiError` `pruned`, unless a `partial`
+     * one is enough.
      * @param {string} address
+     * @param {{ partial?: boolean }} [options]
      */
-    history(address: string): AsyncGenerator<any, void, any>;
+    history(address: string, { partial }?: {
+        partial?: boolean;
+    }): AsyncGenerator<any, void, any>;
     /**
      * Waits for the confirmations of a payment, and returns the transaction.
+     *
+     * The payment may still be on its way, and the node may restart. Throws an `ApiError` if the
+     * payment is lost: `tx_conflict` if another one spends its coins, and `unknown_transaction` if
+     * the node has dropped it. Throws an error with the name `TimeoutError` after `timeoutMs`.
      * @param {string} id
+     * @returns {Promise<any>}
      */
     wait(id: string, confirmations?: number, timeoutMs?: number): Promise<any>;
     /**
-     * The blocks that join (`connected`) and leave (`disconnected`) the chain since the block `after`, and then the new
-     * ones. Goes on after interruptions, without gaps. Ends with `signal`. Without `after`, blocks until it has the tip.
+     * The blocks that join (`connected`) and leave (`disconnected`) the chain since the block
+     * `after`, and then the new ones. Goes on after interruptions, without gaps. Ends with `signal`.
+     * Without `after`, blocks until it has the tip.
      * @param {{ after?: string | number, address?: string, signal?: AbortSignal }} [options]
      */
     events({ after, address, signal }?: {
@@ -89,8 +101,9 @@ export class Node {
      */
     mine(blocks?: number, to?: string): Promise<Block[]>;
     /**
-     * Replaces the last `depth` blocks by a longer branch. Their payments wait for a block again, unless `payment` spends
-     * the same coins. With proof of stake, call a node that has made none of these blocks.
+     * Replaces the last `depth` blocks by a longer branch. Their payments wait for a block again,
+     * unless `payment` spends the same coins. With proof of stake, call a node that has made none of
+     * these blocks.
      * @param {number} depth
      * @param {Payment} [payment]
      * @returns {Promise<Block[]>}
@@ -105,6 +118,7 @@ export type Block = {
     id: string;
     height: number;
 };
+import { ApiError } from "./transport.js";
 import type { Coin } from "./wallet.js";
 import type { Wallet } from "./wallet.js";
 import type { Payment } from "./wallet.js";

@@ -7,18 +7,19 @@ from zlib import crc32
 
 import pytest
 
-from .network import Network
+from .network import Network, is_copy
 
 
 @pytest.fixture
 def synod_network(request: pytest.FixtureRequest) -> Iterator[Network]:
-    """A network for one test. The marker `synod` sets its options: `@pytest.mark.synod(nodes=4, consensus="pbft")`.
+    """A network for one test. A marker sets its options: `@pytest.mark.synod(nodes=4)`.
 
     The test's name is the seed, so that a test sees the same ids in every run.
     """
     marker = request.node.get_closest_marker("synod")
     options = dict(marker.kwargs) if marker else {}
-    options.setdefault("seed", crc32(request.node.nodeid.encode()))
+    if not is_copy(options):
+        options.setdefault("seed", crc32(request.node.nodeid.encode()))
     with Network(**options) as network:
         yield network
 
@@ -32,4 +33,5 @@ def synod_shared_network() -> Iterator[Network]:
 
 def pytest_configure(config: pytest.Config) -> None:
     """Registers the marker."""
-    config.addinivalue_line("markers", "synod(**options): options of the test's network, as for `synod up`")
+    marker = "synod(**options): options of the test's network, as for `synod up`"
+    config.addinivalue_line("markers", marker)

@@ -4,39 +4,63 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import tempfile
 import threading
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from types import TracebackType
-from typing import Any
+from typing import IO, Any
 
 from .node import Node
 from .wallet import Wallet
 
+Option = str | int | os.PathLike[str] | Sequence[str] | None
+"""The value of an option of `synod up`. `True` sets a flag, and a list repeats the option."""
+
 
 class Network:
-    """A network in a temporary folder. It ends with the `with` block, and also if this process is killed.
+    """A network in a temporary folder. It ends with the `with` block, or if this process is killed.
 
-    `seed` determines all keys, and so the ids of payments and blocks. Further arguments are options of `synod up`,
-    such as `consensus="pbft"`. The program is `synod` in `PATH`, or `SYNOD` in the environment.
+    By default it has one node and the seed 1, and makes blocks on demand. The seed determines all
+    keys, and so the ids of payments and blocks. Further arguments are options of `synod up`, such
+    as `consensus="pbft"`. With `copy_of`, the folder of a network or a snapshot, the settings are
+    those of the original. The program is `synod` in `PATH`, or `SYNOD` in the environment.
     """
 
-    def __init__(self, nodes: int = 1, seed: int = 1, mine: str = "on-demand", **options: str | int) -> None:
-        self.seed = seed
+    def __init__(
+        self,
+        nodes: int | None = None,
+        seed: int | None = None,
+        mine: str | None = None,
+        **options: Option,
+    ) -> None:
+        given = {"nodes": nodes, "seed": seed, "mine": mine, **options}
+        arguments = {_option(name): value for name, value in given.items() if value is not None}
+        inherited = {}
+        if is_copy(given):
+            inherited = {name: arguments.pop(name) for name in INHERITED if name in arguments}
+        else:
+            arguments = {"nodes": 1, "seed": 1, "mine": "on-demand", **arguments}
         self._program = os.environ.get("SYNOD", "synod")
         self._folder = Path(tempfile.mkdtemp(prefix="synod-"))
         self.dir = self._folder / "net"
-        arguments = {"nodes": nodes, "seed": seed, "mine": mine, **options}
         command = [self._program, "up", "--dir", str(self.dir), "--json", "--with-parent"]
         for name, value in arguments.items():
-            command += [f"--{name.replace('_', '-')}", str(value)]
+            command += _words(name, value)
         self._errors = self._folder / "errors"
         try:
             with self._errors.open("wb") as errors:
                 self._process = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=errors)
-            self.nodes = [Node(peer["api"]) for peer in self._read_start()["peers"]]
+            started = self._read_start()
+            self.nodes = [Node(peer["api"]) for peer in started["peers"]]
+            self._seed = _read_seed(self.dir)
+            got = {"consensus": started["consensus"], "nodes": len(self.nodes), "seed": self._seed}
+            for name, value in inherited.items():
+                if str(value) != str(got[name]):
+                    raise RuntimeError(f"the original does not have {name}={value}; leave it out")
         except BaseException:
             self.close()
             raise
@@ -46,18 +70,28 @@ class Network:
         """The first node."""
         return self.nodes[0]
 
+    @property
+    def seed(self) -> int:
+        """The seed of all keys."""
+        if self._seed is None:
+            raise RuntimeError("the original has no seed; `wallet` reads its keys")
+        return self._seed
+
     def wallet(self, name: str) -> Wallet:
         """A test wallet with coins: alice, bob, carol, dave or erin."""
-        return Wallet.seeded(self.seed, name)
+        if self._seed is None:
+            exported = self.synod("wallet", "export", name, "--secret")
+            return Wallet(bytes.fromhex(exported["secret_key"]))
+        return Wallet.seeded(self._seed, name)
 
-    def synod(self, *arguments: str | int) -> Any:
-        """Runs a command of `synod` on this network, such as `"snapshot", "save", "paid"`, and returns its result."""
+    def synod(self, *arguments: str | int | os.PathLike[str]) -> Any:
+        """Runs a command of `synod` on this network, such as `"snapshot", "save", "paid"`, and
+        returns its result."""
         command = [self._program, *map(str, arguments), "--dir", str(self.dir), "--json"]
-        result = subprocess.run(command, capture_output=True, text=True, check=False)
-        answer = json.loads(result.stdout)
+        result = subprocess.run(command, capture_output=True, check=False)
         if result.returncode:
-            raise RuntimeError(answer["error"]["message"])
-        return answer
+            raise RuntimeError(_reason(result.stdout, result.stderr))
+        return json.loads(result.stdout)
 
     def close(self) -> None:
         """Stops all nodes and removes the folder."""
@@ -71,7 +105,10 @@ class Network:
         return self
 
     def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        trace: TracebackType | None,
     ) -> None:
         self.close()
 
@@ -82,9 +119,51 @@ class Network:
         try:
             answer: dict[str, Any] = json.loads(line)
         except json.JSONDecodeError:  # An error has several lines.
-            text = line + output.read()
-            message = json.loads(text)["error"]["message"] if text else self._errors.read_text()
+            with output:
+                message = _reason(line + output.read(), self._errors.read_bytes())
             raise RuntimeError(f"the network did not start: {message}") from None
         # What follows is not needed, but the program must be able to write it.
-        threading.Thread(target=output.read, daemon=True).start()
+        threading.Thread(target=_drain, args=(output,), daemon=True).start()
         return answer
+
+
+def is_copy(options: Mapping[str, Option]) -> bool:
+    """Whether these arguments of `Network` name an original."""
+    return any(_option(name) == "copy-of" and value is not None for name, value in options.items())
+
+
+INHERITED = ("consensus", "nodes", "seed")
+"""The options that `synod up` refuses for a copy. They are compared with the original instead."""
+
+
+def _option(argument: str) -> str:
+    """The option for an argument. `from` is the other name of `copy-of`, and a keyword."""
+    name = argument.rstrip("_").replace("_", "-")
+    return "copy-of" if name == "from" else name
+
+
+def _words(name: str, value: Option) -> list[str]:
+    if isinstance(value, bool):
+        return [f"--{name}"] if value else []
+    values = value if isinstance(value, list | tuple) else [value]
+    return [f"--{name}={one}" for one in values]
+
+
+def _drain(output: IO[bytes]) -> None:
+    with output:
+        for _ in output:
+            pass
+
+
+def _read_seed(folder: Path) -> int | None:
+    found = re.search(rb"^seed = (\d+)$", (folder / "net.toml").read_bytes(), re.MULTILINE)
+    return int(found[1]) if found else None
+
+
+def _reason(output: bytes, errors: bytes) -> str:
+    """Why a command has failed. One that was killed, for example, has printed no JSON."""
+    try:
+        error = json.loads(output)["error"]
+    except (KeyError, TypeError, ValueError):
+        return (errors or output).decode(errors="replace").strip() or "the program has ended"
+    return "; ".join(error[part] for part in ("message", "hint") if part in error)

@@ -2,30 +2,37 @@
 
 from __future__ import annotations
 
-import http.client
 import json
-import select
-import threading
 import time
+from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
-from urllib.parse import urlencode, urlsplit
+from urllib.parse import quote, urlencode
 
+from .events import follow
+from .transport import CONNECTION_ERRORS, Request, Transport, is_temporary
+from .transport import ApiError as ApiError
 from .wallet import Address, Coin, Payment, Wallet, choose
 
 PAGE = 10_000
 """The most coins that one answer lists."""
 ATTEMPTS = 100
-"""How often `pay` chooses coins. Payments at the same time choose the same ones, and only one gets them."""
+"""How often `pay` chooses coins. Simultaneous payments choose the same, and only one gets them."""
+ACKNOWLEDGED_MAX = 10_000
+"""The number of submitted payments that a `Node` remembers, to tell lost ones from late ones."""
+POLL_INTERVAL = 0.02
+"""The seconds between two lookups of `wait`."""
+LOOKUP_TIME_MIN = 1.0
+"""The seconds that a lookup of `wait` may take, however little time is left."""
+DROPPED_AFTER = 2.0
+"""The seconds for which a payment must be gone until `wait` gives it up."""
+OFFERED_WITHIN = 20.0
+"""The seconds in which a restarted node gets the payments of others again. They offer every 15."""
 
 
-class ApiError(Exception):
-    """A refusal. `code` does not change between releases."""
-
-    def __init__(self, status: int, code: str, message: str, hint: str | None = None) -> None:
-        super().__init__(f"{message}; {hint}" if hint else message)
-        self.status, self.code, self.hint = status, code, hint
+class NotArrivedError(ApiError, TimeoutError):
+    """The time of `wait` is over, and the node has never had the payment."""
 
 
 @dataclass(frozen=True)
@@ -37,36 +44,27 @@ class Block:
 
 
 class Node:
-    """A node, at an address such as `127.0.0.1:8001`. Threads may share it."""
+    """A node, at an address such as `127.0.0.1:8001`. Threads may share it.
 
-    def __init__(self, address: str, timeout: float = 30) -> None:
-        self._host = urlsplit(address).netloc if "://" in address else address
-        self._timeout = timeout
-        self._local = threading.local()
+    `timeout` is the limit in seconds for a request with all its attempts. `token` is that
+    of the node's API, by default `SYNOD_API_TOKEN`.
+    """
+
+    def __init__(self, address: str, timeout: float = 30, *, token: str | None = None) -> None:
+        self._transport = Transport(address, timeout, token)
+        self._acknowledged: deque[str] = deque(maxlen=ACKNOWLEDGED_MAX)
 
     def get(self, path: str, **query: Any) -> Any:
         """Sends a `GET` request to any route, and returns the parsed answer."""
         query = {name: value for name, value in query.items() if value is not None}
-        return self._call("GET", path + (f"?{urlencode(query)}" if query else ""))
+        if query:
+            path += ("&" if "?" in path else "?") + urlencode(query)
+        return self._transport.call(Request("GET", path, is_idempotent=True))
 
     def send(self, method: str, path: str, body: Any) -> Any:
         """Sends `body` as JSON to any route, and returns the parsed answer."""
-        return self._call(method, path, json.dumps(body))
-
-    def _call(self, method: str, path: str, body: str | None = None) -> Any:
-        headers = {"content-type": "application/json"} if body else {}
-        connection: http.client.HTTPConnection | None = getattr(self._local, "connection", None)
-        # A connection that can be read without a request was closed by the node, which may have restarted.
-        if connection is None or connection.sock is None or select.select([connection.sock], [], [], 0)[0]:
-            connection = http.client.HTTPConnection(self._host, timeout=self._timeout)
-            self._local.connection = connection
-        try:
-            connection.request(method, path, body, headers)
-            response = connection.getresponse()
-            return _parse(response.status, response.read())
-        except (http.client.HTTPException, OSError):
-            connection.close()
-            raise
+        is_idempotent = method in ("GET", "PUT")
+        return self._transport.call(Request(method, path, json.dumps(body), is_idempotent))
 
     def status(self) -> dict[str, Any]:
         """The chain, its height and tip, and the state of the node."""
@@ -79,105 +77,172 @@ class Node:
 
     def balance(self, address: Address) -> int:
         """The confirmed balance in base units."""
-        return int(self.get(f"/v1/addresses/{address}", coins=0)["balance"])
+        return int(self.get(f"/v1/addresses/{_segment(address)}", coins=0)["balance"])
 
     def coins(self, address: Address) -> list[Coin]:
         """The coins that can be spent now, with those of pending payments."""
-        page = self.get(f"/v1/addresses/{address}", coins=PAGE)["coins"]
-        usable = [coin for coin in page if coin["mature"] and not coin["spent_by_pending"]]
-        return [Coin(coin["tx"], coin["index"], coin["amount"]) for coin in usable]
+        path = f"/v1/addresses/{_segment(address)}"
+        page = self.get(path, coins=PAGE)["coins"]
+        listed = list(page)
+        while len(page) == PAGE:
+            page = self.get(path, coins=PAGE, skip=len(listed))["coins"]
+            listed += page
+        usable = [coin for coin in listed if coin["mature"] and not coin["spent_by_pending"]]
+        # A payment between two pages can move a coin from one to the next.
+        return list(dict.fromkeys(Coin(one["tx"], one["index"], one["amount"]) for one in usable))
 
     def pay(self, wallet: Wallet, to: Address, amount: int, fee: int | None = None) -> str:
-        """Pays `amount` base units, and returns the payment's id. The payment then waits for a block."""
+        """Pays `amount` base units, and returns the payment's id. It then waits for a block.
+
+        If an error has the attribute `payment`, the node may have that payment: `submit` it again,
+        because another `pay` could pay twice.
+        """
         chain = self.status()["chain"]
         fee = chain["fee_min"] if fee is None else fee
         for _ in range(ATTEMPTS):
-            payment = wallet.pay(chain["id"], choose(self.coins(wallet.address), amount + fee), to, amount, fee)
+            spent = choose(self.coins(wallet.address), amount + fee)
+            payment = wallet.pay(chain["id"], spent, to, amount, fee)
+            request = _payment_request("/v1/transactions", payment)
             try:
-                if not self.send("POST", "/v1/transactions", {"transaction": payment.transaction})["known"]:
+                # A known payment is somebody else's equal one, unless an earlier attempt arrived.
+                if not self._submit(request)["known"] or request.is_in_doubt:
                     return payment.id
-            except ApiError as error:
-                if error.code not in ("tx_conflict", "tx_missing_coin"):
+            except Exception as error:
+                if request.is_in_doubt:
+                    vars(error)["payment"] = payment
+                    raise
+                code = error.code if isinstance(error, ApiError) else None
+                if code not in ("tx_conflict", "tx_missing_coin"):
                     raise
         raise ApiError(409, "tx_conflict", f"other payments took the chosen coins {ATTEMPTS} times")
 
     def submit(self, payment: Payment) -> str:
         """Submits a payment and returns its id. The node has it on its disk then."""
-        return str(self.send("POST", "/v1/transactions", {"transaction": payment.transaction})["id"])
+        return str(self._submit(_payment_request("/v1/transactions", payment))["id"])
+
+    def _submit(self, request: Request) -> Any:
+        answer = self._transport.call(request)
+        self._acknowledged.append(answer["id"])
+        return answer
 
     def check(self, payment: Payment) -> dict[str, Any]:
         """Whether the node would accept a payment (`accepted`), and why not (`reason`)."""
-        answer: dict[str, Any] = self.send("POST", "/v1/transactions/check", {"transaction": payment.transaction})
+        request = _payment_request("/v1/transactions/check", payment)
+        answer: dict[str, Any] = self._transport.call(request)
         return answer
 
     def transaction(self, id: str) -> dict[str, Any]:
         """The status, the confirmations and the content of a transaction."""
-        answer: dict[str, Any] = self.get(f"/v1/transactions/{id}")
+        answer: dict[str, Any] = self.get(f"/v1/transactions/{_segment(id)}")
         return answer
 
-    def history(self, address: Address) -> Iterator[dict[str, Any]]:
-        """The transactions of an address, newest first."""
+    def history(self, address: Address, *, partial: bool = False) -> Iterator[dict[str, Any]]:
+        """The transactions of an address, newest first.
+
+        If the node has pruned blocks, the list ends with the `ApiError` `pruned`, unless a
+        `partial` one is enough.
+        """
         before = None
         while True:
-            page = self.get(f"/v1/addresses/{address}/transactions", before=before)
+            page = self.get(f"/v1/addresses/{_segment(address)}/transactions", before=before)
             yield from page["transactions"]
             before = page.get("next")
             if before is None:
-                return
+                break
+        if "pruned_up_to" in page and not partial:
+            message = f"the list lacks the blocks up to {page['pruned_up_to']}, which are pruned"
+            hint = "ask a peer that runs without `prune`, or pass partial=True"
+            raise ApiError(410, "pruned", message, hint)
 
     def wait(self, id: str, confirmations: int = 1, timeout: float = 60) -> dict[str, Any]:
-        """Waits for the confirmations of a payment, and returns the transaction."""
+        """Waits for the confirmations of a payment, and returns the transaction.
+
+        The payment may still be on its way, and the node may restart. Raises `ApiError` if the
+        payment is lost: `tx_conflict` if another one spends its coins, and `unknown_transaction`
+        if the node has dropped it. Raises `TimeoutError` after `timeout` seconds.
+        """
+        request = Request("GET", f"/v1/transactions/{_segment(id)}", is_idempotent=True)
+        is_acknowledged = id in self._acknowledged
         deadline = time.monotonic() + timeout
+        seen_at = time.monotonic() if is_acknowledged else None
+        failure: Exception
         while True:
-            info = self.transaction(id)
-            if info["confirmations"] >= confirmations:
-                return info
-            if time.monotonic() > deadline:
-                raise TimeoutError(f"{id} has {info['confirmations']} of {confirmations} confirmations")
-            time.sleep(0.02)
-
-    def events(self, after: str | int | None = None, address: Address | None = None) -> Iterator[dict[str, Any]]:
-        """The blocks that join (`connected`) and leave (`disconnected`) the chain since the block `after`, and then
-        the new ones. Goes on after interruptions, without gaps."""
-        return self._events(self.status()["tip"] if after is None else after, address)
-
-    def _events(self, last: str | int, address: Address | None) -> Iterator[dict[str, Any]]:
-        while True:
-            query = {"after": last} | ({"address": address} if address else {})
-            connection = http.client.HTTPConnection(self._host, timeout=None)
             try:
-                connection.request("GET", f"/v1/events?{urlencode(query)}")
-                response = connection.getresponse()
-                if response.status != 200:
-                    _parse(response.status, response.read())
-                for line in response:
-                    name, _, value = line.decode().strip().partition(":")
-                    if name == "id":
-                        last = value.strip()
-                    elif name == "data":
-                        yield json.loads(value)
-            except (http.client.HTTPException, OSError):
-                time.sleep(0.1)
-            finally:
-                connection.close()
+                time_left = max(deadline - time.monotonic(), LOOKUP_TIME_MIN)
+                info: dict[str, Any] = self._transport.call(request, time_left)
+            except ApiError as error:
+                failure = error
+                if error.code == "unknown_transaction" and seen_at is not None:
+                    message = f"the node had the payment {id}, but has dropped it"
+                    hint = "another payment may have replaced it, or a snapshot was restored"
+                    failure = ApiError(error.status, error.code, message, hint)
+                    if self._stays_dropped(time.monotonic() - seen_at, is_acknowledged):
+                        raise failure from None
+                elif error.code in ("unknown_transaction", "unread"):
+                    message = f"{id} has 0 of {confirmations} confirmations: {error}"
+                    failure = NotArrivedError(error.status, error.code, message)
+                elif not is_temporary(error):
+                    raise
+            except CONNECTION_ERRORS as error:
+                failure = error
+            else:
+                if info.get("status") == "conflicted":
+                    raise ApiError(409, "tx_conflict", f"another payment spends a coin of {id}")
+                if info["confirmations"] >= confirmations:
+                    return info
+                seen_at = time.monotonic()
+                message = f"{id} has {info['confirmations']} of {confirmations} confirmations"
+                failure = TimeoutError(message)
+            if time.monotonic() >= deadline:
+                raise failure
+            time.sleep(POLL_INTERVAL)
+
+    def _stays_dropped(self, gone_for: float, is_acknowledged: bool) -> bool:
+        """Whether a payment that the node had `gone_for` seconds ago will not come back."""
+        if gone_for < DROPPED_AFTER:
+            return False
+        if is_acknowledged:
+            return True
+        # A restart loses the payments of other peers, until these offer them again.
+        try:
+            request = Request("GET", "/v1/status", is_idempotent=True)
+            uptime: float = self._transport.call(request, LOOKUP_TIME_MIN)["uptime_ms"] / 1000
+        except (ApiError, *CONNECTION_ERRORS):
+            return False
+        return uptime > min(gone_for, OFFERED_WITHIN)
+
+    def events(
+        self, after: str | int | None = None, address: Address | None = None
+    ) -> Iterator[dict[str, Any]]:
+        """The blocks that join (`connected`) and leave (`disconnected`) the chain since the block
+        `after`, and then the new ones. Goes on after interruptions, without gaps."""
+        last = self.status()["tip"] if after is None else str(after)
+        return follow(self._transport, last, address)
 
     def mine(self, blocks: int = 1, to: Address | None = None) -> list[Block]:
         """Makes blocks at once, on a network that was created with `--mine`."""
         request: dict[str, Any] = {"blocks": blocks} | ({"to": to} if to else {})
-        return [Block(block["id"], block["height"]) for block in self.send("POST", "/v1/mine", request)["blocks"]]
+        return _blocks(self.send("POST", "/v1/mine", request))
 
     def reorganise(self, depth: int, payment: Payment | None = None) -> list[Block]:
-        """Replaces the last `depth` blocks by a longer branch. Their payments wait for a block again, unless `payment`
-        spends the same coins. With proof of stake, call a node that has made none of these blocks."""
+        """Replaces the last `depth` blocks by a longer branch. Their payments wait for a block
+        again, unless `payment` spends the same coins. With proof of stake, call a node that has
+        made none of these blocks."""
         parent = self.get(f"/v1/blocks/{self.height() - depth}")["id"]
         payments = [payment.transaction] if payment else []
         request = {"blocks": depth + 1, "parent": parent, "payments": payments}
-        return [Block(block["id"], block["height"]) for block in self.send("POST", "/v1/mine", request)["blocks"]]
+        return _blocks(self.send("POST", "/v1/mine", request))
 
 
-def _parse(status: int, content: bytes) -> Any:
-    answer = json.loads(content)
-    if status >= 400:
-        error = answer["error"]
-        raise ApiError(status, error["code"], error["message"], error.get("hint"))
-    return answer
+def _blocks(answer: dict[str, Any]) -> list[Block]:
+    return [Block(block["id"], block["height"]) for block in answer["blocks"]]
+
+
+def _payment_request(path: str, payment: Payment) -> Request:
+    body = json.dumps({"transaction": payment.transaction})
+    return Request("POST", path, body, is_idempotent=True)
+
+
+def _segment(text: str) -> str:
+    """Keeps a caller's text inside one segment of a path."""
+    return quote(str(text), safe="")

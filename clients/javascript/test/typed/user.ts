@@ -1,5 +1,5 @@
 /** A program that `scripts/clients-test` compiles against the installed package. */
-import { Network, coins } from "synod-client";
+import { Network, Node, coins } from "synod-client";
 
 export async function pay(network: Network): Promise<string> {
   const [alice, bob] = [network.wallet("alice"), network.wallet("bob")];
@@ -7,3 +7,7 @@ export async function pay(network: Network): Promise<string> {
   await network.node.pay(alice, bob.address, 12.5);
   return network.node.pay(alice, bob.address, coins("12.5"));
 }
+
+export const connect = (token: string) => new Node("127.0.0.1:8001", { token, timeoutMs: 5000 });
+
+export const copy = (network: Network) => Network.start({ copyOf: network.dir });

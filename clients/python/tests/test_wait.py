@@ -1,0 +1,60 @@
+"""Tests that `wait` tells late payments from lost ones."""
+
+import pytest
+from conftest import Mock
+
+from synod_client import ApiError, Network, Node, coins
+from synod_client import node as node_module
+
+UNKNOWN = Mock.refusal(404, "unknown_transaction")
+PENDING = Mock.answer({"status": "pending", "confirmations": 0})
+CONFIRMED = Mock.answer({"status": "confirmed", "confirmations": 1})
+
+
+def test_a_late_payment_is_awaited(mock: Mock) -> None:
+    unread = Mock.refusal(404, "unread")
+    mock.play(UNKNOWN, unread, PENDING, b"", b"", b"", Mock.refusal(503, "unsettled"), CONFIRMED)
+    assert Node(mock.address).wait("aa")["confirmations"] == 1
+
+
+def test_the_time_ends(mock: Mock) -> None:
+    node = Node(mock.address, timeout=3600)
+    for answer in (PENDING, Mock.SILENCE, UNKNOWN):
+        mock.play(answer)
+        with pytest.raises(TimeoutError) as error:
+            node.wait("aa", timeout=0)
+    assert isinstance(error.value, ApiError)
+    assert error.value.code == "unknown_transaction"
+
+
+def test_a_dropped_payment_is_awaited_only_after_a_restart(
+    mock: Mock, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(node_module, "DROPPED_AFTER", 0)
+    mock.play(PENDING, UNKNOWN, Mock.answer({"uptime_ms": 1}), CONFIRMED)
+    assert Node(mock.address).wait("aa")["confirmations"] == 1
+    mock.play(PENDING, UNKNOWN, Mock.answer({"uptime_ms": 60_000}), CONFIRMED)
+    with pytest.raises(ApiError, match="has dropped it"):
+        Node(mock.address).wait("aa")
+
+
+@pytest.mark.synod(nodes=2, mine="payments")
+def test_a_payment_is_awaited_at_another_peer_until_it_is_replaced(synod_network: Network) -> None:
+    first, second = synod_network.nodes
+    synod_network.synod("fault", "delay", "all", "200ms")
+    payment = first.pay(synod_network.wallet("alice"), synod_network.wallet("bob").address, 5)
+    second.wait(payment)
+    synod_network.synod("reorg", "--depth", 1, "--replace", payment)
+    for node in (first, second):
+        with pytest.raises(ApiError) as error:
+            node.wait(payment, timeout=3600)
+        assert error.value.code == "tx_conflict"
+
+
+def test_a_payment_that_a_snapshot_lacks_is_lost(synod_network: Network) -> None:
+    node, alice = synod_network.node, synod_network.wallet("alice")
+    synod_network.synod("snapshot", "save", "start")
+    payment = node.pay(alice, alice.address, coins(1))
+    synod_network.synod("snapshot", "revert", "start")
+    with pytest.raises(ApiError, match="has dropped it"):
+        node.wait(payment, timeout=3600)
