@@ -14,6 +14,7 @@ mod definition;
 pub mod diff;
 pub mod effort;
 mod error;
+pub mod escape;
 pub mod folder;
 pub mod grid;
 pub mod knee;

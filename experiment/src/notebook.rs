@@ -4,6 +4,7 @@
 
 use serde_json::{Value, json};
 
+use crate::escape::markdown;
 use crate::summary::Summary;
 
 /// Renders the notebook as JSON in nbformat 4.5. Texts from the summary cannot add markup or code:
@@ -12,7 +13,7 @@ pub fn render_notebook(summary: &Summary) -> String {
     let mut cells = vec![
         prose(
             "about",
-            &format!("# {}\n\n{}\n\n{READING}", plain(&summary.name), plain(&summary.about)),
+            &format!("# {}\n\n{}\n\n{READING}", markdown(&summary.name), markdown(&summary.about)),
         ),
         code("load", LOAD),
         code("means", MEANS),
@@ -59,22 +60,6 @@ fn code(id: &str, text: &str) -> Value {
     })
 }
 
-/// Escapes a text for Markdown and HTML, and puts it on one line. A leading dash is not escaped and
-/// makes a list item.
-fn plain(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for letter in text.chars() {
-        match letter {
-            '&' => escaped.push_str("&amp;"),
-            '<' => escaped.push_str("&lt;"),
-            letter if letter.is_control() => escaped.push(' '),
-            letter if "\\`*_{}[]()#+!|>~$".contains(letter) => escaped.extend(['\\', letter]),
-            letter => escaped.push(letter),
-        }
-    }
-    escaped
-}
-
 /// A Python string literal. This is a JSON string, in which `serde_json` only writes escapes that
 /// Python has too.
 fn quoted(text: &str) -> String {
@@ -96,6 +81,11 @@ summary = json.loads(Path(\"summary.json\").read_text(encoding=\"utf-8\"))
 axes = [axis[\"name\"] for axis in summary[\"axes\"]]
 metrics = [metric[\"name\"] for metric in summary[\"metrics\"]]
 records = pd.read_csv(\"records.csv\", keep_default_na=False, na_values=[\"\"])
+# An apostrophe keeps spreadsheets from taking a label for a formula.
+records = records.rename(columns=lambda name: name.removeprefix(\"'\"))
+for axis in axes:
+    records[axis] = records[axis].map(lambda label: label.removeprefix(\"'\") if \
+                    isinstance(label, str) else label)
 records";
 
 const MEANS: &str = "means = records.groupby(axes, sort=False, dropna=False)[metrics].mean() if \
@@ -191,7 +181,7 @@ mod tests {
     fn names_with_special_characters_are_escaped() {
         let notebook = parsed(&hostile());
         let about = notebook["cells"][0]["source"].as_str().expect("the source is a string");
-        let escaped = r#"# sample&lt;/script\>&lt;img src=x onerror=alert\(1\)\>&amp;"'\\ \{\{"#;
+        let escaped = r#"# sample&lt;/script&gt;&lt;img src=x onerror=alert(1)&gt;&amp;"'\\ {{"#;
         assert!(about.starts_with(escaped));
         assert!(!about.contains("<img"));
         let plot = notebook["cells"][4]["source"].as_str().expect("the source is a string");

@@ -1,20 +1,25 @@
 //! Plots as SVG and PDF: measured points with confidence intervals, and lines. They are as wide as
-//! a column of a paper, and their series differ in shape as well as in colour.
+//! a column of a paper, and their series differ in markers and dashes as well as in colour.
 
+mod font;
 mod pdf;
 mod scale;
+mod style;
+
+use std::collections::BTreeSet;
 
 use plotters::chart::ChartBuilder;
 use plotters::coord::Shift;
 use plotters::drawing::{DrawingArea, DrawingAreaErrorKind, IntoDrawingArea};
-use plotters::element::{Circle, PathElement, Polygon, Text};
-use plotters::series::{DashedLineSeries, LineSeries};
+use plotters::element::{PathElement, Text};
+use plotters::series::DashedLineSeries;
 use plotters::style::{BLACK, Color, RGBColor, WHITE};
-use plotters_backend::DrawingBackend;
+use plotters_backend::{BackendCoord, DrawingBackend};
 use plotters_svg::SVGBackend;
 
 use self::pdf::PdfBackend;
 use self::scale::Scale;
+use crate::{Summary, escape, summary_plots};
 
 /// The width of a plot on paper: a column of the ACM's or the IEEE's format.
 const WIDTH_MM: f64 = 85.0;
@@ -24,16 +29,10 @@ const SIZE: (i32, i32) = (1_020, 640);
 const FONT: (&str, i32) = ("Helvetica, Arial, sans-serif", 42);
 /// The height of a line of the title or the legend.
 const LINE: i32 = 42;
-/// The colours of Okabe and Ito, which people with colour blindness can tell apart.
-const COLOURS: [RGBColor; 7] = [
-    RGBColor(0, 114, 178),
-    RGBColor(213, 94, 0),
-    RGBColor(0, 158, 115),
-    RGBColor(204, 121, 167),
-    RGBColor(230, 159, 0),
-    RGBColor(86, 180, 233),
-    RGBColor(0, 0, 0),
-];
+/// The width of the marker and the piece of line before a name in the legend.
+const SAMPLE: i32 = 96;
+/// A warning names at most this many letters.
+const LETTERS_NAMED_MAX: usize = 12;
 
 type Drawn<B> = Result<(), DrawingAreaErrorKind<<B as DrawingBackend>::ErrorType>>;
 
@@ -85,9 +84,10 @@ pub struct Plot {
 impl Plot {
     /// Renders the plot as SVG.
     pub fn svg(&self) -> String {
+        let plot = self.escaped();
         let mut text = String::new();
-        let (width, height) = self.size();
-        self.draw(&SVGBackend::with_string(&mut text, (width, height)).into_drawing_area())
+        let (width, height) = plot.size();
+        plot.draw(&SVGBackend::with_string(&mut text, (width, height)).into_drawing_area())
             .expect("a string can be written");
         let on_paper = format!(
             "width=\"{WIDTH_MM}mm\" height=\"{:.1}mm\"",
@@ -98,17 +98,36 @@ impl Plot {
 
     /// Renders the plot as PDF.
     pub fn pdf(&self) -> Vec<u8> {
+        let plot = self.escaped();
         let mut bytes = Vec::new();
-        self.draw(&PdfBackend::new(&mut bytes, self.size(), WIDTH_MM).into_drawing_area())
+        plot.draw(&PdfBackend::new(&mut bytes, plot.size(), WIDTH_MM).into_drawing_area())
             .expect("memory can be written");
         bytes
     }
 
     /// Renders the plot as PDF if the file's name ends in `.pdf`, and otherwise as SVG.
     pub fn for_file(&self, path: &std::path::Path) -> Vec<u8> {
-        let is_pdf =
-            path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("pdf"));
-        if is_pdf { self.pdf() } else { self.svg().into_bytes() }
+        if is_pdf(path) { self.pdf() } else { self.svg().into_bytes() }
+    }
+
+    /// A warning if [`Self::for_file`] cannot draw all letters.
+    pub fn warning_for_file(&self, path: &std::path::Path) -> Option<String> {
+        letters_warning(std::slice::from_ref(self)).filter(|_| is_pdf(path))
+    }
+
+    /// The plot with its control characters made visible. plotters escapes the markup of SVG.
+    fn escaped(&self) -> Self {
+        let mut plot = self.clone();
+        plot.texts().for_each(|text| *text = escape::line(text).into_owned());
+        plot
+    }
+
+    fn texts(&mut self) -> impl Iterator<Item = &mut String> {
+        let names = self.series.iter_mut().map(|series| &mut series.name);
+        [&mut self.title, &mut self.x, &mut self.y]
+            .into_iter()
+            .chain(names)
+            .chain(&mut self.categories)
     }
 
     fn size(&self) -> (u32, u32) {
@@ -116,52 +135,52 @@ impl Plot {
     }
 
     fn header_height(&self) -> i32 {
-        let legend_lines = self.legend().last().map_or(0, |(_, line)| line + 1);
+        let legend_lines = self.legend().last().map_or(0, LegendEntry::next_line);
         (self.title_lines().len() as i32 + legend_lines) * LINE + LINE / 3
     }
 
     fn title_lines(&self) -> Vec<String> {
-        let mut lines: Vec<String> = Vec::new();
-        for word in self.title.split_whitespace() {
-            // A browser without Helvetica may draw a font that is an eighth wider.
-            match lines
-                .last_mut()
-                .filter(|line| text_width(line) + text_width(word) < SIZE.0 * 5 / 6)
-            {
-                Some(line) => *line += &format!(" {word}"),
-                None => lines.push(word.to_owned()),
-            }
-        }
-        lines
+        // A browser without Helvetica may draw a font that is an eighth wider.
+        wrap(&self.title, SIZE.0 * 7 / 8)
     }
 
-    /// The horizontal position and the line of each series in the legend. Series without a name
-    /// have none.
-    fn legend(&self) -> Vec<(i32, i32)> {
+    /// The entry of each series in the legend. Series without a name have none.
+    fn legend(&self) -> Vec<LegendEntry> {
+        let mut entries: Vec<LegendEntry> = Vec::new();
         let mut left = 0;
-        let mut line = 0;
-        let place = |series: &Series| {
-            let width = text_width(&series.name) + 2 * LINE;
-            if left > 0 && left + width > SIZE.0 {
-                left = 0;
-                line += 1;
-            }
+        for series in self.series.iter().take_while(|series| !series.name.is_empty()) {
+            let width = SAMPLE + text_width(&series.name) * 9 / 8 + LINE / 2;
+            let line = match entries.last() {
+                Some(last) if left + width > SIZE.0 => {
+                    left = 0;
+                    last.next_line()
+                }
+                Some(last) => last.line,
+                None => 0,
+            };
+            let name = wrap(&series.name, (SIZE.0 - SAMPLE) * 8 / 9);
+            entries.push(LegendEntry { left, line, name });
             left += width;
-            (left - width, line)
-        };
-        self.series.iter().take_while(|series| !series.name.is_empty()).map(place).collect()
+        }
+        entries
     }
 
     fn draw<B: DrawingBackend>(&self, root: &DrawingArea<B, Shift>) -> Drawn<B> {
         root.fill(&WHITE)?;
         let title = self.title_lines();
-        for (line, text) in (0..).zip(&title) {
-            root.draw(&Text::new(text.as_str(), (10, 10 + line * LINE), FONT))?;
-        }
-        for (index, (left, line)) in self.legend().into_iter().enumerate() {
+        draw_lines(root, &title, (10, 10))?;
+        for (index, LegendEntry { left, line, name }) in self.legend().into_iter().enumerate() {
             let top = 10 + (title.len() as i32 + line) * LINE;
-            draw_marker(root, index, (left + 24, top + 14))?;
-            root.draw(&Text::new(self.series[index].name.as_str(), (left + 48, top), FONT))?;
+            let middle = top + 14;
+            if !self.series[index].line.is_empty() {
+                style::draw_line(
+                    root,
+                    index,
+                    vec![(left + 10, middle), (left + SAMPLE - 10, middle)],
+                )?;
+            }
+            style::draw_marker(root, index, (left + SAMPLE - 22, middle))?;
+            draw_lines(root, &name, (left + SAMPLE, top))?;
         }
         self.draw_chart(root)?;
         root.present()
@@ -190,30 +209,43 @@ impl Plot {
                 [(x, y_min), (x, y_max)],
                 12,
                 10,
-                colour(index).stroke_width(3),
+                style::stroke(index),
             ))?;
         }
-        for (index, series) in self.series.iter().enumerate() {
-            let stroke = colour(index).stroke_width(3);
+        for index in style::drawing_order(self.series.len()) {
             // Parts of a line below the plotted range are left out.
-            chart.draw_series(LineSeries::new(
-                series.line.iter().copied().filter(|(_, y)| *y >= y_min),
-                stroke,
-            ))?;
+            let line = self.series[index].line.iter().filter(|(_, y)| *y >= y_min);
+            style::draw_line(root, index, line.map(|at| chart.backend_coord(at)).collect())?;
+        }
+        self.draw_points(root, |x, y| chart.backend_coord(&(x, y.clamp(y_min, y_max))))
+    }
+
+    /// Draws the points with their intervals. `position` says where values lie in the drawing.
+    fn draw_points<B: DrawingBackend>(
+        &self,
+        root: &DrawingArea<B, Shift>,
+        position: impl Fn(f64, f64) -> BackendCoord,
+    ) -> Drawn<B> {
+        let count = self.series.len() as f64;
+        let mut markers = Vec::new();
+        let mut intervals = Vec::new();
+        for (index, series) in self.series.iter().enumerate() {
+            // Points of the same category stand side by side.
+            let shift = (index as f64 - (count - 1.0) / 2.0) * 0.5 / count;
             for point in &series.points {
-                // Points of the same category stand side by side.
-                let shift = (index as f64 - (self.series.len() - 1) as f64 / 2.0) * 0.5
-                    / self.series.len() as f64;
                 let x = point.x + if self.categories.is_empty() { 0.0 } else { shift };
-                let at = |y: f64| chart.backend_coord(&(x, y.clamp(y_min, y_max)));
-                let low = at(point.low);
-                let high = at(point.high);
-                let cap = |(x, y): (i32, i32)| [(x - 8, y), (x + 8, y)];
-                for path in [[low, high], cap(low), cap(high)] {
-                    root.draw(&PathElement::new(path, stroke))?;
-                }
-                draw_marker(root, index, at(point.y))?;
+                markers.push((index, position(x, point.y)));
+                intervals.push([point.low, point.high].map(|y| position(x, y).1));
             }
+        }
+        let shifts = style::dodge(&markers);
+        for (((index, (x, y)), ends), shift) in markers.into_iter().zip(intervals).zip(shifts) {
+            let x = x + shift;
+            let cap = |y: i32| [(x - 8, y), (x + 8, y)];
+            for path in [ends.map(|y| (x, y)), cap(ends[0]), cap(ends[1])] {
+                root.draw(&PathElement::new(path, style::stroke(index)))?;
+            }
+            style::draw_marker(root, index, (x, y))?;
         }
         Ok(())
     }
@@ -240,29 +272,87 @@ impl Plot {
     }
 }
 
-fn colour(series: usize) -> RGBColor {
-    COLOURS[series % COLOURS.len()]
+/// A warning if the PDF files of an experiment's figures cannot show all their letters.
+pub fn figures_warning(summary: &Summary) -> Option<String> {
+    letters_warning(&summary_plots::figures(summary))
 }
 
-/// Draws a disc, a square, a triangle or a diamond.
-fn draw_marker<B: DrawingBackend>(
+fn letters_warning(plots: &[Plot]) -> Option<String> {
+    let mut missing = BTreeSet::new();
+    for mut plot in plots.iter().map(Plot::escaped) {
+        missing.extend(plot.texts().flat_map(|text| text.chars()).filter(|it| !font::has(*it)));
+    }
+    let mut named: Vec<String> =
+        missing.iter().take(LETTERS_NAMED_MAX).map(char::to_string).collect();
+    if missing.len() > LETTERS_NAMED_MAX {
+        named.push(format!("and {} more", missing.len() - LETTERS_NAMED_MAX));
+    }
+    (!missing.is_empty()).then(|| {
+        format!(
+            "the font of PDF plots has Latin, Greek and Cyrillic letters, and cannot show {}; use \
+             the plots as SVG, or change these names",
+            named.join(" ")
+        )
+    })
+}
+
+fn is_pdf(path: &std::path::Path) -> bool {
+    path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("pdf"))
+}
+
+/// Where the legend names a series.
+struct LegendEntry {
+    left: i32,
+    line: i32,
+    /// The name, in several lines if it is wider than the plot.
+    name: Vec<String>,
+}
+
+impl LegendEntry {
+    fn next_line(&self) -> i32 {
+        self.line + self.name.len().max(1) as i32
+    }
+}
+
+fn draw_lines<B: DrawingBackend>(
     root: &DrawingArea<B, Shift>,
-    series: usize,
-    (x, y): (i32, i32),
+    lines: &[String],
+    (left, top): BackendCoord,
 ) -> Drawn<B> {
-    let corners: &[(i32, i32)] = match series % 4 {
-        0 => return root.draw(&Circle::new((x, y), 9, colour(series).filled())),
-        1 => &[(-8, -8), (8, -8), (8, 8), (-8, 8)],
-        2 => &[(0, -12), (11, 8), (-11, 8)],
-        _ => &[(0, -12), (12, 0), (0, 12), (-12, 0)],
-    };
-    let corners: Vec<_> = corners.iter().map(|(right, down)| (x + right, y + down)).collect();
-    root.draw(&Polygon::new(corners, colour(series).filled()))
+    (0..).zip(lines).try_for_each(|(line, text)| {
+        root.draw(&Text::new(text.as_str(), (left, top + line * LINE), FONT))
+    })
+}
+
+/// Breaks a text between words, and within those that are wider than a line. Some scripts have no
+/// spaces.
+fn wrap(text: &str, width: i32) -> Vec<String> {
+    let mut lines = Vec::new();
+    let mut line = String::new();
+    for word in text.split_whitespace() {
+        if !line.is_empty() {
+            if text_width(&format!("{line} {word}")) > width {
+                lines.push(std::mem::take(&mut line));
+            } else {
+                line.push(' ');
+            }
+        }
+        for letter in word.chars() {
+            line.push(letter);
+            if text_width(&line) > width {
+                line.pop();
+                lines.push(std::mem::replace(&mut line, letter.to_string()));
+            }
+        }
+    }
+    lines.extend((!line.is_empty()).then_some(line));
+    lines
 }
 
 /// About the width of a text in [`FONT`].
 fn text_width(text: &str) -> i32 {
-    (pdf::width_in_ems(text) * f64::from(FONT.1) / pdf::SIZE_PER_EM).ceil() as i32
+    let ems: f64 = text.chars().map(font::width_in_ems).sum();
+    (ems * f64::from(FONT.1) / font::SIZE_PER_EM).ceil() as i32
 }
 
 #[cfg(test)]
@@ -329,13 +419,41 @@ mod tests {
     }
 
     #[test]
-    fn a_pdf_has_one_page_of_the_same_width_with_the_texts() {
+    fn a_pdf_has_one_page_of_the_same_width_and_embeds_only_the_letters_that_it_uses() {
         let pdf = String::from_utf8_lossy(&plot(true).pdf()).into_owned();
         assert!(pdf.starts_with("%PDF-") && pdf.trim_end().ends_with("%%EOF"));
-        assert!(
-            pdf.contains("/MediaBox [0 0 240.9") && pdf.contains("(confirmations) Tj"),
-            "{pdf}"
-        );
+        for part in ["/MediaBox [0 0 240.9", "+DejaVuSansCondensed", "/FontFile2", "/ToUnicode"] {
+            assert!(pdf.contains(part), "the PDF must contain {part}");
+        }
+        assert!(pdf.len() < font::file().len() / 10, "{} bytes", pdf.len());
+    }
+
+    #[test]
+    fn a_pdf_warns_of_the_letters_that_it_cannot_show() {
+        let warning = |title: &str, file: &str| {
+            Plot { title: title.into(), ..plot(false) }.warning_for_file(file.as_ref())
+        };
+        assert_eq!(warning("Größe δ сеть 10–20 € \x1b", "a.pdf"), None);
+        assert_eq!(warning("节点", "a.svg"), None);
+        assert!(warning("节点 节", "a.pdf").is_some_and(|text| text.contains("show 点 节;")));
+    }
+
+    #[test]
+    fn long_names_are_broken_into_lines_with_or_without_spaces() {
+        assert_eq!(wrap("one two three", text_width("one two")), ["one two", "three"]);
+        assert_eq!(wrap("a 节点节点节", text_width("节点")), ["a", "节点", "节点", "节"]);
+    }
+
+    #[test]
+    fn series_with_the_same_values_can_all_be_seen() {
+        let series = plot(false).series.remove(0);
+        let svg = Plot { series: vec![series; 7], ..plot(false) }.svg();
+        // The first and the last series have discs: one in the legend, and one at each point.
+        let centres: BTreeSet<&str> =
+            svg.split("<circle").skip(1).filter_map(|disc| disc.split(" r=").next()).collect();
+        assert_eq!(centres.len(), 6, "{centres:?}");
+        let strokes = |colour: &str| svg.matches(&format!("stroke=\"{colour}\"")).count();
+        assert!(strokes("#D55E00") > strokes("#0072B2") + 10, "the second line must be dashed");
     }
 
     #[test]

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::io;
 use std::os::unix::process::CommandExt as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, Output};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::sleep;
@@ -17,11 +17,11 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
-use crate::ExperimentError;
 use crate::folder::ExperimentFolder;
 use crate::pool::{PlannedRun, Progress};
 use crate::record::RunOutcome;
 use crate::summary::{Platform, RunFailure};
+use crate::{ExperimentError, escape};
 
 /// Access to a cluster with Slurm.
 #[derive(Clone, Debug)]
@@ -123,10 +123,12 @@ impl SlurmCluster {
             return Ok(None);
         }
         folder.create_dir(LOGS)?;
+        // Not every `sh` reads the quotes around control characters.
         let script = format!(
-            "#!/bin/sh\nexec {} run --resume {} --part \"$SLURM_ARRAY_TASK_ID/{tasks}\" --jobs 1\n",
-            quoted(&self.program),
-            quoted(&path)
+            "#!/usr/bin/env bash\nexec {} run --resume {} --part \
+             \"$SLURM_ARRAY_TASK_ID/{tasks}\" --jobs 1\n",
+            escape::shell(&self.program),
+            escape::shell(&path)
         );
         folder.write(SCRIPT, script.as_bytes())?;
         let at_once = self.tasks_at_once_max.map_or_else(String::new, |count| format!("%{count}"));
@@ -348,11 +350,6 @@ fn ranges(numbers: &BTreeSet<usize>) -> String {
         if first == last { first.to_string() } else { format!("{first}-{last}") }
     };
     ranges.iter().map(range).collect::<Vec<_>>().join(",")
-}
-
-/// A path as a single word for a shell.
-fn quoted(path: &Path) -> String {
-    format!("'{}'", path.display().to_string().replace('\'', "'\\''"))
 }
 
 /// The default of [`SlurmCluster::tasks_max`].

@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use serde_json::{Value, json};
 
 use crate::config::AxisConfig;
+use crate::escape;
 use crate::folder::Results;
 use crate::summary::{Estimate, Metric, Platform, Summary};
 
@@ -127,17 +128,17 @@ pub fn costs(results: &Results) -> String {
 /// A summary in Markdown: the metrics of each cell, what they measure, their growth, and the failed
 /// runs. `show` names the metrics to include; if it is empty, all are included.
 pub fn markdown(summary: &Summary, show: &[String]) -> String {
-    let mut text = format!("# {}\n\n", summary.name);
+    let mut text = format!("# {}\n\n", escape::markdown(&summary.name));
     let mut add = |line: &str| writeln!(text, "{line}").expect(WRITE_TO_STRING);
     if !summary.about.is_empty() {
-        add(&format!("{}\n", summary.about));
+        add(&format!("{}\n", escape::markdown(&summary.about)));
     }
     summary
         .answer
         .verdict
         .iter()
         .chain(&summary.answer.notes)
-        .for_each(|paragraph| add(&format!("{paragraph}\n")));
+        .for_each(|paragraph| add(&format!("{}\n", escape::markdown(paragraph))));
     let place = match summary.place {
         Platform::Real => "with real processes on one computer",
         Platform::Simulated => "in the simulator",
@@ -156,7 +157,7 @@ pub fn markdown(summary: &Summary, show: &[String]) -> String {
     let header = summary
         .axes
         .iter()
-        .map(|axis| axis.name.clone())
+        .map(|axis| escape::markdown(&axis.name))
         .chain(metrics.iter().map(|metric| title(metric)));
     add(&row(header.collect()));
     add(&row(summary
@@ -169,11 +170,12 @@ pub fn markdown(summary: &Summary, show: &[String]) -> String {
         let figures = metrics.iter().map(|metric| {
             cell.figures.get(&metric.name).map_or_else(|| "–".to_owned(), format_estimate)
         });
-        add(&row(cell.values.iter().cloned().chain(figures).collect()));
+        let labels = cell.values.iter().map(|label| escape::markdown(label));
+        add(&row(labels.chain(figures).collect()));
     }
     add("");
     for metric in &metrics {
-        add(&format!("- **{}**: {}.", title(metric), metric.about));
+        add(&format!("- **{}**: {}.", title(metric), escape::markdown(&metric.about)));
     }
     let growths: Vec<_> = summary
         .growths
@@ -198,32 +200,31 @@ pub fn markdown(summary: &Summary, show: &[String]) -> String {
                 &interval,
                 &theory,
             ];
-            add(&row(line.map(Clone::clone).to_vec()));
+            add(&row(line.map(|cell| escape::markdown(cell)).to_vec()));
         }
     }
     add("\n## Assumptions\n");
     for (topic, text) in &summary.answer.assumptions {
-        add(&format!("- **{topic}**: {}", text.replace('\n', " ")));
+        add(&format!("- **{}**: {}", escape::markdown(topic), escape::markdown(text)));
     }
     if !summary.failures.is_empty() {
         add("\n## Failed runs\n");
         for failure in &summary.failures {
-            add(&format!(
-                "- {}, seed {}: {}",
-                failure.cell.join(", "),
-                failure.seed,
-                failure.reason
-            ));
+            let cell = failure.cell.join(", ");
+            let item = format!("{cell}, seed {}: {}", failure.seed, failure.reason);
+            add(&format!("- {}", escape::markdown(&item)));
         }
     }
     text
 }
 
+/// The name and unit of a metric in Markdown.
 fn title(metric: &Metric) -> String {
+    let name = escape::markdown(&metric.name);
     if metric.unit.is_empty() {
-        metric.name.clone()
+        name
     } else {
-        format!("{} [{}]", metric.name, metric.unit)
+        format!("{name} [{}]", escape::markdown(&metric.unit))
     }
 }
 
@@ -257,15 +258,16 @@ fn axes(results: &Results) -> impl Iterator<Item = String> + '_ {
     results.experiment.axes.iter().map(|axis| axis.name.clone())
 }
 
+/// A row of a table, from cells in Markdown.
 fn row(cells: Vec<String>) -> String {
-    let cells: Vec<String> = cells.iter().map(|cell| cell.replace('|', "\\|")).collect();
     format!("| {} |", cells.join(" | "))
 }
 
 fn csv(header: Vec<String>, rows: impl Iterator<Item = Vec<String>>) -> String {
     let mut writer = csv::Writer::from_writer(Vec::new());
     for line in std::iter::once(header).chain(rows) {
-        writer.write_record(line).expect("writing to memory does not fail");
+        let cells = line.iter().map(|cell| escape::csv(cell).into_owned());
+        writer.write_record(cells).expect("writing to memory does not fail");
     }
     let bytes = writer.into_inner().expect("writing to memory does not fail");
     String::from_utf8(bytes).expect("all fields are UTF-8")

@@ -37,12 +37,13 @@ mod wallet;
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use clap::error::ErrorKind;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use synod_experiment::escape;
 
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::shell::{Color, Shell, error_value, pretty, unwritten, write_line};
+use crate::shell::{Color, Shell, error_value, pretty, unwritten, write_line, write_remark};
 use context::Context;
 use signals::unless_interrupted;
 
@@ -74,6 +75,7 @@ struct Global {
         long,
         global = true,
         env = "SYNOD_DIR",
+        hide_env_values = true,
         default_value = ".synod/net",
         value_name = "DIR"
     )]
@@ -230,7 +232,7 @@ pub fn run(arguments: impl IntoIterator<Item = OsString>) -> Exit {
     let arguments: Vec<OsString> = arguments.into_iter().collect();
     let cli = match parse(&arguments) {
         Ok(cli) => cli,
-        Err(error) => return usage(&error, arguments.iter().any(|argument| argument == "--json")),
+        Err(error) => return usage(error, &arguments),
     };
     let shell = Shell::new(cli.global.json, cli.global.color);
     match dispatch(cli, shell) {
@@ -334,22 +336,40 @@ async fn dispatch_async(context: &Context, command: Command) -> Result<Exit, Com
 
 /// Prints clap's error, which can also be a requested help text or version, and returns the exit
 /// code.
-fn usage(error: &clap::Error, json: bool) -> Exit {
-    if error.use_stderr() && json {
+fn usage(mut error: clap::Error, arguments: &[OsString]) -> Exit {
+    if error.use_stderr() && arguments.iter().any(|argument| argument == "--json") {
         let value = error_value(
             "usage",
-            &usage_message(error),
+            &usage_message(&error),
             Some("`synod help` shows the commands and options"),
         );
         if write_line(&pretty(&value)).is_ok() {
             return Exit::Usage;
         }
     }
+    // clap repeats arguments as they are, amid its own colours.
+    let has_control = |argument: &OsString| argument.to_string_lossy().contains(escape::is_control);
+    if error.use_stderr() && arguments.iter().any(has_control) {
+        for (kind, text) in quoted_arguments(&error) {
+            error.insert(kind, ContextValue::String(escape::line(&text).into_owned()));
+        }
+        write_remark("error", &usage_message(&error));
+        return Exit::Usage;
+    }
     match error.print() {
         _ if error.use_stderr() => Exit::Usage,
         Ok(()) => Exit::Ok,
         Err(error) => unwritten(&error),
     }
+}
+
+/// The texts that clap's message quotes, among them the argument that it has refused.
+fn quoted_arguments(error: &clap::Error) -> Vec<(ContextKind, String)> {
+    let text = |(kind, value): (ContextKind, &ContextValue)| match value {
+        ContextValue::String(text) => Some((kind, text.clone())),
+        _ => None,
+    };
+    error.context().filter_map(text).collect()
 }
 
 /// The first part of clap's message, which names the missing arguments or the possible values.

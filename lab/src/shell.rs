@@ -1,14 +1,19 @@
 //! The output of commands: text and tables for people, JSON for programs, and progress bars on
 //! terminals.
+//!
+//! All output passes through this module, which makes control characters visible. No text of a user
+//! or a peer can therefore give commands to a terminal.
 
 use std::io::{self, IsTerminal as _, Write as _};
 use std::path::Path;
+use std::sync::LazyLock;
 use std::time::Duration;
 
-use comfy_table::{Cell, CellAlignment, ContentArrangement, Table, presets};
+use comfy_table::{Cell, CellAlignment, ContentArrangement, Row, Table, presets};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use serde::{Serialize, Serializer};
 use serde_json::json;
+use synod_experiment::escape;
 
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -104,9 +109,8 @@ impl Shell {
         } else {
             ("", "")
         };
-        let hint = error.hint().map(|hint| format!("  hint: {hint}\n")).unwrap_or_default();
-        // If standard error is closed, the exit code still reports the failure.
-        let _ = write!(io::stderr().lock(), "{start}error{end}: {error}\n{hint}");
+        write_remark(&format!("{start}error{end}"), &error.to_string());
+        error.hint().iter().for_each(|hint| write_remark("  hint", hint));
     }
 
     /// Creates a spinner with a message, to show while a command waits. It is only visible on a
@@ -116,7 +120,7 @@ impl Shell {
         bar.set_style(
             ProgressStyle::with_template("{spinner} {msg}").expect("the template is valid"),
         );
-        bar.set_message(message.to_owned());
+        bar.set_message(escape::line(message).into_owned());
         bar.enable_steady_tick(Duration::from_millis(100));
         bar
     }
@@ -147,7 +151,7 @@ impl Shell {
         if self.color {
             table.enforce_styling();
         }
-        table.set_header(header.iter().map(|head| Cell::new(head.trim_start_matches('#'))));
+        table.set_header(header.iter().map(|head| escape::lines(head.trim_start_matches('#'))));
         for (index, head) in header.iter().enumerate() {
             if let Some(column) = table.column_mut(index) {
                 column.set_padding((0, 2));
@@ -163,7 +167,7 @@ impl Shell {
 
     /// Creates a table cell that has this colour if colours are enabled.
     pub(crate) fn cell(&self, text: impl ToString, color: comfy_table::Color) -> Cell {
-        let cell = Cell::new(text);
+        let cell = Cell::new(escape::line(&text.to_string()));
         if self.color { cell.fg(color) } else { cell }
     }
 
@@ -176,8 +180,31 @@ impl Shell {
 /// Writes a line to standard output.
 pub(crate) fn write_line(text: &str) -> io::Result<()> {
     let mut out = io::stdout().lock();
-    writeln!(out, "{text}")?;
+    writeln!(out, "{}", for_terminal(text))?;
     out.flush()
+}
+
+/// Escapes the control characters of a text, except for the colours that [`render`] has marked.
+fn for_terminal(text: &str) -> String {
+    text.split(&*COLOR_MARK).map(escape::lines).collect::<Vec<_>>().join(CONTROL_SEQUENCE)
+}
+
+/// The beginning of a terminal's control sequences, such as those for colours.
+const CONTROL_SEQUENCE: &str = "\x1b[";
+
+/// What the colours of tables begin with until they are written. It has random parameters, so no
+/// other text contains it. It is still a control sequence, so it adds nothing to a text's width.
+static COLOR_MARK: LazyLock<String> = LazyLock::new(|| {
+    let random = getrandom::u64().expect("the system has random numbers");
+    CONTROL_SEQUENCE.to_owned() + &random.to_le_bytes().map(|byte| format!("{byte};")).concat()
+});
+
+/// Writes a labelled message to standard error. Its further lines are indented, so that none can
+/// pose as another message.
+pub(crate) fn write_remark(label: &str, text: &str) {
+    let text = escape::lines(text.trim_end_matches('\n')).replace('\n', "\n    ");
+    // If standard error is closed, nobody reads it. The exit code still reports a failure.
+    let _ = writeln!(io::stderr().lock(), "{label}: {text}");
 }
 
 /// Reports on standard error that the output could not be written, and returns the exit code.
@@ -185,8 +212,7 @@ pub(crate) fn unwritten(error: &io::Error) -> Exit {
     if error.kind() == io::ErrorKind::BrokenPipe {
         return Exit::Ok;
     }
-    // If standard error is closed, the exit code still reports the failure.
-    let _ = writeln!(io::stderr().lock(), "error: the output could not be written: {error}");
+    write_remark("error", &format!("the output could not be written: {error}"));
     Exit::Output
 }
 
@@ -203,10 +229,23 @@ pub(crate) fn error_value(code: &str, message: &str, hint: Option<&str>) -> serd
     }
 }
 
-/// Formats a table as text without trailing spaces.
+/// Formats a table as text without trailing spaces. Cells are escaped before they are measured, so
+/// each row has one line and the columns stay aligned.
 pub(crate) fn render(table: &Table) -> String {
+    let escaped = |cell: &Cell| {
+        let text = cell.content();
+        if text.contains(escape::is_control) {
+            Cell::new(escape::line(&text))
+        } else {
+            cell.clone()
+        }
+    };
+    let mut table = table.clone();
+    for row in table.row_iter_mut() {
+        *row = Row::from(row.cell_iter().map(escaped).collect::<Vec<_>>());
+    }
     let lines: Vec<String> = table.lines().map(|line| line.trim_end().to_owned()).collect();
-    lines.join("\n")
+    lines.join("\n").replace(CONTROL_SEQUENCE, &COLOR_MARK)
 }
 
 /// Abbreviates a hash to [`SHORT_DIGITS`]. Commands that take the hash accept this beginning, too.
@@ -283,6 +322,25 @@ mod tests {
         assert_eq!(render(&table), "state\nstopped");
         assert!(Shell::new(false, Color::Always).color);
         assert!(!Shell::new(false, Color::Never).color);
+    }
+
+    #[test]
+    fn columns_stay_aligned_with_wide_letters_and_control_characters() {
+        let mut table = PLAIN.table(&["name", "#n"]);
+        table.add_rows([["节点", "1"], ["a\n\x07", "2"]]);
+        assert_eq!(render(&table), "name       n\n节点       1\na\\n\\u0007  2");
+    }
+
+    #[test]
+    fn the_colours_of_a_table_reach_the_terminal_and_those_of_other_texts_do_not() {
+        let shell = Shell { color: true, ..PLAIN };
+        let mut table = shell.table(&["a"]);
+        table.add_row([shell.cell("up", comfy_table::Color::Red)]);
+        let text = render(&table);
+        assert!(text.lines().all(|line| console::measure_text_width(line) <= 4), "{text:?}");
+        let written = for_terminal(&format!("{text}\x1b[38;5;9m"));
+        assert!(written.starts_with("a\n\x1b[38;5;9mup"), "{written:?}");
+        assert!(written.ends_with("\x1b[39m\\u001b[38;5;9m"), "{written:?}");
     }
 
     #[test]

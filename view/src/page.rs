@@ -4,6 +4,8 @@ use std::fmt::Write as _;
 
 use synod_experiment::uplot;
 
+use synod_experiment::escape;
+
 use crate::Feed;
 
 const INDEX: &str = include_str!("../page/index.html");
@@ -84,8 +86,7 @@ pub fn export(feed: &Feed) -> String {
     let map = serde_json::json!({ "imports": imports });
     writeln!(head, "<script type=\"importmap\" nonce=\"{nonce}\">{map}</script>")
         .expect("a string takes any text");
-    // In JSON, `<` occurs only in strings, where it can be escaped.
-    let records = feed.text().replace('<', "\\u003c");
+    let records = escape::script(&feed.text());
     fill(&format!(
         "{head}{}<script type=\"application/x-ndjson\" id=\"recording\">{records}</script>",
         links(url)

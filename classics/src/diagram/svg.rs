@@ -1,6 +1,8 @@
 //! A diagram as SVG. Time runs down in the order of the steps, not to scale, and a message goes
 //! from its sending to its arrival.
 
+use synod_experiment::escape;
+
 use super::{Diagram, StepKind};
 
 const ROW: f64 = 14.0;
@@ -107,10 +109,6 @@ fn path(class: &str, data: String) -> String {
 }
 
 fn text(class: &str, x: f64, y: f64, content: &str) -> String {
-    let content = content
-        .replace(char::is_control, " ")
-        .replace('&', "&amp;")
-        .replace('<', "&lt;")
-        .replace('>', "&gt;");
+    let content = escape::markup(content);
     format!(r#"<text class="{class}" x="{x}" y="{y}">{content}</text>"#)
 }

@@ -1,6 +1,8 @@
 //! Texts of the report: escaping for HTML, and numbers with as many digits as their confidence
 //! interval supports.
 
+pub(super) use crate::escape::markup as escape;
+use crate::escape::script;
 use crate::summary::Estimate;
 
 /// Smaller numbers, except 0, are written with an exponent.
@@ -12,27 +14,9 @@ const DIGITS_MAX: i32 = 6;
 /// The number of significant digits without a confidence interval.
 const DIGITS_WITHOUT_INTERVAL: i32 = 4;
 
-/// Escapes a text for HTML, including quoted attributes.
-pub(super) fn escape(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for letter in text.chars() {
-        match letter {
-            '&' => escaped.push_str("&amp;"),
-            '<' => escaped.push_str("&lt;"),
-            '>' => escaped.push_str("&gt;"),
-            '"' => escaped.push_str("&quot;"),
-            '\'' => escaped.push_str("&#39;"),
-            letter => escaped.push(letter),
-        }
-    }
-    escaped
-}
-
-/// JSON that is safe in a script element. `<` only occurs in strings, where it can be written as an
-/// escape sequence.
+/// A value as JSON for a script element.
 pub(super) fn script_json(value: &impl serde::Serialize) -> String {
-    let text = serde_json::to_string(value).expect("all keys are strings");
-    text.replace('<', "\\u003c")
+    script(&serde_json::to_string(value).expect("all keys are strings"))
 }
 
 /// A mean and its confidence interval, if it has one.
@@ -127,14 +111,5 @@ mod tests {
         assert_eq!(format_value(-2.0 / 3.0), "−0.6667");
         assert_eq!(format_value(98_765.4), "98765");
         assert_eq!(format_value(f64::NAN), "–");
-    }
-
-    #[test]
-    fn texts_are_escaped_for_html_and_scripts() {
-        assert_eq!(
-            escape(r#"<a href="x">&'</a>"#),
-            "&lt;a href=&quot;x&quot;&gt;&amp;&#39;&lt;/a&gt;"
-        );
-        assert_eq!(script_json(&"</script><!--"), r#""\u003c/script>\u003c!--""#);
     }
 }

@@ -1,4 +1,6 @@
-//! Draws plots into a PDF file. Text is in Helvetica, which every reader has, and is not embedded.
+//! Draws plots into a PDF file. The letters that it uses are embedded, as publishers require.
+
+mod subset;
 
 use std::convert::Infallible;
 
@@ -9,8 +11,9 @@ use plotters_backend::{
     FontTransform,
 };
 
-/// The size of a text style divided by the em of its font, as in plotters' SVG.
-pub(super) const SIZE_PER_EM: f64 = 1.24;
+use self::subset::Subset;
+use super::font::{self, SIZE_PER_EM};
+
 const FONT: Name<'_> = Name(b"F1");
 const POINTS_PER_MM: f64 = 72.0 / 25.4;
 
@@ -20,6 +23,7 @@ type Drawn = Result<(), DrawingErrorKind<Infallible>>;
 pub(super) struct PdfBackend<'a> {
     out: &'a mut Vec<u8>,
     content: Content,
+    subset: Subset,
     size: (u32, u32),
     /// The points in a unit of drawing.
     scale: f32,
@@ -31,7 +35,7 @@ impl<'a> PdfBackend<'a> {
         let scale = (width_mm * POINTS_PER_MM / f64::from(size.0)) as f32;
         // The vertical axis of a drawing points down, and that of a page up.
         content.transform([scale, 0.0, 0.0, -scale, 0.0, scale * size.1 as f32]);
-        Self { out, content, size, scale }
+        Self { out, content, subset: Subset::default(), size, scale }
     }
 
     fn paint(
@@ -65,7 +69,7 @@ impl DrawingBackend for PdfBackend<'_> {
     }
 
     fn present(&mut self) -> Drawn {
-        let [catalog, pages, page_id, font, content] = [1, 2, 3, 4, 5].map(Ref::new);
+        let [catalog, pages, page_id, content, font] = [1, 2, 3, 4, 5].map(Ref::new);
         let mut pdf = Pdf::new();
         pdf.catalog(catalog).pages(pages);
         pdf.pages(pages).kids([page_id]).count(1);
@@ -74,9 +78,7 @@ impl DrawingBackend for PdfBackend<'_> {
         page.parent(pages).media_box(Rect::new(0.0, 0.0, width, height)).contents(content);
         page.resources().fonts().pair(FONT, font);
         drop(page);
-        pdf.type1_font(font)
-            .base_font(Name(b"Helvetica"))
-            .encoding_predefined(Name(b"WinAnsiEncoding"));
+        self.subset.write(&mut pdf, font);
         pdf.stream(content, &std::mem::replace(&mut self.content, Content::new()).finish());
         *self.out = pdf.finish();
         Ok(())
@@ -137,7 +139,7 @@ impl DrawingBackend for PdfBackend<'_> {
 
     fn draw_text<S: BackendTextStyle>(&mut self, text: &str, style: &S, at: BackendCoord) -> Drawn {
         let em = (style.size() / SIZE_PER_EM) as f32;
-        let back = width_in_ems(text) as f32
+        let back = text.chars().map(font::width_in_ems).sum::<f64>() as f32
             * em
             * match style.anchor().h_pos {
                 HPos::Left => 0.0,
@@ -159,9 +161,7 @@ impl DrawingBackend for PdfBackend<'_> {
         };
         let (x, y) = point(at);
         let [red, green, blue] = on_white(style.color());
-        // The encoding has the letters of Latin-1.
-        let bytes: Vec<u8> =
-            text.chars().map(|letter| u8::try_from(letter).unwrap_or(b'?')).collect();
+        let bytes = self.subset.encode(text);
         self.content.set_fill_rgb(red, green, blue).begin_text().set_font(FONT, em);
         self.content.set_text_matrix([
             dx,
@@ -182,18 +182,4 @@ const fn point((x, y): BackendCoord) -> (f32, f32) {
 
 fn on_white(BackendColor { alpha, rgb }: BackendColor) -> [f32; 3] {
     [rgb.0, rgb.1, rgb.2].map(|part| (1.0 - alpha * (1.0 - f64::from(part) / 255.0)) as f32)
-}
-
-/// About the width of a text in Helvetica.
-pub(super) fn width_in_ems(text: &str) -> f64 {
-    let width = |letter: char| match letter {
-        'i' | 'j' | 'l' | '\'' => 0.22,
-        ' ' | '.' | ',' | ':' | ';' | '/' | '[' | ']' | 'f' | 't' | 'I' => 0.28,
-        '(' | ')' | '-' | 'r' => 0.33,
-        'c' | 'k' | 's' | 'v' | 'x' | 'y' | 'z' | 'J' => 0.5,
-        'm' | 'M' | 'W' | '%' => 0.85,
-        'w' | 'A'..='Z' => 0.7,
-        _ => 0.556,
-    };
-    text.chars().map(width).sum()
 }

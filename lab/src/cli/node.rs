@@ -6,13 +6,16 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use serde_json::json;
+use synod_experiment::escape;
 use synod_localnet::join::{JoinTarget, NewPeer, create_peer};
 use synod_localnet::process;
 use synod_localnet::settings::{Gossip, Transport};
 use synod_node::StartError;
 use synod_node::config::{Config, MiningConfig, OverlaysConfig, parse_hash_rate};
 use synod_node::net::Multiaddr;
+use tracing_subscriber::field::MakeExt as _;
 use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::fmt::format::debug_fn;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
@@ -176,7 +179,15 @@ fn serve(
         process::end_with(supervisor).map_err(StartError::System)?;
     }
     process::raise_open_files();
+    // Fields can have the text of other peers, which must not add lines to the log.
+    let fields = debug_fn(|line, field, value| {
+        if field.name() != "message" {
+            write!(line, "{field}=")?;
+        }
+        line.write_str(&escape::line(&format!("{value:?}")))
+    });
     let lines = tracing_subscriber::fmt::layer()
+        .fmt_fields(fields.delimited(" "))
         .with_ansi(context.shell.color)
         .with_writer(std::io::stderr);
     tracing_subscriber::registry().with(lines).with(log_levels()).init();

@@ -3,6 +3,7 @@
 use std::io::{IsTerminal as _, Write as _};
 use std::time::{Duration, Instant};
 
+use synod_experiment::escape;
 use synod_localnet::reach::ReachablePeer;
 use synod_localnet::waiting;
 
@@ -46,7 +47,7 @@ fn note(shell: Shell, text: &str) {
     }
     let mut out = std::io::stderr().lock();
     let clear = if out.is_terminal() { "\r\x1b[K" } else { "" };
-    let _ = writeln!(out, "{clear}{text}");
+    let _ = writeln!(out, "{clear}{}", escape::line(text));
 }
 
 /// The time between two questions to the peer. A healthy pBFT network has confirmed the payment

@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use clap::Args;
 use comfy_table::Cell;
 use serde_json::json;
+use synod_experiment::escape;
 use synod_localnet::overlays::{OverlayEdge, TableEntry, edges, table_entries};
 use synod_node::api::types::{ConnectedPeer, FindMode, OverlaysInfo};
 
@@ -150,7 +151,8 @@ fn dot(vertices: &BTreeMap<String, OverlaysInfo>, edges: &[OverlayEdge]) -> Stri
         let is_superpeer = overlays.superpeer.as_ref().is_some_and(|superpeer| superpeer.superpeer);
         let shape = if is_superpeer { ", shape = doubleoctagon" } else { "" };
         let id = overlays.own.id.to_string();
-        writeln!(text, "  {name:?} [label = \"{name}\\n{}\"{shape}];", &id[..8])
+        let name = escape::dot(name);
+        writeln!(text, "  \"{name}\" [label = \"{name}\\n{}\"{shape}];", &id[..8])
             .expect("writing to a string cannot fail");
     }
     for OverlayEdge { overlay, role, from, to } in edges {
@@ -161,9 +163,10 @@ fn dot(vertices: &BTreeMap<String, OverlaysInfo>, edges: &[OverlayEdge]) -> Stri
             FindMode::Index | FindMode::Other(_) | FindMode::Superpeer => "red",
         };
         let style = if matches!(*role, "finger" | "leaf") { "dashed" } else { "solid" };
+        let [from, to] = [from, to].map(|name| escape::dot(name));
         writeln!(
             text,
-            "  {from:?} -> {to:?} [color = {color}, style = {style}, tooltip = \"{role}\"];"
+            "  \"{from}\" -> \"{to}\" [color = {color}, style = {style}, tooltip = \"{role}\"];"
         )
         .expect("writing to a string cannot fail");
     }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use clap::Args;
 use serde_json::json;
+use synod_experiment::escape;
 use synod_localnet::files;
 use synod_view::{Feed, RealNetwork, Server, Source, recording};
 
@@ -81,7 +82,7 @@ pub(super) async fn run(context: &Context, args: ViewArgs) -> Result<(), Command
     files::write(page, synod_view::export(&feed).as_bytes())?;
     let page = page.display().to_string();
     context.shell.result(&json!({ "page": page }), || {
-        format!("wrote {page}; it needs nothing but a browser")
+        format!("wrote {}; it needs nothing but a browser", escape::line(&page))
     });
     Ok(())
 }

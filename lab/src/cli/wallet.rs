@@ -1,11 +1,12 @@
 //! `synod wallet`: creates, lists, imports and exports wallets, and shows their balances.
 
-use std::io::{Read as _, Write as _};
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 use clap::Subcommand;
 use serde::Serialize;
 use serde_json::json;
+use synod_experiment::escape;
 use synod_ledger::{Address, SecretKey};
 use synod_localnet::LocalnetError;
 use synod_localnet::balances::{BalanceAnswer, balances};
@@ -17,7 +18,7 @@ use super::context::{Context, PeerArg};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::passphrase::PassphraseArg;
-use crate::shell::render;
+use crate::shell::{render, write_remark};
 
 /// `synod wallet`.
 #[derive(Debug, Subcommand)]
@@ -172,7 +173,7 @@ fn show(context: &Context, name: &str) -> Result<(), CommandError> {
             "wallet      {name}\naddress     {}\npublic key  {}\nfile        {}",
             file.address,
             file.public_key.0,
-            path.display()
+            escape::line(&path.to_string_lossy())
         )
     });
     Ok(())
@@ -353,8 +354,7 @@ fn read_key(path: &Path) -> Result<Zeroizing<Vec<u8>>, LocalnetError> {
 /// Prints a note for people on standard error.
 fn note(context: &Context, text: &str) {
     if !context.shell.json {
-        // If standard error is closed, nobody reads notes.
-        let _ = writeln!(std::io::stderr(), "note: {text}");
+        write_remark("note", text);
     }
 }
 

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use serde::Serialize;
 use serde_json::{Map, Value};
+use synod_experiment::escape::markup as escape;
 
 use crate::shell::{format_number, short};
 use synod_localnet::attack::{
@@ -186,10 +187,6 @@ fn attack_section(run: &DoubleSpendRun) -> String {
         );
     }
     html
-}
-
-fn escape(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
 #[cfg(test)]

@@ -11,10 +11,10 @@ use synod_experiment::pool::{self, PlannedRun, Progress, RunShare};
 use synod_experiment::record::{self, Runner, SimulationRunner};
 use synod_experiment::slurm::{PollTimes, SlurmCluster, SlurmJob};
 use synod_experiment::summary::{Platform, RunFailure};
-use synod_experiment::{Experiment, ExperimentError, effort, write_results};
+use synod_experiment::{Experiment, ExperimentError, effort, escape, write_results};
 
 use super::recordings::record_runs;
-use super::text::{ExperimentResults, results_text};
+use super::text::{ExperimentResults, results_text, warn_of_letters};
 use super::{GridArgs, RunLocation, StoredExperiment};
 use crate::cli::context::program;
 use crate::cli::sim::silence_panics;
@@ -122,6 +122,7 @@ pub(super) fn run_all(
         Err(ExperimentError::Empty(_)) if !is_complete => None,
         Err(error) => return Err(to_error(error)),
     };
+    summary.iter().for_each(warn_of_letters);
     let failed = summary.as_ref().map_or(0, |summary| summary.failures.len());
     let results = ExperimentResults {
         folder: folder.path().to_path_buf(),
@@ -324,7 +325,7 @@ impl ExperimentProgress {
         let last = progress
             .last
             .as_ref()
-            .map(|(cell, seed)| format!("{} seed {seed}", cell.join(" ")))
+            .map(|(cell, seed)| format!("{} seed {seed}", escape::line(&cell.join(" "))))
             .unwrap_or_default();
         // A rough estimate, because runs differ in length.
         let left = (done > 0).then(|| self.start.elapsed().mul_f64(pending as f64 / done as f64));

@@ -5,13 +5,14 @@ use std::path::PathBuf;
 use comfy_table::Cell;
 use serde::Serialize;
 use synod_experiment::diff::Comparison;
+use synod_experiment::plot::figures_warning;
 use synod_experiment::summary::{CellSummary, Metric};
 use synod_experiment::table::format_number;
 use synod_experiment::words;
-use synod_experiment::{REPORT_FILE, Summary};
+use synod_experiment::{REPORT_FILE, Summary, escape};
 
 use super::super::layout;
-use crate::shell::{Shell, path_text, render};
+use crate::shell::{Shell, path_text, render, write_remark};
 
 /// The results of an experiment, which may be incomplete.
 #[derive(Debug, Serialize)]
@@ -31,22 +32,25 @@ pub(super) fn results_text(shell: Shell, results: &ExperimentResults) -> String 
     if let Some(summary) = &results.summary {
         lines.push(answer(shell, summary));
         for failure in &summary.failures {
-            lines.push(format!(
-                "FAILED {}, seed {}: {}",
-                failure.cell.join(" "),
-                failure.seed,
-                failure.reason
-            ));
+            let cell = failure.cell.join(" ");
+            let line = format!("FAILED {cell}, seed {}: {}", failure.seed, failure.reason);
+            lines.push(escape::line(&line).into_owned());
         }
     }
     if results.interrupted {
         lines.push(format!("interrupted; continue with: {}", results.resume_command));
     }
-    lines.push(match results.summary {
+    let files = match results.summary {
         Some(_) => format!("plots and assumptions: {}", results.folder.join(REPORT_FILE).display()),
         None => format!("results are in {}", results.folder.display()),
-    });
+    };
+    lines.push(escape::line(&files).into_owned());
     lines.join("\n")
+}
+
+/// Warns if the PDF files of the figures cannot show all letters.
+pub(super) fn warn_of_letters(summary: &Summary) {
+    figures_warning(summary).iter().for_each(|warning| write_remark("warning", warning));
 }
 
 /// Formats the headline metrics of each cell, and the result in words.
@@ -142,7 +146,7 @@ pub(super) fn changes_text(shell: Shell, difference: &Comparison) -> String {
         ));
     }
     for cell in missing {
-        lines.push(format!("only one experiment has the cell {}", cell.join(" ")));
+        lines.push(format!("only one experiment has the cell {}", escape::line(&cell.join(" "))));
     }
     lines.join("\n")
 }
