@@ -72,6 +72,9 @@ pub struct Trial {
     seal_timer: u64,
     /// Whether mining and payments have ended.
     is_over: bool,
+    /// Whether the run ends when peers agree at the planned height. The oracles switch this off
+    /// when they watch a healed network settle.
+    pub(crate) ends_at_height: bool,
     payer: Payer,
     rng: Rng,
     /// Submitted payments without an answer, by ticket, and when they were submitted.
@@ -82,6 +85,8 @@ pub struct Trial {
     /// The client that waits for each payment, from its submission until it is committed.
     waiting: HashMap<TxId, u32>,
     pub(crate) acknowledged: BTreeMap<TxId, Acknowledged>,
+    /// The same payments, in the order of their acknowledgement.
+    pub(crate) acknowledged_order: Vec<TxId>,
     /// The number of payments that peers refused, by reason.
     pub(crate) refused: BTreeMap<&'static str, u64>,
     /// The number of protocol violations by offending peer and reason.
@@ -127,6 +132,7 @@ impl Trial {
             observed: Observed::new(&plan),
             seal_timer: 0,
             is_over: false,
+            ends_at_height: true,
             payer: Payer::new(plan.seed, &plan.chain, &plan.load),
             rng: Rng::new(plan.seed, 0, "trial"),
             submitted: HashMap::new(),
@@ -134,6 +140,7 @@ impl Trial {
             last_ticket: 0,
             waiting: HashMap::new(),
             acknowledged: BTreeMap::new(),
+            acknowledged_order: Vec::new(),
             refused: BTreeMap::new(),
             rejects: BTreeMap::new(),
             replied: 0,
@@ -332,7 +339,7 @@ impl Trial {
         if !self.is_over {
             self.set_mining(net, false);
         }
-        if self.observed.is_agreed() {
+        if self.ends_at_height && self.observed.is_agreed() {
             net.stop(format!("all peers are on one tip at height {}", self.observed.height()));
         }
     }

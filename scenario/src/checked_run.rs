@@ -68,10 +68,9 @@ pub fn examine_observed(
     watch: &mut dyn FnMut(Progress) -> Watch,
 ) -> CheckedRun {
     let started_at = Instant::now();
-    let has_oracles = options.checks.contains(&Check::Oracles);
-    let mut world = if has_oracles { oracle::world(plan) } else { Trial::world(plan) };
+    let mut world = Trial::world(plan);
     prepare(&mut world);
-    if has_oracles {
+    if options.checks.contains(&Check::Oracles) {
         return run_with_oracles(world, options, started_at, watch);
     }
     let until = world.experiment().plan().stop.time;
@@ -87,7 +86,7 @@ pub fn examine_observed(
     CheckedRun { world, outcome, broken, is_interrupted }
 }
 
-/// Runs a plan with the oracles' checks. The oracles decide when the run ends.
+/// Runs a plan with the oracles' checks.
 fn run_with_oracles(
     mut world: World<Trial>,
     options: &RunOptions,
@@ -95,21 +94,26 @@ fn run_with_oracles(
     mut watch: impl FnMut(Progress) -> Watch,
 ) -> CheckedRun {
     let mut pending_trace = options.record.clone();
-    let mut end_status = RunStatus::Until;
+    let mut end = End::World(RunStatus::Until);
     let verdict = oracle::run_world_with_oracles(&mut world, |world, until| {
-        match drive(world, until, options.steps_max, &mut pending_trace, started_at, &mut watch)? {
-            End::Interrupted => end_status = RunStatus::Stopped,
-            End::Steps => end_status = RunStatus::Paused,
-            End::World(status) => return Ok(Some(status)),
-        }
-        Ok(None)
+        end = drive(world, until, options.steps_max, &mut pending_trace, started_at, &mut watch)?;
+        Ok(if let End::World(status) = end { Some(status) } else { None })
     });
+    let (status, failed) = match end {
+        End::Interrupted => (RunStatus::Stopped, None),
+        End::Steps => (RunStatus::Paused, None),
+        End::World(RunStatus::Stopped) => {
+            (RunStatus::Stopped, failed_check(&world, &options.checks))
+        }
+        End::World(_) => (RunStatus::Until, failed_check(&world, &options.checks)),
+    };
     let net = world.net();
     let reason = verdict.to_string();
-    let broken =
+    let violation =
         (!verdict.is_pass()).then(|| Broken { step: net.stats().steps, at: net.now(), reason });
-    let outcome = Outcome::of(&world, end_status, started_at.elapsed());
-    CheckedRun { world, outcome, broken, is_interrupted: end_status == RunStatus::Stopped }
+    let outcome = Outcome::of(&world, status, started_at.elapsed());
+    let is_interrupted = matches!(end, End::Interrupted);
+    CheckedRun { world, outcome, broken: violation.or(failed), is_interrupted }
 }
 
 /// Why a run ended.
@@ -290,6 +294,21 @@ mod tests {
         assert!(broken.reason.ends_with(", expected 1000"), "{broken}");
         let unchecked = examine(plan, &RunOptions::default(), |_| Watch::GoOn);
         assert!(unchecked.broken.is_none(), "only the requested checks must be made");
+    }
+
+    #[test]
+    fn the_oracles_leave_the_end_and_the_other_checks_of_a_run_as_they_are() {
+        let checks = [Check::Agreement, Check::Oracles].into();
+        let both = RunOptions { checks, ..RunOptions::default() };
+        let plain = examine(plan(2, 8, 10), &with_agreement_check(), |_| Watch::GoOn);
+        let checked = examine(plan(2, 8, 10), &both, |_| Watch::GoOn);
+        assert!(checked.broken.is_none() && !checked.is_interrupted);
+        assert_eq!(checked.outcome.ended, "all peers are on one tip at height 10");
+        assert_eq!(checked.outcome.trace_hash, plain.outcome.trace_hash);
+        let mut short = plan(1, 8, 1_000);
+        short.stop.time = Time::from_secs(120);
+        let broken = examine(short, &both, |_| Watch::GoOn).broken.expect("too few blocks");
+        assert!(broken.reason.ends_with(", expected 1000"), "{broken}");
     }
 
     #[test]

@@ -2,15 +2,17 @@
 //! chains, coins, mempools, disks and events from outside, and never ask the code under test
 //! whether it is correct.
 //!
-//! [`Oracles`] checks a simulation at intervals and once at its end. It has a slow reference ledger
+//! [`Oracles`] checks a simulation at intervals and once at its end. It has a reference ledger
 //! of its own, with which it validates every block that a peer accepts, and compares the results.
 //! Coins are unspent outputs.
 
 mod chains;
+mod coins;
 pub(crate) mod headers;
 mod model;
 mod payments;
 mod run;
+mod scope;
 mod stakes;
 mod validators;
 mod votes;
@@ -28,6 +30,7 @@ use synod_sim::World;
 use self::headers::Wide;
 use self::model::Model;
 pub use self::run::{RunReport, run_with_oracles, run_world_with_oracles, world};
+use self::scope::Scope;
 use self::validators::check_identities;
 pub(crate) use self::validators::check_view_start;
 pub(crate) use self::votes::faulty_max;
@@ -180,9 +183,12 @@ pub struct Oracles {
     /// Blocks that were deep enough in some peer's chain for their payments to count as confirmed,
     /// as indices in `model`.
     confirmed: BTreeSet<usize>,
-    /// A state after each block whose coins have been compared with those of `model`, by the
-    /// block's index.
-    checked_states: BTreeMap<usize, State>,
+    /// The last state whose coins were compared with those of `model`, with its block's index.
+    checked_state: Option<(usize, State)>,
+    /// What the current check looks at.
+    scope: Scope,
+    /// The number of acknowledged payments at the last check.
+    payment_count: usize,
     /// The time of the last check.
     last_check: Time,
     /// The keys of all peers. Nobody else has stake.
@@ -192,6 +198,8 @@ pub struct Oracles {
 /// Observations of a peer.
 #[derive(Default)]
 struct PeerHistory {
+    /// The number of blocks in the peer's tree at the last check.
+    block_count: usize,
     /// Blocks whose content has been checked.
     checked_blocks: BTreeSet<BlockId>,
     /// Headers whose certificates have been checked.
@@ -220,14 +228,29 @@ impl Oracles {
             peers,
             total_work,
             confirmed: BTreeSet::new(),
-            checked_states: BTreeMap::new(),
+            checked_state: None,
+            scope: Scope::All,
+            payment_count: 0,
             last_check: Time::ZERO,
             signers,
         }
     }
 
-    /// Checks the properties that must hold at any time.
+    /// Checks the properties that must hold at any time. This takes time in proportion to the run
+    /// so far.
     pub fn check(&mut self, world: &World<Trial>) -> CheckResult {
+        self.check_within(world, Scope::All)
+    }
+
+    /// Like [`Self::check`], for the check with this number in a long row. Most of the later ones
+    /// look only at recent blocks and payments, so that the row takes linear time. End it with a
+    /// full check.
+    pub fn check_in_row(&mut self, world: &World<Trial>, number: u64) -> CheckResult {
+        self.check_within(world, Scope::of_check(number))
+    }
+
+    fn check_within(&mut self, world: &World<Trial>, scope: Scope) -> CheckResult {
+        self.scope = scope;
         let now = world.net().now();
         self.note_wipes(now);
         check_rejects(world)?;
@@ -246,9 +269,11 @@ impl Oracles {
             self.check_limits(world, peer, host)?;
             self.check_free_blocks(world, peer, host)?;
             check_identities(world, peer, host)?;
+            self.peers[peer.0 as usize].block_count = host.replica().tree().len();
         }
         self.check_slashing(world)?;
         self.last_check = now;
+        self.payment_count = world.experiment().acknowledged().len();
         Ok(())
     }
 
@@ -414,6 +439,9 @@ impl Oracles {
             let reason =
                 format!("peer {} has {} heights in its log", peer.0, agreement.log_size().0);
             return Err(Verdict::OverBounds(reason));
+        }
+        if self.scope == Scope::Recent {
+            return Ok(()); // Counting the records takes as long as reading them all.
         }
         // Each payment that was submitted to the peer has one record, also if the peer crashed
         // before it answered. The limit is not exact: it counts the payments of all peers.

@@ -1,5 +1,6 @@
 //! The payments of the open loop, and the submission of all payments to peers.
 
+use std::collections::btree_map::Entry;
 use std::time::Duration;
 
 use synod_consensus::{Command as ReplicaCommand, SubmitError};
@@ -15,13 +16,16 @@ use crate::payer::PaymentOrder;
 
 /// The delay between the two conflicting payments of a double spend.
 const CONFLICT_DELAY: Duration = Duration::from_millis(1);
+/// The longest time between two payments. It is 200 years, which no run lasts.
+const WAIT_SECS_MAX: f64 = 200.0 * 365.0 * 86_400.0;
 
 impl Trial {
     pub(super) fn on_pay(&mut self, net: &mut NetOf<Self>) {
         if net.now() > self.plan.load.until || self.is_over {
             return;
         }
-        let wait = Duration::from_secs_f64(self.draw_interval() / self.plan.load.rate);
+        let wait_secs = self.draw_interval() / self.plan.load.rate;
+        let wait = Duration::from_secs_f64(wait_secs.min(WAIT_SECS_MAX));
         net.alarm(net.now() + wait, Alarm::Pay);
         let Some(PaymentOrder { tx, conflicting }) = self.payer.next_payment(&self.plan.chain)
         else {
@@ -86,7 +90,10 @@ impl Trial {
             Ok(id) => {
                 self.payer.on_accepted(&tx);
                 self.submitted_at.entry(id).or_insert(submitted_at);
-                self.acknowledged.entry(id).or_insert(Acknowledged { tx, by, at: net.now() });
+                if let Entry::Vacant(entry) = self.acknowledged.entry(id) {
+                    entry.insert(Acknowledged { tx, by, at: net.now() });
+                    self.acknowledged_order.push(id);
+                }
             }
             Err(error) => {
                 self.payer.on_refused(&tx.id());

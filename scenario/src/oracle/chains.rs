@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use synod_ledger::{Block, BlockId, BlockNode, BlockStatus, BlockTree, Engine};
+use synod_ledger::{Block, BlockId, BlockNode, BlockStatus, BlockTree, Engine, State};
 use synod_machine::PeerId;
 use synod_peer::{Peer, Record};
 use synod_sim::World;
 
+use super::coins::ModelCoin;
 use super::headers::Wide;
-use super::model::ModelCoin;
-use super::{CheckResult, Oracle, Oracles, Verdict, has_body};
+use super::{CheckResult, Oracle, Oracles, Scope, Verdict, has_body};
 use crate::chain_experiment::body;
 use crate::{FaultAction, Trial};
 
@@ -22,7 +22,7 @@ impl Oracles {
         host: &Peer,
     ) -> CheckResult {
         let describe = |id: BlockId| format!("block {:?} at peer {}", id.0, peer.0);
-        for node in host.replica().tree().iter() {
+        for node in self.blocks_in_scope(peer, host) {
             let id = node.id();
             let status = node.status();
             self.check_certificate(peer, node)?;
@@ -134,7 +134,7 @@ impl Oracles {
             Engine::Pow(_) => FUTURE_MIN.max(chain.block_time() * FUTURE_BLOCKS),
         };
         let latest = world.net().clock(peer) + ahead_max;
-        match host.replica().tree().iter().find(|node| node.header().time > latest) {
+        match self.blocks_in_scope(peer, host).find(|node| node.header().time > latest) {
             Some(node) => {
                 let reason = format!(
                     "block {:?} at peer {} has the time {}, at most {latest} is allowed",
@@ -163,7 +163,7 @@ impl Oracles {
         let tree = replica.tree();
         let tip = replica.tip();
         let tip_work = self.work_of(tree, tip);
-        for node in tree.iter().filter(|node| has_body(node.status())) {
+        for node in self.blocks_in_scope(peer, host).filter(|node| has_body(node.status())) {
             let work = self.work_of(tree, node.id());
             if work > tip_work && is_complete(tree, node) {
                 let id = node.id().0;
@@ -214,20 +214,21 @@ impl Oracles {
                 state.height()
             ));
         }
-        if state.coin_count() != model.coins.len() {
-            return wrong(format!(
-                "it has {} coins, expected {}",
-                state.coin_count(),
-                model.coins.len()
-            ));
+        let count = self.model.coins.count(index);
+        if state.coin_count() != count {
+            return wrong(format!("it has {} coins, expected {count}", state.coin_count()));
         }
         // Replicas that connected the same block share the result.
-        if self.checked_states.get(&index).is_some_and(|checked| checked.shares_coins(state)) {
+        let is_shared =
+            |(at, checked): &(usize, State)| *at == index && checked.shares_coins(state);
+        if self.scope == Scope::Recent || self.checked_state.as_ref().is_some_and(is_shared) {
             return Ok(());
         }
-        for ((outpoint, coin), (expected_outpoint, expected)) in
-            state.coins().iter().zip(&model.coins)
-        {
+        let coins = state.coins();
+        if coins.len() != count || !coins.is_sorted_by(|one, next| one.0 < next.0) {
+            return wrong(format!("it does not list {count} different coins in order"));
+        }
+        for (outpoint, coin) in coins {
             let got = ModelCoin {
                 amount: coin.output.amount.0,
                 owner: coin.output.to.0,
@@ -235,22 +236,21 @@ impl Oracles {
                 height: coin.height.0,
                 is_reward: coin.coinbase,
             };
-            if outpoint != expected_outpoint || got != *expected {
-                return wrong(format!(
-                    "it has {got:?} as {outpoint}, expected {expected:?} as {expected_outpoint}"
-                ));
+            let expected = self.model.coins.coin(index, outpoint);
+            if expected != Some(got) {
+                return wrong(format!("it has {got:?} as {outpoint}, expected {expected:?}"));
             }
         }
-        self.checked_states.insert(index, state.clone());
+        self.checked_state = Some((index, state.clone()));
         Ok(())
     }
 
     /// Records the blocks that are deep enough below a tip for their payments to count as
     /// confirmed.
     fn record_confirmed(&mut self, tip: usize) {
-        let blocks_above = self.plan.confirmations.saturating_sub(1) as usize;
-        let confirmed: Vec<usize> = self.model.chain_of(tip).skip(blocks_above).collect();
-        for index in confirmed {
+        let blocks_above = self.plan.confirmations.saturating_sub(1);
+        let Some(height) = self.model.at(tip).height.checked_sub(blocks_above) else { return };
+        for index in self.model.coins.chain_of(self.model.coins.ancestor(tip, height)) {
             if !self.confirmed.insert(index) {
                 return; // The older blocks have been recorded, too.
             }

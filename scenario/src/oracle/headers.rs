@@ -55,6 +55,16 @@ const DIFFICULTY_GROWTH_MAX: u64 = 10;
 /// The easiest target in compact form.
 const EASIEST_TARGET: u32 = 0x207f_ffff;
 
+/// The number of ancestors that the checks of a header read at most. Older ones may be left out of
+/// a list of summaries.
+pub(super) fn ancestors_max(retarget: Retarget, stake_depth: u32) -> usize {
+    let window = match retarget {
+        Retarget::Lwma { window } => window,
+        Retarget::Off => 0,
+    };
+    MEDIAN_OF.max(window.max(stake_depth) as usize + 1)
+}
+
 /// Checks a header on top of `chain`, which begins with the newest block. The caller checks its
 /// height and parent.
 pub(super) fn check_work(
@@ -116,7 +126,7 @@ pub(super) fn check_stake(
     }
     let owner = key.address();
     let seed = match lottery {
-        Lottery::Epoch => epoch_seed(params, chain),
+        Lottery::Epoch => epoch_seed(params, chain, header.height.0 as usize - 1),
         Lottery::Parent => header.parent.0,
     };
     let drawn =
@@ -129,20 +139,21 @@ pub(super) fn check_stake(
     if is_signed(header) { Ok(()) } else { Err("the signature is invalid".to_string()) }
 }
 
-/// The seed of the epoch to which a block on top of `chain` belongs.
-fn epoch_seed(params: &PosParams, chain: &[HeaderSummary]) -> Bytes<32> {
+/// The seed of the epoch to which a block on top of `chain` belongs. `top` is the height of the
+/// first block of `chain`.
+fn epoch_seed(params: &PosParams, chain: &[HeaderSummary], top: usize) -> Bytes<32> {
     let depth = params.stake_depth as usize;
     let blocks = (1..=depth).take_while(|blocks| 3 * blocks <= depth + 1).last().unwrap_or(1);
-    let by_height: Vec<BlockId> = chain.iter().rev().map(|summary| summary.id).collect();
+    let id_at = |height: usize| chain[top - height].id;
     // Heights count from 0, the genesis. An epoch begins after a multiple of `blocks`.
-    let begin = (by_height.len() - 1) / blocks * blocks;
+    let begin = top / blocks * blocks;
     match begin.checked_sub(2 * blocks) {
-        None => digest("first epochs", &by_height[0]),
+        None => digest("first epochs", &id_at(0)),
         Some(from) => {
             let last = from + blocks;
             let bits: Vec<bool> =
-                (from + 1..=last).rev().map(|height| by_height[height].0.0[0] % 2 == 1).collect();
-            digest("epoch", &(by_height[from], bits))
+                (from + 1..=last).rev().map(|height| id_at(height).0.0[0] % 2 == 1).collect();
+            digest("epoch", &(id_at(from), bits))
         }
     }
 }

@@ -1,5 +1,5 @@
-//! The reference ledger: a plain map of coins for each block. It is slow, and shares only hashing
-//! and encoding with the code under test.
+//! The reference ledger: all valid blocks, and the coins after each. It shares only hashing and
+//! encoding with the code under test.
 //!
 //! Whether a block is valid depends only on its content and its ancestors. Each signature is
 //! verified separately, and only once.
@@ -15,36 +15,20 @@ use synod_ledger::{
 };
 use synod_machine::{Bytes, wire};
 
+use super::coins::{CoinHistory, Draft, ModelCoin};
 use super::headers::{self, HeaderSummary, StakeRule, Wide};
 use super::votes::CertificateChecker;
 use super::{Oracle, stakes};
-
-/// A coin of the reference ledger.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct ModelCoin {
-    pub(super) amount: u64,
-    pub(super) owner: Bytes<20>,
-    pub(super) kind: OutputKind,
-    /// The height of the block that created the coin.
-    pub(super) height: u64,
-    /// Whether a coinbase created the coin.
-    pub(super) is_reward: bool,
-}
 
 /// A valid block and the state after it.
 #[derive(Debug)]
 pub(super) struct ModelBlock {
     pub(super) block: Block,
-    /// The index of the parent; 0 for the genesis.
-    pub(super) parent: usize,
     pub(super) height: u64,
     summary: HeaderSummary,
     /// The total work of the chain that ends with this block.
     pub(super) work: Wide,
-    pub(super) coins: BTreeMap<OutPoint, ModelCoin>,
     pub(super) supply: u64,
-    /// The owners whose stakes this block slashes.
-    pub(super) slashed_owners: Vec<Bytes<20>>,
 }
 
 /// The rule by which headers are checked.
@@ -60,12 +44,29 @@ pub(super) enum Rule {
     Work(PowParams, RulesVersion),
 }
 
+impl Rule {
+    /// The number of ancestors on which the validity of a header can depend.
+    fn ancestors_max(&self) -> usize {
+        match self {
+            Self::Added(..) | Self::Agreed(_) => 1,
+            Self::Stake(StakeRule { params, .. }) => {
+                headers::ancestors_max(params.retarget, params.stake_depth)
+            }
+            Self::Work(params, _) => headers::ancestors_max(params.retarget, 0),
+        }
+    }
+}
+
 /// The reference ledger: all valid blocks. The genesis has the index 0.
 pub(super) struct Model {
     ledger: LedgerParams,
     rule: Rule,
     pub(super) chain: Bytes<8>,
     blocks: Vec<ModelBlock>,
+    /// The coins after each block, by the same indices.
+    pub(super) coins: CoinHistory,
+    /// The owners whose stakes are slashed, each with the block that does it.
+    slashed: BTreeSet<(Bytes<20>, usize)>,
     index: BTreeMap<BlockId, usize>,
     /// By payment: the blocks that contain it.
     blocks_with: BTreeMap<TxId, Vec<usize>>,
@@ -93,26 +94,21 @@ impl Model {
         };
         let block = chain.block().clone();
         let created = created_coins(coinbase_id(&block), &block.coinbase().outputs, 0, false);
-        let coins: BTreeMap<OutPoint, ModelCoin> = created.collect();
-        let supply = coins.values().map(|coin| coin.amount).sum();
+        let mut coins = CoinHistory::default();
+        let mut draft = coins.draft(None);
+        draft.create(&coins, created);
+        let supply = u64::try_from(draft.sum()).expect("the genesis has been checked");
+        coins.add(draft);
         let summary = HeaderSummary::of(block.header());
         let index = BTreeMap::from([(block.id(), 0)]);
-        let slashed_owners = Vec::new();
-        let genesis_block = ModelBlock {
-            block,
-            parent: 0,
-            height: 0,
-            summary,
-            work: Wide::ZERO,
-            coins,
-            supply,
-            slashed_owners,
-        };
+        let genesis_block = ModelBlock { block, height: 0, summary, work: Wide::ZERO, supply };
         Self {
             ledger: genesis.ledger,
             rule,
             chain: genesis.chain_id().0,
             blocks: vec![genesis_block],
+            coins,
+            slashed: BTreeSet::new(),
             index,
             blocks_with: BTreeMap::new(),
             signed: BTreeSet::new(),
@@ -127,30 +123,15 @@ impl Model {
         &self.blocks[index]
     }
 
-    /// The indices of a block and its ancestors, the newest first.
-    pub(super) fn chain_of(&self, index: usize) -> impl Iterator<Item = usize> + '_ {
-        let parent = |&at: &usize| (at > 0).then(|| self.blocks[at].parent);
-        std::iter::successors(Some(index), parent)
-    }
-
-    /// The indices of the blocks of the chain that ends with `tip`, by height.
-    pub(super) fn path(&self, tip: usize) -> Vec<usize> {
-        let mut path: Vec<usize> = self.chain_of(tip).collect();
-        path.reverse();
-        path
-    }
-
-    /// Whether a chain contains a payment. `path` is the chain as returned by [`Self::path`].
-    pub(super) fn has(&self, path: &[usize], payment: &TxId) -> bool {
+    /// Whether the chain that ends with `tip` contains a payment.
+    pub(super) fn has(&self, tip: usize, payment: &TxId) -> bool {
         let blocks_with = self.blocks_with.get(payment).map_or(&[][..], Vec::as_slice);
-        blocks_with.iter().any(|at| path.get(self.blocks[*at].height as usize) == Some(at))
+        blocks_with.iter().any(|at| self.coins.is_in_chain(*at, tip))
     }
 
     /// The owners of slashed stakes, and the heights at which they were slashed.
     pub(super) fn slashings(&self) -> impl Iterator<Item = (Bytes<20>, u64)> + '_ {
-        self.blocks
-            .iter()
-            .flat_map(|block| block.slashed_owners.iter().map(|owner| (*owner, block.height)))
+        self.slashed.iter().map(|(owner, at)| (*owner, self.blocks[*at].height))
     }
 
     /// The number of different payments in all blocks.
@@ -169,8 +150,8 @@ impl Model {
         let parent = self.find(&header.parent);
         let parent =
             parent.ok_or_else(|| (Oracle::Header, "its parent is not valid".to_string()))?;
-        let summaries: Vec<HeaderSummary> =
-            self.chain_of(parent).map(|at| self.blocks[at].summary).collect();
+        let ancestors = self.coins.chain_of(parent).take(self.rule.ancestors_max());
+        let summaries: Vec<HeaderSummary> = ancestors.map(|at| self.blocks[at].summary).collect();
         let wrong = |reason: String| (Oracle::Header, reason);
         if header.chain.0 != self.chain {
             return Err(wrong("it belongs to another chain".to_string()));
@@ -186,7 +167,7 @@ impl Model {
             }
             Rule::Stake(rule) => {
                 let depth = rule.params.stake_depth as usize;
-                let stake = eligible_stake(&self.blocks, parent, depth, header);
+                let stake = eligible_stake(&self.coins, parent, depth, header);
                 headers::check_stake(rule, header, &summaries, stake)
             }
             Rule::Work(params, version) => {
@@ -212,17 +193,9 @@ impl Model {
         let AppliedBlock { coins, supply, slashed_owners } = self.apply(parent, block, height)?;
         let work = self.blocks[parent].work + self.weight(block.shared_header());
         let summary = HeaderSummary::of(header);
-        self.blocks.push(ModelBlock {
-            block: block.clone(),
-            parent,
-            height,
-            summary,
-            work,
-            coins,
-            supply,
-            slashed_owners,
-        });
-        let index = self.blocks.len() - 1;
+        self.blocks.push(ModelBlock { block: block.clone(), height, summary, work, supply });
+        let index = self.coins.add(coins);
+        self.slashed.extend(slashed_owners.into_iter().map(|owner| (owner, index)));
         self.index.insert(id, index);
         for tx in block.payments() {
             self.blocks_with.entry(tx.digest()).or_default().push(index);
@@ -258,15 +231,15 @@ impl Model {
         block: &Block,
         height: u64,
     ) -> Result<AppliedBlock, Violation> {
-        let mut coins = self.blocks[parent].coins.clone();
+        let mut coins = self.coins.draft(Some(parent));
         let mut fees = 0;
         for (index, tx) in block.payments().iter().enumerate() {
             let wrong = |reason: String| (Oracle::Block, format!("payment {index}: {reason}"));
-            let fee = spend(&mut coins, &self.ledger, self.chain, tx, height).map_err(wrong)?;
+            let fee = self.spend(&mut coins, tx, height).map_err(wrong)?;
             if !self.is_signed(tx) {
                 return Err(wrong("a signature is invalid".to_string()));
             }
-            coins.extend(created_coins(tx.digest(), &tx.outputs, height, false));
+            coins.create(&self.coins, created_coins(tx.digest(), &tx.outputs, height, false));
             fees += fee;
         }
         let coinbase = block.coinbase();
@@ -279,7 +252,10 @@ impl Model {
         let claimed =
             coinbase.outputs.iter().map(|output| u128::from(output.amount.0)).sum::<u128>();
         let subsidy = subsidy(&self.ledger, height);
-        coins.extend(created_coins(coinbase_id(block), &coinbase.outputs, height, true));
+        coins.create(
+            &self.coins,
+            created_coins(coinbase_id(block), &coinbase.outputs, height, true),
+        );
         let Slashing { slashed_owners, lost, reward } =
             self.slash(parent, block, height, &mut coins)?;
         // Simulated producers always claim the full reward, so a smaller claim is wrong as well.
@@ -291,7 +267,7 @@ impl Model {
             return Err((Oracle::Emission, reason));
         }
         let supply = self.blocks[parent].supply + subsidy + reward - lost;
-        let sum: u128 = coins.values().map(|coin| u128::from(coin.amount)).sum();
+        let sum = coins.sum();
         if sum != u128::from(supply) {
             return Err((
                 Oracle::Emission,
@@ -301,13 +277,50 @@ impl Model {
         Ok(AppliedBlock { coins, supply, slashed_owners })
     }
 
+    /// Removes the coins that a payment spends, and returns the payment's fee.
+    fn spend(&self, coins: &mut Draft, tx: &Payment, height: u64) -> Result<u64, String> {
+        if tx.chain.0 != self.chain {
+            return Err("it belongs to another chain".to_string());
+        }
+        if tx.inputs.is_empty() || tx.outputs.is_empty() {
+            return Err("it has no inputs or no outputs".to_string());
+        }
+        let mut available: u128 = 0;
+        for input in &tx.inputs {
+            let coin = coins.remove(&self.coins, input.coin).ok_or_else(|| {
+                format!("the coin {} does not exist or has been spent", input.coin)
+            })?;
+            if coin.is_reward && height < coin.height + self.ledger.maturity {
+                return Err(format!(
+                    "the coin {} of height {} is not mature at {height}",
+                    input.coin, coin.height
+                ));
+            }
+            if input.key.address().0 != coin.owner {
+                return Err(format!("the coin {} has another owner", input.coin));
+            }
+            if coin.kind != OutputKind::Plain {
+                return Err(format!("the coin {} is locked", input.coin));
+            }
+            available += u128::from(coin.amount);
+        }
+        if tx.outputs.iter().any(|output| output.amount.0 == 0) {
+            return Err("an output is 0".to_string());
+        }
+        let paid: u128 = tx.outputs.iter().map(|output| u128::from(output.amount.0)).sum();
+        let fee = available
+            .checked_sub(paid)
+            .ok_or_else(|| format!("the outputs are {paid}, but the inputs only {available}"))?;
+        u64::try_from(fee).map_err(|_| "the fee is too large".to_string())
+    }
+
     /// Slashes the stakes of the owners against whom a block has evidence.
     fn slash(
         &self,
         parent: usize,
         block: &Block,
         height: u64,
-        coins: &mut BTreeMap<OutPoint, ModelCoin>,
+        coins: &mut Draft,
     ) -> Result<Slashing, Violation> {
         let mut slashed_owners = Vec::new();
         let mut lost_sum = 0;
@@ -319,14 +332,13 @@ impl Model {
             };
             let (owner, offence_height) =
                 stakes::offender(params, self.chain, evidence, height).map_err(wrong)?;
-            let last_slashing =
-                self.chain_of(parent).find(|at| self.blocks[*at].slashed_owners.contains(&owner));
-            let is_punished =
-                last_slashing.is_some_and(|at| self.blocks[at].height >= offence_height);
+            let is_punished = self.slashed.range((owner, 0)..=(owner, parent)).any(|(_, at)| {
+                self.blocks[*at].height >= offence_height && self.coins.is_in_chain(*at, parent)
+            });
             if slashed_owners.contains(&owner) || is_punished {
                 return Err(wrong("the owner has already been slashed for this".to_string()));
             }
-            let lost = stakes::slash(coins, params, owner, height);
+            let lost = stakes::slash(&self.coins, coins, params, owner, height);
             if lost == 0 {
                 return Err(wrong("the owner has no stake".to_string()));
             }
@@ -360,7 +372,7 @@ impl Model {
 
 /// The coins and the supply after a block, and the owners whose stakes it slashes.
 struct AppliedBlock {
-    coins: BTreeMap<OutPoint, ModelCoin>,
+    coins: Draft,
     supply: u64,
     slashed_owners: Vec<Bytes<20>>,
 }
@@ -409,54 +421,10 @@ fn votes_len(header: &Header) -> usize {
 
 /// The eligible stake of a header's producer: the smallest of its stakes after the parent and after
 /// each of the `depth` blocks before the parent.
-fn eligible_stake(blocks: &[ModelBlock], parent: usize, depth: usize, header: &Header) -> u64 {
+fn eligible_stake(coins: &CoinHistory, parent: usize, depth: usize, header: &Header) -> u64 {
     let Seal::Stake { key, .. } = &header.seal else { return 0 };
     let owner = key.address().0;
-    let ancestors = std::iter::successors(Some(parent), |at| (*at > 0).then(|| blocks[*at].parent));
-    ancestors.take(depth + 1).map(|at| stakes::staked(&blocks[at].coins, owner)).min().unwrap_or(0)
-}
-
-/// Removes the coins that a payment spends, and returns the payment's fee.
-fn spend(
-    coins: &mut BTreeMap<OutPoint, ModelCoin>,
-    ledger: &LedgerParams,
-    chain: Bytes<8>,
-    tx: &Payment,
-    height: u64,
-) -> Result<u64, String> {
-    if tx.chain.0 != chain {
-        return Err("it belongs to another chain".to_string());
-    }
-    if tx.inputs.is_empty() || tx.outputs.is_empty() {
-        return Err("it has no inputs or no outputs".to_string());
-    }
-    let mut available: u128 = 0;
-    for input in &tx.inputs {
-        let coin = coins
-            .remove(&input.coin)
-            .ok_or_else(|| format!("the coin {} does not exist or has been spent", input.coin))?;
-        if coin.is_reward && height < coin.height + ledger.maturity {
-            return Err(format!(
-                "the coin {} of height {} is not mature at {height}",
-                input.coin, coin.height
-            ));
-        }
-        if input.key.address().0 != coin.owner {
-            return Err(format!("the coin {} has another owner", input.coin));
-        }
-        if coin.kind != OutputKind::Plain {
-            return Err(format!("the coin {} is locked", input.coin));
-        }
-        available += u128::from(coin.amount);
-    }
-    if tx.outputs.iter().any(|output| output.amount.0 == 0) {
-        return Err("an output is 0".to_string());
-    }
-    let paid: u128 = tx.outputs.iter().map(|output| u128::from(output.amount.0)).sum();
-    let fee = available
-        .checked_sub(paid)
-        .ok_or_else(|| format!("the outputs are {paid}, but the inputs only {available}"))?;
-    u64::try_from(fee).map_err(|_| "the fee is too large".to_string())
+    coins.chain_of(parent).take(depth + 1).map(|at| coins.stake(at, owner)).min().unwrap_or(0)
 }
 
 fn created_coins(

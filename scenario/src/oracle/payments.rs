@@ -26,19 +26,19 @@ impl Oracles {
         let pool = host.replica().mempool();
         let tip = host.replica().tip();
         let Some(tip) = self.model.find(&tip) else { return Ok(()) };
-        let path = self.model.path(tip);
         let may_be_forgotten =
             |id| has_left_final_blocks(world) && host.replica().tx_status(id).is_none();
-        for (id, acknowledged) in world.experiment().acknowledged() {
+        for id in self.payments_in_scope(world) {
+            let acknowledged = &world.experiment().acknowledged()[id];
             if acknowledged.by != peer
                 || self.was_wiped_since(peer, acknowledged.at)
                 || pool.contains(id)
             {
                 continue;
             }
-            if !self.model.has(&path, id)
+            if !self.model.has(tip, id)
                 && !may_be_forgotten(id)
-                && self.is_acceptable(world, pool, &path, &acknowledged.tx)
+                && self.is_acceptable(world, pool, tip, &acknowledged.tx)
             {
                 let reason = format!(
                     "peer {} acknowledged payment {:?} at {}, but has it neither in its chain nor \
@@ -57,7 +57,7 @@ impl Oracles {
         let mut hosts = peers.filter_map(|peer| world.net().protocol(peer));
         hosts.all(|host| {
             let tip = self.model.find(&host.replica().tip());
-            tip.is_some_and(|tip| self.model.has(&self.model.path(tip), &tx.id()))
+            tip.is_some_and(|tip| self.model.has(tip, &tx.id()))
         })
     }
 
@@ -71,8 +71,8 @@ impl Oracles {
         };
         let Some(tip) = self.model.find(&replica.tip()) else { return false };
         let exists =
-            |input: &synod_ledger::TxInput| self.model.at(tip).coins.contains_key(&input.coin);
-        !self.model.has(&self.model.path(tip), &id) && !tx.inputs.iter().all(exists)
+            |input: &synod_ledger::TxInput| self.model.coins.coin(tip, input.coin).is_some();
+        !self.model.has(tip, &id) && !tx.inputs.iter().all(exists)
     }
 
     /// Checks that payments that were confirmed at any peer are confirmed or pending at the end. A
@@ -87,8 +87,7 @@ impl Oracles {
         else {
             return Ok(());
         };
-        let path = self.model.path(tip);
-        let main_chain: BTreeSet<usize> = path.iter().copied().collect();
+        let main_chain: BTreeSet<usize> = self.model.coins.chain_of(tip).collect();
         if self.plan.chain.about().is_final() {
             return match self.confirmed.difference(&main_chain).next() {
                 Some(index) => {
@@ -119,9 +118,9 @@ impl Oracles {
             let all_can_accept = || {
                 hosts
                     .iter()
-                    .all(|host| self.is_acceptable(world, host.replica().mempool(), &path, tx))
+                    .all(|host| self.is_acceptable(world, host.replica().mempool(), tip, tx))
             };
-            !self.model.has(&path, id) && !is_pending() && all_can_accept()
+            !self.model.has(tip, id) && !is_pending() && all_can_accept()
         };
         match abandoned.iter().filter(is_lost).nth(lost_max) {
             Some((id, _)) => {
@@ -134,14 +133,14 @@ impl Oracles {
         }
     }
 
-    /// Whether the mempool of a peer with the chain `path` can accept a payment.
-    fn is_acceptable(&self, world: &World<Trial>, pool: &Mempool, path: &[usize], tx: &Tx) -> bool {
+    /// Whether the mempool of a peer whose chain ends with `tip` can accept a payment.
+    fn is_acceptable(&self, world: &World<Trial>, pool: &Mempool, tip: usize, tx: &Tx) -> bool {
         let mut ancestors = BTreeSet::new();
         let limits = &self.plan.limits.mempool;
         let has_room =
             pool.len() < limits.payments_max && pool.bytes() + tx.len() <= limits.bytes_max;
         has_room
-            && self.has_coins(world, pool, path, tx, &mut ancestors)
+            && self.has_coins(world, pool, tip, tx, &mut ancestors)
             && ancestors.len() <= limits.ancestors_max
     }
 
@@ -151,30 +150,30 @@ impl Oracles {
         &self,
         world: &World<Trial>,
         pool: &Mempool,
-        path: &[usize],
+        tip: usize,
         tx: &Tx,
         ancestors: &mut BTreeSet<TxId>,
     ) -> bool {
         let id = tx.id();
-        let tip = self.model.at(*path.last().expect("a chain contains its genesis"));
+        let height = self.model.at(tip).height;
         tx.inputs.iter().all(|input| {
             // Of two conflicting payments, the mempool keeps the first.
             if pool.spender(&input.coin).is_some_and(|spender| spender != id) {
                 return false;
             }
-            if let Some(coin) = tip.coins.get(&input.coin) {
+            if let Some(coin) = self.model.coins.coin(tip, input.coin) {
                 let maturity = self.plan.chain.genesis().ledger.maturity;
-                return !coin.is_reward || tip.height + 1 >= coin.height + maturity;
+                return !coin.is_reward || height + 1 >= coin.height + maturity;
             }
             let parent_id = input.coin.tx;
-            if self.model.has(path, &parent_id) {
+            if self.model.has(tip, &parent_id) {
                 return false; // The coin existed and has been spent.
             }
             ancestors.insert(parent_id);
             let acknowledged =
                 world.experiment().acknowledged().get(&parent_id).map(|payment| &payment.tx);
             match pool.get(&parent_id).or(acknowledged) {
-                Some(parent) => self.has_coins(world, pool, path, parent, ancestors),
+                Some(parent) => self.has_coins(world, pool, tip, parent, ancestors),
                 None => false,
             }
         })

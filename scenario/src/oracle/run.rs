@@ -6,6 +6,9 @@
 //! bounded time, and all peers must reach one tip when mining ends. Any other plan has only the
 //! first phase.
 //!
+//! At the height [`Stop::blocks`](crate::Stop::blocks), mining and payments stop. In the first
+//! phase, the run then ends as soon as the peers agree. In the second, they must agree and settle.
+//!
 //! Validators produce blocks only when there are payments. On their chains, the second phase
 //! therefore requires that a new payment is confirmed at all peers, within a bounded time and
 //! number of views.
@@ -24,13 +27,13 @@ use synod_peer::Peer;
 use synod_sim::{RunStatus, World};
 
 use self::network::{
-    clocks_agree_at, has_no_minter, highest_view, honest, is_agreed, is_tied, last_common_block,
-    pending_payments, validators,
+    clocks_agree_at, has_no_minter, has_planned_height, highest_view, honest, is_agreed, is_tied,
+    last_common_block, pending_payments, validators,
 };
 use super::votes::faulty_max;
 use super::{CheckResult, Oracle, Oracles, Verdict, is_idle, never_rests};
 use crate::payer::signer;
-use crate::{Broken, FaultAction, Plan, Stop, Trial, advance};
+use crate::{Broken, FaultAction, Plan, Trial, advance};
 
 /// The result of a run under the oracles.
 #[derive(Clone, Debug)]
@@ -156,11 +159,9 @@ pub(super) fn run_with_limit(plan: Plan, events_max: u64) -> RunReport {
     report(&world, verdict)
 }
 
-/// Creates the simulation of a plan for [`run_world_with_oracles`]. It ignores the plan's
-/// [`Stop::blocks`], because the oracles decide when the run ends.
+/// Creates the simulation of a plan for [`run_world_with_oracles`].
 pub fn world(plan: Plan) -> World<Trial> {
-    let stop = Stop { blocks: u64::MAX, ..plan.stop };
-    Trial::world(Plan { stop, ..plan })
+    Trial::world(plan)
 }
 
 /// Runs a simulation made by [`world`] until its plan ends or an oracle finds a violation. `go`
@@ -172,7 +173,7 @@ pub fn run_world_with_oracles(
 ) -> Verdict {
     let plan = world.experiment().plan().clone();
     let oracles = Oracles::new(&Arc::new(plan.clone()));
-    let mut run = OracleRun { world, oracles, plan, advance: go, idle_runs: 0 };
+    let mut run = OracleRun { world, oracles, plan, advance: go, idle_runs: 0, checks_in_row: 0 };
     run.run().err().unwrap_or(Verdict::Pass)
 }
 
@@ -184,6 +185,8 @@ struct OracleRun<'a, G> {
     advance: G,
     /// How often in a row the simulation was run without an event.
     idle_runs: u32,
+    /// The number of checks since the run began to wait for something.
+    checks_in_row: u64,
 }
 
 fn report(world: &World<Trial>, verdict: Verdict) -> RunReport {
@@ -269,23 +272,22 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
             .last()
             .filter(|(_, action)| *action == FaultAction::Heal)
             .map(|(at, _)| *at);
-        let first_phase_end = healed_at.unwrap_or(self.plan.stop.time);
-        for number in 1..=CHECKS {
-            self.run_to(Time(
-                (u128::from(first_phase_end.0) * u128::from(number) / u128::from(CHECKS)) as u64,
-            ))?;
-            self.check()?;
+        if self.check_safety(healed_at.unwrap_or(self.plan.stop.time))? == RunStatus::Stopped {
+            return Ok(());
         }
         let Some(healed_at) = healed_at else { return Ok(()) };
+        self.world.parts_mut().0.ends_at_height = false;
         let chain = Arc::clone(&self.plan.chain);
         if chain.about().is_final() {
             self.check_payments_progress(healed_at)?;
             return self.agree();
         }
-        match self.grow(healed_at, GROWTH) {
+        let highest = self.height().max(self.world.experiment().observed().height());
+        let growth = GROWTH.min(self.plan.stop.blocks.saturating_sub(highest));
+        match self.grow(healed_at, growth) {
             // Without stake there are no more blocks, so a tie between two tips is never broken.
             Err(Verdict::NoProgress(_)) if chain.pos().is_some() && has_no_minter(self.world) => {
-                return Ok(());
+                return self.check_all();
             }
             grown => grown?,
         }
@@ -297,18 +299,44 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
         if never_rests(&chain) { self.agree_between_blocks() } else { self.agree() }
     }
 
-    /// Checks that validators make progress. Payments are made until the plan's time is over. The
+    /// Runs the first phase, up to the time `end` or to the planned height. The checks are spread
+    /// over the time that this should take, and then over twice as much.
+    fn check_safety(&mut self, end: Time) -> Result<RunStatus, Verdict> {
+        let end = u128::from(end.0);
+        let block_time = self.plan.chain.block_time().as_nanos().max(1);
+        let mut from = 0;
+        let mut until = end.min(block_time * u128::from(self.plan.stop.blocks.max(1)));
+        loop {
+            for number in 1..=u128::from(CHECKS) {
+                let at = from + (until - from) * number / u128::from(CHECKS);
+                let status = self.run_to(Time(at as u64))?;
+                self.check_all()?;
+                if status == RunStatus::Stopped {
+                    return Ok(status);
+                }
+            }
+            if until == end {
+                return Ok(RunStatus::Until);
+            }
+            from = until;
+            until = end.min(2 * until);
+        }
+    }
+
+    /// Checks that validators make progress. Payments are made until the plan stops them. The
     /// payments that are pending at that time must be confirmed. Then a new payment must be
     /// confirmed at all peers within a few views.
     fn check_payments_progress(&mut self, healed_at: Time) -> CheckResult {
-        self.run_until(self.plan.stop.time, |_, _| false)?;
+        let is_high_enough =
+            self.run_until(self.plan.stop.time, |_, world| has_planned_height(world))?;
         self.set_mining(false);
         let faults_end = healed_at.max(clocks_agree_at(self.world));
         let time_limit = faults_end.since(Time::ZERO) * PAYMENT_HEALING_TIMES
             + time_unit(&self.plan.chain) * PAYMENT_TIMEOUTS;
-        let payments_end = self.now().max(self.plan.stop.time).max(faults_end);
+        let planned_end = if is_high_enough { self.now() } else { self.plan.stop.time };
+        let payments_end = self.now().max(planned_end).max(faults_end);
         self.run_to(payments_end)?;
-        self.check()?;
+        self.check_all()?;
         let blocks = self.backlog_blocks();
         let backlog_time = time_unit(&self.plan.chain) * (PAYMENT_TIMEOUTS_PER_BLOCK * blocks);
         let first_view = highest_view(self.world);
@@ -372,6 +400,7 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
     ) -> Result<bool, Verdict> {
         let step = time_unit(&self.plan.chain);
         let mut at = self.now();
+        self.checks_in_row = 0;
         while at < until {
             at = at + step;
             self.run_to(at)?;
@@ -404,15 +433,19 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
     }
 
     /// Runs the simulation until the chain has grown by `growth` blocks, but at least until the
-    /// plan's time is over. The time limit starts at `start`.
+    /// plan's time is over or its height is reached. The time limit of the growth starts at
+    /// `start`.
     fn grow(&mut self, start: Time, growth: u64) -> CheckResult {
         let block_time = self.plan.chain.block_time();
         let height_min = self.height() + growth;
         let deadline = start.max(clocks_agree_at(self.world)) + block_time * GROWTH_BLOCK_TIMES;
         // The simulation's own time stands still once no event is scheduled.
         let mut now = self.now();
-        while now < self.plan.stop.time || self.height() < height_min {
-            if now >= deadline {
+        self.checks_in_row = 0;
+        while (now < self.plan.stop.time && !has_planned_height(self.world))
+            || self.height() < height_min
+        {
+            if now >= deadline && self.height() < height_min {
                 let reason = format!(
                     "the chain has height {} at {now}, expected {height_min}",
                     self.height()
@@ -487,7 +520,7 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
         }
         if !is_agreed(self.world) && last_common_block(self.world).is_some_and(|time| time > start)
         {
-            return self.check();
+            return self.check_all();
         }
         let oracles = &mut self.oracles;
         let world = &*self.world;
@@ -527,10 +560,15 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
         }
     }
 
+    /// Makes the next of a row of checks.
     fn check(&mut self) -> CheckResult {
-        let oracles = &mut self.oracles;
-        let world = &*self.world;
-        catch_panic(|| oracles.check(world))
+        let number = self.checks_in_row;
+        self.checks_in_row += 1;
+        catch_panic(|| self.oracles.check_in_row(self.world, number))
+    }
+
+    fn check_all(&mut self) -> CheckResult {
+        catch_panic(|| self.oracles.check(self.world))
     }
 }
 

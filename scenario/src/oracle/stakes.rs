@@ -1,14 +1,14 @@
-//! A second implementation of stakes and slashing. An owner's stake is computed from the coins.
+//! A second implementation of evidence and slashing.
 
 use std::collections::BTreeMap;
 
 use ed25519_zebra::VerificationKey;
-use synod_ledger::{BlockId, Evidence, Header, OutPoint, OutputKind, PosParams, PublicKey, Seal};
+use synod_ledger::{BlockId, Evidence, Header, OutputKind, PosParams, PublicKey, Seal};
 use synod_machine::{Bytes, PeerId, Time};
 use synod_peer::Peer;
 use synod_sim::World;
 
-use super::model::ModelCoin;
+use super::coins::{CoinHistory, Draft};
 use super::{CheckResult, Oracles, Verdict};
 use crate::Trial;
 
@@ -41,7 +41,7 @@ impl Oracles {
             return Ok(());
         }
         let mut wins: BTreeMap<Win, usize> = BTreeMap::new();
-        for header in host.replica().tree().iter().map(synod_ledger::BlockNode::header) {
+        for header in self.blocks_in_scope(peer, host).map(synod_ledger::BlockNode::header) {
             let Seal::Stake { key, .. } = header.seal else { continue };
             let id = header.id().0;
             if !self.signers.contains(&key) {
@@ -70,13 +70,6 @@ struct Win {
     parent: BlockId,
     time: Time,
     key: PublicKey,
-}
-
-/// The stake of an owner.
-pub(super) fn staked(coins: &BTreeMap<OutPoint, ModelCoin>, owner: Bytes<20>) -> u64 {
-    let locked =
-        coins.values().filter(|coin| coin.owner == owner && coin.kind == OutputKind::Stake);
-    locked.map(|coin| coin.amount).sum()
 }
 
 /// Checks evidence of double signing in a block at `height`. Returns the owner that signed twice,
@@ -121,18 +114,19 @@ pub(super) fn offender(
 /// Removes the coins that `owner` loses if it is slashed in a block at `height`, and returns their
 /// sum.
 pub(super) fn slash(
-    coins: &mut BTreeMap<OutPoint, ModelCoin>,
+    history: &CoinHistory,
+    coins: &mut Draft,
     params: &PosParams,
     owner: Bytes<20>,
     height: u64,
 ) -> u64 {
-    let is_lost = |coin: &ModelCoin| match coin.kind {
-        OutputKind::Plain => false,
-        OutputKind::Stake => coin.owner == owner,
-        OutputKind::Unbonding => coin.owner == owner && coin.height + params.unbonding > height,
-    };
-    let lost = coins.values().filter(|coin| is_lost(coin)).map(|coin| coin.amount).sum();
-    coins.retain(|_, coin| !is_lost(coin));
+    let mut lost = 0;
+    for (outpoint, coin) in coins.locked(history, owner) {
+        if coin.kind == OutputKind::Stake || coin.height + params.unbonding > height {
+            coins.remove(history, outpoint);
+            lost += coin.amount;
+        }
+    }
     lost
 }
 

@@ -19,17 +19,53 @@ fn healthy_world() -> (World<Trial>, Oracles) {
     (world, oracles)
 }
 
-#[test]
-fn a_run_without_faults_passes() {
-    let report = run_with_oracles(Plan {
-        stop: crate::Stop { blocks: 5, time: Time::from_secs(600) },
-        ..plan(1, 6, 5)
-    });
-    assert_eq!(report.verdict, Verdict::Pass);
-    assert!(
-        report.height > 20,
-        "the run must continue after the plan's number of blocks: {report:?}"
+/// Four peers with payments and the fields of `rest`.
+fn scenario(engine: &str, rest: &str) -> Plan {
+    let text = format!(
+        "name = 'test'\npeers = 4\ntopology.kind = 'complete'\nlinks.delay = '50 ms'\n\
+         chain = {{ block-time = '2 s', engine = {engine} }}\nload.rate = 0.5\n{rest}"
     );
+    let scenario = crate::Scenario::parse(&text).expect("the scenario is valid");
+    scenario.plan_in(1, std::path::Path::new(".")).expect("it names no file")
+}
+
+const ENGINES: [&str; 3] =
+    ["{ kind = 'pow' }", "{ kind = 'pos', minters = 4 }", "{ kind = 'pbft', validators = 4 }"];
+
+#[test]
+fn a_run_ends_at_the_planned_height_before_and_after_healing() {
+    for engine in ENGINES {
+        for actions in ["", "{ do = 'heal', at = '5 s' }", "{ do = 'heal', at = '10 min' }"] {
+            let rest = format!("stop = {{ blocks = 20, time = '1 h' }}\nactions = [{actions}]");
+            let report = run_with_oracles(scenario(engine, &rest));
+            assert_eq!(report.verdict, Verdict::Pass, "{engine} {actions}");
+            // Stakers go on while the peers settle, and validators confirm a last payment.
+            assert!((20..=25).contains(&report.height), "{engine} {actions}: {report:?}");
+        }
+    }
+}
+
+#[test]
+fn a_healed_network_may_run_on_for_longer_than_its_growth_may_take() {
+    let rest = "stop.time = '1000 s'\nactions = [{ do = 'heal', at = '5 s' }]";
+    let report = run_with_oracles(scenario(ENGINES[0], rest));
+    assert_eq!(report.verdict, Verdict::Pass);
+    assert!(report.height > 400, "{report:?}");
+}
+
+#[test]
+fn checks_of_recent_blocks_alone_see_the_whole_chain() {
+    let mut world = world(scenario(ENGINES[1], "stop.time = '1 h'"));
+    let mut oracles = Oracles::new(&Arc::new(world.experiment().plan().clone()));
+    for seconds in (20..=400).step_by(20) {
+        crate::advance(&mut world, Time::from_secs(seconds), u64::MAX).expect("nothing is broken");
+        assert_eq!(oracles.check_within(&world, Scope::Recent), Ok(()));
+    }
+    let host = world.net().protocol(PeerId(0)).expect("the peer is online");
+    assert!(host.replica().tree().len() > 150);
+    assert_eq!(oracles.blocks_in_scope(PeerId(0), host).count(), 64);
+    assert_eq!(oracles.payments_in_scope(&world).len(), 64);
+    assert_eq!(oracles.check_bodies(PeerId(0), host), Ok(()));
 }
 
 #[test]

@@ -25,6 +25,12 @@ pub(super) fn clocks_agree_at(world: &World<Trial>) -> Time {
     clocks.chain(replicas.map(newest_block)).fold(net.now(), Time::max)
 }
 
+/// Whether the chain has reached the height at which the plan stops.
+pub(super) fn has_planned_height(world: &World<Trial>) -> bool {
+    let trial = world.experiment();
+    trial.observed().height() >= trial.plan().stop.blocks
+}
+
 /// The highest view of any validator, including views that it is changing to.
 pub(super) fn highest_view(world: &World<Trial>) -> u64 {
     let hosts = honest(world).filter_map(|peer| world.net().protocol(peer));

@@ -1,0 +1,220 @@
+//! The coins of the reference ledger after any block of any branch.
+//!
+//! Only the changes that each block makes are stored, so memory grows linearly with the chain. A
+//! coin is what the last change among a block's ancestors made of it. The ledger under test shares
+//! tables between states and undoes blocks; nothing of the kind is done here.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use synod_ledger::{OutPoint, OutputKind};
+use synod_machine::Bytes;
+
+/// A coin of the reference ledger.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct ModelCoin {
+    pub(super) amount: u64,
+    pub(super) owner: Bytes<20>,
+    pub(super) kind: OutputKind,
+    /// The height of the block that created the coin.
+    pub(super) height: u64,
+    /// Whether a coinbase created the coin.
+    pub(super) is_reward: bool,
+}
+
+/// A tree of blocks and their changes to the coins. Blocks are numbered in the order in which they
+/// are added, and the genesis has the number 0.
+#[derive(Default)]
+pub(super) struct CoinHistory {
+    blocks: Vec<Node>,
+    /// By coin and block: the coin that the block created, or `None` if it removed the coin.
+    changes: BTreeMap<(OutPoint, usize), Option<ModelCoin>>,
+    /// By owner: the coins that are locked in any branch.
+    locked: BTreeMap<Bytes<20>, BTreeSet<OutPoint>>,
+}
+
+#[derive(Clone, Copy, Default)]
+struct Node {
+    parent: usize,
+    height: u64,
+    /// The ancestor whose height is this block's without its lowest set bit.
+    shortcut: usize,
+    /// The number of coins after the block.
+    count: usize,
+    /// The sum of their amounts.
+    sum: u128,
+}
+
+/// The changes of a block that has not been added yet.
+pub(super) struct Draft {
+    /// `None` for the genesis.
+    parent: Option<usize>,
+    changes: BTreeMap<OutPoint, Option<ModelCoin>>,
+    count: usize,
+    sum: u128,
+}
+
+impl CoinHistory {
+    /// Begins a block on top of `parent`, or the genesis.
+    pub(super) fn draft(&self, parent: Option<usize>) -> Draft {
+        let Node { count, sum, .. } = parent.map_or_else(Node::default, |at| self.blocks[at]);
+        Draft { parent, changes: BTreeMap::new(), count, sum }
+    }
+
+    /// Adds a block, and returns its number.
+    pub(super) fn add(&mut self, draft: Draft) -> usize {
+        let index = self.blocks.len();
+        let mut node = Node { count: draft.count, sum: draft.sum, ..Node::default() };
+        if let Some(parent) = draft.parent {
+            node.parent = parent;
+            node.height = self.blocks[parent].height + 1;
+            node.shortcut = self.ancestor(parent, without_lowest_bit(node.height));
+        }
+        self.blocks.push(node);
+        for (outpoint, coin) in draft.changes {
+            if let Some(coin) = coin.filter(|coin| coin.kind != OutputKind::Plain) {
+                self.locked.entry(coin.owner).or_default().insert(outpoint);
+            }
+            self.changes.insert((outpoint, index), coin);
+        }
+        index
+    }
+
+    /// A coin after the block `tip`.
+    pub(super) fn coin(&self, tip: usize, outpoint: OutPoint) -> Option<ModelCoin> {
+        let mut changes = self.changes.range((outpoint, 0)..=(outpoint, tip)).rev();
+        *changes.find(|((_, block), _)| self.is_in_chain(*block, tip))?.1
+    }
+
+    /// The number of coins after the block `tip`.
+    pub(super) fn count(&self, tip: usize) -> usize {
+        self.blocks[tip].count
+    }
+
+    /// The stake of an owner after the block `tip`.
+    pub(super) fn stake(&self, tip: usize, owner: Bytes<20>) -> u64 {
+        let coins = self.ever_locked(owner).filter_map(|outpoint| self.coin(tip, outpoint));
+        coins.filter(|coin| coin.kind == OutputKind::Stake).map(|coin| coin.amount).sum()
+    }
+
+    /// Whether `block` is `tip` or one of its ancestors.
+    pub(super) fn is_in_chain(&self, block: usize, tip: usize) -> bool {
+        self.ancestor(tip, self.blocks[block].height) == block
+    }
+
+    /// The highest block of the chain that ends with `tip` whose height is at most `height`.
+    pub(super) fn ancestor(&self, tip: usize, height: u64) -> usize {
+        let mut at = tip;
+        while self.blocks[at].height > height {
+            let node = &self.blocks[at];
+            let is_too_far = without_lowest_bit(node.height) < height;
+            at = if is_too_far { node.parent } else { node.shortcut };
+        }
+        at
+    }
+
+    /// A block and its ancestors, the newest first.
+    pub(super) fn chain_of(&self, tip: usize) -> impl Iterator<Item = usize> + '_ {
+        std::iter::successors(Some(tip), |&at| (at > 0).then(|| self.blocks[at].parent))
+    }
+
+    fn ever_locked(&self, owner: Bytes<20>) -> impl Iterator<Item = OutPoint> + '_ {
+        self.locked.get(&owner).into_iter().flatten().copied()
+    }
+}
+
+impl Draft {
+    /// Adds coins. One that exists is replaced.
+    pub(super) fn create(
+        &mut self,
+        history: &CoinHistory,
+        coins: impl Iterator<Item = (OutPoint, ModelCoin)>,
+    ) {
+        for (outpoint, coin) in coins {
+            self.remove(history, outpoint);
+            self.changes.insert(outpoint, Some(coin));
+            self.count += 1;
+            self.sum += u128::from(coin.amount);
+        }
+    }
+
+    /// Removes a coin and returns it, if it exists.
+    pub(super) fn remove(&mut self, history: &CoinHistory, at: OutPoint) -> Option<ModelCoin> {
+        let coin = self.coin(history, at)?;
+        self.changes.insert(at, None);
+        self.count -= 1;
+        self.sum -= u128::from(coin.amount);
+        Some(coin)
+    }
+
+    /// The coins of an owner that are staked or unbonding.
+    pub(super) fn locked(
+        &self,
+        history: &CoinHistory,
+        owner: Bytes<20>,
+    ) -> BTreeMap<OutPoint, ModelCoin> {
+        let outpoints = history.ever_locked(owner).chain(self.changes.keys().copied());
+        let coins = outpoints.filter_map(|at| Some((at, self.coin(history, at)?)));
+        coins.filter(|(_, coin)| coin.owner == owner && coin.kind != OutputKind::Plain).collect()
+    }
+
+    /// The sum of all coins.
+    pub(super) const fn sum(&self) -> u128 {
+        self.sum
+    }
+
+    fn coin(&self, history: &CoinHistory, at: OutPoint) -> Option<ModelCoin> {
+        match self.changes.get(&at) {
+            Some(changed) => *changed,
+            None => history.coin(self.parent?, at),
+        }
+    }
+}
+
+const fn without_lowest_bit(height: u64) -> u64 {
+    height & (height - 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use synod_ledger::TxId;
+    use synod_machine::Rng;
+
+    use super::*;
+
+    const OWNER: Bytes<20> = Bytes([1; 20]);
+
+    fn outpoint(number: u64) -> OutPoint {
+        OutPoint { tx: TxId(Bytes([number as u8; 32])), index: 0 }
+    }
+
+    #[test]
+    fn every_block_of_a_random_tree_has_the_coins_that_a_copy_for_each_block_has() {
+        let mut rng = Rng::new(1, 0, "test");
+        let mut history = CoinHistory::default();
+        history.add(history.draft(None));
+        let mut copies = vec![BTreeMap::new()];
+        for index in 1..400_u64 {
+            let parent = (index - 1 - rng.below(index.min(4))) as usize;
+            let mut draft = history.draft(Some(parent));
+            let mut copy = copies[parent].clone();
+            let kind = if index % 3 == 0 { OutputKind::Stake } else { OutputKind::Plain };
+            let coin = ModelCoin { amount: index, owner: OWNER, kind, height: 0, is_reward: false };
+            let created = outpoint(rng.below(40));
+            draft.create(&history, [(created, coin)].into_iter());
+            copy.insert(created, coin);
+            let spent = outpoint(rng.below(40));
+            assert_eq!(draft.remove(&history, spent), copy.remove(&spent));
+            assert_eq!(draft.sum(), copy.values().map(|coin| u128::from(coin.amount)).sum());
+            history.add(draft);
+            copies.push(copy);
+        }
+        for (tip, copy) in copies.iter().enumerate() {
+            let coins = (0..40).map(outpoint).filter_map(|at| Some((at, history.coin(tip, at)?)));
+            assert_eq!(coins.collect::<BTreeMap<_, _>>(), *copy, "block {tip}");
+            assert_eq!(history.count(tip), copy.len());
+            let stakes = copy.values().filter(|coin| coin.kind == OutputKind::Stake);
+            assert_eq!(history.stake(tip, OWNER), stakes.map(|coin| coin.amount).sum::<u64>());
+        }
+        assert!(history.changes.len() <= 2 * copies.len(), "a block changes two coins");
+    }
+}
