@@ -1,7 +1,7 @@
 //! Reads a graph from a list of links, in the forms that NetworkX, SNAP and Gephi write. Invalid
 //! lines and unconnected peers are errors, so that most truncated files are noticed.
 
-use std::collections::BTreeSet;
+use synod_machine::Decimal;
 
 use super::super::graph::check_links;
 use super::super::{Graph, ModelError};
@@ -10,7 +10,6 @@ use super::super::{Graph, ModelError};
 ///
 /// Links may be listed more than once, as in files that have both directions.
 pub(super) fn parse(text: &str, peers: u32) -> Result<Graph, ModelError> {
-    let is_content = |line: &&str| !line.is_empty() && !line.trim_start().starts_with(['#', '%']);
     let mut lines =
         (1..).zip(text.lines().map(str::trim_end)).filter(|(_, line)| is_content(line)).peekable();
     // Excel notes the separator in a line of its own.
@@ -34,15 +33,15 @@ pub(super) fn parse(text: &str, peers: u32) -> Result<Graph, ModelError> {
             count: columns.count + 1,
         };
     }
-    let mut links = BTreeSet::new();
+    let mut links = Vec::new();
     for (line, content) in lines {
-        let content = without_comment(content);
+        let content = if is_failed_cell(content) { content } else { without_comment(content) };
         let error = |expected: String| ModelError::Edge { line, expected, got: shown(content) };
         let peer = |column| fields(content).nth(column).and_then(number);
         let (Some(a), Some(b)) = (peer(columns.source), peer(columns.target)) else {
             return Err(error("the numbers of two peers, such as `0 17`".to_owned()));
         };
-        if fields(content).count() > columns.count {
+        if fields(content).skip(columns.count).any(|field| !field.is_empty()) {
             return Err(error(format!("{} columns, as in the header", columns.count)));
         }
         if a.max(b) >= peers {
@@ -51,10 +50,11 @@ pub(super) fn parse(text: &str, peers: u32) -> Result<Graph, ModelError> {
         if a == b {
             return Err(error("two different peers".to_owned()));
         }
-        links.insert((a.min(b), a.max(b)));
+        links.push((a.min(b), a.max(b)));
     }
+    links.sort_unstable();
+    links.dedup();
     check_links(links.len() as u64, "links")?;
-    let links: Vec<_> = links.into_iter().collect();
     let graph = Graph::new(peers, &links);
     let components = graph.components();
     match components.iter().position(|&component| component != 0) {
@@ -100,6 +100,21 @@ impl Columns {
         let (source, target) = by_name.or(only_two)?;
         Some(Self { source, target, count: names.len() })
     }
+}
+
+/// Whether a line is neither a comment nor an empty row, which spreadsheets write as `,,`.
+fn is_content(line: &str) -> bool {
+    let is_blank = |char: char| char.is_whitespace() || ",;\"".contains(char);
+    let rest = line.trim_start_matches(is_blank);
+    let is_comment = rest.starts_with(['#', '%']) && !is_failed_cell(rest);
+    !rest.is_empty() && !is_comment
+}
+
+/// Whether a text begins with what a spreadsheet writes for a formula that failed. As a comment, it
+/// would hide a link.
+fn is_failed_cell(text: &str) -> bool {
+    let errors = ["#DIV/0!", "#N/A", "#NAME?", "#NULL!", "#NUM!", "#REF!", "#VALUE!"];
+    errors.iter().any(|error| text.trim_start().starts_with(error))
 }
 
 fn without_comment(line: &str) -> &str {
@@ -164,9 +179,9 @@ fn header_fields(line: &str) -> impl Iterator<Item = &str> {
     fields.filter(move |field| separator.is_some() || !field.is_empty())
 }
 
-/// Parses a number. Unlike Rust's own parser, it rejects a leading `+`.
+/// Parses a whole number, also as programs write one that they keep as a float: `1.0` or `1e+00`.
 fn number(word: &str) -> Option<u32> {
-    if word.bytes().all(|byte| byte.is_ascii_digit()) { word.parse().ok() } else { None }
+    Decimal::parse(word).filter(|_| !word.contains(char::is_whitespace))?.exact(1)?.try_into().ok()
 }
 
 #[cfg(test)]
@@ -208,6 +223,12 @@ mod tests {
             ("a comment behind a link", "source target\n0 1 # the first\n1 2\n2 0\n"),
             ("Excel", "sep=;\nPeer #1;Peer #2\n0;1\n1;2\n2;0\n"),
             ("a spreadsheet", "id, from, to\n5, 0, 1\n6, 1, 2\n7, 2, 0\n"),
+            (
+                "empty rows",
+                ",,\nsource,target,\n0,1,\n,,\n1,2,,\n \"\",\"\" \n2,0\n;;\n,, # the end\n",
+            ),
+            ("pandas, with floats", "source,target\n0.0,1.0\n1.0,2.0\n2.00,0.\n"),
+            ("NumPy", "0.000000000000000000e+00 1.000000000000000000e+00\n1e0 2E+00\n2 0\n"),
             ("Spark", "id,src,top_speed,dst\n5,0,9,1\n6,1,9,2\n7,2,9,0\n"),
         ];
         let ring = parse("0 1\n1 2\n2 0", 3);
@@ -233,6 +254,12 @@ mod tests {
             (
                 "0 99999999999",
                 "line 1: expected the numbers of two peers, such as `0 17`, got `0 99999999999`",
+            ),
+            ("0 1.5", "line 1: expected the numbers of two peers, such as `0 17`, got `0 1.5`"),
+            ("0,1\n,2", "line 2: expected the numbers of two peers, such as `0 17`, got `,2`"),
+            (
+                "0,1\n#N/A,2",
+                "line 2: expected the numbers of two peers, such as `0 17`, got `#N/A,2`",
             ),
             ("0 3", "line 1: expected numbers below 3, the number of peers, got `0 3`"),
             ("\n1 1", "line 2: expected two different peers, got `1 1`"),
