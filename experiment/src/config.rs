@@ -7,17 +7,20 @@
 //! of which sets several fields.
 
 mod axis;
+mod size;
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use synod_scenario::config::TextPosition;
 use synod_scenario::energy::EnergyModel;
+use synod_scenario::input;
 use synod_sim::model::Span;
 use toml::{Table, Value};
 
 pub use self::axis::{AxisConfig, Case};
 pub(crate) use self::axis::{label, matches_rule};
+pub(crate) use self::size::{RUNS_MAX, check_path};
 use crate::ExperimentError;
 use crate::precision::{FIRST_STAGE_MIN, Precision};
 use crate::summary::Metric;
@@ -173,6 +176,10 @@ impl Section {
 impl Experiment {
     /// Parses and checks the text of an experiment. Errors name the line.
     pub fn parse(text: &str) -> Result<Self, ExperimentError> {
+        input::check_nesting(text).map_err(|error| ExperimentError::Syntax {
+            place: error.place(),
+            message: error.unplaced().to_string(),
+        })?;
         let experiment: Self = toml::from_str(text).map_err(|error| {
             let place = error.span().map(|span| TextPosition::of(text, span.start));
             ExperimentError::Syntax { message: error.message().to_owned(), place }
@@ -305,6 +312,7 @@ impl Experiment {
                 "one",
             );
         }
+        self.check_size()?;
         self.check_axes()?;
         self.check_skips()
     }

@@ -8,7 +8,7 @@ use synod_sim::model::{Span, Topology};
 use toml::{Table, Value};
 
 use crate::attack::AttackConfig;
-use crate::config::{AxisConfig, Section, matches_rule};
+use crate::config::{AxisConfig, RUNS_MAX, Section, check_path, matches_rule};
 use crate::search::SearchConfig;
 use crate::{Experiment, ExperimentError};
 
@@ -62,25 +62,27 @@ impl GridCell {
 pub fn cells(experiment: &Experiment, text: &str) -> Result<Vec<GridCell>, ExperimentError> {
     let mut cells = Vec::new();
     let mut indices = vec![0; experiment.axes.len()];
+    let labels: Vec<Vec<String>> = experiment.axes.iter().map(AxisConfig::labels).collect();
     loop {
-        let values: Vec<String> = experiment
-            .axes
-            .iter()
-            .zip(&indices)
-            .map(|(axis, index)| axis.labels()[*index].clone())
-            .collect();
+        let values: Vec<String> =
+            labels.iter().zip(&indices).map(|(labels, index)| labels[*index].clone()).collect();
         if !is_skipped(experiment, &values) {
             let (workload, window) = workload(experiment, &indices, &values, text)?;
             cells.push(GridCell { number: cells.len(), values, workload, window });
         }
         // Advance the last axis that has a next value, and restart the ones after it.
-        let has_next = |axis: &usize| indices[*axis] + 1 < experiment.axes[*axis].labels().len();
+        let has_next = |axis: &usize| indices[*axis] + 1 < labels[*axis].len();
         let Some(advanced) = (0..indices.len()).rev().find(has_next) else { break };
         indices[advanced] += 1;
         indices[advanced + 1..].fill(0);
     }
     if cells.is_empty() {
         return Err(ExperimentError::Empty("`skip` leaves no cell to run".to_owned()));
+    }
+    let runs = cells.len() * experiment.first_stage() as usize;
+    if runs > RUNS_MAX {
+        let expected = format!("at most {RUNS_MAX} runs of all cells together");
+        return Err(ExperimentError::invalid_field("repetitions", expected, runs).located(text));
     }
     Ok(cells)
 }
@@ -206,14 +208,14 @@ fn scenario(
         let enough = Span::from_millis(((f64::from(count) / rate).ceil() * 1_000.0) as u64);
         *duration = (*duration).min(enough.max(*warm_up).max(Span::from_millis(1_000)));
     }
-    let end = warm_up.nanos() + duration.nanos();
+    let end = warm_up.nanos().saturating_add(duration.nanos());
     set(&mut table, "name", Value::String(experiment.name.clone()));
     set(
         &mut table,
         "seed",
         Value::Integer(i64::try_from(experiment.first_seed).unwrap_or(i64::MAX)),
     );
-    let stop = Span::from_nanos(end + settle.nanos());
+    let stop = Span::from_nanos(end.saturating_add(settle.nanos()));
     set(
         &mut table,
         "stop",
@@ -308,6 +310,7 @@ fn kind(table: &Table) -> Option<&Value> {
 /// Writes a value to a field, and creates the tables on its path. If the path ends in `?`, only an
 /// existing field is overwritten. If the path is invalid, returns what was expected.
 pub fn put(table: &mut Table, path: &str, value: &Value) -> Result<(), String> {
+    check_path(path)?;
     let (path, is_optional) = path.strip_suffix('?').map_or((path, false), |path| (path, true));
     let mut names: Vec<&str> = path.split('.').collect();
     let last = names

@@ -18,6 +18,7 @@ pub mod escape;
 pub mod folder;
 pub mod grid;
 pub mod knee;
+pub mod memory;
 pub mod notebook;
 mod outputs;
 pub mod page;

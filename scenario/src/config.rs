@@ -15,9 +15,9 @@ mod peer_selection;
 mod places;
 mod reference;
 mod sections;
+mod size;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
 use std::io;
 use std::path::Path;
 
@@ -27,7 +27,7 @@ use synod_consensus::adversary;
 use synod_machine::{PeerId, Rng, Time, text};
 use synod_sim::model::{Links, Processor, Span, Topology};
 
-use crate::{ChurnSchedule, Load, Plan, Stop};
+use crate::{ChurnSchedule, Load, Plan, Stop, input};
 
 pub use crate::compat::config::*;
 pub use actions::{Action, Direction, PeerBehaviour, Tail};
@@ -44,6 +44,7 @@ pub use sections::{
     Arrivals, Check, ChurnConfig, ClientsConfig, DiskConfig, LimitsConfig, LoadConfig,
     OutputsConfig, StopConfig,
 };
+pub(crate) use size::PEERS_MAX;
 
 /// A scenario: the description of a simulated network. The scenario, the seed and the program
 /// version determine a run.
@@ -121,6 +122,7 @@ pub struct Scenario {
 impl Scenario {
     /// Parses and checks a scenario. Errors name the line.
     pub fn parse(text: &str) -> Result<Self, ScenarioError> {
+        input::check_nesting(text)?;
         let scenario: Self =
             toml::from_str(text).map_err(|error| ScenarioError::syntax(text, &error))?;
         scenario.check().map_err(|error| error.located(text))?;
@@ -144,9 +146,7 @@ impl Scenario {
             let expected = format!("1 to {NAME_BYTES_MAX} letters, digits, - and _");
             return Err(ScenarioError::field("name", expected, format!("`{}`", self.name)));
         }
-        if !(1..=PEERS_MAX).contains(&self.peers) {
-            return Err(ScenarioError::field("peers", format!("1 to {PEERS_MAX}"), self.peers));
-        }
+        self.check_size()?;
         self.links.check().map_err(|error| ScenarioError::model("links", error))?;
         self.check_places()?;
         if matches!(self.gossip, GossipConfig::Rumour(_)) && self.chain.relay != Relay::Push {
@@ -217,7 +217,8 @@ impl Scenario {
     /// reads.
     pub fn plan_in(&self, seed: u64, folder: &Path) -> Result<Plan, ScenarioError> {
         self.plan(seed, |name| {
-            text::decode(&fs::read(folder.join(name))?).map_err(io::Error::other)
+            let bytes = input::read(&folder.join(name), input::DATA_BYTES_MAX)?;
+            text::decode(&bytes).map_err(io::Error::other)
         })
     }
 
@@ -275,10 +276,18 @@ struct Drawn {
 
 /// The maximum length of a name in bytes, which is also the limit for a chain's name.
 const NAME_BYTES_MAX: usize = 64;
-/// The maximum number of peers. More would need more memory than usual machines have.
-const PEERS_MAX: u32 = 1_000_000;
+/// The shortest time after which something may repeat. With less, virtual time would hardly pass.
+const PERIOD_MIN: Span = Span::from_nanos(1_000);
 /// A time that no run reaches: half of the maximum, so that additions do not overflow.
 pub(crate) const FOREVER: Time = Time(u64::MAX / 2);
+
+/// Checks the time after which something repeats.
+fn check_period(field: &str, period: Span) -> Result<(), ScenarioError> {
+    if period < PERIOD_MIN {
+        return Err(ScenarioError::field(field, format!("at least {PERIOD_MIN}"), period));
+    }
+    Ok(())
+}
 
 fn agreement() -> BTreeSet<Check> {
     [Check::Agreement].into()

@@ -16,6 +16,7 @@ pub mod config;
 mod direct_replica;
 pub mod energy;
 pub mod forge;
+pub mod input;
 pub mod measure;
 mod mining_process;
 mod observe;

@@ -22,7 +22,7 @@ pub use crate::compat::{Draw, End, LatencyIs, Quantiles, Schedule, Turn};
 pub use churn::{Churn, ChurnEvent, ChurnModel, ChurnProcess};
 pub use distribution::Distribution;
 pub use error::ModelError;
-pub use graph::Graph;
+pub use graph::{Graph, LINKS_MAX};
 pub(crate) use links::Line;
 pub use links::{LinkEnd, LinkModel, Links};
 pub use places::{Place, Processor};

@@ -1,9 +1,12 @@
 //! The axes of an experiment's grid, and the rules that leave cells out.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use serde::{Deserialize, Serialize};
 use toml::{Table, Value};
 
-use super::{Experiment, invalid};
+use super::size::{CELLS_MAX, check_count};
+use super::{Experiment, check_path, invalid};
 use crate::ExperimentError;
 use crate::grid::put;
 
@@ -46,12 +49,18 @@ impl AxisConfig {
         values.chain(self.cases.iter().map(|case| case.name.clone())).collect()
     }
 
+    /// The number of values or cases.
+    pub(super) const fn len(&self) -> usize {
+        self.values.len() + self.cases.len()
+    }
+
     /// Whether this is the name of the axis, or its only field.
     pub fn is_named(&self, name: &str) -> bool {
         self.name == name || self.fields == [name]
     }
 
     fn select(&mut self, labels: &[String]) -> Result<(), ExperimentError> {
+        check_count(&self.name, labels.len(), CELLS_MAX, "values")?;
         if self.cases.is_empty() {
             // The axis may write the same value in another way, which names its cells.
             let known = |text: &String| {
@@ -140,6 +149,8 @@ impl Experiment {
     /// Adds an axis without values for a field, and returns its index.
     fn add_axis(&mut self, field: &str) -> Result<usize, ExperimentError> {
         let field = field.strip_prefix(&format!("{}.", self.section().name())).unwrap_or(field);
+        check_path(field)
+            .or_else(|expected| invalid("axis", expected, field.split('.').count()))?;
         let is_known = self.common_fields().contains_key(field) || TOP_FIELDS.contains(&field);
         if !field.contains('.') && !is_known {
             let names: Vec<&str> = self.axes.iter().map(|axis| axis.name.as_str()).collect();
@@ -186,17 +197,10 @@ impl Experiment {
             if !axis.values.is_empty() && axis.fields.is_empty() {
                 return invalid(field("fields"), "the fields that `values` are written to", "[]");
             }
-            let labels = axis.labels();
-            if let Some((_, label)) =
-                labels.iter().enumerate().find(|(at, label)| labels[..*at].contains(label))
-            {
+            let mut seen = BTreeSet::new();
+            if let Some(label) = axis.labels().iter().find(|label| !seen.insert((*label).clone())) {
                 return invalid(field("values"), "unique values", format!("`{label}` twice"));
             }
-        }
-        let cells =
-            self.axes.iter().fold(1_usize, |cells, axis| cells.saturating_mul(axis.labels().len()));
-        if cells > CELLS_MAX {
-            return invalid("axes", format!("at most {CELLS_MAX} cells"), cells);
         }
         let is_axis = |name: &str| self.axes.iter().any(|axis| axis.name == name);
         if let Some(name) = self.compare.as_ref().filter(|name| !is_axis(name)) {
@@ -215,17 +219,18 @@ impl Experiment {
     }
 
     pub(super) fn check_skips(&self) -> Result<(), ExperimentError> {
+        let known: BTreeMap<&String, BTreeSet<String>> =
+            self.axes.iter().map(|axis| (&axis.name, BTreeSet::from_iter(axis.labels()))).collect();
         for (index, rule) in self.skip.iter().enumerate() {
             for (name, values) in rule {
                 let field = format!("skip[{index}].{name}");
                 let Some(axis) = self.axes.iter().find(|axis| axis.name == *name) else {
                     return invalid(field, "the name of an axis", name);
                 };
-                let labels = axis.labels();
                 let mut listed =
                     values.iter().filter(|value| lower_bound(value).is_none()).map(label);
-                if let Some(unknown) = listed.find(|value| !labels.contains(value)) {
-                    return invalid(field, format!("one of {}", labels.join(", ")), unknown);
+                if let Some(unknown) = listed.find(|value| !known[name].contains(value)) {
+                    return invalid(field, format!("one of {}", axis.labels().join(", ")), unknown);
                 }
             }
         }
@@ -233,8 +238,6 @@ impl Experiment {
     }
 }
 
-/// The maximum number of cells of an experiment.
-const CELLS_MAX: usize = 10_000;
 /// Names that axes cannot have, because tables use them for other columns. The other columns have
 /// an underscore in their names, which axes cannot have either.
 const RESERVED: [&str; 11] =

@@ -137,7 +137,7 @@ fn errors_name_the_line_the_field_and_what_was_expected() {
             "seed = 3",
             "scenario.seed: expected no such field, because the experiment sets it, got one",
         ),
-        ("values = [4, 8]", "values = [4, 129]", "peers = 129, engine = pbft: chain: "),
+        ("values = [4, 8]", "values = [4, 129]", "chain.engine.validators: expected at most 128"),
         (
             "[scenario]",
             "[knee]\nshare = 1.5\n[scenario]",

@@ -219,6 +219,24 @@ impl Action {
         }
     }
 
+    /// The peers that the action names.
+    pub(super) const fn peers(&self) -> Option<&PeerSelection> {
+        match self {
+            Self::Clock { peers, .. }
+            | Self::Crash { peers, .. }
+            | Self::Cut { peers, .. }
+            | Self::Forge { peers, .. }
+            | Self::Omit { peers, .. }
+            | Self::Pause { peers, .. }
+            | Self::Reap { peers, .. }
+            | Self::Resume { peers, .. }
+            | Self::Start { peers, .. }
+            | Self::Turn { peers, .. }
+            | Self::Wipe { peers, .. } => Some(peers),
+            Self::Heal { .. } | Self::Reconnect { .. } => None,
+        }
+    }
+
     /// Returns the time of the action, and the action with its peers drawn, for a network of this
     /// many peers.
     pub(super) fn fault_action(

@@ -10,7 +10,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use synod_consensus::{BlockRelay, Chain, ChainError, RelayMode, pow};
 use synod_ledger::{
     Amount, Balance, Engine, Genesis, LedgerParams, OtherParams, PbftParams, PosParams, PowParams,
-    Validator, VersionedGenesis,
+    VALIDATORS_MAX, Validator, VersionedGenesis,
 };
 use synod_machine::PeerId;
 use synod_sim::model::{Span, number_or_text};
@@ -108,7 +108,7 @@ pub enum EngineConfig {
     /// Proof of stake. The first peers have a stake, which changes during the run only if it is
     /// slashed.
     Pos {
-        /// The number of peers with a stake.
+        /// The number of peers with a stake, at most 100,000.
         minters: u32,
         /// The stake of each of these peers, unless `shares` multiplies it.
         #[serde(default = "a_thousand_coins")]
@@ -322,6 +322,8 @@ impl ChainConfig {
 /// as the lowest such limit with proof of work, [`pow::FUTURE_MIN`]. Clocks that use NTP differ far
 /// less.
 const POS_FUTURE_MS: u64 = 10_000;
+/// The maximum number of stakes. Each has a key to derive, and draws in every second of a run.
+const MINTERS_MAX: u32 = 100_000;
 
 impl EngineConfig {
     /// Checks what [`Genesis::check`] does not cover.
@@ -334,6 +336,21 @@ impl EngineConfig {
                     other.validator_count(peers),
                 ))
             }
+            Self::Other(_) | Self::Pbft { .. }
+                if self.validator_count(peers) as usize > VALIDATORS_MAX =>
+            {
+                let expected = format!("at most {VALIDATORS_MAX}");
+                Err(ScenarioError::field(
+                    "engine.validators",
+                    expected,
+                    self.validator_count(peers),
+                ))
+            }
+            Self::Pos { minters, .. } if *minters > MINTERS_MAX => Err(ScenarioError::field(
+                "engine.minters",
+                format!("at most {MINTERS_MAX}"),
+                minters,
+            )),
             Self::Pos { minters, shares, .. }
                 if !shares.is_empty() && shares.len() != *minters as usize =>
             {

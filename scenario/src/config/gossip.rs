@@ -12,7 +12,7 @@ use synod_machine::{PeerId, Rng};
 use synod_peer::GossipParams;
 use synod_sim::model::Span;
 
-use super::ScenarioError;
+use super::{ScenarioError, check_period};
 
 /// The gossip protocol for blocks and payments.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -207,7 +207,7 @@ impl MeshConfig {
             return wrong("lazy-one-in", "at least 1".to_owned(), 0);
         }
         for (field, span) in [("heartbeat", self.heartbeat), ("want-time", self.want_time)] {
-            above_zero(field, span)?;
+            check_period(field, span)?;
         }
         Ok(mesh::Params {
             back_off: self.back_off.duration(),
@@ -268,9 +268,9 @@ impl RumourConfig {
             let expected = format!("at most {DESCRIPTORS_MAX}");
             return Err(ScenarioError::field("shuffle-length", expected, self.shuffle_length));
         }
-        above_zero("period", self.period)?;
+        check_period("period", self.period)?;
         let shuffle = (self.shuffle_length > 0).then(|| {
-            above_zero("shuffle-period", self.shuffle_period).map(|()| Shuffle {
+            check_period("shuffle-period", self.shuffle_period).map(|()| Shuffle {
                 length: self.shuffle_length,
                 period: self.shuffle_period.duration(),
             })
@@ -298,14 +298,6 @@ impl RumourConfig {
             shuffle: shuffle.transpose()?,
             view_max: self.view_max,
         })
-    }
-}
-
-fn above_zero(field: &str, span: Span) -> Result<(), ScenarioError> {
-    if span > Span::ZERO {
-        Ok(())
-    } else {
-        Err(ScenarioError::field(field, "a duration above 0", span))
     }
 }
 

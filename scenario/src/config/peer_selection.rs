@@ -73,6 +73,27 @@ impl PeerSelection {
         Self::Listed(ranges)
     }
 
+    /// The number of selected peers in a network with `peers` peers. A peer counts as often as it
+    /// is listed.
+    pub(super) fn count(&self, peers: u32) -> u64 {
+        let existing =
+            |range: &PeerRange| range.last.saturating_add(1).min(peers).saturating_sub(range.first);
+        match self {
+            Self::All => peers.into(),
+            Self::Count { count, .. } => (*count).into(),
+            Self::Listed(ranges) => ranges.iter().map(existing).map(u64::from).sum(),
+            Self::Share { share, .. } => (f64::from(peers) * share).round() as u64,
+        }
+    }
+
+    /// The number of peers that [`Self::draw`] goes through.
+    pub(super) fn visited(&self, peers: u32) -> u64 {
+        match self {
+            Self::All | Self::Listed(_) => self.count(peers),
+            Self::Count { .. } | Self::Share { .. } => peers.into(),
+        }
+    }
+
     /// The selected peers of a network with `peers` peers, in ascending order.
     pub(super) fn draw(
         &self,
@@ -116,6 +137,7 @@ fn first_of(peers: u32, count: u32, seed: u64, group: &str) -> Vec<PeerId> {
     let mut order: Vec<PeerId> = (0..peers).map(PeerId).collect();
     Rng::new(seed, 0, &format!("group {group}")).shuffle(&mut order);
     order.truncate(count as usize);
+    order.shrink_to_fit();
     order.sort_unstable();
     order
 }

@@ -48,13 +48,6 @@ impl Scenario {
                 .map_err(|error| ScenarioError::model("processor", error))
         };
         check(self.processor)?;
-        if self.places.len() > PLACES_MAX {
-            return Err(ScenarioError::field(
-                "places",
-                format!("at most {PLACES_MAX}"),
-                self.places.len(),
-            ));
-        }
         for (index, place) in self.places.iter().enumerate() {
             let within = |error: ScenarioError| error.within(&format!("places[{index}]"));
             check(place.processor).map_err(within)?;
@@ -103,9 +96,6 @@ impl Scenario {
         Ok((graph, links.with_places(places)))
     }
 }
-
-/// Each place costs time in proportion to the size of the network.
-const PLACES_MAX: usize = 1_000;
 
 impl PlaceConfig {
     fn place(&self, peers: u32, seed: u64, links: &LinkModel) -> Result<Place, ScenarioError> {

@@ -8,7 +8,7 @@ use synod_ledger::{INPUTS_MAX, OUTPUTS_MAX};
 use synod_machine::{PeerId, Rng, Time};
 use synod_sim::model::{Churn, Distribution, Span};
 
-use super::{FOREVER, PeerSelection, ScenarioError};
+use super::{FOREVER, PeerSelection, ScenarioError, check_period};
 use crate::{ChurnSchedule, Clients, Load};
 
 /// Churn: each peer alternates between being online and being offline. Churn begins in its
@@ -145,8 +145,8 @@ pub enum Check {
     Agreement,
     /// No oracle finds a violation. The oracles check blocks, coins, fork choice, durability and
     /// limits with a ledger of their own, which is only practical for small networks. If the last
-    /// action is `heal`, the chain must then grow and all peers must agree; this ends the run
-    /// instead of `stop`.
+    /// action is `heal`, the chain must then grow and all peers must agree and settle, which
+    /// can take the run a little beyond `stop`.
     Oracles,
 }
 
@@ -210,6 +210,8 @@ impl ChurnConfig {
             }
             other => other,
         })?;
+        let cycle_secs = self.sessions.mean_secs() + self.gaps.mean_secs();
+        check_period("sessions", Span::from_nanos((cycle_secs * 1e9).min(1e18).round() as u64))?;
         let from = Time(self.from.nanos());
         let until = self.until.map_or(FOREVER, |until| Time(until.nanos()));
         if until <= from {
@@ -299,9 +301,7 @@ impl ClientsConfig {
                 self.count,
             ));
         }
-        if self.retry == Span::ZERO {
-            return Err(ScenarioError::field("retry", "a time above 0", self.retry));
-        }
+        check_period("retry", self.retry)?;
         Ok(Clients {
             count: self.count,
             think: self.think.duration(),

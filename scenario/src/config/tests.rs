@@ -329,7 +329,7 @@ fn invalid_values_name_the_field_and_the_line() {
         ),
         (
             "[load.clients]\ncount = 3\nretry = '0 s'\n",
-            "line 8, column 9: load.clients.retry: expected a time above 0, got 0s",
+            "line 8, column 9: load.clients.retry: expected at least 1us, got 0s",
         ),
         (
             "[load.clients]\ncount = 3\nretry = '5 ms'\n[disk]\nsync = '5 ms'\n",

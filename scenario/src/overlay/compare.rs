@@ -24,6 +24,7 @@ use self::networks::{ChordNetwork, ComparedNetwork, KademliaNetwork, SearchNetwo
 use self::script::Script;
 use super::purpose::STORE_KIND;
 use super::search::{self, SearchKind, SimulatedOverlay};
+use crate::config::PEERS_MAX;
 
 pub use self::settings::ComparisonSettings;
 pub use super::Overlay as Mode;
@@ -60,6 +61,10 @@ pub struct ComparisonConfig {
 pub const SPAN: Duration = Duration::from_secs(3_600);
 /// The minimum number of peers for a random graph of degree 4.
 pub const PEERS_MIN: u32 = 8;
+/// The maximum number of queries: thousands in each second of [`SPAN`].
+const QUERIES_MAX: u32 = 10_000_000;
+/// The maximum number of copies: a hundred at each of the maximum number of peers.
+const COPIES_MAX: usize = 100_000_000;
 
 /// The results of a comparison run. They depend only on its parameters.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -152,6 +157,15 @@ impl ComparisonConfig {
         }
         if self.queries == 0 {
             return invalid("queries", "1 or more", self.queries.to_string());
+        }
+        for (field, got, max) in [
+            ("peers", self.peers as usize, PEERS_MAX as usize),
+            ("queries", self.queries as usize, QUERIES_MAX as usize),
+            ("copies", self.copies, COPIES_MAX),
+        ] {
+            if got > max {
+                return invalid(field, &format!("at most {max}"), got.to_string());
+            }
         }
         if self.things == 0 {
             return invalid("things", "1 or more", self.things.to_string());

@@ -120,9 +120,8 @@ impl Graph {
     }
 }
 
-/// The maximum number of links. They take half a gigabyte, and are enough for a complete graph of
-/// 11,585 peers.
-pub(super) const LINKS_MAX: u64 = 1 << 26;
+/// The maximum number of links, which is enough for a complete graph of 10,000 peers.
+pub const LINKS_MAX: u64 = 50_000_000;
 
 /// Checks the number of links before they are created. The error names `field`, the field that
 /// determines the number.

@@ -126,11 +126,12 @@ fn scale_free(peers: u32, links_per_peer: u32, rng: &mut Rng) -> Result<Graph, M
     // links.
     let mut ends: Vec<u32> = links.iter().flat_map(|&(a, b)| [a, b]).collect();
     let mut chosen = Vec::new();
+    let mut last_chosen_by = vec![0; peers as usize];
     for peer in links_per_peer + 1..peers {
         chosen.clear();
         while chosen.len() < links_per_peer as usize {
             let other = *rng.pick(&ends).expect("the first peers are linked to each other");
-            if !chosen.contains(&other) {
+            if std::mem::replace(&mut last_chosen_by[other as usize], peer) != peer {
                 chosen.push(other);
             }
         }

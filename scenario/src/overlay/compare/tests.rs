@@ -264,6 +264,13 @@ fn invalid_parameters_are_reported_with_the_expected_values() {
     assert_eq!(config.check(), Ok(()));
     let error = |config: ComparisonConfig| config.check().map_err(|error| error.to_string());
     let says = |text: &str| Err(text.to_owned());
+    let sized = |peers, queries, copies| {
+        error(ComparisonConfig { peers, queries, copies, ..config.clone() })
+    };
+    assert_eq!(sized(1_000_000, 10_000_000, 100_000_000), Ok(()));
+    assert_eq!(sized(1_000_001, 1, 9), says("peers: expected at most 1000000, got 1000001"));
+    assert_eq!(sized(8, 10_000_001, 9), says("queries: expected at most 10000000, got 10000001"));
+    assert_eq!(sized(8, 1, 100_000_001), says("copies: expected at most 100000000, got 100000001"));
     assert_eq!(
         error(ComparisonConfig { peers: 7, ..config.clone() }),
         says("peers: expected 8 or more, got 7")

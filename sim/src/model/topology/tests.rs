@@ -145,7 +145,7 @@ fn a_graph_is_read_from_the_named_file() {
 fn the_error_for_an_impossible_graph_says_what_is_possible() {
     let links = 100_000_u64 * 99_999 / 2;
     let too_many = format!(
-        "peers: expected at most 67108864 links in total (use fewer peers or a sparser topology), \
+        "peers: expected at most 50000000 links in total (use fewer peers or a sparser topology), \
          got {links}"
     );
     let mistakes = [

@@ -1,0 +1,344 @@
+//! Estimates the memory of runs before they start, and refuses those that cannot fit.
+//!
+//! The estimate adds up what a run keeps until its end. Its figures are the lower ends of what was
+//! measured, so that a run that would fit is not refused. Messages in flight are not counted.
+
+mod bound;
+
+use std::num::NonZero;
+
+use synod_scenario::config::{EngineConfig, Retarget};
+use synod_scenario::overlay::compare::{Mode, SPAN};
+use synod_scenario::payer::PEOPLE;
+use synod_scenario::{Scenario, ScenarioError};
+
+pub use self::bound::MemoryBound;
+use crate::grid::{GridCell, Workload, cell_name, field_error};
+use crate::search::SearchConfig;
+use crate::summary::Platform;
+use crate::{Experiment, ExperimentError};
+
+/// Checks that each cell of an experiment fits into this machine, and returns the number of runs to
+/// execute at a time, as [`MemoryBound::jobs`] does.
+pub fn jobs(
+    experiment: &Experiment,
+    cells: &[GridCell],
+    platform: Platform,
+    chosen: Option<usize>,
+) -> Result<usize, ExperimentError> {
+    let (bound, chosen) = match platform {
+        Platform::Real => (MemoryBound::of_processes(), Some(1)),
+        Platform::Simulated => (MemoryBound::of_process(), chosen),
+    };
+    let error_in =
+        |cell, error| ExperimentError::Cell { cell, error: Box::new(error), place: None };
+    let axes: Vec<String> = experiment.axes.iter().map(|axis| axis.name.clone()).collect();
+    let mut runs = Vec::new();
+    for cell in cells {
+        let need = MemoryNeed::of_cell(cell, platform);
+        bound.check(&need).map_err(|error| error_in(cell_name(&axes, &cell.values), error))?;
+        runs.push((need.bytes(), experiment.first_stage().into()));
+    }
+    bound.jobs(&runs, chosen).map_err(|error| error_in("the largest cells".to_owned(), error))
+}
+
+/// The estimated memory of one run.
+#[derive(Clone, Debug, Default)]
+pub struct MemoryNeed {
+    parts: Vec<Part>,
+}
+
+/// The memory for one kind of thing.
+#[derive(Clone, Copy, Debug)]
+struct Part {
+    /// The field that makes it smaller.
+    field: &'static str,
+    things: &'static str,
+    count: f64,
+    bytes_each: f64,
+}
+
+impl MemoryNeed {
+    /// The memory in which a scenario with this many links starts.
+    pub fn of_network(scenario: &Scenario, links: u64) -> Self {
+        let coins = f64::from(scenario.chain.coins) * f64::from(PEOPLE);
+        Self::default()
+            .with("peers", "peers", scenario.peers.into(), PEER_BYTES)
+            .with("topology", "links", links as f64, LINK_BYTES)
+            .with("chain.coins", "coins", coins, COIN_BYTES)
+    }
+
+    /// The memory of a scenario with this many links at its end.
+    pub fn of_scenario(scenario: &Scenario, links: u64) -> Self {
+        let Growth { blocks, payments } = Growth::of(scenario);
+        let block_bytes = BLOCK_BYTES + BLOCK_BYTES_PER_PEER * f64::from(scenario.peers);
+        let outputs = scenario.load.as_ref().map_or(0, |load| load.outputs);
+        let payment_bytes = PAYMENT_BYTES + COIN_BYTES * f64::from(outputs);
+        Self::of_network(scenario, links).with("stop", "blocks", blocks, block_bytes).with(
+            "load",
+            "payments",
+            payments,
+            payment_bytes,
+        )
+    }
+
+    /// The memory of a run of a cell. That of an attack is negligible.
+    pub fn of_cell(cell: &GridCell, platform: Platform) -> Self {
+        match (&cell.workload, platform) {
+            (Workload::Attack(_), _) => Self::default(),
+            (Workload::Chain(scenario), Platform::Real) => {
+                Self::of_real_peers(scenario.peers as usize)
+            }
+            (Workload::Chain(scenario), Platform::Simulated) => {
+                Self::of_scenario(scenario, scenario.link_count())
+            }
+            (Workload::Search(search), Platform::Real) => {
+                Self::of_real_peers(search.peers as usize)
+            }
+            (Workload::Search(search), Platform::Simulated) => Self::of_search(search),
+        }
+    }
+
+    /// The memory of this many real peers.
+    pub fn of_real_peers(peers: usize) -> Self {
+        Self::default().with("peers", "peers", peers as f64, REAL_PEER_BYTES)
+    }
+
+    /// The memory of one chain with small payments.
+    pub fn of_chain(blocks: usize, payments: usize) -> Self {
+        Self::default().with("blocks", "blocks", blocks as f64, BLOCK_BYTES).with(
+            "payments",
+            "payments",
+            payments as f64,
+            PAYMENT_BYTES,
+        )
+    }
+
+    /// The estimate in bytes.
+    pub fn bytes(&self) -> f64 {
+        self.parts.iter().map(Part::bytes).sum()
+    }
+
+    fn of_search(search: &SearchConfig) -> Self {
+        let peers = f64::from(search.peers);
+        let peer_bytes = match search.overlay() {
+            Some(Mode::Chord | Mode::Index | Mode::Superpeer) => 5_000.0,
+            Some(Mode::Kademlia) => 10_000.0,
+            Some(Mode::Flood | Mode::Other(_)) | None => 2_500.0,
+        };
+        let cycles = search.churn.as_ref().map_or(0.0, |churn| {
+            SPAN.as_secs_f64() / (churn.sessions.mean_secs() + churn.gaps.mean_secs())
+        });
+        Self::default()
+            .with("peers", "peers", peers, peer_bytes)
+            .with("queries", "queries", search.queries.into(), QUERY_BYTES)
+            .with("churn", "sessions", peers * cycles, SESSION_BYTES)
+    }
+
+    fn with(
+        mut self,
+        field: &'static str,
+        things: &'static str,
+        count: f64,
+        bytes_each: f64,
+    ) -> Self {
+        self.parts.push(Part { field, things, count, bytes_each });
+        self
+    }
+}
+
+impl Part {
+    fn bytes(&self) -> f64 {
+        self.count * self.bytes_each
+    }
+}
+
+impl MemoryBound {
+    /// Checks that one run fits. The error names the field that takes the most.
+    pub fn check(&self, need: &MemoryNeed) -> Result<(), ScenarioError> {
+        let largest = need.parts.iter().max_by(|one, other| one.bytes().total_cmp(&other.bytes()));
+        let Some(part) = largest.filter(|_| need.bytes() > self.bytes()) else { return Ok(()) };
+        let got = format!(
+            "one that needs about {}, most of it for {:.0} {}; make it smaller, or set {} if the \
+             estimate is wrong",
+            size_text(need.bytes()),
+            part.count,
+            part.things,
+            bound::VARIABLE,
+        );
+        Err(field_error(part.field, &format!("a run that fits into {self}"), got))
+    }
+
+    /// The number of runs to execute at a time. `runs` has the bytes of each kind of run, and how
+    /// many there are of it. Each must fit alone.
+    ///
+    /// A `chosen` number is refused if so many of the largest runs do not fit together. Without
+    /// one, there is a run for each core, or fewer if memory would be short.
+    pub fn jobs(&self, runs: &[(f64, u64)], chosen: Option<usize>) -> Result<usize, ScenarioError> {
+        let cores = || std::thread::available_parallelism().map_or(1, NonZero::get);
+        let jobs = chosen.unwrap_or_else(cores);
+        let mut runs = runs.to_vec();
+        runs.sort_by(|one, other| other.0.total_cmp(&one.0));
+        let largest = runs.iter().flat_map(|&(bytes, count)| (0..count).map(move |_| bytes));
+        let sums = largest.take(jobs).scan(0.0, |sum, bytes| {
+            *sum += bytes;
+            Some(*sum)
+        });
+        let sums: Vec<f64> = sums.collect();
+        let room = self.bytes() / if chosen.is_some() { 1.0 } else { ESTIMATE_MARGIN };
+        let Some(fitting) = sums.iter().position(|sum| *sum > room) else { return Ok(jobs) };
+        if chosen.is_none() {
+            return Ok(fitting.max(1));
+        }
+        let expected = format!("at most the {fitting} parallel runs that fit into {self}");
+        let got = format!("{jobs}, which need about {}", size_text(sums[sums.len() - 1]));
+        Err(field_error("--jobs", &expected, got))
+    }
+}
+
+/// How much a scenario's chain grows.
+struct Growth {
+    blocks: f64,
+    payments: f64,
+}
+
+impl Growth {
+    fn of(scenario: &Scenario) -> Self {
+        let chain = &scenario.chain;
+        let hash_rate = scenario.mining.hash_rate;
+        let has_votes = match &chain.engine {
+            EngineConfig::Other(other) => other.engine.about().is_final(),
+            EngineConfig::Pbft { .. } => true,
+            EngineConfig::Pos { .. } | EngineConfig::Pow => false,
+        };
+        let blocks_per_block_time = match (&chain.engine, chain.retarget) {
+            (EngineConfig::Pow, Retarget::Off) => hash_rate,
+            (EngineConfig::Pow, Retarget::Lwma { .. }) => hash_rate.min(1.0),
+            (EngineConfig::Other(_) | EngineConfig::Pbft { .. } | EngineConfig::Pos { .. }, _) => {
+                1.0
+            }
+        };
+        // Validators make a block when there is a payment, but each takes some round trips.
+        let rate = scenario.load.as_ref().and_then(|load| load.rate).unwrap_or(0.0);
+        let blocks_per_sec = if has_votes {
+            rate.min(VOTED_BLOCKS_PER_SEC)
+        } else {
+            blocks_per_block_time / chain.block_time.secs()
+        };
+        let blocks_max = scenario.stop.blocks.map_or(f64::INFINITY, |blocks| blocks as f64);
+        let secs = scenario.stop.time.secs().min(blocks_max / blocks_per_sec);
+        let Some(load) = &scenario.load else {
+            return Self { blocks: secs * blocks_per_sec, payments: 0.0 };
+        };
+        let load_end = load.until.map_or(secs, |until| until.secs().min(secs));
+        let load_secs = (load_end - load.from.secs()).max(0.0);
+        let blocks = blocks_per_sec * if has_votes { load_secs } else { secs };
+        // Payments for which neither blocks nor mempools have room are refused and forgotten.
+        let encoded_bytes = ENCODED_INPUT_BYTES + ENCODED_OUTPUT_BYTES * f64::from(load.outputs);
+        let room = blocks * f64::from(chain.block_bytes_max) / encoded_bytes
+            + f64::from(scenario.limits.payments);
+        Self { blocks, payments: (rate * load_secs).min(room) }
+    }
+}
+
+/// A number of bytes for people, such as `350 MB` or `18.2 GB`.
+fn size_text(bytes: f64) -> String {
+    if bytes < 1e9 { format!("{:.0} MB", bytes / 1e6) } else { format!("{:.1} GB", bytes / 1e9) }
+}
+
+/// A simulated peer without links and blocks.
+const PEER_BYTES: f64 = 3_000.0;
+/// Both ends of a connection, in the simulator and in the peers.
+const LINK_BYTES: f64 = 300.0;
+/// An unspent output, which all peers share.
+const COIN_BYTES: f64 = 100.0;
+/// An empty block, which all peers share.
+const BLOCK_BYTES: f64 = 1_500.0;
+/// A block in one peer's tree and on its disk.
+const BLOCK_BYTES_PER_PEER: f64 = 150.0;
+/// An acknowledged payment without its outputs.
+const PAYMENT_BYTES: f64 = 1_500.0;
+/// A query of a search, and its result.
+const QUERY_BYTES: f64 = 500.0;
+/// The times at which a peer of a search leaves and returns.
+const SESSION_BYTES: f64 = 100.0;
+/// What the process of an idle node does not share with others.
+const REAL_PEER_BYTES: f64 = 5e6;
+/// The pace of validators on slow links.
+const VOTED_BLOCKS_PER_SEC: f64 = 1.0;
+/// A payment with one input in a block, without its outputs.
+const ENCODED_INPUT_BYTES: f64 = 140.0;
+const ENCODED_OUTPUT_BYTES: f64 = 30.0;
+/// The default number of parallel runs leaves room for this many times their estimates.
+const ESTIMATE_MARGIN: f64 = 2.0;
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn need(fields: &str) -> MemoryNeed {
+        let text =
+            format!("name = 'a'\ntopology.kind = 'complete'\nlinks.delay = '1 ms'\n{fields}");
+        let scenario = Scenario::parse(&text).expect("the scenario is valid");
+        MemoryNeed::of_scenario(&scenario, scenario.link_count())
+    }
+
+    #[test]
+    fn a_refusal_names_the_field_that_takes_the_most() {
+        let refused = |fields: &str| match MemoryBound::stated(4e9).check(&need(fields)) {
+            Err(ScenarioError::Field { field, .. }) => field,
+            Ok(()) | Err(_) => String::new(),
+        };
+        let pbft = "peers = 4\nchain.engine = { kind = 'pbft', validators = 4 }";
+        for (fields, field) in [
+            ("peers = 8000\nstop.time = '1 s'", "topology"),
+            ("peers = 1000\nstop.time = '36500 d'", "stop"),
+            ("peers = 1000\nstop = { time = '36500 d', blocks = 100 }", ""),
+            ("peers = 1000\nstop.time = '36500 d'\nmining.hash-rate = 0.0", ""),
+            ("peers = 4\nstop.time = '1 d'\nload.rate = 1e3\nchain.block-time = '1 s'", "load"),
+            ("peers = 4\nstop.time = '1 d'\nload.rate = 1e3", ""),
+            (&format!("{pbft}\nstop.time = '36500 d'\nload.rate = 1e3"), "load"),
+            (
+                &format!("{pbft}\nstop.time = '36500 d'\nload = {{ rate = 1e3, until = '1 min' }}"),
+                "",
+            ),
+        ] {
+            assert_eq!(refused(fields), field, "{fields}");
+        }
+    }
+
+    #[test]
+    fn a_run_fits_up_to_the_bound() {
+        let need = MemoryNeed::of_real_peers(100);
+        assert_eq!(MemoryBound::stated(5e8).check(&need), Ok(()));
+        assert_eq!(
+            MemoryBound::stated(4.99e8).check(&need).map_err(|error| error.to_string()),
+            Err(
+                "peers: expected a run that fits into the 499 MB of SYNOD_MEMORY_MB, got one that \
+                 needs about 500 MB, most of it for 100 peers; make it smaller, or set \
+                 SYNOD_MEMORY_MB if the estimate is wrong"
+                    .to_owned()
+            )
+        );
+    }
+
+    #[test]
+    fn the_largest_runs_must_fit_together() {
+        let bound = MemoryBound::stated(4e9);
+        let runs = [(1e6, 100), (1e9, 5)];
+        assert_eq!(bound.jobs(&runs, Some(4)), Ok(4));
+        let error = bound.jobs(&runs, Some(5)).expect_err("five do not fit").to_string();
+        assert!(error.starts_with("--jobs: expected at most the 4 parallel runs"), "{error}");
+        assert_eq!(bound.jobs(&[(3e9, 1)], Some(64)), Ok(64), "there is only one run");
+        assert_eq!(bound.jobs(&[(3e9, u64::MAX)], None), Ok(1));
+    }
+
+    #[test]
+    fn all_bundled_scenarios_fit_into_two_gigabytes() {
+        for (name, text) in synod_scenario::bundled::BUNDLED {
+            let Ok(scenario) = Scenario::parse(text) else { continue };
+            let need = MemoryNeed::of_scenario(&scenario, scenario.link_count());
+            assert_eq!(MemoryBound::stated(2e9).check(&need), Ok(()), "{name}");
+        }
+    }
+}
