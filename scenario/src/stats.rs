@@ -4,7 +4,8 @@
 //! To make several statements that hold together, divide it by their number (Bonferroni).
 
 use serde::Serialize;
-use statrs::distribution::{Beta, ChiSquared, ContinuousCDF, StudentsT};
+use statrs::distribution::{Beta, ChiSquared, ContinuousCDF, Normal, StudentsT};
+use statrs::function::factorial::ln_binomial;
 
 /// An interval, including both ends.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
@@ -26,10 +27,71 @@ impl Interval {
     pub fn meets(&self, other: &Self) -> bool {
         self.low <= other.high && other.low <= self.high
     }
+
+    /// Whether this interval of a share is too wide to test a theory: it contains the expected
+    /// share, but also more than half of all others.
+    pub fn is_too_wide_to_test(&self, expected: f64) -> bool {
+        self.contains(expected) && self.high - self.low > 0.5
+    }
+
+    /// Makes this the interval of a share of successes: at least as wide as the counts demand, and
+    /// between 0 and 1. Five runs of 48 blocks may have no stale block at all, and their variance
+    /// alone would claim that there can be none.
+    pub fn respecting(self, counts: Counts, significance: f64) -> Self {
+        let exact = probability(counts.successes, counts.trials, significance);
+        Self { low: self.low.min(exact.low).max(0.0), high: self.high.max(exact.high).min(1.0) }
+    }
+}
+
+/// How many of some trials succeeded.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Counts {
+    successes: u64,
+    trials: u64,
+}
+
+impl Counts {
+    /// Panics if there are more successes than trials.
+    pub fn new(successes: u64, trials: u64) -> Self {
+        assert!(successes <= trials, "`successes` must not exceed `trials`");
+        Self { successes, trials }
+    }
+
+    /// The share of the trials that succeeded; 0 without trials.
+    pub fn share(self) -> f64 {
+        self.successes as f64 / self.trials.max(1) as f64
+    }
+
+    /// The number of trials.
+    pub const fn trials(self) -> u64 {
+        self.trials
+    }
+}
+
+impl std::iter::Sum for Counts {
+    fn sum<I: Iterator<Item = Self>>(counts: I) -> Self {
+        counts.fold(Self::default(), |sum, it| Self {
+            successes: sum.successes.saturating_add(it.successes),
+            trials: sum.trials.saturating_add(it.trials),
+        })
+    }
+}
+
+/// A share of successes, from the counts of independent runs. The trials of one run may depend on
+/// each other, so the interval covers both the [`ratio`] over the runs and the [`probability`] of
+/// all trials. It is 0 to 1 for fewer than two runs, and without trials.
+pub fn share(runs: &[Counts], significance: f64) -> Interval {
+    let all: Counts = runs.iter().copied().sum();
+    if runs.len() < 2 || all.trials == 0 {
+        return Interval { low: 0.0, high: 1.0 };
+    }
+    let pairs: Vec<_> = runs.iter().map(|run| (run.successes as f64, run.trials as f64)).collect();
+    ratio(&pairs, significance).respecting(all, significance)
 }
 
 /// The probability of an outcome that occurred `times` in `trials`: the interval of Clopper and
-/// Pearson (1934), which has at least the requested confidence even for rare outcomes.
+/// Pearson (1934), which has at least the requested confidence even for rare outcomes. It is 0 to 1
+/// without trials.
 pub fn probability(times: u64, trials: u64, significance: f64) -> Interval {
     assert!(times <= trials, "`times` must not exceed `trials`");
     let successes = times as f64;
@@ -130,19 +192,71 @@ pub fn welch(one: &[f64], other: &[f64]) -> Option<f64> {
     if squared_error <= 0.0 {
         return (distance == 0.0).then_some(1.0);
     }
-    let freedom = squared_error.powi(2)
-        / (share_one.powi(2) / (one.len() as f64 - 1.0)
-            + share_other.powi(2) / (other.len() as f64 - 1.0));
-    let distribution =
-        StudentsT::new(0.0, 1.0, freedom).expect("the degrees of freedom are positive");
+    let part = |share: f64, count: usize| (share / squared_error).powi(2) / (count as f64 - 1.0);
+    let freedom = 1.0 / (part(share_one, one.len()) + part(share_other, other.len()));
+    // A variance that is not finite has no degrees of freedom, and shows nothing.
+    let Ok(distribution) = StudentsT::new(0.0, 1.0, freedom) else { return Some(1.0) };
     Some(2.0 * distribution.sf(distance / squared_error.sqrt()))
 }
 
-/// The p-value of Student's test of the hypothesis that two or more paired differences have a mean
-/// of 0.
+/// The p-value of Student's test of the hypothesis that paired differences have a mean of 0. It is
+/// 1 for fewer than two differences, and 0 if all are the same and not 0.
 pub fn paired(differences: &[f64]) -> f64 {
+    if differences.len() < 2 {
+        return 1.0;
+    }
     welch(differences, &[0.0, 0.0]).unwrap_or(0.0)
 }
+
+/// The p-value of Fisher's exact test of the hypothesis that two counts have the same probability
+/// of success: twice the smaller tail of the hypergeometric distribution.
+pub fn fisher(one: Counts, other: Counts) -> f64 {
+    let (fewer, more) = if one.share() <= other.share() { (one, other) } else { (other, one) };
+    let all: Counts = [one, other].into_iter().sum();
+    let ln_tables = ln_binomial(all.trials, all.successes);
+    let mut tail = 0.0;
+    // The terms fall as successes move from the smaller share to the greater.
+    for moved in 0..=fewer.successes.min(more.trials - more.successes).min(FISHER_TERMS_MAX) {
+        let ln_ways = ln_binomial(fewer.trials, fewer.successes - moved)
+            + ln_binomial(more.trials, more.successes + moved);
+        let term = (ln_ways - ln_tables).exp();
+        tail += term;
+        if term <= tail * 1e-12 {
+            break;
+        }
+    }
+    (2.0 * tail).min(1.0)
+}
+
+/// Seven standard deviations of 10^11 trials, beyond which the terms add nothing.
+const FISHER_TERMS_MAX: u64 = 1_000_000;
+
+/// The number of runs with which Student's test finds a difference in four of five experiments.
+/// `effect` is the mean difference divided by the standard deviation of one run's difference. The
+/// number is infinite if `effect` is 0.
+pub fn runs_to_detect(effect: f64, significance: f64) -> f64 {
+    let levels = [1.0 - significance / 2.0, POWER];
+    let needed = |quantiles: [f64; 2]| ((quantiles[0] + quantiles[1]) / effect).powi(2);
+    let by_normal = needed(levels.map(|level| Normal::standard().inverse_cdf(level)));
+    if by_normal.is_nan() {
+        return f64::INFINITY;
+    }
+    // Student's quantiles are greater than the normal ones, which matters for few runs.
+    let mut runs = by_normal.ceil().max(2.0);
+    while runs < NORMAL_RUNS_MIN {
+        let distribution = StudentsT::new(0.0, 1.0, runs - 1.0).expect("there are two runs");
+        if needed(levels.map(|level| distribution.inverse_cdf(level))) <= runs {
+            break;
+        }
+        runs += 1.0;
+    }
+    runs
+}
+
+/// The probability of finding a real difference that studies are usually planned for.
+const POWER: f64 = 0.8;
+/// From this many runs, Student's quantiles would add about one per cent.
+const NORMAL_RUNS_MIN: f64 = 500.0;
 
 /// Which of several tests are significant, from their p-values. The probability of any false
 /// positive is at most `significance` (Holm 1979).
@@ -263,6 +377,47 @@ mod tests {
         assert_eq!(welch(&[1.0, 1.0], &[1.0, 1.0]), Some(1.0));
         assert_eq!(welch(&[1.0, 1.0], &[1.1, 1.1]), None);
         assert_eq!(welch(&[1.0], &[1.0, 2.0]), None);
+    }
+
+    #[test]
+    fn figures_that_allow_no_test_show_no_difference() {
+        assert_eq!(paired(&[3.0]), 1.0);
+        assert_eq!(paired(&[3.0, 3.0]), 0.0);
+        assert_eq!(welch(&[1e300, -1e300], &[1.0, 2.0]), Some(1.0));
+        assert!(welch(&[1e-100, 2e-100], &[1e-100, 3e-100]) > Some(0.5));
+    }
+
+    #[test]
+    fn fisher_matches_a_calculation_by_hand() {
+        let test = |one: (u64, u64), other: (u64, u64)| {
+            fisher(Counts::new(one.0, one.1), Counts::new(other.0, other.1))
+        };
+        // The lady tasting tea: 17 of 70 tables are at least as extreme on one side.
+        assert!((test((3, 4), (1, 4)) - 34.0 / 70.0).abs() < 1e-9);
+        assert!((test((0, 4), (4, 4)) - 2.0 / 70.0).abs() < 1e-9);
+        assert_eq!(test((5, 10), (50, 100)), 1.0);
+        assert_eq!(test((0, 0), (3, 4)), 1.0);
+        assert!(test((500_000, 1_000_000), (510_000, 1_000_000)) < 1e-40);
+    }
+
+    #[test]
+    fn a_share_respects_its_counts_and_stays_between_0_and_1() {
+        let everything = Interval { low: 0.0, high: 1.0 };
+        close(share(&[Counts::new(0, 5); 2], 0.05), 0.0, 0.3085);
+        close(share(&[Counts::new(5, 50); 2], 0.05), 0.0490, 0.1762);
+        assert_eq!(share(&[Counts::new(1, 10), Counts::new(6, 10)], 0.05), everything);
+        assert_eq!(share(&[Counts::new(0, 0); 2], 0.05), everything);
+        assert_eq!(share(&[Counts::new(1, 10)], 0.05), everything);
+        assert!(everything.is_too_wide_to_test(0.3));
+        assert!(!Interval { low: 0.2, high: 0.4 }.is_too_wide_to_test(0.3));
+        assert!(!Interval { low: 0.4, high: 1.0 }.is_too_wide_to_test(0.3), "it refutes");
+    }
+
+    /// The usual tables of a paired test at 5 % with a power of 80 %.
+    #[test]
+    fn smaller_effects_need_more_runs() {
+        let runs = [1.0, 0.5, f64::INFINITY, 0.0].map(|effect| runs_to_detect(effect, 0.05));
+        assert_eq!(runs, [10.0, 34.0, 2.0, f64::INFINITY]);
     }
 
     #[test]
