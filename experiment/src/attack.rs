@@ -94,7 +94,7 @@ impl Default for AttackConfig {
 }
 
 /// The metrics of attacks.
-pub(crate) const METRICS: [MetricSpec; 10] = [
+pub(crate) const METRICS: [MetricSpec; 11] = [
     MetricSpec {
         name: "attack_success",
         unit: "",
@@ -156,6 +156,12 @@ pub(crate) const METRICS: [MetricSpec; 10] = [
         better: Better::Neither,
         about: "the number of attempts",
     },
+    MetricSpec {
+        name: "attack_blocks",
+        unit: "",
+        better: Better::Neither,
+        about: "the blocks of the chain, of which the attacker's revenue is a share",
+    },
 ];
 
 /// A metric's name, and its value if the attack has one.
@@ -213,7 +219,11 @@ impl AttackConfig {
             seed,
         };
         let cell = grid.run(1, watch)?.cells.remove(0);
-        Ok(vec![("revenue_share", Some(cell.revenue)), ("revenue_theory", cell.bound)])
+        Ok(vec![
+            ("revenue_share", Some(cell.revenue)),
+            ("revenue_theory", cell.bound),
+            ("attack_blocks", Some(cell.blocks as f64)),
+        ])
     }
 
     fn run_majority(&self, seed: u64, watch: Watcher<'_>) -> AttackResult {
@@ -257,7 +267,11 @@ impl AttackConfig {
             seed,
         };
         let cell = grid.run(1, watch)?.cells.remove(0);
-        Ok(vec![("revenue_share", Some(cell.revenue)), ("revenue_theory", Some(cell.expected))])
+        Ok(vec![
+            ("revenue_share", Some(cell.revenue)),
+            ("revenue_theory", Some(cell.expected)),
+            ("attack_blocks", Some((cell.pool_main + cell.others_main) as f64)),
+        ])
     }
 
     fn run_stake(&self, seed: u64, watch: Watcher<'_>) -> AttackResult {

@@ -1,15 +1,21 @@
-//! Comparison of two executions of an experiment. Each metric of each common cell is compared by a
-//! t-test: paired if both were simulated with the same seeds, otherwise Welch's. Holm's procedure
-//! bounds the probability that any of these tests reports a change by chance.
+//! Comparison of two executions of an experiment. Each metric of each common cell is tested: in
+//! pairs where both were simulated with the same seeds, otherwise as independent samples. Holm's
+//! procedure bounds the probability that any of these tests reports a change by chance. Whatever
+//! cannot be compared is named.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod cells;
+
+use std::collections::BTreeSet;
+use std::fmt;
 
 use serde::Serialize;
 use synod_scenario::stats;
 
+use self::cells::{Cell, Matching};
 use crate::folder::Results;
 use crate::record::RunRecord;
-use crate::summary::{Better, Metric, Platform};
+use crate::sample::{Contrast, Sample, Scale};
+use crate::summary::{Better, Platform};
 
 /// The differences between two executions of an experiment.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -17,15 +23,49 @@ pub struct Comparison {
     /// The differences in how they were run: fields of the experiment, the commit of the program,
     /// or where the peers ran.
     pub run_differently: Vec<String>,
-    /// The number of comparisons.
+    /// The number of comparisons: one for each metric that a cell has in both executions.
     pub compared: usize,
-    /// The number of comparisons without a test, because one side has fewer than two values, or
-    /// because the values do not vary on either side but the means differ.
+    /// The number of these that have no result, because the values differ and one side has a single
+    /// run.
     pub unjudged: usize,
     /// The cells that only one execution has.
     pub missing: Vec<Vec<String>>,
+    /// Everything that could not be compared, including `unjudged` and `missing`.
+    pub not_compared: Vec<Omission>,
     /// The significant changes, the most significant first.
     pub changes: Vec<MetricChange>,
+}
+
+impl Comparison {
+    /// Whether everything was compared, and nothing has changed.
+    pub fn passes(&self) -> bool {
+        self.compared > 0 && self.not_compared.is_empty() && self.changes.is_empty()
+    }
+}
+
+/// A cell, or some of its runs or metrics, that could not be compared.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Omission {
+    /// The labels of the cell.
+    pub cell: Vec<String>,
+    /// The metrics, or none if the reason concerns all.
+    pub metrics: Vec<String>,
+    /// Why they could not be compared.
+    pub reason: String,
+}
+
+impl fmt::Display for Omission {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if !self.cell.is_empty() {
+            write!(f, "cell {}: ", self.cell.join(" "))?;
+        }
+        f.write_str(&self.reason)?;
+        if !self.metrics.is_empty() {
+            write!(f, ": {}", self.metrics.join(", "))?;
+        }
+        Ok(())
+    }
 }
 
 /// A significant change of a metric.
@@ -91,92 +131,158 @@ fn run_differently(before: &Results, after: &Results) -> Vec<String> {
 /// Compares two executions. `doubt` is the accepted probability of reporting any change where there
 /// is none.
 pub fn compare(before: &Results, after: &Results, doubt: f64) -> Comparison {
-    let cells_before = cells(&before.records);
-    let cells_after = cells(&after.records);
-    let is_shared = |cell: &Vec<String>| cells_after.contains(cell) && cells_before.contains(cell);
-    let mut all: Vec<Vec<String>> = cells_before.iter().chain(&cells_after).cloned().collect();
-    all.sort();
-    all.dedup();
-    let (shared, missing): (Vec<_>, Vec<_>) = all.into_iter().partition(|cell| is_shared(cell));
-    let mut tested = Vec::new();
-    let mut compared = 0;
-    let mut unjudged = 0;
-    let is_simulated =
-        [before, after].iter().all(|results| results.manifest.place == Platform::Simulated);
-    for cell in &shared {
-        for metric in &before.manifest.metrics {
-            let [by_seed_before, by_seed_after] =
-                [before, after].map(|it| values(&it.records, cell, &metric.name));
-            if by_seed_before.is_empty() || by_seed_after.is_empty() {
-                continue;
-            }
-            compared += 1;
-            let is_paired = is_simulated && by_seed_before.keys().eq(by_seed_after.keys());
-            let [old, new]: [Vec<f64>; 2] =
-                [by_seed_before, by_seed_after].map(|it| it.into_values().collect());
-            let differences: Vec<f64> = old.iter().zip(&new).map(|(old, new)| new - old).collect();
-            let p_value = stats::welch(&old, &new)
-                .map(|it| if is_paired { stats::paired(&differences) } else { it });
-            match p_value {
-                Some(p_value) => tested.push(change(cell, metric, (&old, &new), p_value)),
-                None => unjudged += 1,
-            }
+    let Matching { pairs, alone } = cells::matching(before, after);
+    let mut comparison = Comparison {
+        run_differently: run_differently(before, after),
+        compared: 0,
+        unjudged: 0,
+        missing: alone.iter().flatten().map(|cell| cell.labels.clone()).collect(),
+        not_compared: Vec::new(),
+        changes: Vec::new(),
+    };
+    for (side, cells) in SIDES.iter().zip(&alone) {
+        for cell in cells {
+            comparison.omit(cell, Vec::new(), format!("only the {side} experiment has it"));
         }
     }
+    let mut tested = Vec::new();
+    for cells in &pairs {
+        comparison.check_runs(cells);
+        tested.extend(comparison.test_metrics(cells, [before, after]));
+    }
     let p_values: Vec<f64> = tested.iter().map(|change| change.chance).collect();
-    let are_significant = stats::holm(&p_values, doubt);
-    let significant =
-        tested.into_iter().zip(are_significant).filter(|(_, is_significant)| *is_significant);
     let is_large = |change: &MetricChange| {
         (change.after - change.before).abs() >= CHANGE_MIN * change.before.abs()
     };
-    let mut changes: Vec<MetricChange> =
-        significant.map(|(change, _)| change).filter(is_large).collect();
-    changes.sort_by(|a, b| a.chance.total_cmp(&b.chance));
-    Comparison {
-        run_differently: run_differently(before, after),
-        compared,
-        unjudged,
-        missing,
-        changes,
+    for (change, is_significant) in tested.into_iter().zip(stats::holm(&p_values, doubt)) {
+        if is_significant && change.after != change.before && is_large(&change) {
+            comparison.changes.push(change);
+        }
+    }
+    comparison.changes.sort_by(|a, b| a.chance.total_cmp(&b.chance));
+    comparison
+}
+
+/// What the two executions are called.
+const SIDES: [&str; 2] = ["older", "newer"];
+
+impl Comparison {
+    fn omit(&mut self, cell: &Cell<'_>, metrics: Vec<String>, reason: String) {
+        self.not_compared.push(Omission { cell: cell.labels.clone(), metrics, reason });
+    }
+
+    /// Names the runs of a cell that failed or are missing.
+    fn check_runs(&mut self, cells: &[Cell<'_>; 2]) {
+        for (side, cell) in SIDES.iter().zip(cells) {
+            let runs = cell.records.len() + cell.failures.len() + cell.runs_missing;
+            if let Some(first) = cell.failures.first() {
+                let reason = format!(
+                    "{} of {runs} {side} runs failed (seed {}: {})",
+                    cell.failures.len(),
+                    first.seed,
+                    first.reason
+                );
+                self.omit(cell, Vec::new(), reason);
+            }
+            if cell.runs_missing > 0 {
+                let reason = format!(
+                    "{} of {runs} {side} runs are missing; `synod run --resume` adds them",
+                    cell.runs_missing
+                );
+                self.omit(cell, Vec::new(), reason);
+            }
+        }
+    }
+
+    /// Tests each metric that the older runs of a cell have, and names those that allow no test.
+    fn test_metrics(&mut self, cells: &[Cell<'_>; 2], results: [&Results; 2]) -> Vec<MetricChange> {
+        let [older, newer] = cells;
+        if older.records.is_empty() || newer.records.is_empty() {
+            return Vec::new();
+        }
+        let is_simulated = results.iter().all(|it| it.manifest.place == Platform::Simulated);
+        let metrics: BTreeSet<&String> =
+            older.records.iter().flat_map(|record| record.figures.keys()).collect();
+        if metrics.is_empty() {
+            self.omit(older, Vec::new(), "the older runs have no metrics".to_owned());
+        }
+        let mut tested = Vec::new();
+        let mut lost = Vec::new();
+        let mut unjudged = Vec::new();
+        for metric in metrics {
+            let [old, new] =
+                [older, newer].map(|cell| Sample::of(cell.records.iter().copied(), metric));
+            let is_lost = |record: &&RunRecord| old.has(record.seed) && !new.has(record.seed);
+            if new.is_empty() || newer.records.iter().any(is_lost) {
+                lost.push(metric.clone());
+            }
+            if new.is_empty() {
+                continue;
+            }
+            self.compared += 1;
+            let known = results[0].manifest.metrics.iter().find(|known| known.name == *metric);
+            let better = known.map_or(Better::Neither, |known| known.better);
+            match test(&old, &new, is_simulated) {
+                Some((contrast, chance)) => {
+                    tested.push(change(older, (metric, better), &contrast, chance));
+                }
+                None if is_repeated(older, &old, &new) => {}
+                None => unjudged.push(metric.clone()),
+            }
+        }
+        self.unjudged += unjudged.len();
+        for (metrics, reason) in [
+            (lost, "newer runs lack metrics that the older have"),
+            (unjudged, "values differ, and a test needs two runs on each side (add --repetitions)"),
+        ] {
+            if !metrics.is_empty() {
+                self.omit(older, metrics, reason.to_owned());
+            }
+        }
+        tested
     }
 }
 
+/// The contrast that shows a change best, and its p-value. Simulated runs with the same seed are
+/// pairs. If other runs remain, all are also tested as independent samples, and the p-value allows
+/// for both tests (Bonferroni). `None` if a side has a single run.
+fn test(old: &Sample, new: &Sample, is_simulated: bool) -> Option<(Contrast, f64)> {
+    let paired = is_simulated.then(|| Contrast::paired(old, new, Scale::Difference));
+    let is_all_paired = paired.as_ref().is_some_and(|it| it.runs() == old.len().max(new.len()));
+    let unpaired = (!is_all_paired).then(|| Contrast::unpaired(old, new));
+    let with_p_value = |contrast: Contrast| contrast.p_value().map(|p_value| (contrast, p_value));
+    let tests: Vec<_> = paired.into_iter().chain(unpaired).filter_map(with_p_value).collect();
+    let count = tests.len() as f64;
+    let (contrast, p_value) = tests.into_iter().min_by(|one, other| one.1.total_cmp(&other.1))?;
+    Some((contrast, (count * p_value).min(1.0)))
+}
+
+/// Whether the newer runs have the same values as the older, which needs no test. A value that only
+/// the newer run of a seed has does not count.
+fn is_repeated(older: &Cell<'_>, old: &Sample, new: &Sample) -> bool {
+    let is_added = |seed| !old.has(seed) && older.records.iter().any(|record| record.seed == seed);
+    Contrast::unpaired(old, &new.with_seeds(|seed| !is_added(seed))).is_tie()
+}
+
 fn change(
-    cell: &[String],
-    metric: &Metric,
-    (before, after): (&[f64], &[f64]),
+    cell: &Cell<'_>,
+    (metric, better): (&str, Better),
+    contrast: &Contrast,
     chance: f64,
 ) -> MetricChange {
-    let mean = |values: &[f64]| values.iter().sum::<f64>() / values.len() as f64;
-    let before = mean(before);
-    let after = mean(after);
-    let is_better = match metric.better {
+    let before = contrast.one.mean();
+    let after = contrast.other.mean();
+    let is_better = match better {
         Better::Less => Some(after < before),
         Better::More => Some(after > before),
         Better::Neither => None,
     };
     MetricChange {
-        cell: cell.to_vec(),
-        metric: metric.name.clone(),
+        cell: cell.labels.clone(),
+        metric: metric.to_owned(),
         before,
         after,
         chance,
         is_better,
     }
-}
-
-fn cells(records: &[RunRecord]) -> Vec<Vec<String>> {
-    let mut cells: Vec<Vec<String>> = records.iter().map(|record| record.cell.clone()).collect();
-    cells.dedup();
-    cells
-}
-
-/// The values of a metric in a cell, by seed.
-fn values(records: &[RunRecord], cell: &[String], metric: &str) -> BTreeMap<u64, f64> {
-    records
-        .iter()
-        .filter(|record| record.cell == cell)
-        .filter_map(|record| Some((record.seed, *record.figures.get(metric)?)))
-        .collect()
 }

@@ -28,6 +28,7 @@ pub mod precision;
 pub mod presets;
 pub mod record;
 pub mod recordings;
+mod sample;
 pub mod search;
 pub mod slurm;
 mod summarise;
@@ -42,7 +43,8 @@ pub use error::ExperimentError;
 pub use notebook::render_notebook;
 pub use outputs::{REPORT_FILE, run_label, write_results};
 pub use page::page;
-pub use summarise::{estimate, summarise};
+pub use sample::estimate;
+pub use summarise::summarise;
 pub use summary::Summary;
 
 #[cfg(test)]

@@ -26,10 +26,6 @@ const STYLE: &str = include_str!("../assets/report.css");
 /// page.
 const POLICY: &str = "default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'";
 
-/// Exponents that differ by less are considered equal. Rounding errors cause such differences, for
-/// example for a count that is the same in all runs.
-const ROUNDING_ERROR: f64 = 1e-9;
-
 /// The table cell for a missing value.
 const NO_VALUE: &str = "<td class=\"none\">–</td>";
 
@@ -421,13 +417,8 @@ fn growth_columns(growth: &Growth) -> String {
     let over = escape(&growth.over.join(", "));
     let measured =
         format!("<td data-value=\"{}\">{exponent}{bounds}</td><td>{over}</td>", growth.exponent);
-    let Some(theory) = growth.theory else { return format!("{measured}{}", NO_VALUE.repeat(2)) };
-    let comparison = if growth.low > theory + ROUNDING_ERROR {
-        "above theory"
-    } else if growth.high < theory - ROUNDING_ERROR {
-        "below theory"
-    } else {
-        "as in theory"
+    let Some((theory, comparison)) = growth.theory.zip(growth.comparison()) else {
+        return format!("{measured}{}", NO_VALUE.repeat(2));
     };
     format!(
         "{measured}<td data-value=\"{theory}\">{}</td><td>{comparison}</td>",

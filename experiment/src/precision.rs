@@ -14,6 +14,7 @@ use synod_sim::model::number_or_text;
 
 use crate::Experiment;
 use crate::record::RunRecord;
+use crate::sample::{Sample, varies};
 use crate::summary::{Estimate, Metric};
 
 /// Half the width of a confidence interval, as a share of the mean.
@@ -27,19 +28,24 @@ pub(crate) const FIRST_STAGE_MIN: u32 = 10;
 pub(crate) const RUNS_MAX: u32 = 1_000;
 
 /// The number of runs that a cell needs in all, given the records of its first stage.
-pub(crate) fn runs_needed(
+pub(crate) fn runs_needed<'a>(
     experiment: &Experiment,
     metrics: &[Metric],
-    first_stage: &[RunRecord],
+    first_stage: impl IntoIterator<Item = &'a RunRecord> + Clone,
 ) -> u32 {
     let Some(Precision(precision)) = experiment.precision else { return experiment.first_stage() };
     let needed = |metric: &String| {
-        let values: Vec<f64> =
-            first_stage.iter().filter_map(|record| record.figures.get(metric).copied()).collect();
-        let first = crate::estimate(&values, experiment.doubt);
-        let ratio = (first.high - first.mean) / (precision * first.mean.abs());
-        // Without variation and without a mean the ratio is NaN, which counts as no runs.
-        (ratio * ratio * values.len() as f64).ceil() as u32
+        let sample = Sample::of(first_stage.clone(), metric);
+        let of_runs = crate::estimate(&sample.values(), experiment.doubt);
+        let bounded = sample.bounded(of_runs, experiment.doubt);
+        // No interval is a share of a mean of 0, however many runs there are.
+        if of_runs.mean == 0.0 && of_runs.high == 0.0 {
+            return 0;
+        }
+        let half = (of_runs.high - of_runs.mean).max((bounded.high - bounded.low) / 2.0);
+        let ratio = half / (precision * of_runs.mean.abs());
+        // Without values the ratio is NaN, which counts as no runs.
+        (ratio * ratio * sample.len() as f64).ceil() as u32
     };
     let needed =
         crate::answer::headline(experiment, metrics).iter().map(needed).max().unwrap_or_default();
@@ -50,8 +56,7 @@ pub(crate) fn runs_needed(
 /// them, if those vary.
 pub(crate) fn two_stage_estimate(values: &[f64], first_stage: usize, doubt: f64) -> Estimate {
     let all = crate::estimate(values, doubt);
-    let varies = |first: &&[f64]| first.iter().any(|value| *value != first[0]);
-    let Some(first) = values.get(..first_stage).filter(varies) else { return all };
+    let Some(first) = values.get(..first_stage).filter(|first| varies(first)) else { return all };
     let interval = stats::mean(first, doubt);
     let half =
         (interval.high - interval.low) / 2.0 * (first.len() as f64 / values.len() as f64).sqrt();
@@ -110,6 +115,21 @@ mod tests {
     }
 
     #[test]
+    fn a_share_needs_as_many_runs_as_its_counts_demand_even_if_they_are_alike() {
+        let text =
+            "name = 'x'\nprecision = '5 %'\nheadline = ['attack_success']\nattack.share = 0.1";
+        let experiment = Experiment::parse(text).expect("the experiment is valid");
+        let needed = |share: f64| {
+            let figures = [("attack_success".into(), share), ("attack_tries".into(), 10.0)];
+            let record =
+                |seed| RunRecord { seed, figures: figures.clone().into(), ..RunRecord::default() };
+            runs_needed(&experiment, &[], &(0..10).map(record).collect::<Vec<_>>())
+        };
+        // 50 of 100 have an interval of ± 0.1017, and ± 0.025 is asked.
+        assert_eq!([needed(0.5), needed(0.0)], [166, 10]);
+    }
+
+    #[test]
     fn two_stages_give_narrow_intervals_that_keep_their_promise() {
         let text = "name = 'x'\nprecision = '5 %'\nheadline = ['time']\nattack.share = 0.1";
         let experiment = Experiment::parse(text).expect("the experiment is valid");
@@ -122,12 +142,16 @@ mod tests {
         let mut widths = 0.0;
         for _ in 0..2_000 {
             let mut values: Vec<f64> = (0..10).map(|_| draw()).collect();
-            let record = |value: &f64| RunRecord {
+            let record = |(seed, value): (u64, &f64)| RunRecord {
+                seed,
                 figures: [("time".into(), *value)].into(),
                 ..RunRecord::default()
             };
-            let runs =
-                runs_needed(&experiment, &metrics, &values.iter().map(record).collect::<Vec<_>>());
+            let runs = runs_needed(
+                &experiment,
+                &metrics,
+                &(0..).zip(&values).map(record).collect::<Vec<_>>(),
+            );
             values.extend((10..runs).map(|_| draw()));
             let estimate = two_stage_estimate(&values, 10, 0.05);
             misses += u32::from(!(estimate.low..=estimate.high).contains(&6.0));

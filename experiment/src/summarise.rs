@@ -2,9 +2,7 @@
 
 mod growth;
 
-use std::collections::BTreeMap;
-
-use synod_scenario::stats;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::answer::{self, Answer};
 use crate::config::AxisConfig;
@@ -12,6 +10,7 @@ use crate::folder::Results;
 use crate::grid::GridCell;
 use crate::precision::two_stage_estimate;
 use crate::record::RunRecord;
+use crate::sample::{Sample, estimate};
 use crate::summary::{Axis, CellSummary, Estimate, Metric, Summary};
 use crate::words::PAYMENTS_PER_SECOND;
 
@@ -72,56 +71,23 @@ fn estimates(
     records: &[&RunRecord],
     Results { experiment, manifest, .. }: &Results,
 ) -> BTreeMap<String, Estimate> {
-    let mut samples: BTreeMap<&str, Vec<f64>> = BTreeMap::new();
-    for (metric, value) in records.iter().flat_map(|record| &record.figures) {
-        samples.entry(metric).or_default().push(*value);
-    }
+    let metrics: BTreeSet<&String> =
+        records.iter().flat_map(|record| record.figures.keys()).collect();
     let staged = experiment
         .precision
         .map(|_| answer::headline(experiment, &manifest.metrics))
         .unwrap_or_default();
-    let estimate_of = |(metric, values): (&&str, &Vec<f64>)| {
-        let estimate = match staged.iter().any(|name| name == metric) {
-            true => two_stage_estimate(values, experiment.first_stage() as usize, experiment.doubt),
-            false => estimate(values, experiment.doubt),
-        };
-        let trials = PROPORTIONS
-            .iter()
-            .find(|proportion| proportion.metric == *metric)
-            .and_then(|proportion| samples.get(proportion.trials));
-        let widened =
-            trials.map(|trials| at_least_binomial(estimate, trials.iter().sum(), experiment.doubt));
-        ((*metric).to_owned(), widened.unwrap_or(estimate))
+    let doubt = experiment.doubt;
+    let estimate_of = |metric: &String| {
+        let sample = Sample::of(records.iter().copied(), metric);
+        if !staged.contains(metric) {
+            return (metric.clone(), sample.estimate(doubt));
+        }
+        let of_runs =
+            two_stage_estimate(&sample.values(), experiment.first_stage() as usize, doubt);
+        (metric.clone(), sample.bounded(of_runs, doubt))
     };
-    samples.iter().map(estimate_of).collect()
-}
-
-/// A metric that is a share of rare events.
-struct Proportion {
-    metric: &'static str,
-    /// The metric that counts the trials.
-    trials: &'static str,
-}
-
-const PROPORTIONS: [Proportion; 3] = [
-    Proportion { metric: "attack_success", trials: "attack_tries" },
-    Proportion { metric: "fork_rate", trials: "blocks_found" },
-    Proportion { metric: "stale_rate", trials: "blocks_found" },
-];
-
-/// Widens the interval of a share to that of so many independent trials. Five runs of 48 blocks may
-/// have no stale block at all, and Student's interval would then claim that there can be none.
-fn at_least_binomial(estimate: Estimate, trials: f64, doubt: f64) -> Estimate {
-    if trials < 1.0 || !(0.0..=1.0).contains(&estimate.mean) {
-        return estimate;
-    }
-    let exact =
-        stats::probability((estimate.mean * trials).round() as u64, trials.round() as u64, doubt);
-    Estimate {
-        low: estimate.low.min(exact.low).max(0.0),
-        high: estimate.high.max(exact.high).min(1.0),
-        ..estimate
-    }
+    metrics.into_iter().map(estimate_of).collect()
 }
 
 /// The latency at each rate that a search for the knee has tried. The searches of all seeds begin
@@ -136,17 +102,4 @@ fn curve(records: &[&RunRecord], doubt: f64) -> Vec<(f64, Estimate)> {
         .into_iter()
         .map(|(rate, values)| (f64::from_bits(rate), estimate(&values, doubt)))
         .collect()
-}
-
-/// The mean of a sample and its confidence interval. For a single value, both ends of the interval
-/// are that value.
-pub fn estimate(values: &[f64], doubt: f64) -> Estimate {
-    let mean = values.iter().sum::<f64>() / values.len() as f64;
-    let (low, high) = if values.len() > 1 {
-        let interval = stats::mean(values, doubt);
-        (interval.low, interval.high)
-    } else {
-        (mean, mean)
-    };
-    Estimate { mean, low, high, runs: values.len() as u32 }
 }

@@ -178,8 +178,9 @@ pub struct CellSummary {
 pub struct Estimate {
     /// The mean over the runs that have the metric.
     pub mean: f64,
-    /// The lower end of the mean's confidence interval by Student's t-distribution. Equal to the
-    /// mean if there is one run.
+    /// The lower end of the mean's confidence interval by Student's t-distribution, which is the
+    /// mean if there is one run. The interval of a share lies between 0 and 1, and is at least as
+    /// wide as its counts demand.
     pub low: f64,
     /// The upper end of the confidence interval.
     pub high: f64,
@@ -213,6 +214,27 @@ pub struct Growth {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub theory: Option<f64>,
 }
+
+impl Growth {
+    /// How the exponent compares with that of theory, in words. `None` without a theory.
+    pub fn comparison(&self) -> Option<&'static str> {
+        let theory = self.theory?;
+        Some(if self.low > theory + ROUNDING_ERROR {
+            "above theory"
+        } else if self.high < theory - ROUNDING_ERROR {
+            "below theory"
+        } else if self.high - self.low >= 1.0 {
+            // Such an interval does not even tell linear from quadratic growth.
+            "undecided"
+        } else {
+            "as in theory"
+        })
+    }
+}
+
+/// Exponents that differ by less are considered equal. Rounding errors cause such differences, for
+/// example for a count that is the same in all runs.
+const ROUNDING_ERROR: f64 = 1e-9;
 
 /// A failed run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

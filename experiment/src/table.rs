@@ -228,14 +228,18 @@ fn title(metric: &Metric) -> String {
     }
 }
 
-/// A mean and half the width of its confidence interval, as in "12.3 ± 0.450". Both are formatted
-/// by [`format_number`].
+/// A mean and half the width of its confidence interval, as in "12.3 ± 0.450". An interval that is
+/// not symmetric, such as that of a share, has both ends: "1.00 (0.964 to 1.00)". All numbers are
+/// formatted by [`format_number`].
 pub fn format_estimate(figure: &Estimate) -> String {
-    let half_width = (figure.high - figure.low) / 2.0;
-    if figure.runs > 1 && half_width > 0.0 {
-        format!("{} ± {}", format_number(figure.mean), format_number(half_width))
+    let Estimate { mean, low, high, .. } = *figure;
+    let half_width = (high - low) / 2.0;
+    if half_width.is_nan() || half_width <= 0.0 {
+        format_number(mean)
+    } else if (high - mean - half_width).abs() <= 1e-9 * half_width.max(mean.abs()) {
+        format!("{} ± {}", format_number(mean), format_number(half_width))
     } else {
-        format_number(figure.mean)
+        format!("{} ({} to {})", format_number(mean), format_number(low), format_number(high))
     }
 }
 

@@ -2,9 +2,11 @@
 
 mod answers;
 mod clusters;
+mod diffs;
 mod edits;
 mod grids;
 mod runs;
+mod verdicts;
 
 /// Two consensus engines on four and eight peers, for a minute.
 const SMALL: &str = r#"

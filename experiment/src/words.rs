@@ -48,11 +48,7 @@ const TITLES: [(&str, &str); 34] = [
 
 /// Whether a metric is a share, which is shown in per cent.
 pub(crate) fn is_share(metric: &Metric) -> bool {
-    let name = metric.name.as_str();
-    name.ends_with("_share")
-        || name.ends_with("_rate")
-        || name.contains("success")
-        || name == "revenue_theory"
+    crate::sample::is_share(&metric.name)
 }
 
 /// A mean with half the width of its interval, in a unit that suits it: `29.6 ± 2.1 s`.
@@ -71,6 +67,11 @@ pub fn estimate(metric: &Metric, estimate: &Estimate) -> String {
     }
     if mean - (estimate.high + estimate.low) * factor / 2.0 > half / 4.0 {
         return format!("{mean:.decimals$} (down to {:.decimals$}){unit}", estimate.low * factor);
+    }
+    // A share with ± must not seem to reach below 0 or above 100 %.
+    if is_share(metric) && (mean - half < 0.0 || mean + half > factor) {
+        let [low, high] = [estimate.low, estimate.high].map(|end| end * factor);
+        return format!("{mean:.decimals$} ({low:.decimals$} to {high:.decimals$}){unit}");
     }
     format!("{mean:.decimals$} ± {half:.decimals$}{unit}")
 }
@@ -286,6 +287,7 @@ mod tests {
         assert_eq!(show("energy", "J", 2.95e9, 2.949e9, 2.951e9), "2.95 ± 0.01 GJ");
         assert_eq!(show("stale_rate", "", 0.0, 0.0, 0.0153), "0.000 (up to 1.530) %");
         assert_eq!(show("success", "", 1.0, 0.964, 1.0), "100 (down to 96) %");
+        assert_eq!(show("stale_rate", "", 0.0195, 0.0, 0.0418), "1.95 (0.00 to 4.18) %");
         assert_eq!(show("votes", "", 8_064.0, 8_064.0, 8_064.0), "8064");
     }
 

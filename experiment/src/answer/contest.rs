@@ -6,11 +6,15 @@
 //! tested by the logarithms of their ratios, since a large value also varies much. All tests of an
 //! experiment share its `doubt` (Holm 1979).
 
+mod standing;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use synod_scenario::stats;
 
+pub(super) use self::standing::{Standing, about_runs};
 use super::{Difference, Lookup, ascending, with_label};
+use crate::sample::{Contrast, Sample, Scale};
 use crate::summarise::Runs;
 use crate::summary::{Better, Estimate, Metric, Summary};
 use crate::words::{self, Group, capitalised, number, title};
@@ -20,6 +24,8 @@ pub(super) struct Contest<'a> {
     summary: &'a Summary,
     lookup: Lookup<'a>,
     runs: &'a Runs<'a>,
+    /// The labels of the cells that are not skipped.
+    cells: BTreeSet<&'a [String]>,
     axis: usize,
     /// The labels of each setting, with an empty one on the compared axis.
     settings: Vec<Vec<String>>,
@@ -27,6 +33,8 @@ pub(super) struct Contest<'a> {
     /// The pairs that differ by more than chance explains, and whether the first cell has the
     /// greater values.
     is_greater: BTreeMap<Pairing, bool>,
+    /// The level below which one more test would be significant.
+    significance: f64,
 }
 
 /// A metric and the labels of two cells.
@@ -43,42 +51,42 @@ impl<'a> Contest<'a> {
         let settings = summary.cells.iter().map(|cell| with_label(&cell.values, axis, ""));
         let settings: Vec<_> = settings.filter(|setting| seen.insert(setting.clone())).collect();
         let rivals = &summary.axes[axis].values;
-        let mut samples = BTreeMap::new();
+        let mut contrasts = BTreeMap::new();
         for (metric, setting) in
             metrics.iter().flat_map(|metric| settings.iter().map(move |it| (metric, it)))
         {
             for (index, one) in rivals.iter().enumerate() {
                 for other in &rivals[..index] {
                     let [one, other] = [one, other].map(|rival| with_label(setting, axis, rival));
-                    let values = pairs(runs, metric, &one, &other);
-                    samples.extend(
-                        (values.len() > 1).then(|| ((metric.name.clone(), one, other), values)),
-                    );
+                    let contrast = contrast(runs, metric, &one, &other);
+                    let Some(p_value) = contrast.p_value() else { continue };
+                    contrasts.insert((metric.name.clone(), one, other), (contrast, p_value));
                 }
             }
         }
-        let contrasts: Vec<Vec<f64>> =
-            samples.values().map(|it| log_ratios(it).unwrap_or_else(|| gaps(it))).collect();
-        let p_values: Vec<f64> = contrasts.iter().map(|contrast| stats::paired(contrast)).collect();
-        let tested = samples.keys().zip(&contrasts).zip(stats::holm(&p_values, summary.doubt));
-        let significant =
-            tested.filter_map(|(pair, is_significant)| is_significant.then_some(pair));
-        let is_greater = significant
-            .map(|(key, contrast)| (key.clone(), contrast.iter().sum::<f64>() > 0.0))
-            .collect();
-        let doubt = summary.doubt / samples.len().max(1) as f64;
-        let differences = samples
-            .into_iter()
-            .map(|(key, it)| (key, crate::estimate(&gaps(&it), doubt)))
-            .collect();
+        let p_values: Vec<f64> = contrasts.values().map(|(_, p_value)| *p_value).collect();
+        let are_significant = stats::holm(&p_values, summary.doubt);
+        let doubt = summary.doubt / contrasts.len().max(1) as f64;
+        let mut is_greater = BTreeMap::new();
+        let mut differences = BTreeMap::new();
+        for ((pairing, (contrast, _)), is_significant) in contrasts.into_iter().zip(are_significant)
+        {
+            if is_significant {
+                is_greater.insert(pairing.clone(), contrast.one.mean() > contrast.other.mean());
+            }
+            differences.insert(pairing, contrast.difference(doubt));
+        }
+        let significance = summary.doubt / (differences.len() - is_greater.len()).max(1) as f64;
         Self {
             summary,
             lookup: Lookup::new(summary),
             runs,
+            cells: summary.cells.iter().map(|cell| &cell.values[..]).collect(),
             axis,
             settings,
             differences,
             is_greater,
+            significance,
         }
     }
 
@@ -92,25 +100,96 @@ impl<'a> Contest<'a> {
     pub(super) fn verdict(&self, metric: &Metric, reference: &[String]) -> Option<String> {
         let mut sentences = vec![self.winners(metric)?];
         sentences.extend(self.figures(metric, reference));
+        sentences.extend(self.undecided(metric, reference));
+        sentences.extend(self.unmeasured(metric));
         sentences.extend(self.turns(metric, reference));
-        sentences.extend(self.needs_more_runs(metric).then(|| {
-            "Some means differ threefold or more, but the runs are too few to exclude chance: add \
-             --repetitions."
-                .to_owned()
-        }));
         Some(sentences.join(" "))
     }
 
-    /// Whether a rival that is far behind in some setting has not been beaten.
-    fn needs_more_runs(&self, metric: &Metric) -> bool {
-        self.settings.iter().any(|setting| {
-            let ranking = self.ranking(metric, setting);
-            ranking.iter().skip(1).any(|(rival, figure)| {
-                let (best, best_figure) = ranking[0];
-                let is_far = (figure.mean / best_figure.mean).ln().abs() >= 3_f64.ln();
-                is_far && !self.beats(metric, setting, best, rival)
-            })
-        })
+    /// Where the rivals stand in a setting. Its label on the compared axis does not matter.
+    pub(super) fn standing(&self, metric: &Metric, setting: &[String]) -> Standing<'a> {
+        let ranking: Vec<_> = self.ranking(metric, setting).into_iter().map(|it| it.0).collect();
+        let mut standing = Standing::default();
+        for (rank, rival) in ranking.iter().enumerate() {
+            let ahead = &ranking[..rank];
+            let ties_with_best = || {
+                let contrast = self.contrast(metric, setting, ranking[0], rival);
+                contrast.runs() > 1 && contrast.is_tie()
+            };
+            let group = if ahead.iter().any(|other| self.beats(metric, setting, other, rival)) {
+                &mut standing.beaten
+            } else if rank == 0 || (standing.beaten.is_empty() && ties_with_best()) {
+                &mut standing.leaders
+            } else {
+                &mut standing.undecided
+            };
+            group.push(rival);
+        }
+        let is_unmeasured = |rival: &&String| {
+            let cell = self.cell(setting, rival);
+            !ranking.contains(rival) && self.cells.contains(&cell[..])
+        };
+        standing.unmeasured =
+            self.summary.axes[self.axis].values.iter().filter(is_unmeasured).collect();
+        standing
+    }
+
+    /// The runs of each cell that would decide between two rivals if their difference is real.
+    /// `None` if there is no estimate: for single runs, and for equal means.
+    pub(super) fn runs_needed(
+        &self,
+        metric: &Metric,
+        setting: &[String],
+        one: &str,
+        other: &str,
+    ) -> Option<u64> {
+        self.contrast(metric, setting, one, other).runs_needed(self.significance)
+    }
+
+    /// How many runs would decide what is open in the reference setting, or else in the first
+    /// setting that is undecided.
+    fn undecided(&self, metric: &Metric, reference: &[String]) -> Option<String> {
+        let settings = [reference].into_iter().chain(self.settings.iter().map(Vec::as_slice));
+        let (setting, standing) = settings
+            .map(|setting| (setting, self.standing(metric, setting)))
+            .find(|(_, standing)| !standing.is_decided())?;
+        let best = standing.leaders[0];
+        let describe = |rival: &&String| {
+            let runs = match self.runs_needed(metric, setting, best, rival) {
+                Some(runs) => about_runs(runs),
+                None if self.contrast(metric, setting, best, rival).runs() < 2 => {
+                    "at least 2 runs".to_owned()
+                }
+                None => format!("more than {} runs", self.summary.repetitions),
+            };
+            format!("{runs} against {rival}")
+        };
+        let runs = words::list(&standing.undecided.iter().map(describe).collect::<Vec<_>>(), "and");
+        let place = match self.place(setting) {
+            place if place.is_empty() => place,
+            place => format!(" with {place}"),
+        };
+        Some(format!("If {best} is really ahead{place}, showing it takes {runs} (--repetitions)."))
+    }
+
+    /// Names the rivals that lack the metric where others compete in it.
+    fn unmeasured(&self, metric: &Metric) -> Option<String> {
+        let standings = self.settings.iter().map(|setting| self.standing(metric, setting));
+        let contested = standings.filter(|standing| !standing.leaders.is_empty());
+        let rivals: BTreeSet<&String> = contested.flat_map(|it| it.unmeasured).collect();
+        let rivals = words::list(&rivals.into_iter().collect::<Vec<_>>(), "and");
+        (!rivals.is_empty()).then(|| format!("Left out where no run measured this: {rivals}."))
+    }
+
+    /// The labels of a setting on the other axes that have several values.
+    fn place(&self, setting: &[String]) -> String {
+        let others: Vec<usize> =
+            self.summary.varied_axes().into_iter().filter(|axis| *axis != self.axis).collect();
+        words::place(&self.summary.axes, setting, &others)
+    }
+
+    fn contrast(&self, metric: &Metric, setting: &[String], one: &str, other: &str) -> Contrast {
+        contrast(self.runs, metric, &self.cell(setting, one), &self.cell(setting, other))
     }
 
     /// The rivals that have the metric in a setting, the best first.
@@ -146,44 +225,34 @@ impl<'a> Contest<'a> {
         self.summary.axes[self.axis].values.len() > DETAILED_RIVALS_MAX
     }
 
-    /// The rivals that have the metric in a setting, and that no other beats there.
-    fn unbeaten(&self, metric: &Metric, setting: &[String]) -> Vec<&'a String> {
-        let ranking = self.ranking(metric, setting);
-        let is_beaten = |rival: &String| {
-            ranking.iter().any(|(other, _)| self.beats(metric, setting, other, rival))
-        };
-        let rivals = self.summary.axes[self.axis].values.iter();
-        rivals.filter(|it| ranking.iter().any(|(rival, _)| rival == it) && !is_beaten(it)).collect()
-    }
-
-    /// In how many settings each rival is among the best.
+    /// In how many settings each rival has won, and how many are undecided.
     fn tally(&self, metric: &Metric) -> String {
-        let leaders: Vec<_> =
-            self.settings.iter().flat_map(|setting| self.unbeaten(metric, setting)).collect();
-        let count = |rival: &'a String| (leaders.iter().filter(|it| **it == rival).count(), rival);
+        let standings = self.settings.iter().map(|setting| self.standing(metric, setting));
+        let (decided, undecided): (Vec<_>, Vec<_>) = standings
+            .filter(|standing| standing.clause().is_some())
+            .partition(Standing::is_decided);
+        let count = |rival: &'a String| {
+            (decided.iter().filter(|standing| standing.leaders.contains(&rival)).count(), rival)
+        };
         let mut counts: Vec<_> =
             self.summary.axes[self.axis].values.iter().map(count).filter(|it| it.0 > 0).collect();
         counts.sort_by_key(|(count, _)| std::cmp::Reverse(*count));
+        let settings = self.settings.len();
         let describe = |(index, (count, rival)): (usize, (usize, &String))| match index {
-            0 => format!(
-                "{rival} is best or shares the lead in {count} of {} settings",
-                self.settings.len()
-            ),
+            0 => format!("{rival} is best in {count} of {settings} settings"),
             _ => format!("{rival} in {count}"),
         };
-        words::list(&counts.into_iter().enumerate().map(describe).collect::<Vec<_>>(), "and")
+        let wins: Vec<String> = counts.into_iter().enumerate().map(describe).collect();
+        let parts = [
+            (!wins.is_empty()).then(|| words::list(&wins, "and")),
+            (!undecided.is_empty())
+                .then(|| format!("undecided in {} of {settings} settings", undecided.len())),
+        ];
+        parts.into_iter().flatten().collect::<Vec<_>>().join("; ")
     }
 
     fn winners(&self, metric: &Metric) -> Option<String> {
-        let winners_in = |setting: &'_ [String]| {
-            let rivals = self.ranking(metric, setting).len();
-            let unbeaten = self.unbeaten(metric, setting);
-            (rivals > 1).then(|| match unbeaten.len() {
-                1 => format!("{} is best", unbeaten[0]),
-                count if count == rivals => "none is clearly best".to_owned(),
-                _ => format!("{} share the lead", words::list(&unbeaten, "and")),
-            })
-        };
+        let winners_in = |setting: &[String]| self.standing(metric, setting).clause();
         let cells: Vec<_> =
             self.settings.iter().filter_map(|it| Some((&it[..], winners_in(it)?))).collect();
         let everywhere = if cells.len() > 1 {
@@ -211,10 +280,9 @@ impl<'a> Contest<'a> {
         let (best, _) = *ranking.first()?;
         let describe = |(rival, figure): &(&String, &Estimate)| {
             let mut text = format!("{rival} has {}", words::estimate(metric, figure));
-            let pairs =
-                pairs(self.runs, metric, &self.cell(setting, rival), &self.cell(setting, best));
+            let logs = self.contrast(metric, setting, rival, best).log_ratios();
             let is_clear = self.beats(metric, setting, best, rival) && !words::is_share(metric);
-            if let Some(logs) = log_ratios(&pairs).filter(|_| is_clear) {
+            if let Some(logs) = logs.filter(|_| is_clear) {
                 let log = crate::estimate(&logs, self.summary.doubt);
                 let [ratio, low, high] =
                     [log.mean, log.low, log.high].map(|log| two_digits(log.exp()));
@@ -227,9 +295,7 @@ impl<'a> Contest<'a> {
             text
         };
         let figures = words::list(&ranking.iter().map(describe).collect::<Vec<_>>(), "and");
-        let others: Vec<usize> =
-            self.summary.varied_axes().into_iter().filter(|axis| *axis != self.axis).collect();
-        Some(match words::place(&self.summary.axes, setting, &others) {
+        Some(match self.place(setting) {
             place if place.is_empty() => format!("In figures, {figures}."),
             place => format!("With {place}, {figures}."),
         })
@@ -321,32 +387,11 @@ const fn sign(metric: &Metric) -> f64 {
     }
 }
 
-/// The values of a metric in two cells, for each seed that has it in both.
-fn pairs(runs: &Runs<'_>, metric: &Metric, one: &[String], other: &[String]) -> Vec<(f64, f64)> {
-    let by_seed = |labels: &[String]| -> BTreeMap<u64, f64> {
-        let records = runs.get(labels).into_iter().flatten();
-        records
-            .filter_map(|record| Some((record.seed, *record.figures.get(&metric.name)?)))
-            .collect()
-    };
-    let others = by_seed(other);
-    by_seed(one)
-        .into_iter()
-        .filter_map(|(seed, value)| Some((value, *others.get(&seed)?)))
-        .collect()
-}
-
-/// The differences within pairs.
-fn gaps(pairs: &[(f64, f64)]) -> Vec<f64> {
-    pairs.iter().map(|(one, other)| one - other).collect()
-}
-
-/// The logarithms of the ratios within pairs, if all values are positive.
-fn log_ratios(pairs: &[(f64, f64)]) -> Option<Vec<f64>> {
-    pairs
-        .iter()
-        .map(|&(one, other)| (one > 0.0 && other > 0.0).then(|| (one / other).ln()))
-        .collect()
+/// The runs of two cells, paired by seed.
+fn contrast(runs: &Runs<'_>, metric: &Metric, one: &[String], other: &[String]) -> Contrast {
+    let [one, other] = [one, other]
+        .map(|labels| Sample::of(runs.get(labels).into_iter().flatten().copied(), &metric.name));
+    Contrast::paired(&one, &other, Scale::Ratio)
 }
 
 /// Where the straight line between two points reaches `y`: on logarithmic axes, unless a coordinate

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::contest::{crossing, with_unit};
+use super::contest::{about_runs, crossing, with_unit};
 use super::{Lookup, ascending, with_label};
-use crate::summary::{Metric, Summary};
+use crate::summary::{Estimate, Metric, Summary};
 use crate::words::{self, capitalised, title};
 
 /// A sentence for each threshold.
@@ -29,15 +29,16 @@ fn sentence(summary: &Summary, metric: &Metric, threshold: f64) -> Option<String
         .map(|cell| &cell.values)
         .filter(|it| seen.insert(with_label(it, along, "")));
     let describe = |line: &Vec<String>| {
-        let mean =
-            |label: &String| Some(lookup.get(&with_label(line, along, label), &metric.name)?.mean);
-        let line_points: Vec<_> =
-            points.iter().filter_map(|(label, x)| Some((*label, (*x, mean(label)?)))).collect();
+        let figure = |label: &String| lookup.get(&with_label(line, along, label), &metric.name);
+        let line_points: Vec<_> = points
+            .iter()
+            .filter_map(|(label, x)| Some((*label, (*x, figure(label)?.mean))))
+            .collect();
         let is_above = |(_, (_, y)): &(&String, (f64, f64))| *y > threshold;
         let last_change =
             line_points.windows(2).rfind(|pair| is_above(&pair[0]) != is_above(&pair[1]));
         let range = format!("from {} to {}", line_points.first()?.0, line_points.last()?.0);
-        let text = match last_change {
+        let mut text = match last_change {
             None if is_above(line_points.first()?) => format!("always {range}"),
             None => format!("never {range}"),
             Some(pair) => {
@@ -48,6 +49,8 @@ fn sentence(summary: &Summary, metric: &Metric, threshold: f64) -> Option<String
                 format!("{side} about {} (between {from} and {to})", words::setting(axis, &[near]))
             }
         };
+        let figures = points.iter().filter_map(|(label, _)| Some((*label, figure(label)?)));
+        text.extend(undecided(figures, threshold));
         let place = words::place(&summary.axes, line, &others);
         Some(if place.is_empty() { text } else { format!("with {place}, {text}") })
     };
@@ -55,6 +58,25 @@ fn sentence(summary: &Summary, metric: &Metric, threshold: f64) -> Option<String
     let title = capitalised(&title(metric));
     let threshold = words::quantity(metric, threshold);
     Some(format!("{title} exceeds {threshold}: {}.", lines.join("; ")))
+}
+
+/// Names the points whose intervals contain the threshold, and the runs that would narrow them
+/// enough.
+fn undecided<'a>(
+    figures: impl Iterator<Item = (&'a String, &'a Estimate)>,
+    threshold: f64,
+) -> Option<String> {
+    let (labels, figures): (Vec<&String>, Vec<&Estimate>) =
+        figures.filter(|(_, figure)| figure.low < threshold && threshold < figure.high).unzip();
+    // An interval narrows with the root of the runs. Twice as many as would let it just touch the
+    // threshold decide in four of five experiments.
+    let needed = |figure: &&Estimate| {
+        let end = if figure.mean < threshold { figure.high } else { figure.low };
+        let ratio = (end - figure.mean) / (threshold - figure.mean);
+        (2.0 * ratio * ratio * f64::from(figure.runs)).ceil() as u64
+    };
+    let runs = about_runs(figures.iter().map(needed).max()?);
+    Some(format!(", but undecided at {} ({runs} would decide)", words::list(&labels, "and")))
 }
 
 /// Further lines are left to the tables.

@@ -8,8 +8,9 @@ use std::collections::BTreeMap;
 use synod_scenario::measure::gossip_messages;
 use synod_scenario::{Plan, stats};
 
-use super::{Runs, estimate};
+use super::Runs;
 use crate::grid::{GridCell, Workload};
+use crate::sample::estimate;
 use crate::summary::{Axis, Estimate, Growth, Metric};
 
 /// The growth of each metric along each numeric axis, for each combination of labels on the other

@@ -136,7 +136,7 @@ fn many_comparisons_of_equals_find_no_winner_and_pairs_find_a_small_difference()
         (0..=cell.number).map(|_| 100.0 + noise(rng)).last().unwrap_or(0.0)
     };
     let verdict = said(&summary_of(&text, &Formula(equal)));
-    assert!(verdict.contains("none is clearly best in all 60 settings"), "{verdict}");
+    assert!(verdict.contains("undecided in all 60 settings"), "{verdict}");
     // The luck of a seed is a hundred times the difference, but both engines have it.
     let paired =
         |cell: &GridCell, rng: &mut Rng| 100.0 + 10.0 * noise(rng) + 0.1 * (cell.number % 2) as f64;

@@ -104,10 +104,13 @@ fn two_lines(heading: &str) -> String {
 
 /// Formats the significant differences between the results in two folders.
 pub(super) fn changes_text(shell: Shell, difference: &Comparison) -> String {
-    let Comparison { run_differently, compared, unjudged, missing, changes } = difference;
+    let Comparison { run_differently, compared, unjudged, not_compared, changes, .. } = difference;
     let mut lines = Vec::new();
-    if changes.is_empty() {
-        lines.push(format!("no significant change in {compared} comparisons"));
+    let judged = compared - unjudged;
+    if judged == 0 {
+        lines.push("nothing could be compared".to_owned());
+    } else if changes.is_empty() {
+        lines.push(format!("no significant change in {judged} comparisons"));
     } else {
         let mut table =
             shell.table(&["CELL", "METRIC", "#BEFORE", "#AFTER", "#RATIO", "#P-VALUE", ""]);
@@ -130,14 +133,7 @@ pub(super) fn changes_text(shell: Shell, difference: &Comparison) -> String {
             ]);
         }
         lines.push(render(&table).to_string());
-        lines
-            .push(format!("{} of {compared} comparisons show a significant change", changes.len()));
-    }
-    if *unjudged > 0 {
-        lines.push(format!(
-            "{unjudged} comparisons could not be tested, which needs at least two runs per cell \
-             and values that vary"
-        ));
+        lines.push(format!("{} of {judged} comparisons show a significant change", changes.len()));
     }
     if !run_differently.is_empty() {
         lines.push(format!(
@@ -145,8 +141,8 @@ pub(super) fn changes_text(shell: Shell, difference: &Comparison) -> String {
             run_differently.join(", ")
         ));
     }
-    for cell in missing {
-        lines.push(format!("only one experiment has the cell {}", escape::line(&cell.join(" "))));
+    for omission in not_compared {
+        lines.push(format!("not compared: {}", escape::line(&omission.to_string())));
     }
     lines.join("\n")
 }

@@ -1,0 +1,127 @@
+//! The values of one metric in the runs of one cell. Every interval and every test of an
+//! experiment is made from such samples.
+//!
+//! The run is the unit, because the events of one run depend on each other. A share of successes
+//! also rests on its counts: its interval is never narrower, and its p-value never smaller, than
+//! if all its trials were independent.
+
+mod contrast;
+mod shares;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use synod_scenario::stats::{self, Counts, Interval};
+
+pub(crate) use self::contrast::{Contrast, Scale};
+pub(crate) use self::shares::is_share;
+use crate::record::RunRecord;
+use crate::summary::Estimate;
+
+/// The runs of a cell that have a metric.
+#[derive(Clone, Debug)]
+pub(crate) struct Sample {
+    by_seed: BTreeMap<u64, Observation>,
+    is_share: bool,
+}
+
+/// What one run has measured.
+#[derive(Clone, Copy, Debug)]
+struct Observation {
+    value: f64,
+    /// The counts on which a share of successes rests.
+    counts: Option<Counts>,
+}
+
+impl Sample {
+    pub(crate) fn of<'a>(records: impl IntoIterator<Item = &'a RunRecord>, metric: &str) -> Self {
+        let observe = |record: &RunRecord| {
+            let value = *record.figures.get(metric)?;
+            Some((record.seed, Observation { value, counts: shares::counts(record, metric) }))
+        };
+        let by_seed: BTreeMap<_, _> = records.into_iter().filter_map(observe).collect();
+        // The reward distance is half the sum of the differences of shares.
+        let is_share = (is_share(metric) || metric == "reward_distance")
+            && by_seed.values().all(|run| (0.0..=1.0).contains(&run.value));
+        Self { by_seed, is_share }
+    }
+
+    /// The number of runs.
+    pub(crate) fn len(&self) -> usize {
+        self.by_seed.len()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.by_seed.is_empty()
+    }
+
+    /// Whether the run with this seed has the metric.
+    pub(crate) fn has(&self, seed: u64) -> bool {
+        self.by_seed.contains_key(&seed)
+    }
+
+    /// The part of the sample whose seeds pass `keep`.
+    pub(crate) fn with_seeds(&self, keep: impl Fn(u64) -> bool) -> Self {
+        let mut part = self.clone();
+        part.by_seed.retain(|seed, _| keep(*seed));
+        part
+    }
+
+    /// The values, in the order of their seeds.
+    pub(crate) fn values(&self) -> Vec<f64> {
+        self.by_seed.values().map(|run| run.value).collect()
+    }
+
+    pub(crate) fn mean(&self) -> f64 {
+        mean(&self.values())
+    }
+
+    /// The mean and its confidence interval.
+    pub(crate) fn estimate(&self, doubt: f64) -> Estimate {
+        self.bounded(estimate(&self.values(), doubt), doubt)
+    }
+
+    /// Makes the interval of a share respect its counts, and keeps it between 0 and 1. Returns the
+    /// estimate of any other metric as it is.
+    pub(crate) fn bounded(&self, estimate: Estimate, doubt: f64) -> Estimate {
+        let Estimate { low, high, .. } = estimate;
+        let Interval { low, high } = match self.counts() {
+            Some(counts) => Interval { low, high }.respecting(counts, doubt),
+            None if self.is_share => Interval { low: low.max(0.0), high: high.min(1.0) },
+            None => return estimate,
+        };
+        Estimate { low, high, ..estimate }
+    }
+
+    /// The counts of all runs together, if the metric is a share and each run has them.
+    fn counts(&self) -> Option<Counts> {
+        let counts: Option<Counts> = self.by_seed.values().map(|run| run.counts).sum();
+        counts.filter(|counts| counts.trials() > 0)
+    }
+}
+
+/// The mean of some values and Student's confidence interval. For a single value, both ends of the
+/// interval are that value.
+pub fn estimate(values: &[f64], doubt: f64) -> Estimate {
+    let mean = mean(values);
+    let Interval { low, high } = if varies(values) {
+        stats::mean(values, doubt)
+    } else {
+        Interval { low: mean, high: mean }
+    };
+    Estimate { mean, low, high, runs: values.len() as u32 }
+}
+
+/// Whether the values are not all the same.
+pub(crate) fn varies(values: &[f64]) -> bool {
+    values.iter().any(|value| *value != values[0])
+}
+
+/// The mean. That of equal values is exactly their value, which a sum would miss by rounding.
+fn mean(values: &[f64]) -> f64 {
+    match values {
+        [value, ..] if !varies(values) => *value,
+        _ => values.iter().sum::<f64>() / values.len() as f64,
+    }
+}
