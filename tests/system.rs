@@ -69,6 +69,8 @@ mod readme;
 mod released;
 #[path = "system/selfish.rs"]
 mod selfish;
+#[path = "system/signals.rs"]
+mod signals;
 #[path = "system/sim.rs"]
 mod sim;
 #[path = "system/strained_overlays.rs"]

@@ -48,6 +48,8 @@ pub struct Report {
     pub costs: Vec<CostTable>,
     /// The result of it all.
     pub verdict: Verdict,
+    /// Whether seeds or costs are missing, because the caller stopped the runs.
+    pub interrupted: bool,
     /// The run that is shown.
     #[serde(skip)]
     pub diagram: Diagram,
@@ -71,6 +73,9 @@ pub enum Verdict {
     /// The claim holds in the case that is meant to break it.
     #[serde(rename = "DOES NOT FAIL")]
     DoesNotFail,
+    /// The runs were stopped, and those so far decide nothing.
+    #[serde(rename = "interrupted")]
+    Interrupted,
 }
 
 /// The results of many seeds.
@@ -118,8 +123,12 @@ pub struct CostRow {
     pub holds: bool,
 }
 
-/// Runs a setup, further seeds, and the costs of its classic.
-pub fn examine(setup: &Setup, effort: Effort) -> Report {
+/// Tells whether to stop. Each thread asks before each of its runs.
+pub type MustStop<'a> = &'a (dyn Fn() -> bool + Sync);
+
+/// Runs a setup, further seeds, and the costs of its classic. Once `must_stop` returns true, no
+/// further seed is run, and the report has the seeds and the whole tables of costs so far.
+pub fn examine(setup: &Setup, effort: Effort, must_stop: MustStop<'_>) -> Report {
     let classic = setup.classic;
     let of_seed = |index: usize| {
         let seed = setup.seed.wrapping_add(index as u64);
@@ -129,7 +138,7 @@ pub fn examine(setup: &Setup, effort: Effort) -> Report {
             Setup::random(classic, seed)
         }
     };
-    let findings = run_all(effort.seeds as usize, effort.jobs, of_seed);
+    let findings = run_all(effort.seeds as usize, effort.jobs, must_stop, of_seed);
     let first_failure = findings
         .iter()
         .enumerate()
@@ -137,12 +146,12 @@ pub fn examine(setup: &Setup, effort: Effort) -> Report {
     let shown =
         first_failure.as_ref().filter(|_| effort.must_fail).map_or(setup, |(failing, _)| failing);
     let outcome = shown.show();
-    let costs = classic
-        .costs
-        .iter()
-        .filter(|_| !effort.keeps_faults)
-        .map(|cost| measure(classic, cost, effort.jobs));
+    let claimed_costs = if effort.keeps_faults { &[] } else { classic.costs };
+    let costs =
+        claimed_costs.iter().map_while(|cost| measure(classic, cost, effort.jobs, must_stop));
     let costs: Vec<CostTable> = costs.collect();
+    let runs = findings.len() as u64;
+    let interrupted = runs < effort.seeds || costs.len() < claimed_costs.len();
     let is_wrong = costs.iter().flat_map(|table| &table.rows).any(|row| !row.holds)
         || first_failure.as_ref().is_some_and(|(failing, _)| failing.excluded().is_none())
         || (violation(&outcome.finding).is_some() && shown.excluded().is_none());
@@ -153,11 +162,12 @@ pub fn examine(setup: &Setup, effort: Effort) -> Report {
         _ if is_wrong => Verdict::Fails,
         (true, true) => Verdict::FailsAsItMust,
         (true, false) => Verdict::FailsAsItMay,
+        (false, _) if interrupted => Verdict::Interrupted,
         (false, true) => Verdict::DoesNotFail,
         (false, false) => Verdict::Holds,
     };
     let seeds = Sweep {
-        runs: effort.seeds,
+        runs,
         idle: findings.iter().flatten().filter(|seen| seen.is_idle).count() as u64,
         failed: findings.iter().filter(|finding| violation(finding).is_some()).count() as u64,
         first_failure: first_failure
@@ -169,19 +179,29 @@ pub fn examine(setup: &Setup, effort: Effort) -> Report {
     let options = shown.options();
     let excluded = shown.excluded();
     let seen = outcome.finding.map_or_else(|violation| violation, |seen| seen.text);
-    Report { name, claim, options, excluded, seen, seeds, costs, verdict, diagram: outcome.diagram }
+    let diagram = outcome.diagram;
+    Report { name, claim, options, excluded, seen, seeds, costs, verdict, interrupted, diagram }
 }
 
-fn measure(classic: &'static Classic, cost: &Cost, jobs: usize) -> CostTable {
+/// Returns `None` if the runs were stopped.
+fn measure(
+    classic: &'static Classic,
+    cost: &Cost,
+    jobs: usize,
+    must_stop: MustStop<'_>,
+) -> Option<CostTable> {
     let row = |&at: &usize| {
         let size = match cost.axis {
             Axis::Nodes => format!("--nodes {at}"),
             Axis::Param(name) => format!("--set {name}={at}"),
         };
         let options = format!("{size} {}", cost.options);
-        let findings = run_all(cost.seeds as usize, jobs, |seed| {
+        let findings = run_all(cost.seeds as usize, jobs, must_stop, |seed| {
             Setup::calm(classic, seed as u64).with(&options)
         });
+        if findings.len() < cost.seeds as usize {
+            return None;
+        }
         let of = |figure: &str| {
             let value = |finding: &Finding| {
                 let figures = &finding.as_ref().ok()?.figures;
@@ -205,26 +225,32 @@ fn measure(classic: &'static Classic, cost: &Cost, jobs: usize) -> CostTable {
             Bound::AtMost => mean <= theory,
             Bound::Exactly => (mean - theory).abs() + error < 1e-6,
         };
-        CostRow {
+        Some(CostRow {
             at,
             against: cost.against.map(|figure| of(figure).mean),
             mean,
             error,
             theory,
             holds,
-        }
+        })
     };
     let &Cost { figure, formula, axis, against, .. } = cost;
-    let rows = cost.values.iter().map(row).collect();
-    CostTable { figure, formula, axis: axis.name(), against, rows }
+    let rows = cost.values.iter().map(row).collect::<Option<_>>()?;
+    Some(CostTable { figure, formula, axis: axis.name(), against, rows })
 }
 
-/// The findings of so many runs, in their order.
-fn run_all(runs: usize, jobs: usize, setup: impl Fn(usize) -> Setup + Sync) -> Vec<Finding> {
+/// The findings of so many runs, in their order; of the first ones only if they were stopped.
+fn run_all(
+    runs: usize,
+    jobs: usize,
+    must_stop: MustStop<'_>,
+    setup: impl Fn(usize) -> Setup + Sync,
+) -> Vec<Finding> {
     let next = AtomicUsize::new(0);
     let work = || {
-        let indices = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed))
-            .take_while(|index| *index < runs);
+        let indices =
+            std::iter::from_fn(|| (!must_stop()).then(|| next.fetch_add(1, Ordering::Relaxed)))
+                .take_while(|index| *index < runs);
         let run = |index| {
             let setup = setup(index);
             (index, (setup.classic.run)(&setup).finding)
@@ -251,10 +277,11 @@ impl Verdict {
             Self::FailsAsItMay => "fails, as it may",
             Self::Fails => "FAILS",
             Self::DoesNotFail => "DOES NOT FAIL",
+            Self::Interrupted => "interrupted",
         }
     }
 
-    /// Whether it is what theory says.
+    /// Whether nothing contradicts theory.
     pub const fn is_expected(self) -> bool {
         !matches!(self, Self::Fails | Self::DoesNotFail)
     }

@@ -28,7 +28,7 @@ mod tests;
 mod words;
 
 pub use classic::{Classic, Param};
-pub use examine::{CostRow, CostTable, Effort, Report, SEEDS, Sweep, Verdict, examine};
+pub use examine::{CostRow, CostTable, Effort, MustStop, Report, SEEDS, Sweep, Verdict, examine};
 pub use host::Outcome;
 pub use order::clocks::{EVENTS_MAX, Subject};
 pub use overlays::{Can, Pastry, Tapestry};

@@ -74,11 +74,24 @@ fn every_classic_bears_every_fault() {
 }
 
 #[test]
+fn stopped_runs_decide_nothing() {
+    let classic = find("oral-messages").expect("a classic");
+    let setup = Setup::new(classic, 1, false, &[]).expect("no options");
+    for must_fail in [false, true] {
+        let effort = Effort { seeds: 200, jobs: 2, keeps_faults: false, must_fail };
+        let report = examine(&setup, effort, &|| true);
+        assert_eq!((report.verdict, report.interrupted), (Verdict::Interrupted, true));
+        assert_eq!((report.seeds.runs, report.costs.len()), (0, 0));
+    }
+}
+
+#[test]
 fn each_kind_of_fault_but_a_crash_breaks_floodset() {
     let classic = find("fault-models").expect("a classic");
     let effort = Effort { seeds: 200, jobs: 1, keeps_faults: true, must_fail: false };
     let verdict = |option| {
-        examine(&Setup::new(classic, 1, false, &[option]).expect("an option"), effort).verdict
+        examine(&Setup::new(classic, 1, false, &[option]).expect("an option"), effort, &|| false)
+            .verdict
     };
     assert_eq!(verdict(("crash", "p0@mid-broadcast")), Verdict::Holds);
     for option in [("omit", "p0"), ("pause", "p0@0ms+40ms"), ("traitors", "p0")] {

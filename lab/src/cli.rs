@@ -288,6 +288,7 @@ fn dispatch(cli: Cli, shell: Shell) -> Result<Exit, CommandError> {
 }
 
 async fn dispatch_async(context: &Context, command: Command) -> Result<Exit, CommandError> {
+    signals::listen(context.shell);
     let result = match command {
         // These commands choose their own exit code.
         Command::Attack(command) => return attack::run(context, command).await,
@@ -298,30 +299,28 @@ async fn dispatch_async(context: &Context, command: Command) -> Result<Exit, Com
         Command::Diff(args) => return experiment::diff(context, &args),
         Command::Report(args) => return experiment::report(context, &args),
         Command::Run(args) => return experiment::run(context, args).await,
-        Command::Swarm(args) => return swarm::run(context, args).await,
-        Command::Wallet(command) => return unless_interrupted(wallet::run(context, command)).await,
-        Command::Bench(command) => return unless_interrupted(bench::run(context, command)).await,
-        Command::Chain(args) => return unless_interrupted(chain::chain(context, args)).await,
-        Command::Find(args) => return unless_interrupted(discover::find(context, args)).await,
+        Command::Swarm(args) => return Ok(swarm::run(context.shell, &args)),
+        Command::Wallet(command) => return wallet::run(context, command).await,
+        Command::Bench(command) => return bench::run(context, command).await,
+        Command::Chain(args) => return chain::chain(context, args).await,
+        Command::Find(args) => return discover::find(context, args).await,
         Command::Status(args) => return status::run(context, args).await,
         Command::Merchant(args) => merchant::run(context, args).await,
         Command::Up(args) => up::run(context, args).await,
         Command::View(args) => view::run(context, args).await,
         Command::Logs(args) => logs::run(context, args).await,
-        Command::Block(command) => unless_interrupted(chain::block(context, command)).await,
+        Command::Block(command) => chain::block(context, command).await,
         Command::Down => unless_interrupted(up::down(context)).await,
         Command::Fault(command) => unless_interrupted(fault::run(context, command)).await,
-        Command::Overlay(args) => unless_interrupted(overlay::overlay(context, args)).await,
-        Command::Peers(args) => unless_interrupted(overlay::peers(context, args)).await,
-        Command::Put(args) => unless_interrupted(discover::put(context, args)).await,
+        Command::Overlay(args) => overlay::overlay(context, args).await,
+        Command::Peers(args) => overlay::peers(context, args).await,
+        Command::Put(args) => discover::put(context, args).await,
         Command::Mine(args) => unless_interrupted(play::mine(context, args)).await,
         Command::Reorg(args) => unless_interrupted(play::reorg(context, args)).await,
         Command::Fund(args) => unless_interrupted(play::fund(context, args)).await,
         Command::Time(command) => unless_interrupted(play::time(context, command)).await,
         Command::Snapshot(command) => unless_interrupted(play::snapshot(context, command)).await,
-        Command::Mempool(args) => unless_interrupted(chain::mempool(context, args)).await,
-        // These handle signals themselves: after an interruption they still print the id of a
-        // submitted payment.
+        Command::Mempool(args) => chain::mempool(context, args).await,
         Command::Tx(command) => tx::run(context, command).await,
         Command::Stake(command) => stake::run(context, command).await,
         Command::Completions { .. }

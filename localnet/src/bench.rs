@@ -29,7 +29,7 @@ pub use self::decode::decode;
 pub use self::find::find;
 pub use self::grind::grind;
 pub use self::idle::idle;
-pub use self::simulator::simulator;
+pub use self::simulator::SIMULATOR;
 pub use self::sync::{SyncSize, sync};
 pub use self::validators::agree;
 

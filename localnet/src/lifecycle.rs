@@ -209,14 +209,32 @@ impl Network {
     }
 
     /// Runs `work` and stops all peers afterwards, even if `work` failed. Returns the first error.
+    /// If the future is dropped, the peers are killed.
     pub async fn stop_after<T>(
-        mut self,
+        self,
         work: impl AsyncFnOnce(&mut Self) -> Result<T, LocalnetError>,
     ) -> Result<T, LocalnetError> {
-        let result = work(&mut self).await;
-        let stopped = self.stop_all().await;
+        let mut temporary = TemporaryNetwork(self);
+        let result = work(&mut temporary.0).await;
+        let stopped = temporary.0.stop_all().await;
         let result = result?;
         stopped.map(|_| result)
+    }
+}
+
+/// A network whose peers are killed when this value is dropped.
+struct TemporaryNetwork(Network);
+
+impl Drop for TemporaryNetwork {
+    fn drop(&mut self) {
+        let mut killed = self.0.indices();
+        // A peer that cannot be killed ends soon after this process, to which it is attached.
+        killed.retain(|index| self.0.signal(*index, Signal::SIGKILL).unwrap_or(false));
+        let deadline = Instant::now() + STOP_GRACE;
+        while !killed.is_empty() && Instant::now() < deadline {
+            std::thread::sleep(POLL);
+            killed.retain(|index| !self.0.has_ended(*index));
+        }
     }
 }
 

@@ -45,8 +45,9 @@ pub enum Watch {
     Stop,
 }
 
-/// The number of events between two progress reports.
-pub(crate) const EVENTS_PER_REPORT: u64 = 50_000;
+/// The number of events between two progress reports: few enough that a run stops within a moment
+/// even if its events are costly.
+pub(crate) const EVENTS_PER_REPORT: u64 = 2_000;
 
 /// A finished run.
 pub struct Ended {

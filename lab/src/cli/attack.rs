@@ -49,13 +49,21 @@ pub(super) async fn run(context: &Context, command: AttackCommand) -> Result<Exi
     match command {
         AttackCommand::DoubleSpend(args) => double_spend::run(context, *args).await,
         AttackCommand::Equivocation(args) => equivocation::run(context, args).await,
-        AttackCommand::Flood(args) => flood::run(context, args).await.map(|()| Exit::Ok),
+        AttackCommand::Flood(args) => flood::run(context, args).await,
         AttackCommand::Grinding(args) => grinding::run(context, *args).await,
-        AttackCommand::NothingAtStake(args) => {
-            nothing_at_stake::run(context, args).await.map(|()| Exit::Ok)
-        }
+        AttackCommand::NothingAtStake(args) => nothing_at_stake::run(context, args).await,
         AttackCommand::SelfishMining(args) => selfish::run(context, *args).await,
     }
+}
+
+/// Marks the conclusion of an attack that a signal or its time limit cut short.
+fn marked(conclusion: &str, is_complete: bool) -> String {
+    let partial = if is_complete { "" } else { " The attack was interrupted before its end." };
+    format!("{conclusion}{partial}")
+}
+
+const fn exit(is_complete: bool) -> Exit {
+    if is_complete { Exit::Ok } else { Exit::Interrupted }
 }
 
 /// The option that also writes the report as a web page.

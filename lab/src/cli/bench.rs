@@ -1,13 +1,16 @@
 //! `synod bench`: measures parts of the program on this machine, each relative to a reference
 //! measured in the same run.
 
+use std::path::Path;
 use std::time::Duration;
 
 use clap::Subcommand;
 use serde_json::json;
+use synod_localnet::LocalnetError;
 use synod_localnet::bench::{self, BenchReport, SyncSize};
 
 use super::context::{Context, program};
+use super::signals::{is_interrupted, unless_interrupted, workers};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::{format_number, render};
@@ -78,29 +81,82 @@ pub(super) enum BenchCommand {
 
 pub(super) async fn run(context: &Context, command: BenchCommand) -> Result<Exit, CommandError> {
     let program = program()?;
-    let reports = match command {
-        BenchCommand::All => {
-            let mut reports = vec![bench::grind(GRIND_DURATION), bench::connect(), bench::decode()];
-            reports.push(bench::sync(SyncSize::default(), &program).await?);
-            reports.extend(bench::agree(AGREE_DURATION, &program).await?);
-            reports.extend(bench::find(FIND_DURATION, &program).await?);
-            reports.extend(bench::idle(IDLE_DURATION, &program).await?);
-            reports.extend(bench::simulator());
-            reports
-        }
-        BenchCommand::Agree { duration } => bench::agree(duration, &program).await?.into(),
-        BenchCommand::Connect => vec![bench::connect()],
-        BenchCommand::Decode => vec![bench::decode()],
-        BenchCommand::Find { duration } => bench::find(duration, &program).await?,
-        BenchCommand::Grind { duration } => vec![bench::grind(duration)],
-        BenchCommand::Idle { duration } => bench::idle(duration, &program).await?.into(),
-        BenchCommand::Simulate => bench::simulator(),
-        BenchCommand::Sync { empty, full_blocks, payments } => {
-            vec![bench::sync(SyncSize { empty, full: full_blocks, payments }, &program).await?]
-        }
+    let mut reports = Vec::new();
+    let interrupted = match measure(command, &program, &mut reports).await {
+        Ok(()) => false,
+        Err(_) if is_interrupted() => true,
+        Err(error) => return Err(error),
     };
-    context.shell.result(&json!({ "reports": reports }), || table(context, &reports));
-    Ok(if reports.iter().all(BenchReport::is_kept) { Exit::Ok } else { Exit::Check })
+    context.shell.result(&json!({ "reports": reports, "interrupted": interrupted }), || {
+        match (interrupted, reports.is_empty()) {
+            (false, _) => table(context, &reports),
+            (true, false) => {
+                format!("{}\n\ninterrupted before the others", table(context, &reports))
+            }
+            (true, true) => "interrupted before the first benchmark ended".to_owned(),
+        }
+    });
+    Ok(match (interrupted, reports.iter().all(BenchReport::is_kept)) {
+        (true, _) => Exit::Interrupted,
+        (false, false) => Exit::Check,
+        (false, true) => Exit::Ok,
+    })
+}
+
+/// Runs benchmarks, and adds the reports of each to `reports` when it ends.
+async fn measure(
+    command: BenchCommand,
+    program: &Path,
+    reports: &mut Vec<BenchReport>,
+) -> Result<(), CommandError> {
+    match command {
+        BenchCommand::All => {
+            let SyncSize { empty, full, payments } = SyncSize::default();
+            for command in [
+                BenchCommand::Grind { duration: GRIND_DURATION },
+                BenchCommand::Connect,
+                BenchCommand::Decode,
+                BenchCommand::Sync { empty, full_blocks: full, payments },
+                BenchCommand::Agree { duration: AGREE_DURATION },
+                BenchCommand::Find { duration: FIND_DURATION },
+                BenchCommand::Idle { duration: IDLE_DURATION },
+                BenchCommand::Simulate,
+            ] {
+                Box::pin(measure(command, program, reports)).await?;
+            }
+        }
+        BenchCommand::Agree { duration } => {
+            reports.extend(with_peers(bench::agree(duration, program)).await?);
+        }
+        BenchCommand::Connect => reports.push(workers::compute(bench::connect)?),
+        BenchCommand::Decode => reports.push(workers::compute(bench::decode)?),
+        BenchCommand::Find { duration } => {
+            reports.extend(with_peers(bench::find(duration, program)).await?);
+        }
+        BenchCommand::Grind { duration } => {
+            reports.push(workers::compute(move || bench::grind(duration))?);
+        }
+        BenchCommand::Idle { duration } => {
+            reports.extend(with_peers(bench::idle(duration, program)).await?);
+        }
+        BenchCommand::Simulate => {
+            for benchmark in bench::SIMULATOR {
+                reports.extend(workers::compute(benchmark)?);
+            }
+        }
+        BenchCommand::Sync { empty, full_blocks, payments } => {
+            let size = SyncSize { empty, full: full_blocks, payments };
+            reports.push(with_peers(bench::sync(size, program)).await?);
+        }
+    }
+    Ok(())
+}
+
+/// Runs a benchmark with real peers, which end when it is dropped.
+async fn with_peers<T>(
+    benchmark: impl Future<Output = Result<T, LocalnetError>>,
+) -> Result<T, CommandError> {
+    unless_interrupted(async { Ok(benchmark.await?) }).await
 }
 
 fn table(context: &Context, reports: &[BenchReport]) -> String {

@@ -8,12 +8,13 @@ use std::sync::Arc;
 use clap::{ArgGroup, Args};
 use serde_json::json;
 use synod_classics::history::History;
-use synod_classics::{Classic, Effort, Report, SEEDS, Setup, Subject, diagram, examine};
+use synod_classics::{Classic, Effort, Report, SEEDS, Setup, Subject, Verdict, diagram, examine};
 use synod_localnet::{LocalnetError, files};
+use synod_scenario::Watch;
 use synod_view::{Source, recording};
 
 use super::context::Context;
-use super::signals::unless_interrupted;
+use super::signals::workers;
 use super::view::{PageArgs, check_writable, show};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -147,7 +148,7 @@ pub(super) async fn run(context: &Context, args: ClassicArgs) -> Result<Exit, Co
     match (&args.name, &args.history) {
         (Some(name), _) => one(context.shell, find(name)?, &args).await,
         (None, Some(path)) => check(context.shell, path),
-        (None, None) if args.all => unless_interrupted(all(context.shell, &args)).await,
+        (None, None) if args.all => all(context.shell, &args),
         (None, None) => {
             context.shell.result(&print::list_json(), print::list);
             Ok(Exit::Ok)
@@ -182,7 +183,7 @@ async fn one(
     }
     [svg, plot, record].into_iter().flatten().try_for_each(|path| check_writable(path))?;
     let spinner = shell.spinner(&format!("running {} seeds", effort.seeds));
-    let report = unless_interrupted(examined(setup, effort)).await;
+    let report = examined(setup, effort);
     spinner.finish_and_clear();
     let report = report?;
     let diagram = if *full { report.diagram.clone() } else { report.diagram.shortened(ROWS) };
@@ -197,36 +198,44 @@ async fn one(
             .recording(classic.name, &format!("Claim: {}. Seen: {}.", classic.claim, report.seen))
     };
     svg.iter().try_for_each(|path| files::write(path, diagram.svg(&command).as_bytes()))?;
-    plot.iter().try_for_each(|path| files::write(path, &report.costs[0].plot().for_file(path)))?;
+    // After a signal there may be no costs.
+    if let Some((path, costs)) = plot.as_ref().zip(report.costs.first()) {
+        files::write(path, &costs.plot().for_file(path))?;
+    }
     record.iter().try_for_each(|path| files::write(path, recorded().as_bytes()))?;
     let mut value = json!(report);
     value["nodes"] = json!(diagram.names);
     value["steps"] = json!(diagram.steps);
     shell.result(&value, || print::run(classic, &report, &diagram, &command, effort));
-    if *view {
+    if *view && !report.interrupted {
         show(shell, Source::Recording(recording::read(&recorded())?), &args.page, None).await?;
     }
-    Ok(exit(report.verdict.is_expected()))
+    Ok(exit(report.verdict.is_expected(), report.interrupted))
 }
 
-async fn all(shell: Shell, args: &ClassicArgs) -> Result<Exit, CommandError> {
-    let bar = shell.bar(synod_classics::all().count() as u64);
+fn all(shell: Shell, args: &ClassicArgs) -> Result<Exit, CommandError> {
+    let count = synod_classics::all().count();
+    let bar = shell.bar(count as u64);
     let mut reports = Vec::new();
     for classic in synod_classics::all() {
         bar.set_message(classic.name);
         let setup =
             Setup::new(classic, args.seed, args.is_broken, &[]).map_err(CommandError::usage)?;
-        let report = examined(setup, args.effort()).await?;
+        let Ok(report) = examined(setup, args.effort()) else { break };
         bar.suspend(|| shell.print_text(&print::line(classic, &report, args.is_broken)));
         bar.inc(1);
         reports.push(report);
     }
     bar.finish_and_clear();
-    let expected = reports.iter().filter(|report| report.verdict.is_expected()).count();
-    shell.result(&json!({ "classics": reports }), || {
-        format!("{expected} of {} are as theory says", reports.len())
+    let interrupted = reports.len() < count || reports.iter().any(|report| report.interrupted);
+    let verdicts = reports.iter().map(|report| report.verdict);
+    let verdicts: Vec<Verdict> = verdicts.filter(|it| *it != Verdict::Interrupted).collect();
+    let expected = verdicts.iter().filter(|verdict| verdict.is_expected()).count();
+    shell.result(&json!({ "classics": reports, "interrupted": interrupted }), || {
+        let partial = if interrupted { "interrupted; so far " } else { "" };
+        format!("{partial}{expected} of {} are as theory says", verdicts.len())
     });
-    Ok(exit(expected == reports.len()))
+    Ok(exit(expected == verdicts.len(), interrupted))
 }
 
 fn check(shell: Shell, path: &Path) -> Result<Exit, CommandError> {
@@ -243,10 +252,8 @@ fn check(shell: Shell, path: &Path) -> Result<Exit, CommandError> {
     Ok(Exit::Ok)
 }
 
-/// Runs on another thread, so that a signal can end the command.
-async fn examined(setup: Setup, effort: Effort) -> Result<Report, CommandError> {
-    let report = tokio::task::spawn_blocking(move || examine(&setup, effort)).await;
-    Ok(report.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic())))
+fn examined(setup: Setup, effort: Effort) -> Result<Report, CommandError> {
+    workers::compute(move || examine(&setup, effort, &|| workers::watch() == Watch::Stop))
 }
 
 fn find(name: &str) -> Result<&'static Classic, CommandError> {
@@ -275,8 +282,12 @@ fn subject_named(name: &str, seed: u64) -> Result<Subject, CommandError> {
     Ok(Subject { names: outcome.diagram.names, trace: outcome.trace })
 }
 
-const fn exit(is_expected: bool) -> Exit {
-    if is_expected { Exit::Ok } else { Exit::Check }
+const fn exit(is_expected: bool, is_interrupted: bool) -> Exit {
+    match (is_expected, is_interrupted) {
+        (false, _) => Exit::Check,
+        (true, true) => Exit::Interrupted,
+        (true, false) => Exit::Ok,
+    }
 }
 
 impl ClassicArgs {

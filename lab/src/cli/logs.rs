@@ -45,10 +45,9 @@ pub(super) async fn run(context: &Context, args: LogsArgs) -> Result<(), Command
             }
         }
     };
+    let signal = args.follow.then(wait_for_signal);
     print(lines);
-    if !args.follow {
-        return Ok(());
-    }
+    let Some(signal) = signal else { return Ok(()) };
     let following = async {
         loop {
             print(follower.new_lines().map_err(to_error)?);
@@ -57,7 +56,7 @@ pub(super) async fn run(context: &Context, args: LogsArgs) -> Result<(), Command
     };
     tokio::select! {
         result = following => result,
-        () = wait_for_signal() => Ok(()),
+        () = signal => Ok(()),
     }
 }
 

@@ -92,6 +92,7 @@ pub(super) async fn run(context: &Context, args: MerchantArgs) -> Result<(), Com
          stops.",
         peer.name
     );
+    let signal = wait_for_signal();
     context.shell.print_text(&opening_message);
     let closing = async {
         match args.open_for {
@@ -103,7 +104,7 @@ pub(super) async fn run(context: &Context, args: MerchantArgs) -> Result<(), Com
     let done: Result<(), CommandError> = tokio::select! {
         done = trading => done,
         () = closing => Ok(()),
-        () = wait_for_signal() => Ok(()),
+        () = signal => Ok(()),
     };
     // The totals are printed even after an error.
     let totals = merchant.book.totals();

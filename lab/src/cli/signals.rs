@@ -1,32 +1,141 @@
-//! Stops commands cleanly on a signal.
+//! Stops commands on SIGINT (Ctrl-C), SIGTERM, or SIGHUP (the terminal was closed).
+//!
+//! One listener hears the signals for the whole command and remembers the first. What follows
+//! depends on what the command does:
+//!
+//! - If it has nothing to clean up and no partial results, it does nothing about signals. The
+//!   listener ends the process with [`Exit::Interrupted`].
+//! - If it waits for peers, it also awaits [`wait_for_signal`], and then cleans up.
+//! - If it computes, it does so on [`workers`], and prints what they have finished.
+
+pub(crate) mod workers;
 
 use std::future::Future;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{LazyLock, Mutex, PoisonError, mpsc};
+use std::time::{Duration, Instant};
 
+use futures::future::{FutureExt as _, select_all};
 use synod_localnet::LocalnetError;
-use tokio::signal::unix::{SignalKind, signal};
+use tokio::signal::unix::{Signal, SignalKind, signal};
+use tokio::sync::watch;
 
 use crate::error::CommandError;
 use crate::exit::Exit;
+use crate::shell::Shell;
 
-/// Waits for SIGINT (Ctrl-C), SIGTERM, or SIGHUP (the terminal was closed).
-pub(crate) async fn wait_for_signal() {
-    let mut terminate = signal(SignalKind::terminate()).expect("the handler of SIGTERM can be set");
-    let mut interrupt = signal(SignalKind::interrupt()).expect("the handler of SIGINT can be set");
-    let hangup = async {
-        // Installing a handler would undo the effect of `nohup`.
-        if ignores_hangup() {
-            std::future::pending::<()>().await;
+/// Installs the signal handlers and starts the listener on the current async runtime.
+pub(super) fn listen(shell: Shell) {
+    // Installing a handler would undo the effect of `nohup`.
+    let hangup = (!ignores_hangup()).then(SignalKind::hangup);
+    let kinds = [SignalKind::interrupt(), SignalKind::terminate()].into_iter().chain(hangup);
+    let mut signals: Vec<Signal> =
+        kinds.map(|kind| signal(kind).expect("the signal's handler can be set")).collect();
+    tokio::spawn(async move {
+        loop {
+            select_all(signals.iter_mut().map(|signal| signal.recv().boxed())).await;
+            on_signal(shell);
         }
-        signal(SignalKind::hangup()).expect("the handler of SIGHUP can be set").recv().await;
-    };
-    tokio::select! {
-        _ = terminate.recv() => {}
-        _ = interrupt.recv() => {}
-        () = hangup => {}
+    });
+}
+
+/// Completes when a signal has arrived, even one before this call. From this call on, no signal
+/// ends the process, so that the command can clean up.
+pub(crate) fn wait_for_signal() -> impl Future<Output = ()> {
+    set_activity(Activity::Waiting);
+    let mut first = FIRST_SIGNAL.subscribe();
+    async move {
+        first.wait_for(Option::is_some).await.expect("the sender is never dropped");
     }
 }
+
+/// Runs a command that cleans up when it is dropped. On a signal, drops it and returns
+/// [`LocalnetError::Interrupted`].
+pub(super) async fn unless_interrupted<T>(
+    command: impl Future<Output = Result<T, CommandError>>,
+) -> Result<T, CommandError> {
+    tokio::select! {
+        biased;
+        () = wait_for_signal() => Err(LocalnetError::Interrupted.into()),
+        result = command => result,
+    }
+}
+
+/// Runs `work`, which gets the flag that the first signal sets.
+pub(super) async fn until_stopped(
+    work: impl FnOnce(&AtomicBool) -> Result<Exit, CommandError> + Send + 'static,
+) -> Result<Exit, CommandError> {
+    work(stop_flag())
+}
+
+/// Whether a signal has arrived.
+pub(super) fn is_interrupted() -> bool {
+    STOP.load(Ordering::Relaxed)
+}
+
+/// The flag that the first signal sets, for libraries that take one.
+pub(super) fn stop_flag() -> &'static AtomicBool {
+    &STOP
+}
+
+/// What the command is doing, which decides whether a signal ends the process.
+#[derive(Clone, Copy)]
+enum Activity {
+    /// It has workers. A second signal ends the process.
+    Computing,
+    /// It does not look at signals. The first ends the process.
+    Heedless,
+    /// It waits for a signal and then cleans up. No signal ends the process.
+    Waiting,
+}
+
+static ACTIVITY: Mutex<Activity> = Mutex::new(Activity::Heedless);
+static FIRST_SIGNAL: LazyLock<watch::Sender<Option<Instant>>> =
+    LazyLock::new(|| watch::Sender::new(None));
+static STOP: AtomicBool = AtomicBool::new(false);
+
+fn set_activity(activity: Activity) {
+    *ACTIVITY.lock().unwrap_or_else(PoisonError::into_inner) = activity;
+}
+
+/// The time since the first signal. `None` if there was none.
+fn since_signal() -> Option<Duration> {
+    FIRST_SIGNAL.borrow().map(|at| at.elapsed())
+}
+
+fn on_signal(shell: Shell) {
+    // While this lock is held, the command cannot begin anything that it would have to clean up.
+    let activity = ACTIVITY.lock().unwrap_or_else(PoisonError::into_inner);
+    match (*activity, since_signal()) {
+        (Activity::Heedless, _) => end_process(shell),
+        (Activity::Computing, Some(since)) if since >= ECHO_TIME => end_process(shell),
+        (Activity::Computing | Activity::Waiting, Some(_)) => {}
+        (Activity::Computing | Activity::Waiting, None) => {
+            STOP.store(true, Ordering::Relaxed);
+            FIRST_SIGNAL.send_replace(Some(Instant::now()));
+        }
+    }
+}
+
+/// Signals within this time count as one. `timeout`, for example, signals a process and then its
+/// group.
+const ECHO_TIME: Duration = Duration::from_millis(500);
+
+fn end_process(shell: Shell) -> ! {
+    // To print blocks while the reader of a pipe does not read, so another thread does it.
+    let (printing, printed) = mpsc::channel::<()>();
+    let print = move || {
+        shell.error(&LocalnetError::Interrupted.into());
+        drop(printing);
+    };
+    // Without the message, the exit code still reports the interruption.
+    let _ = std::thread::Builder::new().spawn(print);
+    let _ = printed.recv_timeout(PRINT_TIME_MAX);
+    std::process::exit(Exit::Interrupted as i32)
+}
+
+/// How long the error may take to be printed.
+const PRINT_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// Whether this process ignores SIGHUP, as after `nohup`. Always false on systems other than Linux.
 fn ignores_hangup() -> bool {
@@ -35,37 +144,4 @@ fn ignores_hangup() -> bool {
     let mask = mask.and_then(|digits| u64::from_str_radix(digits.trim(), 16).ok());
     // Signal number n is bit n - 1.
     mask.is_some_and(|mask| mask & (1 << (nix::sys::signal::Signal::SIGHUP as u32 - 1)) != 0)
-}
-
-/// Runs a command. On a signal, drops the command's future and returns
-/// [`LocalnetError::Interrupted`].
-pub(super) async fn unless_interrupted<T>(
-    command: impl Future<Output = Result<T, CommandError>>,
-) -> Result<T, CommandError> {
-    tokio::select! {
-        result = command => result,
-        () = wait_for_signal() => Err(LocalnetError::Interrupted.into()),
-    }
-}
-
-/// Runs `work` on a separate thread. The first signal sets the flag that `work` receives; a second
-/// signal ends the process.
-pub(super) async fn until_stopped(
-    work: impl FnOnce(&AtomicBool) -> Result<Exit, CommandError> + Send + 'static,
-) -> Result<Exit, CommandError> {
-    let stop = Arc::new(AtomicBool::new(false));
-    let stop_of_work = Arc::clone(&stop);
-    let working = tokio::task::spawn_blocking(move || work(&stop_of_work));
-    tokio::pin!(working);
-    let result = tokio::select! {
-        result = &mut working => result,
-        () = wait_for_signal() => {
-            stop.store(true, Ordering::Relaxed);
-            tokio::select! {
-                result = &mut working => result,
-                () = wait_for_signal() => std::process::exit(Exit::Interrupted as i32),
-            }
-        }
-    };
-    result.unwrap_or_else(|panic| std::panic::resume_unwind(panic.into_panic()))
 }

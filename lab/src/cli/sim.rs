@@ -20,7 +20,6 @@ use synod_scenario::{Progress, Watch, config};
 use synod_sim::{TraceEvent, TraceFilter};
 
 use super::context::Context;
-use super::signals::{unless_interrupted, until_stopped};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::render;
@@ -83,22 +82,11 @@ impl Overrides {
 pub(super) async fn run(context: &Context, command: SimCommand) -> Result<Exit, CommandError> {
     match command {
         SimCommand::List { folder } => list(context, folder.as_deref()),
-        SimCommand::Replay(args) => {
-            let shell = context.shell;
-            until_stopped(move |stop| replay::run(shell, &args, stop)).await
-        }
-        SimCommand::Run(args) if args.is_real() => {
-            unless_interrupted(run::run_real(context.shell, &args)).await
-        }
+        SimCommand::Replay(args) => replay::run(context.shell, args),
+        SimCommand::Run(args) if args.is_real() => run::run_real(context.shell, &args).await,
         SimCommand::Run(args) if args.is_viewed() => run::run_viewed(context.shell, &args).await,
-        SimCommand::Run(args) => {
-            let shell = context.shell;
-            until_stopped(move |stop| run::run(shell, &args, stop)).await
-        }
-        SimCommand::Shrink(args) => {
-            let shell = context.shell;
-            until_stopped(move |stop| shrink::run(shell, &args, stop)).await
-        }
+        SimCommand::Run(args) => run::run(context.shell, args),
+        SimCommand::Shrink(args) => shrink::run(context.shell, &args),
         SimCommand::Schema => {
             let schema = config::schema();
             context.shell.result(&schema, || config::reference().trim_end().to_owned());

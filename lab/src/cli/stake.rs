@@ -11,7 +11,7 @@ use synod_localnet::stake::{
 };
 
 use super::context::{Context, PeerArg};
-use super::signals::{unless_interrupted, wait_for_signal};
+use super::signals::wait_for_signal;
 use super::tx::SubmitArgs;
 use crate::error::CommandError;
 use crate::shell::render;
@@ -66,9 +66,7 @@ pub(super) async fn run(context: &Context, command: StakeCommand) -> Result<(), 
     match command {
         StakeCommand::Lock(args) => change(context, args, StakeAction::Lock).await,
         StakeCommand::Unlock(args) => change(context, args, StakeAction::Unlock).await,
-        StakeCommand::Show { name, peer } => {
-            unless_interrupted(show(context, name.as_deref(), &peer)).await
-        }
+        StakeCommand::Show { name, peer } => show(context, name.as_deref(), &peer).await,
     }
 }
 

@@ -5,7 +5,6 @@ mod overlay;
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use clap::Args;
@@ -14,10 +13,7 @@ use synod_scenario::overlay::Overlay;
 use synod_scenario::swarm::{Swarm, SwarmRun, failure};
 
 use super::COMMIT;
-use super::context::Context;
-use super::signals::until_stopped;
 use super::sim::batch;
-use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::{Shell, render};
 use crate::units::{format_count, format_duration};
@@ -129,11 +125,6 @@ struct Failure {
     replay: String,
 }
 
-pub(super) async fn run(context: &Context, args: SwarmArgs) -> Result<Exit, CommandError> {
-    let shell = context.shell;
-    until_stopped(move |stop| Ok(swarm(shell, &args, stop))).await
-}
-
 impl SwarmArgs {
     fn range(&self) -> RangeInclusive<u64> {
         self.first_seed..=self.first_seed + self.seeds - 1
@@ -145,20 +136,19 @@ impl SwarmArgs {
     }
 }
 
-fn swarm(shell: Shell, args: &SwarmArgs, stop: &AtomicBool) -> Exit {
+pub(super) fn run(shell: Shell, args: &SwarmArgs) -> Exit {
     if let Some(overlay) = args.overlay {
-        return overlay::run(shell, args, overlay, stop);
+        return overlay::run(shell, args, overlay);
     }
     let swarm = args.engine;
     let start = Instant::now();
     let bar = shell.bar(args.seeds);
     let mut report =
         SwarmReport { commit: COMMIT, from: args.first_seed, ..SwarmReport::default() };
-    let work = |seed| (!stop.load(Ordering::Relaxed)).then(|| swarm.run_seed(seed));
-    batch(args.range(), args.jobs(), work, |seed, run| {
+    let work = move |seed| swarm.run_seed(seed);
+    let unfinished = batch(args.range(), args.jobs(), work, |seed, run| {
         match run {
-            Ok(Some(run)) => report.add(&run),
-            Ok(None) => return,
+            Ok(run) => report.add(&run),
             Err(broken) => report.add(&SwarmRun::not_started(swarm, seed, broken.reason)),
         }
         if let Some(failure) =
@@ -169,7 +159,7 @@ fn swarm(shell: Shell, args: &SwarmArgs, stop: &AtomicBool) -> Exit {
         bar.inc(1);
     });
     bar.finish_and_clear();
-    report.interrupted = stop.load(Ordering::Relaxed);
+    report.interrupted = unfinished.is_some();
     report.wall_seconds = start.elapsed().as_secs_f64();
     report.seeds_per_second = report.runs as f64 / report.wall_seconds.max(1e-9);
     shell.result(&report, || text(shell, &report));
@@ -182,6 +172,11 @@ const fn exit(has_passed: bool, is_interrupted: bool) -> Exit {
         (true, true) => Exit::Interrupted,
         (true, false) => Exit::Ok,
     }
+}
+
+/// The words before the number of seeds in a report.
+const fn partial(is_interrupted: bool) -> &'static str {
+    if is_interrupted { "interrupted after " } else { "" }
 }
 
 impl SwarmReport {
@@ -229,9 +224,10 @@ fn text(shell: Shell, report: &SwarmReport) -> String {
     let runs_with: Vec<String> =
         runs_with.map(|(name, runs)| format!("{name}: {}", formatted(*runs))).collect();
     format!(
-        "{}\n\n{} seeds in {took}, {:.1} per second, the slowest ({}) in {slowest}\n{} events, {} \
-         blocks, {} payments, {} forged items refused\nruns by event: {}",
+        "{}\n\n{}{} seeds in {took}, {:.1} per second, the slowest ({}) in {slowest}\n{} events, \
+         {} blocks, {} payments, {} forged items refused\nruns by event: {}",
         render(&table),
+        partial(report.interrupted),
         report.runs,
         report.seeds_per_second,
         report.slowest.seed,

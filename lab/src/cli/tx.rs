@@ -13,7 +13,7 @@ use synod_node::api::types::{IdBeginning, TransactionInfo, TransactionStatus};
 
 use super::context::{Context, PeerArg};
 use super::obstacles::explain_while;
-use super::signals::{unless_interrupted, wait_for_signal};
+use super::signals::wait_for_signal;
 use crate::error::CommandError;
 use crate::passphrase::PassphraseArg;
 use crate::shell::{render, short};
@@ -109,13 +109,12 @@ impl SubmitArgs {
 pub(super) async fn run(context: &Context, command: TxCommand) -> Result<(), CommandError> {
     match command {
         TxCommand::Send(args) => send(context, args).await,
-        TxCommand::Show { id, peer } => unless_interrupted(show(context, id, &peer)).await,
-        TxCommand::List(args) => unless_interrupted(list(context, args)).await,
+        TxCommand::Show { id, peer } => show(context, id, &peer).await,
+        TxCommand::List(args) => list(context, args).await,
     }
 }
 
 async fn send(context: &Context, args: SendArgs) -> Result<(), CommandError> {
-    // One signal listener for the whole command, so that no signal is missed.
     let interrupt = wait_for_signal();
     tokio::pin!(interrupt);
     let prepare = async {

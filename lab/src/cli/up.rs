@@ -22,7 +22,7 @@ use synod_node::config::{
 use synod_view::{Server, Source};
 
 use super::context::{Context, program};
-use super::signals::wait_for_signal;
+use super::signals::{unless_interrupted, wait_for_signal};
 use super::view;
 use super::{choices, layout, status, violation};
 use crate::error::CommandError;
@@ -163,29 +163,28 @@ pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandEr
     let program = program()?;
     if let Some(original) = &args.copy_of {
         // The lock is taken again below.
-        drop(Network::copy(original, &context.dir, &program).await?);
+        let copying = async { Ok(Network::copy(original, &context.dir, &program).await?) };
+        drop(unless_interrupted(copying).await?);
     }
     let parent = std::os::unix::process::parent_id();
+    let interrupt = wait_for_signal();
     let signal = async {
         tokio::select! {
-            biased; // First install the signal handlers.
-            () = wait_for_signal() => {}
+            () = interrupt => {}
             () = ended(parent), if args.with_parent => {}
         }
     };
     tokio::pin!(signal);
     let prepared = tokio::select! {
-        // First install the signal handlers, so that Ctrl-C does not interrupt the creation of
-        // files.
-        biased;
         () = &mut signal => Err(LocalnetError::Interrupted),
         prepared = Network::prepare(&context.dir, &program, choose) => prepared,
     };
     let PreparedNetwork { mut network, mut lock, created, new_ports } = prepared?;
     lock.note_start(!args.detach).map_err(|error| CommandError::io(network.dir(), error))?;
     let ready = tokio::select! {
-        result = start(context, &mut network, &args) => result,
+        biased; // After a signal, no further peer starts.
         () = &mut signal => Err(LocalnetError::Interrupted),
+        result = start(context, &mut network, &args) => result,
     };
     if let Err(error) = ready {
         // Stop the peers that did start. If that fails too, only the first error is reported.

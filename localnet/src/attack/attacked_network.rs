@@ -5,6 +5,7 @@ mod preconditions;
 
 use std::collections::BTreeSet;
 use std::fs::{File, TryLockError};
+use std::pin::{Pin, pin};
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
@@ -132,14 +133,15 @@ impl AttackedNetwork {
         }
     }
 
-    /// Restarts peers with a dishonest behaviour, runs `work` until it ends or `stop` completes,
-    /// and restarts the peers as honest ones, even if `work` failed.
-    pub(super) async fn with_adversaries<T>(
+    /// Restarts peers with a dishonest behaviour, runs `work`, and restarts the peers as honest
+    /// ones, even if `work` failed. `work` gets `stop`, and ends with its results so far when that
+    /// completes.
+    pub(super) async fn with_adversaries<T, S: Future<Output = ()>>(
         &mut self,
         indices: &[usize],
         behaviour: &str,
-        work: impl AsyncFnOnce(&mut Self) -> Result<T, LocalnetError>,
-        stop: impl Future<Output = ()>,
+        work: impl AsyncFnOnce(&mut Self, Pin<&mut S>) -> Result<T, LocalnetError>,
+        stop: S,
     ) -> Result<T, LocalnetError> {
         // A `synod up` in the foreground holds this lock. It would end when the peers stop for
         // their restart.
@@ -156,16 +158,17 @@ impl AttackedNetwork {
         dishonest_settings
             .adversaries
             .extend(indices.iter().map(|&index| (peer_name(index), behaviour.to_owned())));
+        let mut stop = pin!(stop);
         let attack = async {
             // If this process is killed, the next `synod up` makes the peers honest again.
             self.network.reconfigure_for_now(dishonest_settings)?;
-            self.network.restart(indices, RESTART_TIMEOUT).await?;
-            work(self).await
+            tokio::select! {
+                restarted = self.network.restart(indices, RESTART_TIMEOUT) => restarted?,
+                () = &mut stop => return Err(LocalnetError::Interrupted),
+            }
+            work(self, stop).await
         };
-        let result = tokio::select! {
-            result = attack => result,
-            () = stop => Err(LocalnetError::Interrupted),
-        };
+        let result = attack.await;
         let restored = match self.network.reconfigure(honest_settings) {
             Ok(()) => self.network.restart(indices, RESTART_TIMEOUT).await,
             error => error,

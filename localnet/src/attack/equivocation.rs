@@ -2,6 +2,7 @@
 //! faulty validators out of 3f + 1 (Castro and Liskov 1999, section 3). With f colluders the chain
 //! cannot fork. With f + 1 it can, and then the certificates of the two blocks prove it.
 
+use std::pin::Pin;
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
@@ -42,13 +43,15 @@ pub struct EquivocationReport {
     /// The status of the last pair at each peer.
     #[serde(rename = "fates")]
     pub pair_statuses: Vec<PairStatus>,
+    /// Whether the attack ran to its end; false if it was stopped.
+    pub is_complete: bool,
     /// The events of the attack.
     pub timeline: Vec<TimelineEntry>,
 }
 
 /// Makes the first `colluders` validators collude, and submits conflicting payments until the chain
-/// forks or `duration` has passed. Then makes the validators honest again. With `None`, f + 1
-/// validators collude, one more than the protocol tolerates.
+/// forks, `duration` has passed or `stop` completes. Then makes the validators honest again. With
+/// `None`, f + 1 validators collude, one more than the protocol tolerates.
 pub async fn equivocate(
     mut target: AttackedNetwork,
     colluders: Option<usize>,
@@ -83,14 +86,20 @@ pub async fn equivocate(
     }
     let _lock = target.lock()?;
     let mut timeline = Timeline::start();
-    let attack = async |target: &mut AttackedNetwork| {
+    let mut attempt = ForkAttempt::default();
+    let attack = async |target: &mut AttackedNetwork, stop: Pin<&mut _>| {
         timeline.record(format!(
             "{count} of {validators} validators collude; the protocol tolerates {faulty_max}"
         ));
-        fork_chain(target, &mut timeline, duration).await
+        let forking = fork_chain(target, &mut attempt, &mut timeline, duration);
+        tokio::select! {
+            ended = forking => ended.map(|()| true),
+            () = stop => Ok(false),
+        }
     };
-    let ForkAttempt { pairs, pair_statuses, violation } =
+    let is_complete =
         target.with_adversaries(&corrupted_peers, Behaviour::Colluder.name(), attack, stop).await?;
+    let ForkAttempt { pairs, pair_statuses, violation } = attempt;
     if let Some(violation) = &violation {
         timeline.record(format!("two blocks of height {} were decided", violation.proof.height));
     }
@@ -106,11 +115,13 @@ pub async fn equivocate(
         violation: violation.map(|violation| violation.proof),
         pairs,
         pair_statuses,
+        is_complete,
         timeline: timeline.entries,
     })
 }
 
 /// The result of submitting conflicting payments.
+#[derive(Default)]
 struct ForkAttempt {
     /// The number of submitted pairs.
     pairs: u64,
@@ -124,21 +135,21 @@ struct ForkAttempt {
 /// division lets both blocks be decided.
 async fn fork_chain(
     target: &mut AttackedNetwork,
+    attempt: &mut ForkAttempt,
     timeline: &mut Timeline,
     duration: Duration,
-) -> Result<ForkAttempt, LocalnetError> {
+) -> Result<(), LocalnetError> {
     let started_at = Instant::now();
-    let mut pairs = 0;
-    let mut pair_statuses = Vec::new();
+    let ForkAttempt { pairs, pair_statuses, violation } = attempt;
     loop {
         let pair = match target
             .conflicting_payments(duration.saturating_sub(started_at.elapsed()))
             .await
         {
             Ok(pair) => pair,
-            Err(LocalnetError::Funds { .. }) if pairs > 0 => {
+            Err(LocalnetError::Funds { .. }) if *pairs > 0 => {
                 timeline.record("the attacker has no coin left that no other payment spends");
-                return Ok(ForkAttempt { pairs, pair_statuses, violation: None });
+                return Ok(());
             }
             Err(error) => return Err(error),
         };
@@ -158,21 +169,21 @@ async fn fork_chain(
                 if error.is(ErrorCode::Halted) => {}
             result => _ = result?,
         }
-        pairs += 1;
+        *pairs += 1;
         let submitted_at = Instant::now();
         loop {
-            let violation = target.network.status().await.violation();
-            pair_statuses = target.pair_statuses(&pair).await?;
+            *violation = target.network.status().await.violation();
+            *pair_statuses = target.pair_statuses(&pair).await?;
             if let Some(violation) = violation {
                 timeline.record(format!(
                     "{} stopped after {pairs} pairs of payments",
                     violation.peers.join(", ")
                 ));
-                return Ok(ForkAttempt { pairs, pair_statuses, violation: Some(violation) });
+                return Ok(());
             }
             if started_at.elapsed() > duration {
                 timeline.record(format!("the chain did not fork after {pairs} pairs of payments"));
-                return Ok(ForkAttempt { pairs, pair_statuses, violation: None });
+                return Ok(());
             }
             let is_decided = pair_statuses.iter().any(|status| {
                 use super::report::PaymentStatus::Confirmed;

@@ -74,8 +74,10 @@ pub struct FloodReport {
     pub params: FloodParams,
     /// The honest client's load without the flood.
     pub before: LoadReport,
-    /// The honest client's load during the flood.
-    pub during: LoadReport,
+    /// The honest client's load during the flood. `None` if the attack was stopped before it.
+    pub during: Option<LoadReport>,
+    /// Whether the attack ran to its end; false if it was stopped.
+    pub is_complete: bool,
     /// The number of payments that the attacker's node accepted, of requests sent, or of
     /// connections opened.
     pub taken: u64,
@@ -114,9 +116,7 @@ pub async fn flood(
         report = &mut flooding => report,
         () = stop => {
             stop_sender.send_replace(true);
-            // Wait until the flood has ended cleanly. An interrupted flood has no report.
-            let _ = flooding.await;
-            Err(LocalnetError::Interrupted)
+            flooding.await
         }
     }
 }
@@ -129,8 +129,42 @@ async fn flood_until(
     stop: watch::Receiver<bool>,
 ) -> Result<FloodReport, LocalnetError> {
     let before = pay(target, params, honest.clone(), stop.clone()).await?;
+    let flooded = if before.interrupted {
+        Err(LocalnetError::Interrupted)
+    } else {
+        pay_in_flood(target, program, params, honest, stop).await
+    };
+    let (during, (taken, refused), answers) = match flooded {
+        Ok((during, counts, answers)) => (Some(during), counts, answers),
+        Err(LocalnetError::Interrupted) => (None, (0, 0), None),
+        Err(error) => return Err(error),
+    };
+    Ok(FloodReport {
+        attack: "flood",
+        dir: target.network.dir().display().to_string(),
+        chain_id: target.network.manifest().chain_id.clone(),
+        peer: target.name(target.merchant_peer).to_owned(),
+        params,
+        is_complete: during.as_ref().is_some_and(|during| !during.interrupted),
+        before,
+        during,
+        taken,
+        refused,
+        answers,
+    })
+}
+
+/// The second phase. Returns the honest client's load, the numbers of the attacker's successes and
+/// failures, and the answers to a flood of requests.
+async fn pay_in_flood(
+    target: &AttackedNetwork,
+    program: &Path,
+    params: FloodParams,
+    honest: UnlockedWallet,
+    stop: watch::Receiver<bool>,
+) -> Result<(LoadReport, (u64, u64), Option<FloodAnswers>), LocalnetError> {
     let paying = pay(target, params, honest, stop.clone());
-    let (during, (taken, refused), answers) = match params.kind {
+    Ok(match params.kind {
         FloodKind::Connections => {
             let address = listen_address(target)?;
             let (during, counts) = tokio::join!(paying, connect(address, params, stop));
@@ -145,22 +179,14 @@ async fn flood_until(
             (during?, (sent, unsent), Some(FloodAnswers { messages, bytes, hung_up }))
         }
         FloodKind::Transactions => {
-            let node = AttackerNode::start(target, program, target.attacker(), 0.0).await?;
+            let mut stopped = stop.clone();
+            let node = tokio::select! {
+                node = AttackerNode::start(target, program, target.attacker(), 0.0) => node?,
+                _ = stopped.wait_for(|stop| *stop) => return Err(LocalnetError::Interrupted),
+            };
             let (during, counts) = tokio::join!(paying, spend(target, &node, params, stop));
             (during?, counts?, None)
         }
-    };
-    Ok(FloodReport {
-        attack: "flood",
-        dir: target.network.dir().display().to_string(),
-        chain_id: target.network.manifest().chain_id.clone(),
-        peer: target.name(target.merchant_peer).to_owned(),
-        params,
-        before,
-        during,
-        taken,
-        refused,
-        answers,
     })
 }
 

@@ -2,6 +2,7 @@
 //! stake wins again first. On a chain whose stakes draw from the parent's id, it soon makes almost
 //! all blocks. A seed for an epoch prevents that.
 
+use std::pin::Pin;
 use std::time::Duration;
 
 use serde::Serialize;
@@ -39,11 +40,14 @@ pub struct GrindingReport {
     /// blocks.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub interval: Option<Interval>,
+    /// Whether the attack ran to its end; false if it was stopped.
+    pub is_complete: bool,
     /// The events of the attack.
     pub timeline: Vec<TimelineEntry>,
 }
 
-/// Makes a peer grind the lottery for `duration`. Then makes the peer honest again.
+/// Makes a peer grind the lottery for `duration`, or until `stop` completes. Then makes the peer
+/// honest again.
 pub async fn grind(
     mut target: AttackedNetwork,
     index: usize,
@@ -54,16 +58,17 @@ pub async fn grind(
     let _lock = target.lock()?;
     let (stake, total_stake) = stakes(&target, index).await?;
     let mut timeline = Timeline::start();
-    let minting = async |target: &mut AttackedNetwork| {
+    let minting = async |target: &mut AttackedNetwork, stop: Pin<&mut _>| {
         let start_height = target.status(target.merchant_peer).await?.height;
         let name = target.name(index);
         timeline.record(format!(
             "{name} tries variants of its blocks with {stake} of {total_stake} staked coins"
         ));
-        tokio::time::sleep(duration).await;
-        count_blocks(target, index, start_height).await
+        let is_complete = tokio::time::timeout(duration, stop).await.is_err();
+        Ok((count_blocks(target, index, start_height).await?, is_complete))
     };
-    let (blocks, minted) = target.with_adversaries(&[index], GRINDER, minting, stop).await?;
+    let ((blocks, minted), is_complete) =
+        target.with_adversaries(&[index], GRINDER, minting, stop).await?;
     timeline.record(format!("it made {minted} of {blocks} blocks"));
     Ok(GrindingReport {
         attack: "grinding",
@@ -76,6 +81,7 @@ pub async fn grind(
         blocks,
         minted,
         interval: (blocks > 0).then(|| probability(minted, blocks, 0.05)),
+        is_complete,
         timeline: timeline.entries,
     })
 }

@@ -2,6 +2,7 @@
 //! 2014, "Slasher"). On a chain with slashing, two headers that the staker signed at the same
 //! height are evidence against it, and it loses its stake.
 
+use std::pin::Pin;
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
@@ -43,12 +44,14 @@ pub struct NothingAtStakeReport {
     pub blocks: u64,
     /// The number of these blocks that the attacking peer produced.
     pub minted: u64,
+    /// Whether the attack ran to its end; false if it was stopped.
+    pub is_complete: bool,
     /// The events of the attack.
     pub timeline: Vec<TimelineEntry>,
 }
 
-/// Makes a peer produce blocks on every branch until its stake is slashed or `duration` has passed.
-/// Then makes the peer honest again.
+/// Makes a peer produce blocks on every branch until its stake is slashed, `duration` has passed or
+/// `stop` completes. Then makes the peer honest again.
 pub async fn mint_on_every_branch(
     mut target: AttackedNetwork,
     index: usize,
@@ -60,14 +63,20 @@ pub async fn mint_on_every_branch(
     let (stake, total_stake) = stakes(&target, index).await?;
     let mut timeline = Timeline::start();
     let start_height = target.status(target.merchant_peer).await?.height;
-    let minting = async |target: &mut AttackedNetwork| {
+    let minting = async |target: &mut AttackedNetwork, stop: Pin<&mut _>| {
         let name = target.name(index);
         timeline.record(format!(
             "{name} produces blocks on every branch with {stake} of {total_stake} staked coins"
         ));
-        wait_until_slashed(target, index, start_height, duration).await
+        tokio::select! {
+            lost_at = wait_until_slashed(target, index, start_height, duration) => {
+                Ok((lost_at?, true))
+            }
+            () = stop => Ok((None, false)),
+        }
     };
-    let lost_at = target.with_adversaries(&[index], MULTI_MINTER, minting, stop).await?;
+    let (lost_at, is_complete) =
+        target.with_adversaries(&[index], MULTI_MINTER, minting, stop).await?;
     match lost_at {
         Some(height) => {
             timeline.record(format!("block {height} slashes its stake at every other peer"))
@@ -91,6 +100,7 @@ pub async fn mint_on_every_branch(
         evidence,
         blocks,
         minted,
+        is_complete,
         timeline: timeline.entries,
     })
 }

@@ -30,16 +30,19 @@ struct AveragingRun {
     reference: f64,
 }
 
-/// Measures the simulator with complete replicas: its speed, its memory use, how the cost of a
-/// message grows with the number of peers, and two runs in parallel. Also measures the averaging
+/// The benchmarks of the simulator. With complete replicas: its speed and memory use, how the cost
+/// of a message grows with the number of peers, and two runs in parallel. Then the averaging
 /// protocol.
-pub fn simulator() -> Vec<BenchReport> {
+pub const SIMULATOR: [fn() -> Vec<BenchReport>; 4] = [
+    speed_and_memory,
+    || vec![growth()],
+    || vec![two_cores()],
+    || AVERAGING_RUNS.map(averaging).into(),
+];
+
+fn speed_and_memory() -> Vec<BenchReport> {
     let large = replicas(10_000, 100, SEED);
-    let mut reports = vec![node_blocks(&large), memory(&large)];
-    reports.push(growth());
-    reports.push(two_cores());
-    reports.extend(AVERAGING_RUNS.map(averaging));
-    reports
+    vec![node_blocks(&large), memory(&large)]
 }
 
 fn node_blocks(outcome: &Outcome) -> BenchReport {

@@ -14,6 +14,7 @@ use synod_node::driver::writes;
 use synod_node::net::{Identity, public_key_of};
 use synod_node::store::{Store, StoreIdentity};
 use synod_peer::{ChainNodeParams, Peer, Record};
+use tokio::task::yield_now;
 
 use super::BenchReport;
 use super::chain_builder::ChainBuilder;
@@ -42,7 +43,7 @@ impl Default for SyncSize {
 const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Measures how many payments per second a new peer synchronises, relative to connecting the same
-/// blocks in memory.
+/// blocks in memory. The preparation yields often, so that the caller can cancel it.
 pub async fn sync(size: SyncSize, program: &Path) -> Result<BenchReport, LocalnetError> {
     // The reference connects the blocks in this process.
     synod_ledger::verify_every_signature();
@@ -53,13 +54,16 @@ pub async fn sync(size: SyncSize, program: &Path) -> Result<BenchReport, Localne
     // in the future.
     let age = Duration::from_millis(100) * u32::try_from(blocks_total + 100).unwrap_or(u32::MAX);
     let mut builder = ChainBuilder::new(50_000, age);
-    let mut blocks: Vec<Block> = (0..size.empty).map(|_| builder.next(0)).collect();
-    blocks.extend((0..size.full).map(|_| builder.next(size.payments)));
+    let mut blocks = Vec::new();
+    for index in 0..blocks_total {
+        blocks.push(builder.next(if index < size.empty { 0 } else { size.payments }));
+        yield_now().await;
+    }
 
     let source = folder.join("source");
     let config = write_config(&source, builder.chain.genesis(), NodeOptions::default())?;
-    fill(&source, &builder, &blocks);
-    let connect_time = connect_time(&builder, &blocks);
+    fill(&source, &builder, &blocks).await;
+    let connect_time = connect_time(&builder, &blocks).await;
     drop(blocks);
 
     let mut source_node = StandaloneNode::start(program, &config)?;
@@ -116,7 +120,7 @@ pub async fn sync(size: SyncSize, program: &Path) -> Result<BenchReport, Localne
 }
 
 /// The time to connect the blocks in memory with all checks.
-fn connect_time(builder: &ChainBuilder, blocks: &[Block]) -> Duration {
+async fn connect_time(builder: &ChainBuilder, blocks: &[Block]) -> Duration {
     let mut state = builder.chain.state().clone();
     let mut total = Duration::ZERO;
     for block in blocks {
@@ -129,13 +133,14 @@ fn connect_time(builder: &ChainBuilder, blocks: &[Block]) -> Duration {
             .expect("the builder's blocks are valid");
         total += started_at.elapsed();
         state = next;
+        yield_now().await;
     }
     total
 }
 
 /// Lets a peer process the blocks and writes the resulting records into a node's store, as a node
 /// does.
-fn fill(folder: &Path, builder: &ChainBuilder, blocks: &[Block]) {
+async fn fill(folder: &Path, builder: &ChainBuilder, blocks: &[Block]) {
     let data = folder.join("data");
     let identity = Identity::load_or_create(&data.join("identity.key")).expect("a writable folder");
     let key = Bytes(public_key_of(&identity.peer()).expect("an ed25519 key"));
@@ -171,6 +176,7 @@ fn fill(folder: &Path, builder: &ChainBuilder, blocks: &[Block]) {
             let command = ReplicaCommand::Gossip { id: block.id().0, from: PeerId(0), item };
             let input = Input::Command(synod_peer::Command::Replica(command));
             host.step(block.header().time, input, |effect| effects.push(effect));
+            yield_now().await;
         }
         let writes: Vec<_> = effects.drain(..).flat_map(|effect| writes(&effect)).collect();
         store.commit(&writes).expect("a writable store");

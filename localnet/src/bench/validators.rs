@@ -241,7 +241,7 @@ impl ValidatorGroup {
     async fn throughput(&mut self, duration: Duration) -> Result<f64, LocalnetError> {
         let signed_count =
             (limit() * PRESIGNED_SHARE * (duration + WARM_UP).as_secs_f64()) as usize;
-        self.payments.sign_ahead(signed_count);
+        self.payments.sign_ahead(signed_count).await;
         let started_at = Instant::now();
         let mut in_flight = FuturesUnordered::new();
         while started_at.elapsed() < WARM_UP + duration {
@@ -284,7 +284,7 @@ impl ValidatorGroup {
         duration: Duration,
     ) -> Result<(Duration, Duration), LocalnetError> {
         let count = (rate * duration.as_secs_f64()) as usize;
-        self.payments.sign_ahead(count);
+        self.payments.sign_ahead(count).await;
         let confirmed_before = self.confirmed();
         let started_at = Instant::now();
         let due_time = |index: u64| started_at + Duration::from_secs_f64(index as f64 / rate);
@@ -425,11 +425,13 @@ impl PaymentSource {
         Self { chain: genesis.chain_id(), owner, coins, signed: VecDeque::new() }
     }
 
-    /// Signs payments until `count` of them are ready to be sent.
-    fn sign_ahead(&mut self, count: usize) {
+    /// Signs payments until `count` of them are ready to be sent. Yields often, so that the caller
+    /// can cancel it.
+    async fn sign_ahead(&mut self, count: usize) {
         while self.signed.len() < count {
             let tx = self.pay();
             self.signed.push_back(tx);
+            tokio::task::yield_now().await;
         }
     }
 

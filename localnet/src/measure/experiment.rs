@@ -166,6 +166,7 @@ impl RealPeers {
             self.logs.as_deref().map_or(Ok(()), |logs| keep_logs(&dir, &logs.join(&name)));
         // The operating system cleans its temporary directory eventually.
         let _ = fs::remove_dir_all(&dir);
+        let _ = fs::remove_dir(&self.dir);
         let measured = measured.map_err(|error| error.to_string())?;
         logs_copied.map_err(|error| format!("keeping the peers' logs: {error}"))?;
         Ok(measured)

@@ -15,6 +15,8 @@
 //! of the attacker's blocks replaces an honest one. That is what the proof of Snow White allows
 //! (Daian, Pass and Shi 2019).
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use std::cmp::Reverse;
 
 use serde::Serialize;
@@ -178,23 +180,24 @@ impl GrindingGrid {
                 setups.extend(stakes.map(|stake| Setup { lottery, variants, stake }));
             }
         }
-        let runs: Vec<(usize, u64)> =
-            (0..setups.len()).flat_map(|cell| (0..self.runs).map(move |run| (cell, run))).collect();
+        let runs = (0..setups.len()).flat_map(|cell| (0..self.runs).map(move |run| (cell, run)));
         let mut own_blocks: Vec<Vec<u64>> = vec![Vec::new(); setups.len()];
         let mut progress = GridProgress {
             cells_done: 0,
             cells: setups.len() as u64,
             runs_done: 0,
-            runs: runs.len() as u64,
+            runs: setups.len() as u64 * self.runs,
         };
-        let race = |(cell, run): &(usize, u64)| {
+        let race = |(cell, run): &(usize, u64), is_over: &AtomicBool| {
             let rng = Rng::new(self.seed, *run, "grinding");
-            Race::new(setups[*cell], rng).run(self.blocks)
+            Race::new(setups[*cell], rng).run(self.blocks, is_over)
         };
-        let ended = parallel::run_in_order(&runs, threads, race, |(cell, run), own| {
-            own_blocks[*cell].push(own);
-            progress.runs_done += 1;
-            progress.cells_done += u64::from(run + 1 == self.runs);
+        let ended = parallel::run_in_order(runs, threads, race, |result| {
+            if let Some(((cell, run), own)) = result {
+                own_blocks[cell].push(own);
+                progress.runs_done += 1;
+                progress.cells_done += u64::from(run + 1 == self.runs);
+            }
             watch(progress)
         });
         let cells: Vec<GrindingCell> = setups
@@ -336,10 +339,13 @@ impl Race {
     }
 
     /// Runs until the public chain has this length. Returns the number of the attacker's blocks in
-    /// it.
-    fn run(mut self, blocks: u64) -> u64 {
+    /// it, or `None` if `is_over` was set.
+    fn run(mut self, blocks: u64, is_over: &AtomicBool) -> Option<u64> {
         let mut second = 1;
         while self.public.height.0 < blocks {
+            if is_over.load(Ordering::Relaxed) {
+                return None;
+            }
             self.grind(second);
             self.publish(second);
             self.mint_honestly(second);
@@ -347,11 +353,10 @@ impl Race {
         }
         let chain =
             self.tree.ancestry(&self.public.id()).skip((self.public.height.0 - blocks) as usize);
-        chain
-            .filter(
-                |header| matches!(header.seal, Seal::Stake { key, .. } if key == self.attacker.key),
-            )
-            .count() as u64
+        let own = chain.filter(
+            |header| matches!(header.seal, Seal::Stake { key, .. } if key == self.attacker.key),
+        );
+        Some(own.count() as u64)
     }
 
     fn has_won(&self, wallet: &Wallet, seed: &Bytes<32>, second: u64) -> bool {

@@ -2,34 +2,40 @@
 //! are therefore the same for any number of threads, and an early stop yields the first of them.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::mpsc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 
 use crate::Watch;
 
-/// Runs `work` for each item on the given number of threads and passes the results to `on_result`
-/// in the order of the items. When `on_result` returns [`Watch::Stop`], this function discards all
-/// further results and returns the same value.
-pub(super) fn run_in_order<T: Sync, R: Send>(
-    items: &[T],
+/// Runs `work` for each item on the given number of threads and passes the items with their results
+/// to `on_result`, in order. While no result is due, `on_result` gets `None` from time to time, so
+/// that it can stop long work.
+///
+/// When `on_result` returns [`Watch::Stop`], this function sets the flag that `work` receives,
+/// discards all further results and returns the same value. `work` may then return `None`.
+pub(super) fn run_in_order<T: Send, R: Send>(
+    items: impl Iterator<Item = T> + Send,
     threads: usize,
-    work: impl Fn(&T) -> R + Sync,
-    mut on_result: impl FnMut(&T, R) -> Watch,
+    work: impl Fn(&T, &AtomicBool) -> Option<R> + Sync,
+    mut on_result: impl FnMut(Option<(T, R)>) -> Watch,
 ) -> Watch {
-    let next = AtomicUsize::new(0);
+    let items = Mutex::new(items.enumerate());
     let is_over = AtomicBool::new(false);
     let (sender, receiver) = mpsc::channel();
     std::thread::scope(|scope| {
         for _ in 0..threads.max(1) {
             let sender = sender.clone();
-            let next = &next;
+            let items = &items;
             let is_over = &is_over;
             let work = &work;
             scope.spawn(move || {
                 while !is_over.load(Ordering::Relaxed) {
-                    let index = next.fetch_add(1, Ordering::Relaxed);
-                    let Some(item) = items.get(index) else { return };
-                    if sender.send((index, work(item))).is_err() {
+                    let next = items.lock().unwrap_or_else(PoisonError::into_inner).next();
+                    let Some((index, item)) = next else { return };
+                    let Some(result) = work(&item, is_over) else { return };
+                    if sender.send((index, (item, result))).is_err() {
                         return;
                     }
                 }
@@ -38,33 +44,39 @@ pub(super) fn run_in_order<T: Sync, R: Send>(
         drop(sender);
         let mut finished = BTreeMap::new();
         let mut next_index = 0;
-        for (index, result) in receiver {
-            finished.insert(index, result);
-            while let Some(result) = finished.remove(&next_index) {
-                if on_result(&items[next_index], result) == Watch::Stop {
-                    is_over.store(true, Ordering::Relaxed);
-                    return Watch::Stop;
+        loop {
+            if !finished.contains_key(&next_index) {
+                match receiver.recv_timeout(SILENCE_MAX) {
+                    Ok((index, result)) => _ = finished.insert(index, result),
+                    Err(RecvTimeoutError::Timeout) => {}
+                    Err(RecvTimeoutError::Disconnected) => return Watch::GoOn,
                 }
-                next_index += 1;
+            }
+            let due = finished.remove(&next_index);
+            next_index += usize::from(due.is_some());
+            if on_result(due) == Watch::Stop {
+                is_over.store(true, Ordering::Relaxed);
+                return Watch::Stop;
             }
         }
-        Watch::GoOn
     })
 }
+
+/// The longest time between two calls of `on_result`.
+const SILENCE_MAX: Duration = Duration::from_millis(100);
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn squares(threads: usize, results_max: usize) -> Vec<u64> {
-        let items: Vec<u64> = (0..100).collect();
         let mut results = Vec::new();
         run_in_order(
-            &items,
+            0..100,
             threads,
-            |number| number * number,
-            |_, square| {
-                results.push(square);
+            |number: &u64, _| Some(number * number),
+            |result| {
+                results.extend(result.map(|(_, square)| square));
                 if results.len() == results_max { Watch::Stop } else { Watch::GoOn }
             },
         );
@@ -77,6 +89,17 @@ mod tests {
         for threads in [0, 1, 2, 7, 200] {
             assert_eq!(squares(threads, usize::MAX), expected);
         }
+    }
+
+    #[test]
+    fn endless_work_on_endless_items_can_be_stopped() {
+        let work = |_: &u64, is_over: &AtomicBool| {
+            while !is_over.load(Ordering::Relaxed) {
+                std::thread::yield_now();
+            }
+            None::<()>
+        };
+        assert_eq!(run_in_order(0.., 2, work, |_| Watch::Stop), Watch::Stop);
     }
 
     #[test]

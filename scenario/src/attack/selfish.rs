@@ -25,6 +25,8 @@
 
 mod pool;
 
+use std::sync::atomic::AtomicBool;
+
 use serde::Serialize;
 use synod_machine::Rng;
 
@@ -211,24 +213,25 @@ impl SelfishMiningGrid {
                 self.alphas.iter().map(move |alpha| Power { pool: parts(*alpha), gamma })
             })
             .collect();
-        let runs: Vec<(usize, u64)> =
-            (0..powers.len()).flat_map(|cell| (0..self.runs).map(move |run| (cell, run))).collect();
+        let runs = (0..powers.len()).flat_map(|cell| (0..self.runs).map(move |run| (cell, run)));
         let chain = chain("selfish");
         let mut mined: Vec<Vec<Mined>> = vec![Vec::new(); powers.len()];
         let mut progress = GridProgress {
             cells_done: 0,
             cells: powers.len() as u64,
             runs_done: 0,
-            runs: runs.len() as u64,
+            runs: powers.len() as u64 * self.runs,
         };
-        let mine = |(cell, run): &(usize, u64)| {
+        let mine = |(cell, run): &(usize, u64), is_over: &AtomicBool| {
             let power = powers[*cell];
-            pool::mine(&chain, power, self.blocks, seed_of(self.seed, power, *run))
+            pool::mine(&chain, power, self.blocks, seed_of(self.seed, power, *run), is_over)
         };
-        let ended = parallel::run_in_order(&runs, threads, mine, |(cell, run), result| {
-            mined[*cell].push(result);
-            progress.runs_done += 1;
-            progress.cells_done += u64::from(run + 1 == self.runs);
+        let ended = parallel::run_in_order(runs, threads, mine, |result| {
+            if let Some(((cell, run), blocks)) = result {
+                mined[cell].push(blocks);
+                progress.runs_done += 1;
+                progress.cells_done += u64::from(run + 1 == self.runs);
+            }
             watch(progress)
         });
         let is_complete = ended == Watch::GoOn || progress.runs_done == progress.runs;

@@ -1,6 +1,7 @@
 //! Runs each cell of a grid many times and adds the results up.
 
 use std::ops::Range;
+use std::sync::atomic::Ordering;
 
 use super::{GridProgress, parallel};
 use crate::Watch;
@@ -44,11 +45,8 @@ pub(super) fn run_cells<S: Sum>(
     work: impl Fn(usize, Range<u64>) -> S + Sync,
     mut watch: impl FnMut(GridProgress) -> Watch,
 ) -> (Vec<S>, bool) {
-    let batches: Vec<Batch> = run_counts
-        .iter()
-        .enumerate()
-        .flat_map(|(cell, run_count)| Batch::of(cell, *run_count))
-        .collect();
+    let batches =
+        run_counts.iter().enumerate().flat_map(|(cell, run_count)| Batch::of(cell, *run_count));
     let mut sums = vec![S::default(); run_counts.len()];
     let mut progress = GridProgress {
         cells_done: 0,
@@ -57,13 +55,24 @@ pub(super) fn run_cells<S: Sum>(
         runs: run_counts.iter().sum(),
     };
     let ended = parallel::run_in_order(
-        &batches,
+        batches,
         threads,
-        |batch| work(batch.cell, batch.run_numbers.clone()),
-        |batch, sum| {
-            sums[batch.cell].add(&sum);
-            progress.runs_done += batch.run_numbers.end - batch.run_numbers.start;
-            progress.cells_done += u64::from(batch.run_numbers.end == run_counts[batch.cell]);
+        |batch, is_over| {
+            let mut sum = S::default();
+            for run in batch.run_numbers.clone() {
+                if is_over.load(Ordering::Relaxed) {
+                    return None;
+                }
+                sum.add(&work(batch.cell, run..run + 1));
+            }
+            Some(sum)
+        },
+        |result| {
+            if let Some((batch, sum)) = result {
+                sums[batch.cell].add(&sum);
+                progress.runs_done += batch.run_numbers.end - batch.run_numbers.start;
+                progress.cells_done += u64::from(batch.run_numbers.end == run_counts[batch.cell]);
+            }
             watch(progress)
         },
     );
@@ -115,6 +124,9 @@ mod tests {
             |cell: usize, run_count: u64| Numbers((0..run_count).map(|run| (cell, run)).collect());
         assert_eq!(sums, [all(0, 100), all(1, 0), all(2, 64)]);
         assert!(is_complete);
+        // Reports are repeated while no batch ends.
+        reported.retain(|(runs_done, _)| *runs_done > 0);
+        reported.dedup();
         // A report follows each batch, so a cell without runs is never counted as done.
         assert_eq!(reported, [(64, 0), (100, 1), (164, 2)]);
     }

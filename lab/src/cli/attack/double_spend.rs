@@ -189,7 +189,7 @@ async fn attack_network(context: &Context, args: DoubleSpendArgs) -> Result<Exit
         files::write(path, page::double_spend_page(&report).as_bytes())?;
     }
     context.shell.result(&report, || text(context.shell, &report));
-    Ok(if report.is_complete { Exit::Ok } else { Exit::Interrupted })
+    Ok(super::exit(report.is_complete))
 }
 
 fn text(shell: Shell, report: &DoubleSpendReport) -> String {
@@ -231,5 +231,6 @@ fn text(shell: Shell, report: &DoubleSpendReport) -> String {
         );
         table.add_row(row);
     }
-    format!("{text}{}\n\n{}.", render(&table), page::summary(report))
+    let summary = super::marked(&format!("{}.", page::summary(report)), report.is_complete);
+    format!("{text}{}\n\n{summary}", render(&table))
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use synod_localnet::attack;
 
-use super::{PageArg, RolesArgs, status_table, timeline_table};
+use super::{PageArg, RolesArgs, exit, marked, status_table, timeline_table};
 use crate::cli::context::Context;
 use crate::cli::signals::wait_for_signal;
 use crate::cli::violation;
@@ -49,15 +49,16 @@ pub(super) async fn run(context: &Context, args: EquivocationArgs) -> Result<Exi
     } else {
         "The chain did not fork."
     };
+    let sentence = marked(sentence, report.is_complete);
     context.shell.result(&report, || {
         let conclusion =
-            report.violation.as_ref().map_or_else(|| sentence.to_owned(), violation::text);
+            report.violation.as_ref().map_or_else(|| sentence.clone(), violation::text);
         format!(
             "{}\n\n{}\n\n{conclusion}",
             timeline_table(context.shell, &report.timeline),
             status_table(context.shell, &report.pair_statuses)
         )
     });
-    args.page.write(report.attack, sentence, &report)?;
-    Ok(if report.forked { Exit::Check } else { Exit::Ok })
+    args.page.write(report.attack, &sentence, &report)?;
+    Ok(if report.forked { Exit::Check } else { exit(report.is_complete) })
 }

@@ -5,11 +5,12 @@ use std::time::Duration;
 use clap::Args;
 use synod_localnet::attack::{self, FloodAnswers, FloodKind, FloodParams, FloodReport};
 
-use super::{PageArg, RolesArgs};
+use super::{PageArg, RolesArgs, exit, marked};
 use crate::cli::choices;
 use crate::cli::context::{Context, program};
 use crate::cli::signals::wait_for_signal;
 use crate::error::CommandError;
+use crate::exit::Exit;
 use crate::shell::{format_number, render};
 use crate::units;
 
@@ -46,7 +47,7 @@ pub(in crate::cli) struct FloodArgs {
     roles: RolesArgs,
 }
 
-pub(super) async fn run(context: &Context, args: FloodArgs) -> Result<(), CommandError> {
+pub(super) async fn run(context: &Context, args: FloodArgs) -> Result<Exit, CommandError> {
     let target = args.roles.target(context).await?;
     let honest = context.unlock(&args.payer, &args.roles.passphrase)?;
     if honest.secret.address() == target.attacker() {
@@ -60,14 +61,18 @@ pub(super) async fn run(context: &Context, args: FloodArgs) -> Result<(), Comman
     let report = attack::flood(target, &program()?, params, honest, wait_for_signal()).await?;
     bar.finish_and_clear();
     let FloodReport { peer, taken, refused, answers, .. } = &report;
-    let mut sentence =
-        format!("{peer} was flooded with {}: {taken} succeeded, {refused} failed.", kind.name());
+    let mut sentence = if report.during.is_some() {
+        format!("{peer} was flooded with {}: {taken} succeeded, {refused} failed.", kind.name())
+    } else {
+        format!("{peer} was not flooded.")
+    };
     if let Some(FloodAnswers { messages, bytes, hung_up }) = answers {
         sentence += &format!(
             " {peer} sent {messages} answers with {bytes} bytes in total and closed the \
              connection {hung_up} times."
         );
     }
+    let sentence = marked(&sentence, report.is_complete);
     context.shell.result(&report, || {
         let header = [
             "",
@@ -80,7 +85,8 @@ pub(super) async fn run(context: &Context, args: FloodArgs) -> Result<(), Comman
             "#P99",
         ];
         let mut table = context.shell.table(&header);
-        for (name, load) in [("before", &report.before), ("during", &report.during)] {
+        let during = report.during.as_ref().map(|load| ("during", load));
+        for (name, load) in [("before", &report.before)].into_iter().chain(during) {
             let counts =
                 [load.scheduled, load.accepted, load.confirmed].map(|count| count.to_string());
             let times = [load.acceptance, load.confirmation].map(|latency| match latency.count {
@@ -91,5 +97,6 @@ pub(super) async fn run(context: &Context, args: FloodArgs) -> Result<(), Comman
         }
         format!("{}\n\n{sentence}", render(&table))
     });
-    page.write(report.attack, &sentence, &report)
+    page.write(report.attack, &sentence, &report)?;
+    Ok(exit(report.is_complete))
 }

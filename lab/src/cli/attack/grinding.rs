@@ -8,7 +8,7 @@ use synod_localnet::attack;
 use synod_scenario::attack::grinding::{self, GrindingGrid};
 
 use super::simulation::{self, SimulationArgs};
-use super::{PageArg, RolesArgs, timeline_table};
+use super::{PageArg, RolesArgs, exit, marked, timeline_table};
 use crate::cli::context::Context;
 use crate::cli::signals::wait_for_signal;
 use crate::error::CommandError;
@@ -92,9 +92,10 @@ pub(super) async fn run(context: &Context, args: GrindingArgs) -> Result<Exit, C
         report.blocks,
         format_number(report.share),
     );
+    let sentence = marked(&sentence, report.is_complete);
     context.shell.result(&report, || {
         format!("{}\n\n{sentence}", timeline_table(context.shell, &report.timeline))
     });
     args.page.write(report.attack, &sentence, &report)?;
-    Ok(Exit::Ok)
+    Ok(exit(report.is_complete))
 }

@@ -5,10 +5,11 @@ use std::time::Duration;
 use clap::Args;
 use synod_localnet::attack::{self, NothingAtStakeReport};
 
-use super::{PageArg, RolesArgs, timeline_table};
+use super::{PageArg, RolesArgs, exit, marked, timeline_table};
 use crate::cli::context::Context;
 use crate::cli::signals::wait_for_signal;
 use crate::error::CommandError;
+use crate::exit::Exit;
 use crate::units;
 
 /// `synod attack nothing-at-stake`.
@@ -33,7 +34,7 @@ pub(in crate::cli) struct NothingAtStakeArgs {
     roles: RolesArgs,
 }
 
-pub(super) async fn run(context: &Context, args: NothingAtStakeArgs) -> Result<(), CommandError> {
+pub(super) async fn run(context: &Context, args: NothingAtStakeArgs) -> Result<Exit, CommandError> {
     let target = args.roles.target(context).await?;
     let index = target.network.find(&args.minter)?;
     let bar = context.shell.spinner("waiting until the peer's stake is slashed");
@@ -47,8 +48,10 @@ pub(super) async fn run(context: &Context, args: NothingAtStakeArgs) -> Result<(
         }
         None => format!("{peer} still has its stake of {stake} coins after {blocks} blocks."),
     };
+    let sentence = marked(&sentence, report.is_complete);
     context.shell.result(&report, || {
         format!("{}\n\n{sentence}", timeline_table(context.shell, &report.timeline))
     });
-    args.page.write(report.attack, &sentence, &report)
+    args.page.write(report.attack, &sentence, &report)?;
+    Ok(exit(report.is_complete))
 }

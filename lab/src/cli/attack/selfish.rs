@@ -128,7 +128,7 @@ async fn attack_network(context: &Context, args: SelfishArgs) -> Result<Exit, Co
     bar.finish_and_clear();
     context.shell.result(&report, || text(context.shell, &report));
     args.page.write(report.attack, &sentence(&report), &report)?;
-    Ok(if report.is_complete { Exit::Ok } else { Exit::Interrupted })
+    Ok(super::exit(report.is_complete))
 }
 
 fn sentence(report: &SelfishMiningReport) -> String {
@@ -136,7 +136,7 @@ fn sentence(report: &SelfishMiningReport) -> String {
     let interval = report.interval.map_or_else(String::new, |interval| {
         format!(" (95 % confidence interval {})", simulation::show_interval(&interval))
     });
-    format!(
+    let sentence = format!(
         "The pool is paid for {} of {all} main chain blocks: a revenue share of {}{interval} with \
          {} of the hash rate. Theory expects {} to {}.",
         report.own_main,
@@ -144,7 +144,8 @@ fn sentence(report: &SelfishMiningReport) -> String {
         format_number(report.alpha),
         format_number(report.expected_gamma_0),
         format_number(report.expected_gamma_1),
-    )
+    );
+    super::marked(&sentence, report.is_complete)
 }
 
 fn text(shell: Shell, report: &SelfishMiningReport) -> String {

@@ -9,7 +9,6 @@ mod selfish;
 mod stakes;
 
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::Args;
 use serde::Serialize;
@@ -22,7 +21,7 @@ use synod_scenario::stats::Interval;
 use super::double_spend::DoubleSpendArgs;
 use crate::cli::COMMIT;
 use crate::cli::context::Context;
-use crate::cli::signals::until_stopped;
+use crate::cli::signals::workers;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::{Shell, format_number};
@@ -91,27 +90,24 @@ async fn simulate<R: SimulatedAttack, E: ToString>(
     run_grid: impl FnOnce(usize, &mut dyn FnMut(GridProgress) -> Watch) -> Result<R, E> + Send + 'static,
 ) -> Result<Exit, CommandError> {
     let shell = context.shell;
-    until_stopped(move |stop| {
-        let report = run_grid(args.jobs(), &mut progress_callback(shell, stop))
-            .map_err(CommandError::usage)?;
-        write_plot(args.svg.as_deref(), || report.plot())?;
-        let exit = match (report.is_as_expected(), report.is_complete()) {
-            (false, _) => Exit::Check,
-            (true, false) => Exit::Interrupted,
-            (true, true) => Exit::Ok,
-        };
-        let output = Output { attack: R::NAME, commit: COMMIT, report };
-        shell.result(&output, || output.report.text(shell));
-        Ok(exit)
-    })
-    .await
+    let jobs = args.jobs();
+    let report = workers::compute(move || {
+        run_grid(jobs, &mut progress_callback(shell)).map_err(CommandError::usage)
+    })??;
+    write_plot(args.svg.as_deref(), || report.plot())?;
+    // The tests against theory are made for the planned number of runs.
+    let exit = match (report.is_complete(), report.is_as_expected()) {
+        (false, _) => Exit::Interrupted,
+        (true, false) => Exit::Check,
+        (true, true) => Exit::Ok,
+    };
+    let output = Output { attack: R::NAME, commit: COMMIT, report };
+    shell.result(&output, || output.report.text(shell));
+    Ok(exit)
 }
 
-/// Returns a callback that shows a progress bar and stops the runs when `stop` is set.
-fn progress_callback<'a>(
-    shell: Shell,
-    stop: &'a AtomicBool,
-) -> impl FnMut(GridProgress) -> Watch + use<'a> {
+/// Returns a callback that shows a progress bar and stops the runs after a signal.
+fn progress_callback(shell: Shell) -> impl FnMut(GridProgress) -> Watch {
     let mut bar = None;
     move |progress: GridProgress| {
         let bar = bar.get_or_insert_with(|| shell.bar(progress.runs));
@@ -120,7 +116,7 @@ fn progress_callback<'a>(
         if progress.runs_done == progress.runs {
             bar.finish_and_clear();
         }
-        if stop.load(Ordering::Relaxed) { Watch::Stop } else { Watch::GoOn }
+        workers::watch()
     }
 }
 

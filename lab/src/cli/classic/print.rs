@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use synod_classics::diagram::{Diagram, wrap};
 use synod_classics::history::Answer;
-use synod_classics::{Classic, CostTable, Effort, Report, SUBJECTS, Sweep};
+use synod_classics::{Classic, CostTable, Effort, Report, SUBJECTS, Sweep, Verdict};
 
 /// The width of the labels in a run's text, and of the names in lists.
 const LABEL: usize = 9;
@@ -81,10 +81,7 @@ pub(super) fn run(
     }
     lines.extend(report.costs.iter().map(cost));
     let outside = report.excluded.map(|what| format!("; the claim does not cover {what}"));
-    lines.push(line(
-        "Verdict",
-        &format!("{}{}", report.verdict.words(), outside.unwrap_or_default()),
-    ));
+    lines.push(line("Verdict", &format!("{}{}", verdict(report), outside.unwrap_or_default())));
     let mut tries: Vec<String> = classic
         .params
         .iter()
@@ -124,7 +121,7 @@ pub(super) fn line(classic: &Classic, report: &Report, is_broken: bool) -> Strin
             figure(row.theory)
         ))
     }));
-    format!("{}: {}\n{}", classic.name, report.verdict.words(), labelled("", 2, &parts.join(" ")))
+    format!("{}: {}\n{}", classic.name, verdict(report), labelled("", 2, &parts.join(" ")))
 }
 
 pub(super) fn answers(operations: usize, answers: &[(&str, Answer)]) -> String {
@@ -135,6 +132,12 @@ pub(super) fn answers(operations: usize, answers: &[(&str, Answer)]) -> String {
         .chain(lines)
         .collect::<Vec<_>>()
         .join("\n")
+}
+
+fn verdict(report: &Report) -> String {
+    let words = report.verdict.words();
+    let is_decided_early = report.interrupted && report.verdict != Verdict::Interrupted;
+    if is_decided_early { format!("{words} (interrupted)") } else { words.to_owned() }
 }
 
 fn sweep(Sweep { failed, idle, .. }: &Sweep) -> String {

@@ -17,6 +17,8 @@ use super::recordings::record_runs;
 use super::text::{ExperimentResults, results_text, warn_of_letters};
 use super::{GridArgs, RunLocation, StoredExperiment};
 use crate::cli::context::program;
+use crate::cli::signals::workers::{self, Awaited};
+use crate::cli::signals::{is_interrupted, stop_flag};
 use crate::cli::sim::silence_panics;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -26,6 +28,7 @@ use crate::units::format_duration;
 use synod_localnet::measure::RealPeers;
 
 /// How the runs are executed.
+#[derive(Clone)]
 pub(super) struct Execution {
     /// Runs real peers. `None` if the runs are simulated.
     real: Option<RealPeers>,
@@ -97,26 +100,16 @@ pub(super) fn run_all(
     shell: Shell,
     stored: &StoredExperiment,
     execution: &Execution,
-    stop: &AtomicBool,
+    _stop: &AtomicBool,
 ) -> Result<Exit, CommandError> {
-    let StoredExperiment { folder, experiment, cells } = stored;
+    let StoredExperiment { folder, cells, .. } = stored;
     let to_error = |source| CommandError::Experiment { file: folder.path().to_path_buf(), source };
-    let plan = || pool::planned_runs(experiment, cells, folder).map_err(to_error);
-    let mut runs = plan()?;
-    // With a precision, the first stage decides on further runs.
-    let is_complete = loop {
-        let is_complete = run_stage(shell, experiment, &runs, folder, execution, stop)?;
-        let count = std::mem::replace(&mut runs, plan()?).len();
-        if !is_complete || runs.len() <= count {
-            break is_complete;
-        }
-    };
+    let is_complete = on_worker(stored, execution, move |stored, execution| {
+        run_stages(shell, stored, execution)
+    })?;
     let mut manifest = folder.manifest().map_err(to_error)?;
     manifest.ended = Some(now());
     folder.write_manifest(&manifest).map_err(to_error)?;
-    if execution.records && is_complete {
-        record_runs(shell, folder, cells, stop).map_err(to_error)?;
-    }
     let summary = match write_results(folder, cells) {
         Ok(summary) => Some(summary),
         Err(ExperimentError::Empty(_)) if !is_complete => None,
@@ -136,6 +129,51 @@ pub(super) fn run_all(
         (true, 0) => Exit::Ok,
         (true, _) => Exit::Check,
     })
+}
+
+/// Runs `work`, which saves each outcome and returns whether it has completed. After a signal, a
+/// simulation that does not notice it is left behind.
+fn on_worker(
+    stored: &StoredExperiment,
+    execution: &Execution,
+    work: impl FnOnce(&StoredExperiment, &Execution) -> Result<bool, CommandError> + Send + 'static,
+) -> Result<bool, CommandError> {
+    // Real peers must be stopped, and their folders removed.
+    let _awaited = (execution.real.is_some() && execution.cluster.is_none()).then(Awaited::begin);
+    let stored = StoredExperiment {
+        folder: stored.folder.clone(),
+        experiment: stored.experiment.clone(),
+        cells: stored.cells.clone(),
+    };
+    let execution = execution.clone();
+    workers::compute(move || work(&stored, &execution)).unwrap_or(Ok(false))
+}
+
+/// Executes the remaining runs, and records the pages. Returns `false` if a signal came first.
+fn run_stages(
+    shell: Shell,
+    stored: &StoredExperiment,
+    execution: &Execution,
+) -> Result<bool, CommandError> {
+    let StoredExperiment { folder, experiment, cells } = stored;
+    let to_error = |source| CommandError::Experiment { file: folder.path().to_path_buf(), source };
+    let plan = || pool::planned_runs(experiment, cells, folder).map_err(to_error);
+    let mut runs = plan()?;
+    // With a precision, the first stage decides on further runs.
+    loop {
+        if !run_stage(shell, experiment, &runs, folder, execution, stop_flag())? {
+            return Ok(false);
+        }
+        let count = std::mem::replace(&mut runs, plan()?).len();
+        if runs.len() <= count {
+            break;
+        }
+    }
+    if !execution.records {
+        return Ok(true);
+    }
+    record_runs(shell, folder, cells, stop_flag()).map_err(to_error)?;
+    Ok(!is_interrupted())
 }
 
 /// Executes those of the runs that remain. Returns `false` if `stop` became true before all of them
@@ -193,14 +231,20 @@ pub(super) fn run_part(
     stored: &StoredExperiment,
     part: RunShare,
     execution: &Execution,
-    stop: &AtomicBool,
+    _stop: &AtomicBool,
 ) -> Result<Exit, CommandError> {
     let StoredExperiment { folder, experiment, cells } = stored;
     let to_error = |source| CommandError::Experiment { file: folder.path().to_path_buf(), source };
     let runs = part.select(pool::planned_runs(experiment, cells, folder).map_err(to_error)?);
-    let _lock = folder.lock_shared_within(SUBMISSION_LIMIT).map_err(to_error)?;
-    let is_complete =
-        run_here(shell, experiment, &runs, folder, execution, stop).map_err(to_error)?;
+    let is_complete = on_worker(stored, execution, move |stored, execution| {
+        let StoredExperiment { folder, experiment, cells } = stored;
+        let run = || {
+            let runs = part.select(pool::planned_runs(experiment, cells, folder)?);
+            let _lock = folder.lock_shared_within(SUBMISSION_LIMIT)?;
+            run_here(shell, experiment, &runs, folder, execution, stop_flag())
+        };
+        run().map_err(|source| CommandError::Experiment { file: folder.path().into(), source })
+    })?;
     let mut failures = Vec::new();
     for (cell, seed) in &runs {
         if let Some(record::RunOutcome::Failed(failure)) =
@@ -270,6 +314,11 @@ fn submit_and_follow(
     let submitted = match SlurmJob::load(folder)? {
         Some(job) => Some(job),
         None => {
+            // A job whose id is not saved could never be followed.
+            let _awaited = Awaited::begin();
+            if is_interrupted() {
+                return Ok(false);
+            }
             // Another process may have submitted the job before this process got the lock.
             let _lock = folder.lock()?;
             match SlurmJob::load(folder)? {

@@ -7,74 +7,59 @@ use std::ops::RangeInclusive;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Once;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::mpsc;
+use std::sync::mpsc::Sender;
 use std::thread;
 
 use synod_machine::Time;
 use synod_scenario::Broken;
 
+use crate::cli::signals::{is_interrupted, workers};
+
 /// Runs `work` for every seed on `jobs` threads, and passes the results to `on_result` in the order
-/// of the seeds.
-pub(in crate::cli) fn batch<T: Send>(
+/// of the seeds. After a signal no further seed is run. Returns the first seed without a result, if
+/// there is one.
+pub(in crate::cli) fn batch<T: Send + 'static>(
     seeds: RangeInclusive<u64>,
     jobs: usize,
-    work: impl Fn(u64) -> T + Sync,
+    work: impl Fn(u64) -> T + Send + Sync + 'static,
     mut on_result: impl FnMut(u64, Result<T, Broken>),
-) {
+) -> Option<u64> {
     silence_panics();
     let (first, last) = seeds.into_inner();
     // An offset from the first seed, so that counting cannot wrap around before the last one.
     let next_to_run = AtomicU64::new(0);
-    let (sender, receiver) = mpsc::channel();
-    thread::scope(|scope| {
-        for job in 0..jobs.max(1) {
-            let sender = sender.clone();
-            let next_to_run = &next_to_run;
-            let work = &work;
-            let run = move || {
-                loop {
-                    let offset = next_to_run.fetch_add(1, Ordering::Relaxed);
-                    if offset > last - first {
-                        return;
-                    }
-                    let seed = first + offset;
-                    if sender.send((seed, catch_panic(|| work(seed)))).is_err() {
-                        return;
-                    }
-                }
-            };
-            let thread = thread::Builder::new().name(format!("{THREAD_NAME_PREFIX}{job}"));
-            let started = thread.spawn_scoped(scope, run);
-            assert!(started.is_ok() || job > 0, "the system can start a thread");
-            if started.is_err() {
-                // The threads that did start run all seeds.
-                break;
+    let run = move |results: &Sender<_>| {
+        while !is_interrupted() {
+            let offset = next_to_run.fetch_add(1, Ordering::Relaxed);
+            if offset > last - first {
+                return;
+            }
+            let seed = first + offset;
+            if results.send((seed, catch_panic(|| work(seed)))).is_err() {
+                return;
             }
         }
-        drop(sender);
-        let mut finished = BTreeMap::new();
-        let mut next_to_report = first;
-        for (seed, result) in receiver {
-            finished.insert(seed, result);
-            while let Some(result) = finished.remove(&next_to_report) {
-                on_result(next_to_report, result);
-                next_to_report = next_to_report.wrapping_add(1);
-            }
+    };
+    let mut finished = BTreeMap::new();
+    let mut next_to_report = Some(first);
+    workers::collect(THREAD_NAME_PREFIX, jobs, run, |(seed, result)| {
+        finished.insert(seed, result);
+        while let Some((seed, result)) = next_to_report.and_then(|it| finished.remove_entry(&it)) {
+            on_result(seed, result);
+            next_to_report = (seed < last).then(|| seed + 1);
         }
     });
+    next_to_report
 }
 
-/// Runs `work` on a separate thread. If it panics, the panic is returned as an error and not
-/// printed.
-pub(super) fn run_on_thread<T: Send>(work: impl FnOnce() -> T + Send) -> Result<T, Broken> {
-    silence_panics();
-    thread::scope(|scope| {
-        let thread = thread::Builder::new().name(format!("{THREAD_NAME_PREFIX}0"));
-        let running = thread
-            .spawn_scoped(scope, || catch_panic(work))
-            .expect("the system can start a thread");
-        running.join().expect("`catch_panic` returns panics as errors")
-    })
+/// A batch of one seed. Returns `None` if a signal left it without a result.
+pub(super) fn single<T: Send + 'static>(
+    seed: u64,
+    work: impl Fn(u64) -> T + Send + Sync + 'static,
+) -> Option<Result<T, Broken>> {
+    let mut only = None;
+    batch(seed..=seed, 1, work, |_, result| only = Some(result));
+    only
 }
 
 /// Runs `work` and converts a panic to a failure at step 0.
@@ -129,13 +114,14 @@ mod tests {
     #[test]
     fn the_last_seeds_are_run_once() {
         let mut results = Vec::new();
-        batch(
+        let unfinished = batch(
             u64::MAX - 1..=u64::MAX,
             4,
             |seed| seed,
             |seed, result| results.push((seed, result.ok())),
         );
         assert_eq!(results, [u64::MAX - 1, u64::MAX].map(|seed| (seed, Some(seed))));
+        assert_eq!(unfinished, None);
     }
 
     #[test]

@@ -8,6 +8,7 @@ use serde::Serialize;
 
 use super::file::ScenarioFile;
 use crate::cli::context::program;
+use crate::cli::signals::{is_interrupted, unless_interrupted, workers};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::{Shell, render};
@@ -35,14 +36,17 @@ pub(super) async fn run(
     let folder = std::env::temp_dir().join(format!("synod-real-{}", std::process::id()));
     let options = Options { program: program()?, dir: folder.clone(), gossip };
     let spinner = shell.spinner("starting real peers");
-    let measured =
-        measure::run(&file.scenario, &plan, &options, |stage| spinner.set_message(stage)).await;
+    let on_stage = |stage| spinner.set_message(stage);
+    let measuring = async { Ok(measure::run(&file.scenario, &plan, &options, on_stage).await?) };
+    let measured = unless_interrupted(measuring).await;
     spinner.finish_and_clear();
     // After a failure the folder stays, because the error refers to the logs in it.
+    if measured.is_ok() || is_interrupted() {
+        // If the folder cannot be removed, it stays among the system's temporary files.
+        let _ = fs::remove_dir_all(&folder);
+    }
     let real = measured?;
-    // If the folder cannot be removed, it stays among the system's temporary files.
-    let _ = fs::remove_dir_all(&folder);
-    let simulated = measure::simulate(&plan)?;
+    let simulated = workers::compute(move || measure::simulate(&plan))??;
     let comparison = RunComparison { file: file.path.display().to_string(), seed, simulated, real };
     shell.result(&comparison, || text(shell, &comparison));
     Ok(Exit::Ok)

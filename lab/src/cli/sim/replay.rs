@@ -1,16 +1,17 @@
 //! `synod sim replay`: repeats a run and shows the events before its failure.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
 
 use clap::Args;
 use serde::Serialize;
+use synod_scenario::Broken;
 use synod_scenario::checked_run::{CheckedRun, RunOptions, TraceOptions, examine, show};
-use synod_scenario::{Broken, Watch};
 
-use super::batch::run_on_thread;
+use super::batch::single;
 use super::file::{ScenarioFile, SeededScenario};
 use super::report::{RunReport, run_text};
 use super::trace::{self, TraceArgs};
+use crate::cli::signals::workers;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::Shell;
@@ -51,11 +52,8 @@ struct ReplayReport {
     last: Vec<String>,
 }
 
-pub(super) fn run(
-    shell: Shell,
-    args: &ReplayArgs,
-    stop: &AtomicBool,
-) -> Result<Exit, CommandError> {
+pub(super) fn run(shell: Shell, args: ReplayArgs) -> Result<Exit, CommandError> {
+    let args = Arc::new(args);
     let seed = args.scenario.seed;
     let file = args.scenario.read()?;
     let plan = file.plan(seed)?;
@@ -72,15 +70,19 @@ pub(super) fn run(
     };
     let spinner = shell.spinner(&format!("running seed {seed}"));
     let run_once = |record: Option<TraceOptions>| {
-        let plan = &plan;
+        let args = Arc::clone(&args);
+        let file = file.clone();
+        let plan = plan.clone();
         let options = options(record);
-        let watch = |_| if stop.load(Ordering::Relaxed) { Watch::Stop } else { Watch::GoOn };
-        run_on_thread(|| RunResult::of(&file, args, examine(plan.clone(), &options, watch)))
+        single(seed, move |_| {
+            RunResult::of(&file, &args, examine(plan.clone(), &options, |_| workers::watch()))
+        })
     };
     let first = run_once(None);
     let last_step = match &first {
-        Ok(result) => result.steps,
-        Err(broken) => broken.step,
+        Some(Ok(result)) => result.steps,
+        Some(Err(broken)) => broken.step,
+        None => 0,
     };
     let record = filter.map(|filter| {
         let from_step = if args.trace.file().is_some() {
@@ -90,18 +92,16 @@ pub(super) fn run(
         };
         TraceOptions { filter, from_step }
     });
-    let second = if stop.load(Ordering::Relaxed) { None } else { Some(run_once(record)) };
+    let second = run_once(record);
     spinner.finish_and_clear();
-    let first = result_or_error(&file, seed, first)?;
-    let second = second.map(|second| result_or_error(&file, seed, second)).transpose()?;
-    let completed =
-        second.as_ref().map(|second| &second.report).filter(|report| !report.interrupted);
-    let reproduced = completed
-        .filter(|_| first.report.failed.is_some())
-        .map(|report| report.failed == first.report.failed);
-    let last = second.map(|second| second.last_events).unwrap_or_default();
-    let interrupted = first.report.interrupted;
-    let replay = ReplayReport { report: first.report, reproduced, last };
+    let first = result_or_error(&file, seed, first)?.report;
+    let second = result_or_error(&file, seed, second)?;
+    let interrupted = first.interrupted || second.report.interrupted;
+    let reproduced =
+        (first.failed.is_some() && !interrupted).then(|| second.report.failed == first.failed);
+    // The last events of an interrupted run are not those before the failure.
+    let last = if interrupted { Vec::new() } else { second.last_events };
+    let replay = ReplayReport { report: RunReport { interrupted, ..first }, reproduced, last };
     shell.result(&replay, || text(shell, &replay));
     Ok(match (&replay.report.failed, interrupted) {
         (Some(_), _) => Exit::Check,
@@ -144,16 +144,15 @@ impl RunResult {
 fn result_or_error(
     file: &ScenarioFile,
     seed: u64,
-    run: Result<RunResult, Broken>,
+    run: Option<Result<RunResult, Broken>>,
 ) -> Result<RunResult, CommandError> {
-    match run {
-        Ok(RunResult { written: Err(error), .. }) => Err(error),
-        Ok(result) => Ok(result),
-        Err(broken) => {
-            let report = RunReport::before_start(file, seed, broken);
-            Ok(RunResult { report, steps: 0, last_events: Vec::new(), written: Ok(()) })
-        }
-    }
+    let report = match run {
+        Some(Ok(RunResult { written: Err(error), .. })) => return Err(error),
+        Some(Ok(result)) => return Ok(result),
+        Some(Err(broken)) => RunReport::before_start(file, seed, broken),
+        None => RunReport::unfinished(file, seed),
+    };
+    Ok(RunResult { report, steps: 0, last_events: Vec::new(), written: Ok(()) })
 }
 
 fn text(shell: Shell, replay: &ReplayReport) -> String {
@@ -169,6 +168,9 @@ fn text(shell: Shell, replay: &ReplayReport) -> String {
     match replay.reproduced {
         None if has_failed => {
             lines.push("interrupted before the failure was reproduced".to_owned())
+        }
+        None if replay.report.interrupted => {
+            lines.push("interrupted; the run has not failed so far".to_owned())
         }
         None => lines.push("the run did not fail".to_owned()),
         Some(true) => lines

@@ -25,7 +25,7 @@ pub(super) struct RunReport {
     pub(super) interrupted: bool,
     /// The failed check or broken invariant, if any.
     pub(super) failed: Option<RunFailure>,
-    /// The measurements. `None` if the run failed before it began.
+    /// The measurements. `None` if the run failed or was interrupted before it began.
     pub(super) outcome: Option<Outcome>,
 }
 
@@ -60,6 +60,12 @@ impl RunReport {
         let failed = Some(RunFailure::of(file, seed, &broken));
         let file = file.path.display().to_string();
         Self { file, seed, commit: COMMIT, interrupted: false, failed, outcome: None }
+    }
+
+    /// The report of a run that a signal left without measurements.
+    pub(super) fn unfinished(file: &ScenarioFile, seed: u64) -> Self {
+        let file = file.path.display().to_string();
+        Self { file, seed, commit: COMMIT, interrupted: true, failed: None, outcome: None }
     }
 
     pub(super) fn json(&self) -> String {
@@ -98,7 +104,10 @@ pub(super) fn print(shell: Shell, runs: &[RunReport], is_single: bool) {
         return;
     }
     match runs {
-        [] => shell.print("interrupted before the first run ended"),
+        [] => {}
+        [RunReport { outcome: None, interrupted: true, .. }] => {
+            shell.print("interrupted before the first run had results")
+        }
         [RunReport { outcome: Some(outcome), .. }] if is_single => {
             shell.print(&run_text(shell, outcome))
         }
@@ -249,7 +258,10 @@ fn runs_table(shell: Shell, runs: &[RunReport]) -> String {
     let mut table = shell.table(&header);
     for run in runs {
         let Some(outcome) = &run.outcome else {
-            table.add_row([run.seed.to_string()]);
+            let mut row = vec![run.seed.to_string()];
+            row.resize(header.len() - 1, "-".to_owned());
+            row.push(if run.interrupted { "interrupted" } else { "FAILED" }.to_owned());
+            table.add_row(row);
             continue;
         };
         let delay = |percentile: &str| format_delay(&outcome.spread, percentile);
@@ -267,8 +279,9 @@ fn runs_table(shell: Shell, runs: &[RunReport]) -> String {
         ]);
     }
     let failed = runs.iter().filter(|run| run.failed.is_some()).count();
-    let stale = mean(runs.iter().filter_map(|run| Some(run.outcome.as_ref()?.chain.stale_rate)));
-    let delay = mean(runs.iter().filter_map(|run| Some(run.outcome.as_ref()?.spread.delay_mean)));
+    let ended = || runs.iter().filter(|run| !run.interrupted);
+    let stale = mean(ended().filter_map(|run| Some(run.outcome.as_ref()?.chain.stale_rate)));
+    let delay = mean(ended().filter_map(|run| Some(run.outcome.as_ref()?.spread.delay_mean)));
     let average = if stale.is_nan() {
         "no run has blocks".to_owned()
     } else {
@@ -278,7 +291,9 @@ fn runs_table(shell: Shell, runs: &[RunReport]) -> String {
             format_figure(delay, three_decimals)
         )
     };
-    format!("{}\n\n{} runs, {failed} failed; {average}", render(&table), runs.len())
+    let count = ended().count();
+    let partial = if count < runs.len() { "interrupted after " } else { "" };
+    format!("{}\n\n{partial}{count} runs, {failed} failed; {average}", render(&table))
 }
 
 /// The mean of the figures that exist.

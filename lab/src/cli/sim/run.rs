@@ -3,7 +3,7 @@
 use std::fs;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
@@ -20,6 +20,7 @@ use super::report::{self, RunReport};
 use super::trace::{self, TraceArgs};
 use super::{Overrides, parse_seeds};
 use crate::cli::choices;
+use crate::cli::signals::workers;
 use crate::cli::view::{self, PageArgs};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -114,8 +115,9 @@ pub(super) async fn run_viewed(shell: Shell, args: &RunArgs) -> Result<Exit, Com
     Ok(Exit::Ok)
 }
 
-pub(super) fn run(shell: Shell, args: &RunArgs, stop: &AtomicBool) -> Result<Exit, CommandError> {
-    let file = ScenarioFile::read(&args.file, &args.overrides)?;
+pub(super) fn run(shell: Shell, args: RunArgs) -> Result<Exit, CommandError> {
+    let args = Arc::new(args);
+    let file = Arc::new(ScenarioFile::read(&args.file, &args.overrides)?);
     let seeds = args.seed_range.clone().unwrap_or_else(|| {
         let seed = args.seed.unwrap_or(file.scenario.seed);
         seed..=seed
@@ -143,29 +145,30 @@ pub(super) fn run(shell: Shell, args: &RunArgs, stop: &AtomicBool) -> Result<Exi
     let bar = progress_bar(shell, (seeds.end() - seeds.start()).saturating_add(1));
     let record = filter.map(|filter| TraceOptions { filter, from_step: 0 });
     let options = RunOptions { checks: file.scenario.checks.clone(), record, steps_max: None };
-    // Returns `None` for a seed whose run did not start before a signal arrived.
-    let work = |seed: u64| {
-        let plan = if seed == first_plan.seed { Ok(first_plan.clone()) } else { file.plan(seed) };
-        if stop.load(Ordering::Relaxed) {
-            return Ok(None);
+    let work = {
+        let args = Arc::clone(&args);
+        let file = Arc::clone(&file);
+        let recorder = recorder.clone();
+        let bar = bar.clone();
+        move |seed: u64| {
+            let plan = if seed == first_plan.seed { first_plan.clone() } else { file.plan(seed)? };
+            let watch = |progress| {
+                if is_single {
+                    show_progress(&bar, &progress);
+                }
+                workers::watch()
+            };
+            Ok(run_one(&file, &args, plan, &options, recorder.as_ref(), watch))
         }
-        let watch = |progress| {
-            if is_single {
-                show_progress(&bar, &progress);
-            }
-            if stop.load(Ordering::Relaxed) { Watch::Stop } else { Watch::GoOn }
-        };
-        Ok(Some(run_one(&file, args, plan?, &options, recorder.as_ref(), watch)))
     };
     let mut runs: Vec<RunReport> = Vec::new();
     let mut first_error: Option<CommandError> = None;
-    batch(seeds, jobs(args), work, |seed, result| {
+    let unfinished = batch(seeds, jobs(&args), work, |seed, result| {
         if !is_single {
             bar.inc(1);
         }
         match result {
-            Ok(Ok(None)) => {}
-            Ok(Ok(Some(run))) => {
+            Ok(Ok(run)) => {
                 runs.push(run.report);
                 first_error = first_error.take().or(run.written.err());
             }
@@ -174,6 +177,10 @@ pub(super) fn run(shell: Shell, args: &RunArgs, stop: &AtomicBool) -> Result<Exi
         }
     });
     bar.finish_and_clear();
+    // A list of finished runs alone would not show that it is partial.
+    if !runs.iter().any(|run| run.interrupted) {
+        runs.extend(unfinished.map(|seed| RunReport::unfinished(&file, seed)));
+    }
     report::print(shell, &runs, is_single);
     if let Some((path, recorder)) = args.record.as_ref().zip(recorder) {
         view::save(shell, path, recorder.feed())?;
@@ -181,7 +188,7 @@ pub(super) fn run(shell: Shell, args: &RunArgs, stop: &AtomicBool) -> Result<Exi
     match first_error {
         Some(error) => Err(error),
         None if runs.iter().any(|run| run.failed.is_some()) => Ok(Exit::Check),
-        None if stop.load(Ordering::Relaxed) => Ok(Exit::Interrupted),
+        None if runs.iter().any(|run| run.interrupted) => Ok(Exit::Interrupted),
         None => Ok(Exit::Ok),
     }
 }

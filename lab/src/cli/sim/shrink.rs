@@ -2,19 +2,19 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use clap::Args;
 use serde::Serialize;
 use synod_localnet::LocalnetError;
+use synod_scenario::Scenario;
 use synod_scenario::checked_run::{RunOptions, examine};
 use synod_scenario::shrink::shrink;
-use synod_scenario::{Scenario, Watch};
 use synod_sim::model::{Regions, Topology};
 
 use super::Overrides;
-use super::batch::run_on_thread;
+use super::batch::single;
 use super::file::{ScenarioFile, SeededScenario};
+use crate::cli::signals::{is_interrupted, workers};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::{Shell, path_text};
@@ -45,6 +45,8 @@ struct ShrinkReport {
     /// The file with the smaller scenario.
     #[serde(serialize_with = "path_text")]
     file: PathBuf,
+    /// Whether a signal ended the search. The scenario is then the smallest so far.
+    interrupted: bool,
     /// The number of scenarios that were tried.
     tries: usize,
     /// The number of peers in the original and in the smaller scenario.
@@ -57,15 +59,11 @@ struct ShrinkReport {
     replay: String,
 }
 
-pub(super) fn run(
-    shell: Shell,
-    args: &ShrinkArgs,
-    stop: &AtomicBool,
-) -> Result<Exit, CommandError> {
+pub(super) fn run(shell: Shell, args: &ShrinkArgs) -> Result<Exit, CommandError> {
     let seed = args.scenario.seed;
     let file = args.scenario.read()?;
-    let Some(reason) = failure_reason(&file, seed, stop)? else {
-        if stop.load(Ordering::Relaxed) {
+    let Some(reason) = failure_reason(file.clone(), seed)? else {
+        if is_interrupted() {
             return Err(LocalnetError::Interrupted.into());
         }
         let message = format!("{} does not fail with seed {seed}", file.path.display());
@@ -73,8 +71,11 @@ pub(super) fn run(
     };
     let spinner = shell.spinner("shrinking");
     let original_kind = failure_kind(&reason);
-    let mut tries = 0_u32;
+    let mut tries = 0;
     let shrunk = shrink(&file.scenario, args.tries, |scenario| {
+        if is_interrupted() {
+            return false;
+        }
         tries += 1;
         spinner.set_message(format!(
             "try {tries}: {} peers, {} actions",
@@ -82,11 +83,9 @@ pub(super) fn run(
             scenario.actions.len()
         ));
         let candidate = ScenarioFile { scenario: scenario.clone(), ..file.clone() };
-        // An invalid candidate does not count as the same failure. After a signal no further
-        // candidate is run.
-        !stop.load(Ordering::Relaxed)
-            && reason_if_valid(&candidate, seed, stop)
-                .is_some_and(|reason| failure_kind(&reason) == original_kind)
+        // An invalid candidate does not count as the same failure.
+        failure_reason(candidate, seed)
+            .is_ok_and(|reason| reason.is_some_and(|reason| failure_kind(&reason) == original_kind))
     });
     spinner.finish_and_clear();
     let path =
@@ -99,9 +98,9 @@ pub(super) fn run(
     fs::write(&path, scenario.to_toml()).map_err(|error| CommandError::io(&path, error))?;
     let smaller =
         ScenarioFile { path: path.clone(), swarm: None, scenario, overrides: Overrides::default() };
-    let report = shrink_report(&file.scenario, &smaller, seed, shrunk.tries, reason);
+    let report = shrink_report(&file.scenario, &smaller, seed, tries, reason);
     shell.result(&report, || text(&report));
-    Ok(if stop.load(Ordering::Relaxed) { Exit::Interrupted } else { Exit::Ok })
+    Ok(if report.interrupted { Exit::Interrupted } else { Exit::Ok })
 }
 
 /// Makes the paths of the scenario's data files absolute, so that a scenario in another folder
@@ -124,21 +123,18 @@ fn name_files_from_anywhere(scenario: &mut Scenario, folder: &Path) {
     }
 }
 
-/// The reason why a seed fails. `None` if it passes or the scenario is invalid.
-fn reason_if_valid(file: &ScenarioFile, seed: u64, stop: &AtomicBool) -> Option<String> {
-    failure_reason(file, seed, stop).ok().flatten()
-}
-
-fn failure_reason(
-    file: &ScenarioFile,
-    seed: u64,
-    stop: &AtomicBool,
-) -> Result<Option<String>, CommandError> {
-    let plan = file.plan(seed)?;
+/// The reason why a seed fails. `None` if it passes, or if a signal interrupted its run.
+fn failure_reason(file: ScenarioFile, seed: u64) -> Result<Option<String>, CommandError> {
     let options = RunOptions { checks: file.scenario.checks.clone(), ..RunOptions::default() };
-    let watch = |_| if stop.load(Ordering::Relaxed) { Watch::Stop } else { Watch::GoOn };
-    let broken = run_on_thread(|| examine(plan, &options, watch).broken);
-    Ok(broken.unwrap_or_else(Some).map(|broken| broken.reason))
+    let run = move |seed| {
+        file.plan(seed).map(|plan| examine(plan, &options, |_| workers::watch()).broken)
+    };
+    let broken = match single(seed, run) {
+        Some(Ok(broken)) => broken?,
+        Some(Err(panic)) => Some(panic),
+        None => None,
+    };
+    Ok(broken.map(|broken| broken.reason))
 }
 
 /// The kind of a failure, by which two failures are compared: the reason without its details and
@@ -175,6 +171,7 @@ fn shrink_report(
     let scenario = &smaller.scenario;
     ShrinkReport {
         file: smaller.path.clone(),
+        interrupted: is_interrupted(),
         tries,
         peers: [original.peers, scenario.peers],
         actions: [original.actions.len(), scenario.actions.len()],
@@ -184,9 +181,10 @@ fn shrink_report(
 }
 
 fn text(report: &ShrinkReport) -> String {
-    let ShrinkReport { file, tries, peers, actions, reason, replay } = report;
+    let ShrinkReport { file, interrupted, tries, peers, actions, reason, replay } = report;
+    let partial = if *interrupted { "interrupted; so far " } else { "" };
     format!(
-        "reduced to {} of {} peers and {} of {} actions after {tries} tries: {}\nfailure: \
+        "{partial}reduced to {} of {} peers and {} of {} actions after {tries} tries: {}\nfailure: \
          {reason}\nreplay: {replay}",
         peers[1],
         peers[0],

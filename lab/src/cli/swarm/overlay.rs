@@ -2,7 +2,6 @@
 //! lookups and searches.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
@@ -61,15 +60,14 @@ impl OverlayFailure {
 }
 
 /// Runs all seeds that `args` select and prints the report.
-pub(super) fn run(shell: Shell, args: &SwarmArgs, overlay: Overlay, stop: &AtomicBool) -> Exit {
+pub(super) fn run(shell: Shell, args: &SwarmArgs, overlay: Overlay) -> Exit {
     let start = Instant::now();
     let bar = shell.bar(args.seeds);
     let mut report = OverlaySwarmReport::new(overlay, args.first_seed);
-    let work = |seed| (!stop.load(Ordering::Relaxed)).then(|| overlay.run_seed(seed));
-    batch(args.range(), args.jobs(), work, |seed, run| {
+    let work = move |seed| overlay.run_seed(seed);
+    let unfinished = batch(args.range(), args.jobs(), work, |seed, run| {
         match run {
-            Ok(Some(run)) => report.add(&run),
-            Ok(None) => return,
+            Ok(run) => report.add(&run),
             Err(broken) => {
                 let failed = Some(format!("broken: {}", broken.reason));
                 report.add(&OverlayRun { overlay, seed, failed, wall: Duration::ZERO });
@@ -83,7 +81,7 @@ pub(super) fn run(shell: Shell, args: &SwarmArgs, overlay: Overlay, stop: &Atomi
         bar.inc(1);
     });
     bar.finish_and_clear();
-    report.interrupted = stop.load(Ordering::Relaxed);
+    report.interrupted = unfinished.is_some();
     report.wall_seconds = start.elapsed().as_secs_f64();
     report.seeds_per_second = report.runs as f64 / report.wall_seconds.max(1e-9);
     shell.result(&report, || text(shell, &report));
@@ -130,8 +128,10 @@ fn text(shell: Shell, report: &OverlaySwarmReport) -> String {
     let runs = report.runs;
     let rate = report.seeds_per_second;
     let seed = report.slowest.seed;
+    let partial = super::partial(report.interrupted);
     format!(
-        "{}\n\n{runs} seeds in {took}, {rate:.1} per second, the slowest ({seed}) in {slowest}",
+        "{}\n\n{partial}{runs} seeds in {took}, {rate:.1} per second, the slowest ({seed}) in \
+         {slowest}",
         render(&table)
     )
 }

@@ -3,6 +3,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use synod_consensus::Chain;
 use synod_consensus::adversary::{SelfishAction, SelfishMining};
@@ -37,13 +38,23 @@ pub(super) struct Mined {
     pub(super) ties: Ties,
 }
 
-/// Simulates until at least `blocks` blocks are found and all replicas are on one chain.
-pub(super) fn mine(chain: &Arc<Chain>, power: Power, blocks: u64, seed: u64) -> Mined {
+/// Simulates until at least `blocks` blocks are found and all replicas are on one chain. Returns
+/// `None` if `is_over` was set.
+pub(super) fn mine(
+    chain: &Arc<Chain>,
+    power: Power,
+    blocks: u64,
+    seed: u64,
+    is_over: &AtomicBool,
+) -> Option<Mined> {
     let mut run = Run::new(chain, power, seed);
     while run.mined.pool_found + run.mined.others_found < blocks || !run.selfish.has_no_branch() {
+        if is_over.load(Ordering::Relaxed) {
+            return None;
+        }
         run.tick();
     }
-    run.end()
+    Some(run.end())
 }
 
 struct Run {
