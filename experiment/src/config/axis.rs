@@ -8,13 +8,14 @@ use toml::{Table, Value};
 use super::size::{CELLS_MAX, check_count};
 use super::{Experiment, check_path, invalid};
 use crate::ExperimentError;
+use crate::escape;
 use crate::grid::put;
 
 /// An axis of the grid: a factor that is varied.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct AxisConfig {
-    /// The name of the axis.
+    /// The name of the axis: letters and digits of any script, and `-`.
     pub name: String,
     /// The fields that a value is written to, such as `load.rate`. A field that ends in `?`, such
     /// as `chain.engine.validators?`, is only written if it exists in the cell. With cases, these
@@ -109,6 +110,16 @@ fn parse(text: &str) -> Value {
         .unwrap_or_else(|_| Value::String(text.to_owned()))
 }
 
+/// Whether the name of an axis can have this character. Beyond ASCII, words also need marks and
+/// joiners, and no character has a meaning in file names or options.
+fn is_in_names(letter: char) -> bool {
+    if letter.is_ascii() {
+        letter.is_ascii_alphanumeric() || letter == '-'
+    } else {
+        !letter.is_whitespace() && !escape::is_control(letter)
+    }
+}
+
 fn is_same(one: &str, other: &str) -> bool {
     let number = crate::summary::number_with_unit;
     one == other || number(one).is_some_and(|one| Some(one) == number(other))
@@ -179,14 +190,15 @@ impl Experiment {
         for (index, axis) in self.axes.iter().enumerate() {
             let field = |name: &str| format!("axes[{index}].{name}");
             let is_taken = self.axes[..index].iter().any(|earlier| earlier.name == axis.name);
-            let is_plain = axis.name.chars().all(|c| c.is_ascii_alphanumeric() || c == '-');
+            let is_plain = axis.name.len() <= NAME_BYTES_MAX && axis.name.chars().all(is_in_names);
             if axis.name.is_empty()
                 || !is_plain
                 || RESERVED.contains(&axis.name.as_str())
                 || is_taken
             {
                 let expected = format!(
-                    "letters, digits and -, a unique name, and none of {}",
+                    "up to {NAME_BYTES_MAX} bytes of letters, digits and -, a unique name, and \
+                     none of {}",
                     RESERVED.join(", ")
                 );
                 return invalid(field("name"), expected, &axis.name);
@@ -238,6 +250,9 @@ impl Experiment {
     }
 }
 
+/// The maximum length of an axis's name. With a metric's name it must fit the 255 bytes of a
+/// file's.
+const NAME_BYTES_MAX: usize = 192;
 /// Names that axes cannot have, because tables use them for other columns. The other columns have
 /// an underscore in their names, which axes cannot have either.
 const RESERVED: [&str; 11] =

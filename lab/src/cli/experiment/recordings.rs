@@ -3,10 +3,10 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use synod_experiment::ExperimentError;
 use synod_experiment::folder::ExperimentFolder;
 use synod_experiment::grid::GridCell;
 use synod_experiment::recordings::{RECORDINGS, RecordableRun, recordable_runs};
+use synod_experiment::{ExperimentError, escape};
 use synod_scenario::{Trial, advance};
 use synod_sim::RunStatus;
 use synod_view::Recorder;
@@ -31,7 +31,7 @@ pub(super) fn record_runs(
         );
     }
     for run in runs.iter().filter(|run| !folder.path().join(&run.file).exists()) {
-        shell.print_text(&format!("recording {}", run.label));
+        shell.print_text(&format!("recording {}", escape::line(&run.label)));
         let error =
             |reason| ExperimentError::file(folder.path().join(&run.file), "recording", reason);
         let Some(page) = page_of(run, stop).map_err(error)? else { break };

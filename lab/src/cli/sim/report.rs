@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde::Serialize;
+use synod_experiment::escape;
 use synod_scenario::{Broken, Outcome, Spread};
 
 use super::file::ScenarioFile;
@@ -74,7 +75,8 @@ impl RunReport {
 
     /// The two lines that describe a failure. Other programs parse them.
     pub(super) fn failure(&self) -> Option<String> {
-        let Self { file, seed, commit, .. } = self;
+        let Self { seed, commit, .. } = self;
+        let file = escape::line(&self.file);
         let RunFailure { step, time, reason, replay } = self.failed.as_ref()?;
         Some(format!(
             "FAILED scenario={file} seed={seed} commit={commit} step={step} time={time}: \
