@@ -47,6 +47,8 @@ mod gossip;
 mod joining;
 #[path = "system/light.rs"]
 mod light;
+#[path = "system/limits.rs"]
+mod limits;
 #[path = "system/metrics.rs"]
 mod metrics;
 #[path = "system/output.rs"]

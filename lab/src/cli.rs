@@ -11,6 +11,7 @@ mod experiment;
 mod fault;
 mod groups;
 mod layout;
+mod limits;
 mod load;
 mod logs;
 #[cfg(test)]

@@ -3,12 +3,13 @@
 use std::io::{self, BufRead as _, IsTerminal as _, Write as _};
 use std::os::unix::ffi::OsStringExt as _;
 use std::path::{Path, PathBuf};
-use std::{env, fs, thread};
+use std::{env, thread};
 
 use nix::sys::termios::{self, LocalFlags, SetArg, Termios};
 use synod_localnet::LocalnetError;
 use synod_localnet::wallets::PASSPHRASE_VARIABLE;
 use synod_machine::text;
+use synod_scenario::input;
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::task::block_in_place;
@@ -67,7 +68,8 @@ impl PassphraseArg {
         let invalid = |reason: String| CommandError::Passphrase {
             message: format!("{}: {reason}", path.display()),
         };
-        let bytes = fs::read(path).map_err(|error| invalid(format!("cannot be read: {error}")))?;
+        let bytes = input::read(path, input::SETTINGS_BYTES_MAX)
+            .map_err(|error| invalid(format!("cannot be read: {error}")))?;
         let text =
             text::decode(&Zeroizing::new(bytes)).map_err(|error| invalid(error.to_string()))?;
         let text = Zeroizing::new(text);
@@ -158,7 +160,7 @@ mod tests {
     fn in_file(bytes: &[u8]) -> (tempfile::TempDir, PassphraseArg) {
         let dir = tempfile::tempdir().expect("a temporary directory can be created");
         let file = dir.path().join("word");
-        fs::write(&file, bytes).expect("the file can be written");
+        std::fs::write(&file, bytes).expect("the file can be written");
         (dir, PassphraseArg { passphrase_file: Some(file) })
     }
 

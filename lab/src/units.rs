@@ -7,10 +7,13 @@ use std::time::Duration;
 
 use synod_ledger::{Amount, ParseAmountError};
 use synod_machine::Decimal;
+use synod_scenario::input;
 use synod_sim::model::{ModelError, Rate, Span};
 
 /// The highest accepted rate, in payments per second.
 const RATE_MAX: f64 = 100_000.0;
+/// The lowest accepted rate: one payment in 32 years, a time that still can be counted.
+const RATE_MIN: f64 = 1e-9;
 
 /// Parses a duration such as `250ms`, `2 s`, `1.5min` or `1h 30m`.
 pub(crate) fn duration(text: &str) -> Result<Duration, ModelError> {
@@ -56,10 +59,8 @@ pub(crate) fn non_negative_number(text: &str) -> Result<f64, ModelError> {
 
 /// Parses a rate in payments per second.
 pub(crate) fn rate(text: &str) -> Result<f64, ModelError> {
-    let rate = number(text).filter(|rate| *rate > 0.0 && *rate <= RATE_MAX);
-    rate.ok_or_else(|| {
-        wrong("a number per second above 0 and up to 100000, such as 50 or 0.5", text)
-    })
+    let rate = number(text).filter(|rate| (RATE_MIN..=RATE_MAX).contains(rate));
+    rate.ok_or_else(|| wrong("a number per second from 1e-9 to 100000, such as 50 or 0.5", text))
 }
 
 fn number(text: &str) -> Option<f64> {
@@ -101,6 +102,8 @@ pub(crate) fn assignment(text: &str) -> Result<(String, String), String> {
         .split_once('=')
         .filter(|(name, _)| !name.trim().is_empty())
         .ok_or("expected NAME=VALUE")?;
+    input::check_nesting(&format!("value = {value}"))
+        .map_err(|error| error.unplaced().to_string())?;
     Ok((name.trim().to_owned(), value.trim().to_owned()))
 }
 
@@ -150,12 +153,12 @@ mod tests {
         assert_eq!((share("0.01"), share("1"), share("1e-05")), (Ok(0.01), Ok(1.0), Ok(1e-5)));
         assert_eq!((share("60%"), share("12.5 %")), (Ok(0.6), Ok(0.125)));
         assert_eq!((non_negative_number("0.5"), non_negative_number("80")), (Ok(0.5), Ok(80.0)));
-        assert_eq!(rate("0.5"), Ok(0.5));
+        assert_eq!(["1e-9", "0.5", "100000"].map(rate), [Ok(1e-9), Ok(0.5), Ok(1e5)]);
         for text in ["1.01", "101 %", "%", "-0.1", "1e999"] {
             assert!(share(text).is_err(), "{text:?}");
         }
         assert!(non_negative_number("-1").is_err() && non_negative_number("inf").is_err());
-        for text in ["0", "100001", "inf"] {
+        for text in ["0", "9e-10", "100001", "inf"] {
             assert!(rate(text).is_err(), "{text:?}");
         }
     }

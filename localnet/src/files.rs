@@ -6,6 +6,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
 use synod_machine::text;
+use synod_scenario::input;
 
 use crate::error::LocalnetError;
 
@@ -21,7 +22,8 @@ pub fn write_secret(path: &Path, bytes: &[u8]) -> Result<(), LocalnetError> {
 
 /// Reads a configuration file.
 pub fn read(path: &Path) -> Result<String, LocalnetError> {
-    decode(path, &fs::read(path).map_err(|error| LocalnetError::io(path, error))?)
+    let bytes = input::read(path, input::DATA_BYTES_MAX);
+    decode(path, &bytes.map_err(|error| LocalnetError::io(path, error))?)
 }
 
 /// Decodes the content of the configuration file `path`.

@@ -4,12 +4,12 @@
 mod consensus;
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_consensus::adversary::Behaviour;
+use synod_experiment::memory::{MemoryBound, MemoryNeed};
 use synod_ledger::{
     Amount, EngineFields, LedgerParams, Lottery, RulesVersion, STAKE_BLOCK_TIME_MIN_MS,
     VALIDATORS_MAX, VALIDATORS_MIN,
@@ -19,6 +19,7 @@ use synod_node::config::{
     ConfigError, DhtKind, GRINDER, GossipKind, MULTI_MINTER, MineWhen, SABOTEUR, SELFISH_MINER,
     SearchKind,
 };
+use synod_scenario::input;
 
 pub use self::consensus::Consensus;
 use crate::error::LocalnetError;
@@ -250,10 +251,14 @@ impl Settings {
     /// Reads a settings file. Options may override it, so it is checked only when a network gets
     /// the settings.
     pub fn load(path: &Path) -> Result<Self, LocalnetError> {
-        let bytes =
-            fs::read(path).map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
-        toml::from_str(&files::decode(path, &bytes)?)
-            .map_err(|error| LocalnetError::toml(path, &error))
+        let bytes = input::read(path, input::SETTINGS_BYTES_MAX)
+            .map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
+        let text = files::decode(path, &bytes)?;
+        input::check_nesting(&text).map_err(|error| LocalnetError::Toml {
+            path: path.to_owned(),
+            reason: error.to_string(),
+        })?;
+        toml::from_str(&text).map_err(|error| LocalnetError::toml(path, &error))
     }
 
     /// The number of full peers, which are the first ones.
@@ -270,12 +275,15 @@ impl Settings {
         }
     }
 
-    /// Checks the settings.
+    /// Checks the settings of a new network, and that its peers fit into the memory.
     pub fn check(&self) -> Result<(), LocalnetError> {
         let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
         if self.nodes == 0 || self.nodes > NODES_MAX {
             return setting("nodes", "a network must have from 1 to 500 peers");
         }
+        MemoryBound::of_processes()
+            .check(&MemoryNeed::of_real_peers(self.nodes))
+            .map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() })?;
         if self.light >= self.nodes {
             return setting(
                 "light",

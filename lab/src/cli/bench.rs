@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use clap::Subcommand;
 use serde_json::json;
+use synod_experiment::memory::MemoryBound;
 use synod_localnet::LocalnetError;
 use synod_localnet::bench::{self, BenchReport, SyncSize};
 
 use super::context::{Context, program};
+use super::limits;
 use super::signals::{is_interrupted, unless_interrupted, workers};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -80,6 +82,10 @@ pub(super) enum BenchCommand {
 }
 
 pub(super) async fn run(context: &Context, command: BenchCommand) -> Result<Exit, CommandError> {
+    if let BenchCommand::Sync { empty, full_blocks, payments } = command {
+        let size = SyncSize { empty, full: full_blocks, payments };
+        limits::check_sync_size(size, MemoryBound::of_process())?;
+    }
     let program = program()?;
     let mut reports = Vec::new();
     let interrupted = match measure(command, &program, &mut reports).await {

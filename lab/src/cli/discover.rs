@@ -17,6 +17,7 @@ use synod_localnet::reach::ReachablePeer;
 use synod_node::api::types::{
     FindMode, FindQuestion, FindRequest, HitInfo, IdBeginning, ItemInfo, NewItem,
 };
+use synod_scenario::input;
 
 use super::context::{Context, PeerArg};
 use crate::error::CommandError;
@@ -205,7 +206,7 @@ fn read_content(file: &Path) -> Result<Vec<u8>, CommandError> {
             "{file} has {bytes} bytes; peers share at most {CONTENT_BYTES_MAX}"
         )));
     }
-    fs::read(file).map_err(to_error)
+    input::read(file, CONTENT_BYTES_MAX).map_err(to_error)
 }
 
 fn file_name(file: &Path) -> String {

@@ -20,8 +20,9 @@ use synod_experiment::pool::{RunShare, planned_runs};
 use synod_experiment::precision::Precision;
 use synod_experiment::presets::{self, Preset};
 use synod_experiment::summary::Platform;
-use synod_experiment::{Experiment, ExperimentError, page, run_label, write_results};
+use synod_experiment::{Experiment, ExperimentError, memory, page, run_label, write_results};
 use synod_machine::text::decode;
+use synod_scenario::input;
 
 use self::execution::{Execution, run_all, run_part};
 use self::text::{ExperimentResults, changes_text, results_text};
@@ -72,6 +73,23 @@ struct GridArgs {
     /// Print the experiment file instead of running it
     #[arg(long)]
     print: bool,
+}
+
+impl GridArgs {
+    /// The options with a number of parallel runs that fits into this machine's memory. On a
+    /// cluster, each task checks its own machine.
+    fn within_memory(
+        &self,
+        experiment: &Experiment,
+        cells: &[GridCell],
+        platform: Platform,
+    ) -> Result<Self, ExperimentError> {
+        if self.on == RunLocation::Slurm {
+            return Ok(self.clone());
+        }
+        let jobs = memory::jobs(experiment, cells, platform, self.jobs.map(usize::from))?;
+        Ok(Self { jobs: Some(u16::try_from(jobs).unwrap_or(u16::MAX)), ..self.clone() })
+    }
 }
 
 /// Where the runs are executed.
@@ -240,7 +258,8 @@ pub(super) async fn run(context: &Context, args: RunArgs) -> Result<Exit, Comman
             .await;
     }
     let file = args.file.expect("clap requires a file without --resume");
-    let bytes = fs::read(&file).map_err(|error| CommandError::io(&file, error))?;
+    let bytes = input::read(&file, input::SETTINGS_BYTES_MAX)
+        .map_err(|error| CommandError::io(&file, error))?;
     let text = decode(&bytes)
         .map_err(|error| CommandError::Experiment { file: file.clone(), source: error.into() })?;
     start(shell, file, text, None, args.grid).await
@@ -340,6 +359,8 @@ async fn start(
         shell.result(&experiment, || experiment.to_toml().trim_end().to_owned());
         return Ok(Exit::Ok);
     }
+    let platform = if args.real { Platform::Real } else { Platform::Simulated };
+    let args = args.within_memory(&experiment, &cells, platform).map_err(to_error)?;
     let mut execution = Execution::new(args.real, &args)?;
     let manifest = Manifest {
         version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -370,12 +391,12 @@ fn resume(
     stop: &AtomicBool,
 ) -> Result<Exit, CommandError> {
     let stored = open(path)?;
-    let manifest = stored
-        .folder
-        .manifest()
-        .map_err(|source| CommandError::Experiment { file: path.to_path_buf(), source })?;
+    let to_error = |source| CommandError::Experiment { file: path.to_path_buf(), source };
+    let manifest = stored.folder.manifest().map_err(to_error)?;
     warn_of_other_program(&manifest);
-    let mut execution = Execution::new(manifest.place == Platform::Real, args)?;
+    let args =
+        args.within_memory(&stored.experiment, &stored.cells, manifest.place).map_err(to_error)?;
+    let mut execution = Execution::new(manifest.place == Platform::Real, &args)?;
     execution.log_to(&stored.folder);
     match part {
         Some(part) => run_part(shell, &stored, part, &execution, stop),

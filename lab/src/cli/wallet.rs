@@ -12,6 +12,7 @@ use synod_localnet::LocalnetError;
 use synod_localnet::balances::{BalanceAnswer, balances};
 use synod_localnet::wallets::{Named, is_test, new_key, new_key_file, parse_key_file};
 use synod_machine::{Bytes, text};
+use synod_scenario::input;
 use zeroize::Zeroizing;
 
 use super::context::{Context, PeerArg};
@@ -344,7 +345,7 @@ fn read_secret(path: &Path) -> Result<SecretKey, LocalnetError> {
 /// Reads a file that should contain a key. If it cannot be read, the error is
 /// [`LocalnetError::KeyFormat`], as for an invalid key.
 fn read_key(path: &Path) -> Result<Zeroizing<Vec<u8>>, LocalnetError> {
-    let bytes = std::fs::read(path).map(Zeroizing::new);
+    let bytes = input::read(path, input::SETTINGS_BYTES_MAX).map(Zeroizing::new);
     bytes.map_err(|error| LocalnetError::KeyFormat {
         path: path.to_owned(),
         reason: format!("cannot be read: {error}"),

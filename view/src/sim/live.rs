@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use synod_machine::{PeerId, Time};
 use synod_peer::observation::{ShortId, short_id};
-use synod_scenario::oracle::{self, Oracles};
+use synod_scenario::oracle::Oracles;
 use synod_scenario::{FaultAction, Plan, Trial, advance};
 use synod_sim::{Direction, RunStatus, UnsyncedWrites, World};
 use tokio::sync::oneshot;
@@ -39,6 +39,8 @@ struct Simulation {
     attack: Option<Attack>,
     /// The scenario's oracles, until the page adds a fault that they do not know of.
     oracles: Option<Oracles>,
+    /// The number of their checks so far.
+    checks: u64,
     /// The links that were cut by clicks.
     cut_links: Vec<[PeerId; 2]>,
     has_ended: bool,
@@ -52,7 +54,7 @@ impl LiveRun {
         std::thread::spawn(move || {
             let speed = speed(&plan);
             let readers = recorder.feed().readers();
-            let mut world = if has_oracles { oracle::world(plan) } else { Trial::world(plan) };
+            let mut world = Trial::world(plan);
             let oracles = has_oracles
                 .then(|| Oracles::new(&Arc::new(Plan::clone(world.experiment().plan()))));
             recorder.attach(world.net_mut());
@@ -62,6 +64,7 @@ impl LiveRun {
                 speed,
                 attack: None,
                 oracles,
+                checks: 0,
                 cut_links: Vec::new(),
                 has_ended: false,
             };
@@ -115,8 +118,11 @@ impl Simulation {
                     (self.now() >= end).then(|| "The run's time is over".to_owned())
                 }
             };
-            let verdict =
-                self.oracles.as_mut().and_then(|oracles| oracles.check(&self.world).err());
+            let verdict = self.oracles.as_mut().and_then(|oracles| match ending {
+                Some(_) => oracles.check(&self.world).err(),
+                None => oracles.check_in_row(&self.world, self.checks).err(),
+            });
+            self.checks += 1;
             if let Some(text) =
                 verdict.map(|verdict| format!("A check has failed: {verdict}")).or(ending)
             {

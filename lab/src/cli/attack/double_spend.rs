@@ -15,6 +15,7 @@ use self::strategy::{Simulated, StrategyArg};
 use super::simulation::{self, SimulationArgs};
 use super::{JOULES_PER_HASH, RolesArgs, page, share, status_table, timeline_table};
 use crate::cli::context::{Context, program};
+use crate::cli::limits;
 use crate::cli::signals::wait_for_signal;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -130,6 +131,13 @@ pub(super) async fn run(context: &Context, args: DoubleSpendArgs) -> Result<Exit
 }
 
 async fn simulate(context: &Context, args: DoubleSpendArgs) -> Result<Exit, CommandError> {
+    limits::check_attack_grid(&[
+        args.share.len(),
+        args.confirmations.len(),
+        args.span.len(),
+        args.merchant_share.len(),
+        args.delay.len(),
+    ])?;
     if args.stake && args.strategy != StrategyArg::Majority {
         simulation::reject_options(&args, &[("--stake", true)])?;
     }

@@ -10,6 +10,7 @@ use synod_scenario::attack::grinding::{self, GrindingGrid};
 use super::simulation::{self, SimulationArgs};
 use super::{PageArg, RolesArgs, exit, marked, timeline_table};
 use crate::cli::context::Context;
+use crate::cli::limits;
 use crate::cli::signals::wait_for_signal;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -62,6 +63,7 @@ pub(in crate::cli) struct GrindingArgs {
 
 pub(super) async fn run(context: &Context, args: GrindingArgs) -> Result<Exit, CommandError> {
     if args.sim {
+        limits::check_attack_grid(&[args.share.len(), args.variants.len()])?;
         let default = GrindingGrid::default();
         let grid = GrindingGrid {
             shares: simulation::or_default(args.share, default.shares),

@@ -13,6 +13,7 @@ use synod_localnet::attack::{
 use super::simulation::{self, SimulationArgs};
 use super::{JOULES_PER_HASH, PageArg, share, timeline_table};
 use crate::cli::context::{Context, program};
+use crate::cli::limits;
 use crate::cli::signals::wait_for_signal;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -95,6 +96,7 @@ pub(super) async fn run(context: &Context, args: SelfishArgs) -> Result<Exit, Co
 }
 
 async fn simulate(context: &Context, args: SelfishArgs) -> Result<Exit, CommandError> {
+    limits::check_attack_grid(&[args.alpha.len(), args.gamma.len()])?;
     let default = SelfishMiningGrid::default();
     let or_default =
         |given: Vec<f64>, default: Vec<f64>| if given.is_empty() { default } else { given };

@@ -7,14 +7,17 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use synod_experiment::grid::put;
+use synod_experiment::memory::{MemoryBound, MemoryNeed};
 use synod_machine::text;
 use synod_scenario::swarm::Swarm;
-use synod_scenario::{Plan, Scenario, ScenarioError, bundled};
+use synod_scenario::{Plan, Scenario, ScenarioError, bundled, input};
+use synod_sim::model::Span;
 
 use super::Overrides;
 use crate::cli::choices;
 use crate::error::CommandError;
 use crate::quote::quote_path;
+use crate::shell::write_remark;
 use crate::units;
 
 /// The options that select a scenario and a seed. The scenario is part of the program, read from a
@@ -76,12 +79,15 @@ impl ScenarioFile {
         let text = match bundled {
             Some(text) => text.to_owned(),
             None => {
-                let bytes = fs::read(path).map_err(|source| match source.kind() {
-                    io::ErrorKind::NotFound => {
-                        CommandError::ScenarioNotFound { path: path.to_path_buf() }
-                    }
-                    _ => CommandError::io(path, source),
-                })?;
+                let bytes =
+                    input::read(path, input::SETTINGS_BYTES_MAX).map_err(|source| match source
+                        .kind()
+                    {
+                        io::ErrorKind::NotFound => {
+                            CommandError::ScenarioNotFound { path: path.to_path_buf() }
+                        }
+                        _ => CommandError::io(path, source),
+                    })?;
                 text::decode(&bytes).map_err(|error| to_error(error.into()))?
             }
         };
@@ -127,12 +133,44 @@ impl ScenarioFile {
         paths.iter().map(|path| Self::read(path, &Overrides::default())).collect()
     }
 
-    /// Plans the run of a seed. Other files that the scenario names are read from the scenario's
-    /// folder.
+    /// Plans the run of a seed, if its network fits into the memory. Other files that the scenario
+    /// names are read from the scenario's folder.
     pub(super) fn plan(&self, seed: u64) -> Result<Plan, CommandError> {
         let folder = self.path.parent().unwrap_or(Path::new(""));
-        let plan = self.scenario.plan_in(seed, folder);
+        let check =
+            |links| MemoryBound::of_process().check(&MemoryNeed::of_network(&self.scenario, links));
+        let plan = check(self.scenario.link_count())
+            .and_then(|()| self.scenario.plan_in(seed, folder))
+            // The links of an edge list are known only now.
+            .and_then(|plan| check(plan.graph.link_count()).map(|()| plan));
         plan.map_err(|source| CommandError::Scenario { path: self.path.clone(), source })
+    }
+
+    /// Checks that `runs` runs like that of `plan` fit into the memory up to their ends, and
+    /// returns how many to execute at a time. `chosen` is the value of `--jobs`.
+    ///
+    /// A scenario without a real end is meant to be interrupted, so it only gets a warning.
+    pub(super) fn jobs(
+        &self,
+        plan: &Plan,
+        runs: u64,
+        chosen: Option<u16>,
+    ) -> Result<usize, CommandError> {
+        let bound = MemoryBound::of_process();
+        let links = plan.graph.link_count();
+        let mut need = MemoryNeed::of_scenario(&self.scenario, links);
+        let stop = self.scenario.stop;
+        if stop.blocks.is_none() && stop.time >= OPEN_END && bound.check(&need).is_err() {
+            write_remark(
+                "warning",
+                &format!("this run will outgrow {bound} before `stop.time`; end it with Ctrl-C"),
+            );
+            need = MemoryNeed::of_network(&self.scenario, links);
+        }
+        let jobs = bound
+            .check(&need)
+            .and_then(|()| bound.jobs(&[(need.bytes(), runs)], chosen.map(usize::from)));
+        jobs.map_err(|source| CommandError::Scenario { path: self.path.clone(), source })
     }
 
     /// The command that replays a seed.
@@ -144,6 +182,9 @@ impl ScenarioFile {
         format!("synod sim replay {} --seed {seed}{options}", quote_path(&self.path))
     }
 }
+
+/// From this `stop.time` on, a scenario without `stop.blocks` has no real end: 30 days.
+const OPEN_END: Span = Span::from_millis(30 * 86_400_000);
 
 /// The scenario with other values in some fields. A new `kind` replaces its whole table, because
 /// each kind has its own fields. It is therefore set first.
@@ -168,7 +209,7 @@ fn with_fields(
             None => (field.as_str(), value),
         };
         put(&mut table, path, &value).map_err(|expected| {
-            CommandError::usage(format!("`--set {field}`: expected {expected}"))
+            CommandError::usage(format!("`--set {field:.80}`: expected {expected}"))
         })?;
     }
     // The text is in no file, so a line would mislead.

@@ -142,7 +142,9 @@ pub(super) fn run(shell: Shell, args: RunArgs) -> Result<Exit, CommandError> {
     let first_plan = file.plan(*seeds.start())?;
     let recorder =
         args.record.is_some().then(|| Recorder::new(&file.scenario, &first_plan)).transpose()?;
-    let bar = progress_bar(shell, (seeds.end() - seeds.start()).saturating_add(1));
+    let run_count = (seeds.end() - seeds.start()).saturating_add(1);
+    let jobs = file.jobs(&first_plan, run_count, args.jobs)?;
+    let bar = progress_bar(shell, run_count);
     let record = filter.map(|filter| TraceOptions { filter, from_step: 0 });
     let options = RunOptions { checks: file.scenario.checks.clone(), record, steps_max: None };
     let work = {
@@ -163,7 +165,7 @@ pub(super) fn run(shell: Shell, args: RunArgs) -> Result<Exit, CommandError> {
     };
     let mut runs: Vec<RunReport> = Vec::new();
     let mut first_error: Option<CommandError> = None;
-    let unfinished = batch(seeds, jobs(&args), work, |seed, result| {
+    let unfinished = batch(seeds, jobs, work, |seed, result| {
         if !is_single {
             bar.inc(1);
         }
@@ -252,11 +254,6 @@ fn write_files(
         (Some(path), Some(recorder)) => trace::write(path, recorder),
         (None, _) | (_, None) => Ok(()),
     }
-}
-
-fn jobs(args: &RunArgs) -> usize {
-    let cores = || std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-    args.jobs.map_or_else(cores, usize::from)
 }
 
 /// Creates the progress bar. It shows the progress of a single run, or else the number of finished

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use synod_machine::{PeerId, Time};
 use synod_sim::model::Span;
-use synod_sim::trace::{chrome_trace, shiviz_log};
+use synod_sim::trace::{TRACED_PEERS_MAX, chrome_trace, shiviz_log};
 use synod_sim::{TraceFilter, TraceRecorder};
 
 use crate::error::CommandError;
@@ -43,7 +43,9 @@ impl TraceArgs {
 
     /// Creates the filter for a network with `peers` peers.
     pub(super) fn filter(&self, peers: u32) -> Result<TraceFilter, CommandError> {
-        let selected = self.peers.iter().cloned().flatten().map(PeerId).collect();
+        // The filter refuses a range with more peers than this, however long it is.
+        let ranges = self.peers.iter().map(|range| range.clone().take(TRACED_PEERS_MAX + 1));
+        let selected = ranges.flatten().map(PeerId).collect();
         let filter = TraceFilter {
             peers: selected,
             kinds: self.kinds.clone(),
