@@ -300,12 +300,12 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
     }
 
     /// Runs the first phase, up to the time `end` or to the planned height. The checks are spread
-    /// over the time that this should take, and then over twice as much.
+    /// over one time unit for each planned block, and then over twice as much.
     fn check_safety(&mut self, end: Time) -> Result<RunStatus, Verdict> {
         let end = u128::from(end.0);
-        let block_time = self.plan.chain.block_time().as_nanos().max(1);
+        let unit = time_unit(&self.plan.chain).as_nanos().max(1);
         let mut from = 0;
-        let mut until = end.min(block_time * u128::from(self.plan.stop.blocks.max(1)));
+        let mut until = end.min(unit.saturating_mul(self.plan.stop.blocks.max(1).into()));
         loop {
             for number in 1..=u128::from(CHECKS) {
                 let at = from + (until - from) * number / u128::from(CHECKS);
