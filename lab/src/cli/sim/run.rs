@@ -24,7 +24,7 @@ use crate::cli::signals::workers;
 use crate::cli::view::{self, PageArgs};
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::shell::Shell;
+use crate::shell::{Shell, write_remark};
 use crate::units::{format_count, format_duration};
 use synod_localnet::settings::Gossip;
 
@@ -248,6 +248,7 @@ fn write_files(
             )
         };
         let plot = super::spread::plot(world).ok_or_else(no_block)?;
+        plot.warning_for_file(path).iter().for_each(|warning| write_remark("warning", warning));
         fs::write(path, plot.for_file(path)).map_err(|error| CommandError::io(path, error))?;
     }
     match (args.trace.file(), world.recorder()) {
