@@ -186,7 +186,7 @@ async fn run_clients(
     // Only the clients keep senders, so that the channel closes when the last client ends.
     drop(outcome_sender);
     let follower = tokio::spawn(follow::run(Arc::clone(&common), tip, listeners));
-    let mut tally = tally::LoadTally::new();
+    let mut tally = tally::LoadTally::new(common.start);
     let mut tick = tokio::time::interval(TICK);
     let mut settle_until = None;
     while settle_until

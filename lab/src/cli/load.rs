@@ -139,7 +139,12 @@ fn text(context: &Context, report: &LoadReport) -> String {
     let refused: u64 = report.refused.values().sum();
     let mut lines = vec![
         format!("scheduled   {}", report.scheduled),
-        format!("accepted    {} ({:.1} per second)", report.accepted, report.accepted_rate),
+        format!(
+            "accepted    {} ({:.1} per second) in {:.1} s",
+            report.accepted,
+            report.accepted_rate,
+            report.elapsed_ms as f64 / 1_000.0
+        ),
         format!("refused     {refused}"),
     ];
     lines.extend(report.refused.iter().map(|(code, count)| format!("  {code}  {count}")));

@@ -31,8 +31,10 @@ pub struct LoadReport {
     pub confirmed: u64,
     /// Those of the `unknown` payments that were in the active chain at the end.
     pub unknown_confirmed: u64,
-    /// The number of accepted payments divided by the duration of the schedule in seconds, up to an
-    /// interruption.
+    /// The time that the payments took: the schedule up to an interruption, or until the last
+    /// acknowledgement if that came later.
+    pub elapsed_ms: u64,
+    /// The accepted payments per second of that time.
     pub accepted_rate: f64,
     /// Latencies from the scheduled time to the acknowledgement.
     pub acceptance: Latencies,

@@ -16,6 +16,10 @@ use crate::error::LocalnetError;
 
 /// The counts so far.
 pub(super) struct LoadTally {
+    /// The start of the schedule.
+    start: Instant,
+    /// The time from the start to the last acknowledgement.
+    accepted_until: Duration,
     /// The due time of each accepted payment.
     accepted: BTreeMap<TxId, Instant>,
     /// The accepted payments that are not on the active chain.
@@ -33,8 +37,10 @@ pub(super) struct LoadTally {
 }
 
 impl LoadTally {
-    pub(super) fn new() -> Self {
+    pub(super) fn new(start: Instant) -> Self {
         Self {
+            start,
+            accepted_until: Duration::ZERO,
             accepted: BTreeMap::new(),
             unconfirmed: BTreeSet::new(),
             in_chain: BTreeMap::new(),
@@ -65,6 +71,8 @@ impl LoadTally {
                     )?;
                 }
                 self.acceptance.record(at.saturating_duration_since(outcome.due));
+                self.accepted_until =
+                    self.accepted_until.max(at.saturating_duration_since(self.start));
                 self.accepted.insert(id, outcome.due);
                 if !self.in_chain.contains_key(&id) {
                     self.unconfirmed.insert(id);
@@ -120,8 +128,9 @@ impl LoadTally {
         scheduled: u64,
         interrupted_after: Option<Duration>,
     ) -> LoadReport {
-        let sent_for = interrupted_after
+        let scheduled_for = interrupted_after
             .map_or(plan.duration, |time| time.max(super::TICK).min(plan.duration));
+        let elapsed = scheduled_for.max(self.accepted_until);
         let mut confirmation = Latency::new();
         for (id, due) in &self.accepted {
             if let Some(at) = self.in_chain.get(id) {
@@ -143,7 +152,8 @@ impl LoadTally {
                 .iter()
                 .filter(|id| self.in_chain.contains_key(id))
                 .count() as u64,
-            accepted_rate: accepted as f64 / sent_for.as_secs_f64(),
+            elapsed_ms: u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX),
+            accepted_rate: accepted as f64 / elapsed.as_secs_f64(),
             acceptance: self.acceptance.summary(),
             confirmation: confirmation.summary(),
             refused: self.refused.clone(),
@@ -190,8 +200,8 @@ mod tests {
 
     #[test]
     fn every_payment_is_counted_once_and_never_as_accepted_if_its_result_is_unknown() {
-        let mut tally = LoadTally::new();
         let due = Instant::now();
+        let mut tally = LoadTally::new(due);
         let at = due + Duration::from_millis(30);
         count(&mut tally, due, SubmissionResult::Accepted { id: id(1), peer: 0, at });
         count(&mut tally, due, SubmissionResult::Unknown { id: id(2) });
@@ -216,9 +226,24 @@ mod tests {
     }
 
     #[test]
-    fn payments_of_a_disconnected_block_are_unconfirmed_again() {
-        let mut tally = LoadTally::new();
+    fn the_rate_of_payments_that_outlast_their_schedule_is_divided_by_the_time_that_they_took() {
         let due = Instant::now();
+        let mut tally = LoadTally::new(due);
+        for (number, seconds) in [(1, 1), (2, 8), (3, 5), (4, 2)] {
+            let at = due + Duration::from_secs(seconds);
+            count(&mut tally, due, SubmissionResult::Accepted { id: id(number), peer: 0, at });
+        }
+        for interrupted_after in [None, Some(Duration::from_secs(9))] {
+            let report = tally.report(&plan(), 4, interrupted_after);
+            assert_eq!((report.duration_ms, report.elapsed_ms), (2_000, 8_000));
+            assert_eq!(report.accepted_rate, 0.5);
+        }
+    }
+
+    #[test]
+    fn payments_of_a_disconnected_block_are_unconfirmed_again() {
+        let due = Instant::now();
+        let mut tally = LoadTally::new(due);
         tally.apply_step(&ChainStep::Connected { ids: vec![id(1)], at: due });
         count(&mut tally, due, SubmissionResult::Accepted { id: id(1), peer: 0, at: due });
         assert!(

@@ -23,7 +23,7 @@ use crate::network::Network;
 
 /// All figures. Those that the simulator also reports have the same meaning, except that all
 /// latencies are the client's. `wire_bytes_per_payment` also includes other traffic of the sockets.
-pub(super) const METRICS: [MetricSpec; 28] = [
+pub(super) const METRICS: [MetricSpec; 29] = [
     MetricSpec {
         name: "payments_per_second",
         unit: "1/s",
@@ -34,7 +34,7 @@ pub(super) const METRICS: [MetricSpec; 28] = [
         name: "offered_per_second",
         unit: "1/s",
         better: Better::Neither,
-        about: "payments accepted within the window, per second",
+        about: "the window's payments that were accepted, per second of the time that this took",
     },
     MetricSpec {
         name: "unconfirmed_share",
@@ -195,6 +195,12 @@ pub(super) const METRICS: [MetricSpec; 28] = [
         better: Better::Less,
         about: "energy of mining, processor time and traffic per confirmed payment, by the energy \
                 model",
+    },
+    MetricSpec {
+        name: "payments_accepted",
+        unit: "",
+        better: Better::Neither,
+        about: "the window's payments that were accepted",
     },
 ];
 
@@ -362,7 +368,8 @@ impl Observed {
             let accepted = report.accepted as f64;
             let span = report.duration_ms as f64 / 1_000.0;
             figures.insert("payments_per_second", carried_per_second(&self.confirmed, span));
-            ratios.push(("offered_per_second", accepted, span));
+            figures.insert("offered_per_second", report.accepted_rate);
+            figures.insert("payments_accepted", accepted);
             ratios.push((
                 "unconfirmed_share",
                 (accepted - report.confirmed as f64).max(0.0),
