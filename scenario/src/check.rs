@@ -75,8 +75,10 @@ pub fn measured(fields: &str) -> BTreeMap<&'static str, f64> {
 }
 
 fn seed_range(count: u64) -> std::ops::Range<u64> {
-    0..std::env::var("SYNOD_SEEDS")
-        .map_or(count, |count| count.parse().expect("SYNOD_SEEDS is a number"))
+    let count = std::env::var("SYNOD_SEEDS")
+        .map_or(count, |count| count.parse().expect("SYNOD_SEEDS is a number"));
+    assert!(count > 0, "a swarm of 0 seeds checks nothing; ask for at least one");
+    0..count
 }
 
 fn plan(fields: &str) -> Plan {

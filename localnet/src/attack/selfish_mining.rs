@@ -16,7 +16,7 @@ use synod_machine::MessageCount;
 use synod_node::api::types::{BlockRef, ChainQuery, NodeStatus, TreeQuery};
 use synod_node::config::SELFISH_MINER;
 use synod_scenario::attack::theory::selfish_revenue;
-use synod_scenario::stats::{self, Interval};
+use synod_scenario::stats::{self, Counts, Interval};
 
 use super::attacked_network::{AttackedNetwork, POLL, wait_until};
 use super::attacker_node::AttackerNode;
@@ -394,11 +394,11 @@ fn interval(ownership: &[bool], alpha: f64) -> Option<Interval> {
         return None;
     }
     let batch_len = ownership.len() / batch_count;
-    let share =
-        |blocks: &[bool]| blocks.iter().filter(|is_own| **is_own).count() as f64 / batch_len as f64;
-    let shares: Vec<f64> = ownership.chunks_exact(batch_len).take(batch_count).map(share).collect();
-    let Interval { low, high } = stats::mean(&shares, SIGNIFICANCE);
-    Some(Interval { low: low.max(0.0), high: high.min(1.0) })
+    let count = |blocks: &[bool]| {
+        Counts::new(blocks.iter().filter(|is_own| **is_own).count() as u64, batch_len as u64)
+    };
+    let batches: Vec<_> = ownership.chunks_exact(batch_len).take(batch_count).map(count).collect();
+    Some(stats::share(&batches, SIGNIFICANCE))
 }
 
 /// The significance level of the confidence interval.
@@ -432,7 +432,7 @@ mod tests {
             "there must be no interval with half of the hash power"
         );
         let ten = interval(&[true; 80], 0.25).expect("80 blocks are ten batches of eight");
-        assert_eq!((ten.low, ten.high), (1.0, 1.0));
+        assert_eq!(ten, stats::probability(80, 80, SIGNIFICANCE));
         assert_eq!(
             (interval(&[true; 499], 0.4), interval(&[true; 500], 0.4).is_some()),
             (None, true)
@@ -440,9 +440,9 @@ mod tests {
         let same = interval(&[true, false].repeat(100), 0.25)
             .expect("there are enough blocks for ten batches");
         assert_eq!(
-            (same.low, same.high),
-            (0.5, 0.5),
-            "batches with equal means must give an interval of length zero"
+            same,
+            stats::probability(100, 200, SIGNIFICANCE),
+            "batches with equal means must give the interval of their counts"
         );
         // Ten batches of the attacker's blocks alone and ten without any: a mean of 0.5 and a
         // deviation of 0.513, so that half of the interval is 2.093 times 0.1147 (Student's t
@@ -456,8 +456,8 @@ mod tests {
         let left_over = interval(&[[true; 160].as_slice(), &[false; 7]].concat(), 0.25)
             .expect("167 blocks are enough");
         assert_eq!(
-            (left_over.low, left_over.high),
-            (1.0, 1.0),
+            left_over,
+            stats::probability(160, 160, SIGNIFICANCE),
             "an incomplete last batch must be ignored"
         );
     }

@@ -96,7 +96,7 @@ pub struct PartitionGridReport {
     /// The number of depths, over all cells, with enough expected occurrences to test.
     pub depths_tested: u64,
     /// Whether all tested depths agree with theory, at 99 per cent confidence for all of them
-    /// together.
+    /// together. False if no depth was tested.
     pub is_as_expected: bool,
 }
 
@@ -226,16 +226,17 @@ impl PartitionGrid {
             partition.cell(sums, joint_significance, |depth| is_tested(partition, depth))
         };
         let cells: Vec<PartitionCell> = partitions.iter().zip(sums).map(cell).collect();
-        let mut tested_depths =
-            cells.iter().flat_map(|cell| &cell.depths).filter(|depth| !depth.is_untested);
-        let is_as_expected = tested_depths.all(ReorgDepth::is_as_expected);
+        let tested =
+            || cells.iter().flat_map(|cell| &cell.depths).filter(|depth| !depth.is_untested);
+        let depths_tested = tested().count() as u64;
+        let is_as_expected = depths_tested > 0 && tested().all(ReorgDepth::is_as_expected);
         let runs = cells.iter().map(|cell| cell.runs).sum();
         PartitionGridReport {
             grid: self.clone(),
             cells,
             runs,
             is_complete,
-            depths_tested: tested_count as u64,
+            depths_tested,
             is_as_expected,
         }
     }
@@ -304,19 +305,16 @@ impl Partition {
         let depth_max = sums.depths.keys().next_back().copied().unwrap_or_default();
         let reorg_depth = |depth: u64| {
             let count = sums.depths.range(depth..).map(|(_, count)| count).sum();
-            // Without runs, the probability can be anything from 0 to 1.
-            let interval = |significance| match runs {
-                0 => Interval { low: 0.0, high: 1.0 },
-                runs => probability(count, runs, significance),
-            };
+            let interval_together = probability(count, runs, joint_significance);
+            let expected = self.expected(depth);
             ReorgDepth {
                 depth,
                 runs: count,
                 probability: count as f64 / runs.max(1) as f64,
-                interval: interval(SIGNIFICANCE),
-                interval_together: interval(joint_significance),
-                expected: self.expected(depth),
-                is_untested: !is_tested(depth),
+                interval: probability(count, runs, SIGNIFICANCE),
+                interval_together,
+                expected,
+                is_untested: !is_tested(depth) || interval_together.is_too_wide_to_test(expected),
             }
         };
         let is_relevant =

@@ -159,7 +159,7 @@ pub struct DoubleSpendGridReport {
     /// The number of cells with enough expected successes to test.
     pub cells_tested: u64,
     /// Whether all tested cells agree with theory, at 99 per cent confidence for all of them
-    /// together.
+    /// together. False if no cell was tested.
     pub is_as_expected: bool,
 }
 
@@ -240,8 +240,8 @@ impl DoubleSpendGridReport {
                 depth,
                 runs,
                 probability: runs as f64 / cell.runs.max(1) as f64,
-                interval: interval(runs, cell.runs, SIGNIFICANCE),
-                interval_together: interval(
+                interval: probability(runs, cell.runs, SIGNIFICANCE),
+                interval_together: probability(
                     runs,
                     cell.runs,
                     SIGNIFICANCE / tested_count.max(1) as f64,
@@ -346,22 +346,23 @@ impl DoubleSpendGrid {
         sums: &[Sums],
         is_complete: bool,
     ) -> DoubleSpendGridReport {
-        let cells_tested = plans.iter().filter(|plan| !plan.sample_size.is_untested).count();
-        let joint_significance = SIGNIFICANCE / cells_tested.max(1) as f64;
+        let tests = plans.iter().filter(|plan| !plan.sample_size.is_untested).count();
+        let joint_significance = SIGNIFICANCE / tests.max(1) as f64;
         let cells: Vec<DoubleSpendCell> = plans
             .iter()
             .zip(sums)
             .map(|(plan, sums)| plan.cell(sums, joint_significance))
             .collect();
-        let is_as_expected =
-            cells.iter().filter(|cell| !cell.is_untested).all(DoubleSpendCell::is_as_expected);
+        let tested = || cells.iter().filter(|cell| !cell.is_untested);
+        let cells_tested = tested().count() as u64;
+        let is_as_expected = cells_tested > 0 && tested().all(DoubleSpendCell::is_as_expected);
         let runs = sums.iter().map(|sums| sums.runs).sum();
         DoubleSpendGridReport {
             grid: self.clone(),
             cells,
             runs,
             is_complete,
-            cells_tested: cells_tested as u64,
+            cells_tested,
             is_as_expected,
         }
     }
@@ -410,6 +411,7 @@ impl CellPlan {
         let mean = |sum: u64| sum as f64 / runs.max(1) as f64;
         let successes: u64 = depths.values().sum();
         let depth_sum: u64 = depths.iter().map(|(depth, count)| depth * count).sum();
+        let interval_together = probability(successes, runs, joint_significance);
         DoubleSpendCell {
             share: params.attacker as f64 / PARTS as f64,
             confirmations: params.confirmations,
@@ -417,11 +419,11 @@ impl CellPlan {
             runs,
             successes,
             success: mean(successes),
-            interval: interval(successes, runs, SIGNIFICANCE),
-            interval_together: interval(successes, runs, joint_significance),
+            interval: probability(successes, runs, SIGNIFICANCE),
+            interval_together,
             expected,
             expected_without_end: theory::success_without_end(&params),
-            is_untested: sample_size.is_untested,
+            is_untested: sample_size.is_untested || interval_together.is_too_wide_to_test(expected),
             depths: depths.clone(),
             depth_mean: (successes > 0).then(|| depth_sum as f64 / successes as f64),
             attacker_blocks_mean: mean(sums.attacker_blocks),
@@ -430,15 +432,6 @@ impl CellPlan {
             honest_blocks_stale_mean: mean(sums.honest_blocks_stale),
             seconds_mean: sums.span.as_secs_f64() / runs.max(1) as f64,
         }
-    }
-}
-
-/// Returns the confidence interval of a probability, or 0 to 1 without runs.
-fn interval(successes: u64, runs: u64, significance: f64) -> Interval {
-    if runs == 0 {
-        Interval { low: 0.0, high: 1.0 }
-    } else {
-        probability(successes, runs, significance)
     }
 }
 

@@ -31,7 +31,7 @@ use super::{GridProgress, SIGNIFICANCE, parallel};
 use crate::Watch;
 use crate::direct_replica::chain;
 use crate::payer::signer;
-use crate::stats::{Interval, ratio};
+use crate::stats::{self, Counts, Interval};
 
 /// The parameters of the simulation. All combinations of the lists are simulated.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -116,7 +116,7 @@ pub struct GrindingGridReport {
     /// the first runs.
     pub is_complete: bool,
     /// Whether no cell with [`Lottery::Epoch`] exceeds its bound, at 99 per cent confidence for
-    /// each.
+    /// each. False if there is no such cell, or if one is untested.
     pub is_as_expected: bool,
 }
 
@@ -149,6 +149,11 @@ impl GrindingCell {
     /// Whether the share of the blocks does not exceed the bound.
     pub fn is_as_expected(&self) -> bool {
         self.bound.is_none_or(|bound| self.interval.low <= bound)
+    }
+
+    /// Whether there is no bound, or the runs are too few or too short to test it.
+    pub fn is_untested(&self) -> bool {
+        self.bound.is_none_or(|bound| self.interval.is_too_wide_to_test(bound))
     }
 }
 
@@ -205,10 +210,13 @@ impl GrindingGrid {
             .zip(&own_blocks)
             .map(|(setup, own)| cell(*setup, own, self.blocks))
             .collect();
+        let mut bounded = cells.iter().filter(|cell| cell.bound.is_some()).peekable();
+        let is_as_expected = bounded.peek().is_some()
+            && bounded.all(|cell| cell.is_as_expected() && !cell.is_untested());
         Ok(GrindingGridReport {
             grid: self.clone(),
             is_complete: ended == Watch::GoOn || progress.runs_done == progress.runs,
-            is_as_expected: cells.iter().all(GrindingCell::is_as_expected),
+            is_as_expected,
             cells,
         })
     }
@@ -238,8 +246,7 @@ impl GrindingGrid {
 fn cell(setup: Setup, own_blocks: &[u64], blocks: u64) -> GrindingCell {
     let own = own_blocks.iter().sum::<u64>();
     let all = own_blocks.len() as u64 * blocks;
-    let pairs: Vec<(f64, f64)> =
-        own_blocks.iter().map(|own| (*own as f64, blocks as f64)).collect();
+    let counts: Vec<Counts> = own_blocks.iter().map(|own| Counts::new(*own, blocks)).collect();
     let share = setup.stake as f64 / STAKE as f64;
     GrindingCell {
         lottery: setup.lottery,
@@ -249,18 +256,9 @@ fn cell(setup: Setup, own_blocks: &[u64], blocks: u64) -> GrindingCell {
         own,
         blocks: all,
         revenue: own as f64 / all.max(1) as f64,
-        interval: interval(&pairs),
+        interval: stats::share(&counts, SIGNIFICANCE),
         bound: (setup.lottery == Lottery::Epoch).then(|| share / (1.0 - share)),
     }
-}
-
-/// The confidence interval of the attacker's share, or 0 to 1 for fewer than two runs.
-fn interval(pairs: &[(f64, f64)]) -> Interval {
-    if pairs.len() < 2 {
-        return Interval { low: 0.0, high: 1.0 };
-    }
-    let Interval { low, high } = ratio(pairs, SIGNIFICANCE);
-    Interval { low: low.max(0.0), high: high.min(1.0) }
 }
 
 /// The number of honest wallets. They share the rest of the stake equally.

@@ -35,7 +35,7 @@ use super::theory::{selfish_revenue, selfish_threshold};
 use super::{GridProgress, SIGNIFICANCE, parallel};
 use crate::Watch;
 use crate::direct_replica::chain;
-use crate::stats::{Interval, ratio};
+use crate::stats::{Counts, Interval, share};
 
 /// The parameters of the simulation: each α is combined with each γ.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -120,7 +120,7 @@ pub struct SelfishMiningGridReport {
     /// the first runs.
     pub is_complete: bool,
     /// Whether all cells agree with the paper's equation 8, at 99 per cent confidence for all of
-    /// them together.
+    /// them together. An untested cell does not agree.
     pub is_as_expected: bool,
 }
 
@@ -187,6 +187,11 @@ impl SelfishMiningCell {
     pub fn is_as_expected(&self) -> bool {
         self.interval_together.contains(self.expected)
     }
+
+    /// Whether the runs are too few or too short to test equation 8.
+    pub fn is_untested(&self) -> bool {
+        self.interval_together.is_too_wide_to_test(self.expected)
+    }
 }
 
 impl SelfishMiningGrid {
@@ -241,7 +246,7 @@ impl SelfishMiningGrid {
             .zip(&mined)
             .map(|(power, mined)| cell(*power, mined, joint_significance))
             .collect();
-        let is_as_expected = cells.iter().all(SelfishMiningCell::is_as_expected);
+        let is_as_expected = cells.iter().all(|cell| cell.is_as_expected() && !cell.is_untested());
         Ok(SelfishMiningGridReport { grid: self.clone(), cells, is_complete, is_as_expected })
     }
 
@@ -282,7 +287,7 @@ fn cell(power: Power, mined: &[Mined], joint_significance: f64) -> SelfishMining
     let sum = |of: fn(&Mined) -> u64| mined.iter().map(of).sum::<u64>();
     let pool_main = sum(|mined| mined.pool_main);
     let others_main = sum(|mined| mined.others_main);
-    let interval_together = interval(mined, joint_significance);
+    let interval_together = interval(power, mined, joint_significance);
     SelfishMiningCell {
         alpha,
         gamma,
@@ -297,7 +302,7 @@ fn cell(power: Power, mined: &[Mined], joint_significance: f64) -> SelfishMining
             pool: sum(|mined| mined.ties.pool),
         },
         revenue: pool_main as f64 / (pool_main + others_main).max(1) as f64,
-        interval: interval(mined, SIGNIFICANCE),
+        interval: interval(power, mined, SIGNIFICANCE),
         interval_together,
         expected: selfish_revenue(alpha, gamma),
         threshold: selfish_threshold(gamma),
@@ -306,15 +311,13 @@ fn cell(power: Power, mined: &[Mined], joint_significance: f64) -> SelfishMining
 }
 
 /// Returns the confidence interval of the pool's share, or 0 to 1 for fewer than two runs.
-fn interval(mined: &[Mined], significance: f64) -> Interval {
-    if mined.len() < 2 {
-        return Interval { low: 0.0, high: 1.0 };
+fn interval(power: Power, mined: &[Mined], significance: f64) -> Interval {
+    // Without hash power, the pool has no chance that further blocks could reveal.
+    if power.pool == 0 && mined.len() >= 2 {
+        return Interval { low: 0.0, high: 0.0 };
     }
-    let pairs: Vec<(f64, f64)> = mined
-        .iter()
-        .map(|mined| (mined.pool_main as f64, (mined.pool_main + mined.others_main) as f64))
-        .collect();
-    ratio(&pairs, significance)
+    let counts = |mined: &Mined| Counts::new(mined.pool_main, mined.pool_main + mined.others_main);
+    share(&mined.iter().map(counts).collect::<Vec<_>>(), significance)
 }
 
 fn gain(revenue: Interval, alpha: f64) -> Gain {

@@ -178,7 +178,7 @@ pub struct StakeAttackGridReport {
     /// The number of cells with enough expected successes to test.
     pub cells_tested: u64,
     /// Whether all tested cells agree with theory, at 99 per cent confidence for all of them
-    /// together.
+    /// together. False if no cell was tested.
     pub is_as_expected: bool,
 }
 
@@ -251,22 +251,23 @@ impl StakeAttackGrid {
             sums
         };
         let (sums, is_complete) = tally::run_cells(&runs, threads, simulate, watch);
-        let cells_tested = plans.iter().filter(|plan| !plan.sample_size.is_untested).count();
-        let joint_significance = SIGNIFICANCE / cells_tested.max(1) as f64;
+        let tests = plans.iter().filter(|plan| !plan.sample_size.is_untested).count();
+        let joint_significance = SIGNIFICANCE / tests.max(1) as f64;
         let cells: Vec<StakeAttackCell> = plans
             .iter()
             .zip(&sums)
             .map(|(plan, sums)| plan.cell(sums, joint_significance))
             .collect();
-        let is_as_expected =
-            cells.iter().filter(|cell| !cell.is_untested).all(StakeAttackCell::is_as_expected);
+        let tested = || cells.iter().filter(|cell| !cell.is_untested);
+        let cells_tested = tested().count() as u64;
+        let is_as_expected = cells_tested > 0 && tested().all(StakeAttackCell::is_as_expected);
         let runs = sums.iter().map(|sums| sums.runs).sum();
         Ok(StakeAttackGridReport {
             grid: self.clone(),
             cells,
             runs,
             is_complete,
-            cells_tested: cells_tested as u64,
+            cells_tested,
             is_as_expected,
         })
     }
@@ -460,11 +461,7 @@ impl CellPlan {
 
     fn cell(&self, sums: &Sums, joint_significance: f64) -> StakeAttackCell {
         let Sums { runs, successes, stakes_lost, paid } = *sums;
-        // Without runs, the probability can be anything from 0 to 1.
-        let interval = |significance| match runs {
-            0 => Interval { low: 0.0, high: 1.0 },
-            runs => probability(successes, runs, significance),
-        };
+        let interval_together = probability(successes, runs, joint_significance);
         StakeAttackCell {
             share: self.attacker as f64 / PARTS as f64,
             confirmations: self.params.confirmations,
@@ -473,10 +470,11 @@ impl CellPlan {
             runs,
             successes,
             success: successes as f64 / runs.max(1) as f64,
-            interval: interval(SIGNIFICANCE),
-            interval_together: interval(joint_significance),
+            interval: probability(successes, runs, SIGNIFICANCE),
+            interval_together,
             expected: self.expected,
-            is_untested: self.sample_size.is_untested,
+            is_untested: self.sample_size.is_untested
+                || interval_together.is_too_wide_to_test(self.expected),
             stakes_lost,
             blocks_paid_mean: paid as f64 / runs.max(1) as f64,
         }

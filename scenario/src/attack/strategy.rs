@@ -201,7 +201,7 @@ pub struct StrategyGridReport {
     /// The number of cells that are compared with theory.
     pub cells_tested: u64,
     /// Whether all tested cells agree with theory, at 99 per cent confidence for all of them
-    /// together.
+    /// together. False if no cell was tested.
     pub is_as_expected: bool,
 }
 
@@ -371,22 +371,23 @@ impl StrategyGrid {
     }
 
     fn report(&self, plans: &[CellPlan], sums: &[Sums], is_complete: bool) -> StrategyGridReport {
-        let tested = plans.iter().filter(|plan| !plan.sample_size.is_untested).count();
-        let joint_significance = SIGNIFICANCE / tested.max(1) as f64;
+        let tests = plans.iter().filter(|plan| !plan.sample_size.is_untested).count();
+        let joint_significance = SIGNIFICANCE / tests.max(1) as f64;
         let cells: Vec<StrategyCell> = plans
             .iter()
             .zip(sums)
             .map(|(plan, sums)| plan.cell(sums, joint_significance))
             .collect();
-        let is_as_expected =
-            cells.iter().filter(|cell| !cell.is_untested).all(StrategyCell::is_as_expected);
+        let tested = || cells.iter().filter(|cell| !cell.is_untested);
+        let cells_tested = tested().count() as u64;
+        let is_as_expected = cells_tested > 0 && tested().all(StrategyCell::is_as_expected);
         let runs = sums.iter().map(|sums| sums.runs).sum();
         StrategyGridReport {
             grid: self.clone(),
             cells,
             runs,
             is_complete,
-            cells_tested: tested as u64,
+            cells_tested,
             is_as_expected,
         }
     }
@@ -461,11 +462,7 @@ impl CellPlan {
         let Sums { runs, delivered, attacker_blocks, ref depths } = *sums;
         let successes: u64 = depths.values().sum();
         let mean = |sum: u64| sum as f64 / runs.max(1) as f64;
-        // Without runs, the probability can be anything from 0 to 1.
-        let interval = |significance| match runs {
-            0 => Interval { low: 0.0, high: 1.0 },
-            runs => probability(successes, runs, significance),
-        };
+        let interval_together = probability(successes, runs, joint_significance);
         let share = params.attacker as f64 / PARTS as f64;
         StrategyCell {
             share,
@@ -477,11 +474,12 @@ impl CellPlan {
             delivered,
             successes,
             success: mean(successes),
-            interval: interval(SIGNIFICANCE),
-            interval_together: interval(joint_significance),
+            interval: probability(successes, runs, SIGNIFICANCE),
+            interval_together,
             expected,
             expected_of_majority: theory::rosenfeld(share, params.confirmations),
-            is_untested: sample_size.is_untested,
+            is_untested: sample_size.is_untested
+                || expected.is_some_and(|it| interval_together.is_too_wide_to_test(it)),
             depths: depths.clone(),
             attacker_blocks_mean: mean(attacker_blocks),
         }

@@ -60,8 +60,8 @@ trait SimulatedAttack: Serialize + Send + 'static {
     /// The attack's name.
     const NAME: &'static str;
 
-    /// Whether all results agree with theory.
-    fn is_as_expected(&self) -> bool;
+    /// Whether no result contradicts theory. That includes a report that tested nothing.
+    fn is_unrefuted(&self) -> bool;
 
     /// Whether all runs have finished.
     fn is_complete(&self) -> bool;
@@ -96,7 +96,7 @@ async fn simulate<R: SimulatedAttack, E: ToString>(
     })??;
     write_plot(args.svg.as_deref(), || report.plot())?;
     // The tests against theory are made for the planned number of runs.
-    let exit = match (report.is_complete(), report.is_as_expected()) {
+    let exit = match (report.is_complete(), report.is_unrefuted()) {
         (false, _) => Exit::Interrupted,
         (true, false) => Exit::Check,
         (true, true) => Exit::Ok,

@@ -69,6 +69,19 @@ fn only_found_blocks_are_paid_and_none_are_stale_without_a_pool() {
 }
 
 #[test]
+fn a_few_blocks_neither_confirm_nor_refute_theory() {
+    for (seed, blocks) in (1..=10).flat_map(|seed| [(seed, 1), (seed, 3)]) {
+        let grid = SelfishMiningGrid { alphas: vec![0.3], runs: 2, blocks, seed, ..small() };
+        let report = run(&grid, 1);
+        assert!(!report.is_as_expected, "{report:#?}");
+        for cell in report.cells {
+            assert!(cell.is_untested() && cell.gain == Gain::Undecided, "{cell:?}");
+            assert!(cell.interval.low >= 0.0 && cell.interval.high <= 1.0, "{cell:?}");
+        }
+    }
+}
+
+#[test]
 fn a_gain_is_reported_only_if_the_whole_interval_lies_on_one_side_of_alpha() {
     let between = Interval { low: 0.2, high: 0.3 };
     assert_eq!(gain(between, 0.31), Gain::Less);

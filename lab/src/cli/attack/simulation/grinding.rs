@@ -3,9 +3,9 @@
 
 use synod_experiment::plot::{Plot, Point, Series};
 use synod_ledger::Lottery;
-use synod_scenario::attack::grinding::{GrindingGrid, GrindingGridReport, SHARE_MAX};
+use synod_scenario::attack::grinding::{GrindingCell, GrindingGrid, GrindingGridReport, SHARE_MAX};
 
-use super::{SimulatedAttack, SimulationArgs, show_interval, simulate};
+use super::{SimulatedAttack, SimulationArgs, show_interval, simulate, verdict};
 use crate::cli::context::Context;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -29,8 +29,8 @@ const fn name(lottery: Lottery) -> &'static str {
 impl SimulatedAttack for GrindingGridReport {
     const NAME: &'static str = "grinding";
 
-    fn is_as_expected(&self) -> bool {
-        self.is_as_expected
+    fn is_unrefuted(&self) -> bool {
+        self.cells.iter().all(GrindingCell::is_as_expected)
     }
 
     fn is_complete(&self) -> bool {
@@ -86,11 +86,8 @@ impl SimulatedAttack for GrindingGridReport {
         let mut table = shell.table(&header);
         // After an interruption, cells without runs are left out.
         for cell in self.cells.iter().filter(|cell| cell.runs > 0) {
-            let verdict = match (cell.bound, cell.is_as_expected()) {
-                (None, _) => "",
-                (Some(_), true) => "as expected",
-                (Some(_), false) => "NOT AS EXPECTED",
-            };
+            let verdict =
+                cell.bound.map_or("", |_| verdict(cell.is_untested(), cell.is_as_expected()));
             table.add_row([
                 name(cell.lottery).to_owned(),
                 cell.variants.to_string(),
@@ -102,8 +99,14 @@ impl SimulatedAttack for GrindingGridReport {
                 verdict.to_owned(),
             ]);
         }
-        let conclusion = match (self.is_complete, self.is_as_expected) {
+        let conclusion = match (self.is_complete, self.is_unrefuted()) {
             (false, _) => "Interrupted before all runs ended.",
+            (true, true) if self.cells.iter().all(|cell| cell.bound.is_none()) => {
+                "Nothing was tested: only a seed for each epoch has a bound."
+            }
+            (true, true) if !self.is_as_expected => {
+                "Undecided: some intervals are too wide for a test. Increase --runs or --blocks."
+            }
             (true, true) => "With a seed for each epoch, the attacker stays within the bound.",
             (true, false) => "With a seed for each epoch, the attacker exceeds the bound.",
         };

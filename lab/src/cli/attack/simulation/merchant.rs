@@ -45,8 +45,8 @@ pub(in crate::cli::attack) async fn merchant(
 impl SimulatedAttack for StrategyGridReport {
     const NAME: &'static str = "double-spend";
 
-    fn is_as_expected(&self) -> bool {
-        self.is_as_expected
+    fn is_unrefuted(&self) -> bool {
+        self.is_as_expected || self.cells_tested == 0
     }
 
     fn is_complete(&self) -> bool {

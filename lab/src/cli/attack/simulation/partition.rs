@@ -39,8 +39,8 @@ pub(in crate::cli::attack) async fn partition(
 impl SimulatedAttack for PartitionGridReport {
     const NAME: &'static str = "double-spend";
 
-    fn is_as_expected(&self) -> bool {
-        self.is_as_expected
+    fn is_unrefuted(&self) -> bool {
+        self.is_as_expected || self.depths_tested == 0
     }
 
     fn is_complete(&self) -> bool {

@@ -3,11 +3,11 @@
 
 use synod_experiment::plot::{Plot, Point, Series};
 use synod_scenario::attack::selfish::{
-    ALPHA_MAX, Gain, SelfishMiningGrid, SelfishMiningGridReport,
+    ALPHA_MAX, Gain, SelfishMiningCell, SelfishMiningGrid, SelfishMiningGridReport,
 };
 use synod_scenario::attack::theory;
 
-use super::{SimulatedAttack, SimulationArgs, show_interval, simulate};
+use super::{SimulatedAttack, SimulationArgs, show_interval, simulate, verdict};
 use crate::cli::context::Context;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -24,8 +24,8 @@ pub(in crate::cli::attack) async fn selfish(
 impl SimulatedAttack for SelfishMiningGridReport {
     const NAME: &'static str = "selfish-mining";
 
-    fn is_as_expected(&self) -> bool {
-        self.is_as_expected
+    fn is_unrefuted(&self) -> bool {
+        self.cells.iter().all(SelfishMiningCell::is_as_expected)
     }
 
     fn is_complete(&self) -> bool {
@@ -55,7 +55,6 @@ fn text(shell: Shell, report: &SelfishMiningGridReport) -> String {
     ]);
     // After an interruption, cells without runs are left out.
     for cell in report.cells.iter().filter(|cell| cell.runs > 0) {
-        let verdict = if cell.is_as_expected() { "as expected" } else { "NOT AS EXPECTED" };
         let profitable = match cell.gain {
             Gain::Less => "no",
             Gain::More => "yes",
@@ -68,13 +67,16 @@ fn text(shell: Shell, report: &SelfishMiningGridReport) -> String {
             format_number(cell.revenue),
             show_interval(&cell.interval),
             format_number(cell.expected),
-            verdict.to_owned(),
+            verdict(cell.is_untested(), cell.is_as_expected()).to_owned(),
             profitable.to_owned(),
             format_number(cell.threshold),
         ]);
     }
-    let conclusion = match (report.is_complete, report.is_as_expected) {
+    let conclusion = match (report.is_complete, report.is_unrefuted()) {
         (false, _) => "Interrupted before all runs ended.",
+        (true, true) if report.cells.iter().any(SelfishMiningCell::is_untested) => {
+            "Undecided: some intervals are too wide for a test. Increase --runs or --blocks."
+        }
         (true, true) => {
             "All cells agree with equation 8 of Eyal and Sirer 2014 (joint confidence level 99 %)."
         }
