@@ -75,6 +75,8 @@ mod selfish;
 mod signals;
 #[path = "system/sim.rs"]
 mod sim;
+#[path = "system/statistics.rs"]
+mod statistics;
 #[path = "system/strained_overlays.rs"]
 mod strained_overlays;
 #[path = "system/supervisor.rs"]

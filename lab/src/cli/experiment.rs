@@ -235,7 +235,8 @@ Example:
 
 A t-test compares each metric of each cell that both folders contain: paired if both were
 simulated with the same seeds, otherwise Welch's. Holm's procedure limits the probability of any
-false positive among all tests to --doubt.")]
+false positive among all tests to --doubt. Whatever cannot be compared is named: failed and missing
+runs, cells that one folder lacks, metrics that the newer runs lack, and single runs that differ.")]
 pub(super) struct DiffArgs {
     /// The folder with the older results
     #[arg(value_name = "BEFORE")]
@@ -246,7 +247,7 @@ pub(super) struct DiffArgs {
     /// The significance level: the highest probability of a false positive, from 0 to 1
     #[arg(long, value_name = "P", default_value_t = 0.05, value_parser = crate::units::share)]
     doubt: f64,
-    /// Exit with code 5 if a metric changed significantly
+    /// Exit with code 5 if a metric changed significantly, or if anything could not be compared
     #[arg(long)]
     check: bool,
 }
@@ -486,5 +487,5 @@ pub(super) fn diff(context: &Context, args: &DiffArgs) -> Result<Exit, CommandEr
     let after = read(&args.after)?;
     let difference = diff::compare(&before, &after, args.doubt);
     context.shell.result(&difference, || changes_text(context.shell, &difference));
-    Ok(if args.check && !difference.changes.is_empty() { Exit::Check } else { Exit::Ok })
+    Ok(if args.check && !difference.passes() { Exit::Check } else { Exit::Ok })
 }
