@@ -20,12 +20,14 @@ use synod_experiment::pool::{RunShare, planned_runs};
 use synod_experiment::precision::Precision;
 use synod_experiment::presets::{self, Preset};
 use synod_experiment::summary::Platform;
-use synod_experiment::{Experiment, ExperimentError, memory, page, run_label, write_results};
+use synod_experiment::{
+    Experiment, ExperimentError, escape, memory, page, run_label, write_results,
+};
 use synod_machine::text::decode;
 use synod_scenario::input;
 
 use self::execution::{Execution, run_all, run_part};
-use self::text::{ExperimentResults, changes_text, results_text};
+use self::text::{ExperimentResults, changes_text, results_text, warn_of_letters};
 use super::COMMIT;
 use super::context::Context;
 use super::signals::until_stopped;
@@ -453,6 +455,7 @@ pub(super) fn report(context: &Context, args: &ReportArgs) -> Result<Exit, Comma
                 .map_err(to_error)?;
         }
         let summary = write_results(&folder, &cells).map_err(to_error)?;
+        warn_of_letters(&summary);
         summaries.push((run_label(&folder), summary.clone()));
         let planned = planned_runs(&experiment, &cells, &folder).map_err(to_error)?;
         let interrupted = !planned.iter().all(|(cell, seed)| folder.has_ended(cell, *seed));
@@ -471,7 +474,8 @@ pub(super) fn report(context: &Context, args: &ReportArgs) -> Result<Exit, Comma
     }
     if let Some(out) = &args.out {
         fs::write(out, page(&summaries)).map_err(|error| CommandError::io(out, error))?;
-        context.shell.print_text(&format!("combined page: {}", out.display()));
+        let out = out.to_string_lossy();
+        context.shell.print_text(&format!("combined page: {}", escape::line(&out)));
     }
     Ok(Exit::Ok)
 }
