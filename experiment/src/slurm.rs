@@ -216,6 +216,7 @@ impl SlurmCluster {
         let mut last_query = Instant::now();
         let mut last_answer = Instant::now();
         let mut ended_at: Option<Instant> = None;
+        let mut is_first_look = true;
         loop {
             let mut still_pending = Vec::new();
             folder.refresh();
@@ -224,12 +225,17 @@ impl SlurmCluster {
                     Some(outcome) => {
                         progress.done += 1;
                         progress.failed += usize::from(matches!(outcome, RunOutcome::Failed(_)));
-                        progress.last = Some((cell.values.clone(), seed));
+                        // Runs that had ended before say nothing about the time that is left.
+                        if !is_first_look {
+                            let last = Some((cell.values.clone(), seed));
+                            report(&Progress { last, ..progress.clone() });
+                        }
                     }
                     None => still_pending.push((index, (cell, seed))),
                 }
             }
             pending = still_pending;
+            is_first_look = false;
             report(&progress);
             if ended_at.is_some_and(|at| {
                 pending.is_empty() || at.elapsed() >= self.poll_times.file_delay_max

@@ -2,6 +2,7 @@
 //! compare their results.
 
 mod execution;
+mod progress;
 mod recordings;
 mod text;
 

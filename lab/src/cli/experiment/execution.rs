@@ -2,17 +2,17 @@
 
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use indicatif::ProgressBar;
 use serde::Serialize;
 use synod_experiment::folder::{ExperimentFolder, now};
-use synod_experiment::pool::{self, PlannedRun, Progress, RunShare};
+use synod_experiment::pool::{self, PlannedRun, RunShare};
 use synod_experiment::record::{self, Runner, SimulationRunner};
 use synod_experiment::slurm::{PollTimes, SlurmCluster, SlurmJob};
 use synod_experiment::summary::{Platform, RunFailure};
-use synod_experiment::{Experiment, ExperimentError, effort, escape, write_results};
+use synod_experiment::{Experiment, ExperimentError, write_results};
 
+use super::progress::ExperimentProgress;
 use super::recordings::record_runs;
 use super::text::{ExperimentResults, results_text, warn_of_letters};
 use super::{GridArgs, RunLocation, StoredExperiment};
@@ -24,7 +24,6 @@ use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::quote::{quote, quote_path};
 use crate::shell::{Shell, path_text};
-use crate::units::format_duration;
 use synod_localnet::measure::RealPeers;
 
 /// How the runs are executed.
@@ -123,7 +122,7 @@ pub(super) fn run_all(
         resume_command: execution.resume_command(folder),
         summary,
     };
-    shell.result(&results, || results_text(shell, &results));
+    shell.result(&results, || format!("\n{}", results_text(shell, &results)));
     Ok(match (is_complete, failed) {
         (false, _) => Exit::Interrupted,
         (true, 0) => Exit::Ok,
@@ -201,27 +200,12 @@ fn run_stage(
         return Err(CommandError::Usage { message });
     }
     let _lock = folder.lock().map_err(to_error)?;
-    let runner = execution.runner();
-    let remaining = runs.iter().filter(|(cell, seed)| !folder.has_ended(cell, *seed));
-    let times: Vec<Duration> =
-        remaining.map(|(cell, _)| effort::of_run(experiment, cell, runner.place())).collect();
-    let jobs = execution.jobs.min(runner.jobs_max()).min(times.len());
+    let remaining = runs.iter().filter(|(cell, seed)| !folder.has_ended(cell, *seed)).count();
+    let jobs = execution.jobs.min(execution.runner().jobs_max()).min(remaining);
     if jobs > 0 {
-        let time = rough(times.iter().sum::<Duration>() / jobs as u32);
-        shell.print_text(&format!("{} runs, {jobs} at a time, will take {time}\n", times.len()));
+        shell.print_text(&format!("{remaining} runs, {jobs} at a time"));
     }
     run_here(shell, experiment, runs, folder, execution, stop).map_err(to_error)
-}
-
-/// An estimated time, without the digits that it cannot have.
-fn rough(time: Duration) -> String {
-    match time.as_secs() {
-        0..45 => "less than a minute".to_owned(),
-        45..90 => "about a minute".to_owned(),
-        secs @ 90..5_400 => format!("about {} minutes", (secs + 30) / 60),
-        secs @ 5_400..172_800 => format!("about {} hours", (secs + 1_800) / 3_600),
-        secs => format!("about {} days", secs / 86_400),
-    }
 }
 
 /// Executes one part of the runs. It writes no combined results, because other processes execute
@@ -288,7 +272,7 @@ fn run_here(
     stop: &AtomicBool,
 ) -> Result<bool, ExperimentError> {
     silence_panics();
-    let mut bar = ExperimentProgress::new(shell, runs.len());
+    let mut bar = ExperimentProgress::new(shell, folder, execution.runner().place(), runs);
     let is_complete = pool::run(
         experiment,
         runs,
@@ -297,7 +281,7 @@ fn run_here(
         stop,
         |progress| bar.show(progress),
     );
-    bar.bar.finish_and_clear();
+    bar.finish();
     is_complete
 }
 
@@ -337,9 +321,9 @@ fn submit_and_follow(
         "following Slurm job {}; Ctrl-C leaves it running, `scancel{cluster_option} {}` stops it",
         job.id, job.id
     ));
-    let mut bar = ExperimentProgress::new(shell, runs.len());
+    let mut bar = ExperimentProgress::new(shell, folder, platform, runs);
     let is_complete = slurm.follow(&job, runs, folder, stop, |progress| bar.show(progress));
-    bar.bar.finish_and_clear();
+    bar.finish();
     is_complete
 }
 
@@ -351,43 +335,6 @@ struct PartResults {
     interrupted: bool,
     runs: usize,
     failures: Vec<RunFailure>,
-}
-
-/// A progress bar with an estimate of the remaining time.
-struct ExperimentProgress {
-    bar: ProgressBar,
-    start: Instant,
-    /// The number of runs that were done at the start. `None` before the first progress report.
-    done_at_start: Option<usize>,
-}
-
-impl ExperimentProgress {
-    fn new(shell: Shell, runs: usize) -> Self {
-        Self { bar: shell.bar(runs as u64), start: Instant::now(), done_at_start: None }
-    }
-
-    fn show(&mut self, progress: &Progress) {
-        let done_at_start = *self.done_at_start.get_or_insert(progress.done);
-        self.bar.set_position(progress.done as u64);
-        let done = progress.done - done_at_start;
-        let pending = progress.total - progress.done;
-        let last = progress
-            .last
-            .as_ref()
-            .map(|(cell, seed)| format!("{} seed {seed}", escape::line(&cell.join(" "))))
-            .unwrap_or_default();
-        // A rough estimate, because runs differ in length.
-        let left = (done > 0).then(|| self.start.elapsed().mul_f64(pending as f64 / done as f64));
-        let left = left.map_or_else(String::new, |left| {
-            format!("about {} left, ", format_duration(whole_seconds(left)))
-        });
-        self.bar.set_message(format!("{left}{} failed  {last}", progress.failed));
-    }
-}
-
-/// Rounds down to whole seconds, which are precise enough for an estimate.
-const fn whole_seconds(span: Duration) -> Duration {
-    Duration::from_secs(span.as_secs())
 }
 
 /// How long a part waits for another process that has locked the folder: longer than it takes to
