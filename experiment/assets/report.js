@@ -6,6 +6,10 @@
   const RUN = -1;
   // The most lines that can be told apart.
   const LINES_MAX = 48;
+  // The most lines on top of one that widen it.
+  const COVERS_MAX = 3;
+  // The vertical axis begins as a logarithmic one if the values differ by more than this factor.
+  const LOG_RATIO_MIN = 20;
   const COLORS = 8;
   const SHAPES = 3;
   const DASHES = [[], [7, 4], [2, 3], [10, 3, 2, 3]];
@@ -187,7 +191,9 @@
     const along = chooser(form, "Horizontal axis", alongs);
     along.value = String(Math.max(axes.findIndex((axis) => axis.isNumeric), axes.length > 0 ? 0 : RUN));
     const logX = switcher(form, "logarithmic horizontal axis", false);
-    const logY = switcher(form, "logarithmic vertical axis", false);
+    const firstMeans = points.map((point) => point.figures[metrics[metric.value].name]?.mean).filter((mean) => mean != null);
+    const [least, most] = [Math.min, Math.max].map((pick) => firstMeans.reduce((one, other) => pick(one, other), firstMeans[0]));
+    const logY = switcher(form, "logarithmic vertical axis", least > 0 && most > LOG_RATIO_MIN * least);
     const fromZero = switcher(form, "vertical axis from zero", true);
     form.addEventListener("submit", (event) => event.preventDefault());
     form.addEventListener("change", draw);
@@ -285,12 +291,18 @@
     const show = (value) => (value == null ? "" : String(Number(value.toPrecision(5))).replaceAll("-", "−"));
     // If there are more combinations than colours, the points also differ in shape.
     const shapeOf = (line) => Math.floor(line.combination / COLORS) % SHAPES;
+    // A line is wider for each later one that runs on top of it, so that it shows on both sides of them.
+    const [bottom, top] = heights(lines.all, isAbove, how);
+    const position = (value) => (how.isLogY ? Math.log(value / bottom) / Math.log(top / bottom) : (value - bottom) / (top - bottom));
+    const isNear = (one, other) => isAbove(one?.mean) && isAbove(other?.mean) && Math.abs(position(one.mean) - position(other.mean)) * HEIGHT_PX < 2;
+    const covers = (one, other) => one.figures.filter((figure, index) => isNear(figure, other.figures[index])).length > 1;
+    const widthOf = (line) => 1.5 + 2.5 * Math.min(COVERS_MAX, lines.all.slice(lines.all.indexOf(line) + 1).filter((later) => covers(later, line)).length);
     const series = lines.all.map((line) => ({
       label: line.label,
       class: `shape-${shapeOf(line)}`,
       stroke: colorOf(line),
       dash: dashOf(line),
-      width: 1.5,
+      width: widthOf(line),
       spanGaps: true,
       points: { show: false },
       // Points of categories are not connected.
@@ -369,7 +381,7 @@
     return [how.isFromZero && floor === 0 ? 0 : floor - room, ceiling + room];
   }
 
-  // Draws the points and their confidence intervals. Points of the same category are placed side by side.
+  // Draws the points and their confidence intervals. Points at the same position are placed side by side, so that none hides another.
   function drawIntervals(plot, lines, how, { isAbove, colorOf, fillOf, shapeOf }) {
     const { ctx, bbox } = plot;
     const ratio = window.devicePixelRatio || 1;
@@ -378,7 +390,7 @@
     ctx.beginPath();
     ctx.rect(bbox.left - 4 * ratio, bbox.top - 4 * ratio, bbox.width + 8 * ratio, bbox.height + 8 * ratio);
     ctx.clip();
-    const step = how.isNumeric ? 0 : Math.min(14 * ratio, (0.7 * bbox.width) / lines.xs.length / lines.all.length);
+    const step = Math.min((how.isNumeric ? 5 : 14) * ratio, (how.isNumeric ? 40 * ratio : Infinity) / lines.all.length, (0.7 * bbox.width) / lines.xs.length / lines.all.length);
     lines.all.forEach((line, number) => {
       if (!plot.series[number + 1].show) return;
       ctx.strokeStyle = colorOf(line);

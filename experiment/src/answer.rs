@@ -1,7 +1,9 @@
 //! The result of an experiment in words: who wins, when and by how much, and what was assumed.
 
 mod assumptions;
+mod conditions;
 mod contest;
+mod opening;
 mod thresholds;
 
 use std::collections::BTreeMap;
@@ -10,6 +12,8 @@ use serde::{Deserialize, Serialize};
 
 use self::assumptions::Topic;
 use self::contest::Contest;
+use self::opening::ContestOpening;
+pub use self::opening::{Opening, Ranking};
 use crate::Experiment;
 use crate::attack::{AttackKind, confirmations_needed};
 use crate::folder::{MODELS, Results};
@@ -22,6 +26,9 @@ use crate::words::{self, capitalised, title};
 /// What an experiment has shown.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Answer {
+    /// The answer in short.
+    #[serde(default)]
+    pub opening: Opening,
     /// The axis whose values compete.
     pub compared: Option<String>,
     /// The metrics that the experiment is about.
@@ -116,8 +123,8 @@ pub(crate) fn answer(
     let compared = compared_axis(summary, experiment);
     let reference = reference(summary, compared);
     let contest = compared.map(|axis| Contest::new(summary, axis, &headline, runs));
-    let mut verdict = attack_advice(cells);
-    verdict.extend(thresholds::crossings(summary, &experiment.thresholds));
+    let mut verdict = thresholds::crossings(summary, &experiment.thresholds);
+    verdict.extend(attack_advice(cells));
     match &contest {
         Some(contest) => {
             verdict.extend(headline.iter().filter_map(|metric| contest.verdict(metric, &reference)))
@@ -127,20 +134,29 @@ pub(crate) fn answer(
         }
         None => {}
     }
-    let mut notes = cautions(summary, experiment, cells, &headline);
-    notes
-        .extend(headline.iter().filter_map(|metric| growth(summary, metric, &reference, compared)));
+    let mut cautions = cautions(summary, experiment, cells, &headline);
     let mut assumptions = assumptions::of(summary, experiment, cells);
     if manifest.origin.models != MODELS {
-        notes.push(
+        cautions.push(
             "Another release began these runs, with other models of lines, energy and searches."
                 .to_owned(),
         );
         assumptions.retain(|(topic, _)| !matches!(topic, Topic::Churn | Topic::Overlays));
     }
+    let growths =
+        headline.iter().filter_map(|metric| growth(summary, metric, &reference, compared));
+    let notes = cautions.iter().cloned().chain(growths).collect();
+    let of_contest = contest.as_ref().zip(compared).and_then(|(contest, axis)| {
+        let lookup = Lookup::new(summary);
+        ContestOpening { summary, contest, lookup, axis, reference: &reference }
+            .tell(&headline, experiment, cells)
+    });
+    let opening =
+        of_contest.unwrap_or_else(|| opening::of_findings(summary, experiment, cells, &verdict));
     let command = Some(manifest.origin.command.clone()).filter(|command| !command.is_empty());
     let real = if summary.place == crate::summary::Platform::Real { " --real" } else { "" };
     Answer {
+        opening: Opening { cautions, ..opening },
         compared: compared.map(|axis| summary.axes[axis].name.clone()),
         plots: plots(summary, experiment, &headline, compared),
         headline: headline.iter().map(|metric| metric.name.clone()).collect(),
@@ -243,8 +259,8 @@ fn range(summary: &Summary, metric: &Metric) -> Option<String> {
     Some(format!("{title}: from {low} to {high}."))
 }
 
-/// What limits the result: loads that were not carried, floods that ended early, intervals that
-/// stayed wide.
+/// What limits the result: runs that failed, loads that were not carried, floods that ended early,
+/// intervals that stayed wide.
 fn cautions(
     summary: &Summary,
     experiment: &Experiment,
@@ -280,6 +296,8 @@ fn cautions(
         && headline.iter().any(|metric| metric.name == "joules_per_payment");
     let [(_, _, hash_rate, _), ..] = experiment.energy.assumptions();
     let notes = [
+        place_of(&|at| summary.cells[at].failed > 0)
+            .map(|place| format!("Runs failed{place}. The figures leave them out.")),
         place_of(&is_short)
             .map(|place| format!("Runs are missing{place}; `synod run --resume` adds them.")),
         is_mined
@@ -336,6 +354,8 @@ fn growth(
         } else {
             String::new()
         };
+        let rival =
+            rival.zip(compared).map(|(rival, axis)| words::rivals(&summary.axes[axis], &[rival]));
         let rival = rival.map(|rival| format!(" for {rival}")).unwrap_or_default();
         // Adding 0 turns a rounded −0 into 0.
         let exponent = (growth.exponent * 100.0).round() / 100.0 + 0.0;

@@ -4,6 +4,7 @@
 
 mod answer;
 mod grid;
+mod opening;
 mod text;
 
 #[cfg(test)]
@@ -92,7 +93,7 @@ impl Page<'_> {
             "<section aria-labelledby=\"runs-title\">\n<h2 id=\"runs-title\">All figures</h2>\n",
         );
         let headings =
-            ["Run", "Experiment", "Peers", "Cells", "Repetitions", "Completed runs", "Failed runs"];
+            ["Run", "Experiment", "Where", "Cells", "Repetitions", "Completed runs", "Failed runs"];
         open_table(html, "runs", &headings.map(|heading| th(heading, "")).concat());
         for (label, summary) in self.executions {
             let place = match summary.place {

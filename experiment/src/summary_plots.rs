@@ -9,40 +9,18 @@ use crate::words::{self, PAYMENTS_PER_SECOND, capitalised, title};
 /// The plots that carry the result. Each has a line for each rival, and holds the other axes at the
 /// reference.
 pub(crate) fn figures(summary: &Summary) -> Vec<Plot> {
-    let index_of = |name: &String| summary.axes.iter().position(|axis| axis.name == *name);
-    let compared = summary.answer.compared.as_ref().and_then(index_of);
     let figure = |(metric, along): &(String, String)| {
-        let metric = summary.metric(metric)?;
-        let along = index_of(along)?;
-        let mut fixed = summary.varied_axes();
-        fixed.retain(|axis| *axis != along);
-        let lines = compared.filter(|axis| *axis != along).or(fixed.first().copied());
-        fixed.retain(|axis| Some(*axis) != lines);
-        let place = words::place(&summary.axes, &summary.answer.reference, &fixed);
-        let plot = by_axis(
-            summary,
-            metric,
-            along,
-            &cells_at_reference(summary, &fixed),
-            &Vec::from_iter(lines),
-        );
-        Some(Plot {
-            title: if place.is_empty() {
-                plot.title.clone()
-            } else {
-                format!("{}, with {place}", plot.title)
-            },
-            ..plot
-        })
+        Some(at_reference(summary, summary.metric(metric)?, axis_index(summary, along)?))
     };
-    knee_plot(summary, compared)
+    knee_plot(summary, compared_axis(summary))
         .into_iter()
         .chain(summary.answer.plots.iter().filter_map(figure))
         .collect()
 }
 
 /// The file name and the plot of each metric along each numeric axis, with a line for each
-/// combination of labels on the other axes. `show` names the metrics to plot; if it is empty, all
+/// combination of labels on the other axes. If these lines would hide each other, the plot is like
+/// one of the [`figures`] instead. `show` names the metrics to plot; if it is empty, all
 /// are plotted.
 pub(crate) fn all(summary: &Summary, show: &[String]) -> Vec<(String, Plot)> {
     let mut plots = Vec::new();
@@ -52,14 +30,42 @@ pub(crate) fn all(summary: &Summary, show: &[String]) -> Vec<(String, Plot)> {
     {
         let others: Vec<usize> =
             summary.varied_axes().into_iter().filter(|axis| *axis != along).collect();
+        let lines: usize = others.iter().map(|axis| summary.axes[*axis].values.len()).product();
         for metric in
             summary.metrics.iter().filter(|metric| show.is_empty() || show.contains(&metric.name))
         {
             let name = format!("{}-by-{}.svg", metric.name, summary.axes[along].name);
-            plots.push((name, by_axis(summary, metric, along, &cells, &others)));
+            let plot = match lines > LINES_MAX {
+                true => at_reference(summary, metric, along),
+                false => by_axis(summary, metric, along, &cells, &others),
+            };
+            plots.push((name, plot));
         }
     }
     plots
+}
+
+fn axis_index(summary: &Summary, name: &str) -> Option<usize> {
+    summary.axes.iter().position(|axis| axis.name == name)
+}
+
+fn compared_axis(summary: &Summary) -> Option<usize> {
+    axis_index(summary, summary.answer.compared.as_ref()?)
+}
+
+/// A metric along an axis, with a line for each rival, and the other axes at the reference.
+fn at_reference(summary: &Summary, metric: &Metric, along: usize) -> Plot {
+    let mut fixed = summary.varied_axes();
+    fixed.retain(|axis| *axis != along);
+    let lines = compared_axis(summary).filter(|axis| *axis != along).or(fixed.first().copied());
+    fixed.retain(|axis| Some(*axis) != lines);
+    let cells = cells_at_reference(summary, &fixed);
+    let mut plot = by_axis(summary, metric, along, &cells, &Vec::from_iter(lines));
+    let place = words::place(&summary.axes, &summary.answer.reference, &fixed);
+    if !place.is_empty() {
+        plot.title += &format!(", with {place}");
+    }
+    plot
 }
 
 fn cells_at_reference<'a>(summary: &'a Summary, axes: &[usize]) -> Vec<&'a CellSummary> {
@@ -211,6 +217,8 @@ const THEORIES: [(&str, &str); 2] = [
     ("client_latency_mean", "latency_theory"),
     ("messages_to_decide", "messages_to_decide_theory"),
 ];
+/// A plot has this many colours.
+const LINES_MAX: usize = 7;
 /// The values of an axis with this ratio usually grow by factors, as 4, 8 and 16 do.
 const LOG_X_RATIO_MIN: f64 = 4.0;
 /// The vertical axis is logarithmic if the values differ by more than this factor.

@@ -5,10 +5,12 @@ use std::fmt::Write as _;
 
 use serde_json::{Value, json};
 
+use crate::answer::Opening;
 use crate::config::AxisConfig;
-use crate::escape;
 use crate::folder::Results;
+use crate::outputs::figure_file;
 use crate::summary::{Estimate, Metric, Platform, Summary};
+use crate::{escape, summary_plots, words};
 
 /// The metrics of all runs as CSV, one line per run: its labels on the axes, its seed, and its
 /// metrics. A metric that the run does not have is empty.
@@ -43,6 +45,7 @@ pub fn json_lines(results: &Results) -> String {
             "cell": cell,
             "values": values,
             "seed": record.seed,
+            "digest": record.digest,
             "figures": record.figures,
             "sent": record.sent,
         });
@@ -125,20 +128,19 @@ pub fn costs(results: &Results) -> String {
     csv(header.collect(), rows)
 }
 
-/// A summary in Markdown: the metrics of each cell, what they measure, their growth, and the failed
-/// runs. `show` names the metrics to include; if it is empty, all are included.
+/// A summary in Markdown: the answer, the metrics of each cell, what they measure, their growth,
+/// and the failed runs. `show` names the metrics to include; if it is empty, all are included.
 pub fn markdown(summary: &Summary, show: &[String]) -> String {
     let mut text = format!("# {}\n\n", escape::markdown(&summary.name));
     let mut add = |line: &str| writeln!(text, "{line}").expect(WRITE_TO_STRING);
     if !summary.about.is_empty() {
         add(&format!("{}\n", escape::markdown(&summary.about)));
     }
-    summary
-        .answer
-        .verdict
-        .iter()
-        .chain(&summary.answer.notes)
-        .for_each(|paragraph| add(&format!("{}\n", escape::markdown(paragraph))));
+    opening(summary).iter().for_each(|block| add(&format!("{block}\n")));
+    add("## Details\n");
+    for paragraph in summary.answer.details() {
+        add(&format!("{}\n", escape::markdown(&paragraph)));
+    }
     let place = match summary.place {
         Platform::Real => "with real processes on one computer",
         Platform::Simulated => "in the simulator",
@@ -216,6 +218,37 @@ pub fn markdown(summary: &Summary, show: &[String]) -> String {
         }
     }
     text
+}
+
+/// The blocks of Markdown that a summary opens with: three sentences, and their figures.
+fn opening(summary: &Summary) -> Vec<String> {
+    let opening = &summary.answer.opening;
+    let mut blocks: Vec<String> = opening.sentences.iter().map(|it| escape::markdown(it)).collect();
+    let mut caption = escape::markdown(&opening.conditions);
+    if let Some(axis) = summary.answer.compared.as_ref().filter(|_| !opening.rankings.is_empty()) {
+        let metrics = opening.rankings.iter().filter_map(|it| summary.metric(&it.metric));
+        let header = [axis.clone()].into_iter().chain(metrics.map(words::title));
+        let header: Vec<String> = header.map(|name| escape::markdown(&name)).collect();
+        let mut lines =
+            vec![row(header), format!("| --- |{}", " ---: |".repeat(opening.rankings.len()))];
+        for (rival, figures) in opening.rows(summary) {
+            let figures = figures.iter().map(|(text, is_ahead)| match is_ahead {
+                true => format!("**{}**", escape::markdown(text)),
+                false => escape::markdown(text),
+            });
+            lines.push(row([escape::markdown(rival)].into_iter().chain(figures).collect()));
+        }
+        blocks.push(lines.join("\n"));
+        if opening.rankings.iter().any(|ranking| ranking.ahead > 0) {
+            caption += &format!(" Bold: {}.", Opening::AHEAD);
+        }
+    }
+    blocks.push(caption);
+    blocks.extend(opening.cautions.iter().map(|caution| escape::markdown(caution)));
+    if let Some(plot) = summary_plots::figures(summary).first() {
+        blocks.push(format!("![{}]({})", escape::markdown(&plot.title), figure_file(0, "svg")));
+    }
+    blocks
 }
 
 /// The name and unit of a metric in Markdown.

@@ -5,6 +5,7 @@ mod clusters;
 mod diffs;
 mod edits;
 mod grids;
+mod openings;
 mod runs;
 mod verdicts;
 

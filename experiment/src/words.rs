@@ -1,6 +1,6 @@
 //! Metrics, quantities and parts of a grid in words.
 
-use crate::summary::{Axis, Estimate, Metric};
+use crate::summary::{Axis, Estimate, Metric, number_with_unit};
 
 /// What people call a metric.
 pub fn title(metric: &Metric) -> String {
@@ -157,15 +157,58 @@ pub fn capitalised(text: &str) -> String {
 
 /// Some labels of an axis: `4 or 8 peers`, `5 payments/s`, `network lan`.
 pub(crate) fn setting<T: AsRef<str>>(axis: &Axis, labels: &[T]) -> String {
-    let plain = |label: &T| label.as_ref().strip_suffix(".0").unwrap_or(label.as_ref()).to_owned();
-    let labels = list(&labels.iter().map(plain).collect::<Vec<_>>(), "or");
+    let labels = list(&labels.iter().map(|it| plain(it.as_ref())).collect::<Vec<_>>(), "or");
     match (axis.name.as_str(), axis.unit.as_str()) {
-        (_, PAYMENTS_PER_SECOND) if labels == "1" => "1 payment/s".to_owned(),
-        (_, PAYMENTS_PER_SECOND) => format!("{labels} {PAYMENTS_PER_SECOND}"),
+        (_, PAYMENTS_PER_SECOND) => payments_per_second(&labels),
+        (name, _) if labels == "none" => format!("no {}", name.replace('-', " ")),
         ("confirmations" | "peers" | "replicas", _) => format!("{labels} {}", axis.name),
         ("engine" | "gossip" | "mode", _) => labels,
         (name, _) => format!("{} {labels}", name.replace('-', " ")),
     }
+}
+
+/// All labels of an axis, in short: `4 to 16 peers`, `network lan or wan`.
+pub(crate) fn span(axis: &Axis) -> String {
+    let numbers = axis.numbers().unwrap_or_default();
+    let mut labels: Vec<(&String, f64)> = axis.values.iter().zip(numbers).collect();
+    labels.sort_by(|one, other| one.1.total_cmp(&other.1));
+    match &labels[..] {
+        [(least, _), .., (most, _)] => setting(axis, &[format!("{} to {most}", plain(least))]),
+        _ if axis.values.len() <= LABELS_NAMED_MAX => setting(axis, &axis.values),
+        _ => format!("{} values of {}", axis.values.len(), axis.name.replace('-', " ")),
+    }
+}
+
+/// A longer list of labels is counted instead.
+const LABELS_NAMED_MAX: usize = 4;
+
+/// Labels of the compared axis as the subject of a sentence: `pow and pos`. A label that would be
+/// misread alone comes with its axis: `churn "none"`, `4 peers`.
+pub(crate) fn rivals<T: AsRef<str>>(axis: &Axis, labels: &[T]) -> String {
+    let name = |label: &T| match label.as_ref() {
+        label if NO_NAMES.contains(&&*label.to_lowercase()) => {
+            format!("{} \"{label}\"", axis.name.replace('-', " "))
+        }
+        label if number_with_unit(label).is_some() => setting(axis, &[label]),
+        label => label.to_owned(),
+    };
+    list(&labels.iter().map(name).collect::<Vec<_>>(), "and")
+}
+
+/// Labels that do not read as names.
+const NO_NAMES: [&str; 13] = [
+    "all", "any", "both", "false", "neither", "no", "none", "nothing", "off", "on", "one", "true",
+    "yes",
+];
+
+/// A load: `5 payments/s`.
+pub(crate) fn payments_per_second(rate: &str) -> String {
+    if rate == "1" { "1 payment/s".to_owned() } else { format!("{rate} {PAYMENTS_PER_SECOND}") }
+}
+
+/// A label without the decimal that marks a whole number as a float.
+fn plain(label: &str) -> &str {
+    label.strip_suffix(".0").unwrap_or(label)
 }
 
 /// The unit of an axis of loads.

@@ -92,6 +92,8 @@ fn any_value_runs_and_the_terminal_answers_within_80_columns() {
             && said.contains("network lan, world"),
         "{said}"
     );
+    let opening = said.find("With 10 simulated peers and 3 payments/s, ");
+    assert!(opening.is_some() && opening < said.find("ENGINE"), "{said}");
     let page = fs::read_to_string(folder.path().join("runs/consensus/latest/report.html"))
         .expect("a report");
     assert!(

@@ -2,11 +2,13 @@
 
 use std::fmt;
 
+use serde_json::Value;
 use synod_consensus::engine::Faults;
 use synod_scenario::Scenario;
 use synod_scenario::config::{Arrivals, EngineConfig, GossipConfig, Relay};
 use synod_sim::model::{Distribution, Links, Processor, Rate, Span, Topology};
 
+use super::conditions;
 use crate::Experiment;
 use crate::attack::{AttackConfig, AttackKind};
 use crate::grid::{GridCell, Window, Workload};
@@ -23,6 +25,7 @@ pub(super) enum Topic {
     Churn,
     Computers,
     Consensus,
+    Costs,
     Energy,
     Faults,
     Floods,
@@ -30,6 +33,7 @@ pub(super) enum Topic {
     Load,
     Measured,
     Overlays,
+    Peers,
     Places,
     Searches,
     Statistics,
@@ -73,8 +77,10 @@ pub(super) fn of(summary: &Summary, experiment: &Experiment, cells: &[GridCell])
             words::group(&summary.axes, &texts).into_iter().map(sentence).collect();
         (topic, sentences.join("\n"))
     };
-
-    by_topic.into_iter().map(describe).chain(of_experiment(summary, experiment)).collect()
+    let peers = conditions::peers(summary, &Vec::from_iter(cells));
+    let peers = peers.map(|peers| (Topic::Peers, format!("{peers}.")));
+    let of_cells = by_topic.into_iter().map(describe);
+    peers.into_iter().chain(of_cells).chain(of_experiment(summary, experiment)).collect()
 }
 
 fn of_experiment(summary: &Summary, experiment: &Experiment) -> Topics {
@@ -101,6 +107,18 @@ fn of_experiment(summary: &Summary, experiment: &Experiment) -> Topics {
             ),
         ));
     }
+    let costs = match summary.place {
+        Platform::Real => {
+            "costs.csv has the duration of each run, and the processor time of the peers' \
+             processes on this computer."
+        }
+        Platform::Simulated => {
+            "costs.csv has the processor time of the simulator itself, and the energy of that \
+             time. It says what a run cost the computer that simulated it, not what the protocol \
+             costs. The metrics say that."
+        }
+    };
+    topics.push((Topic::Costs, costs.to_owned()));
     let place = match summary.place {
         Platform::Real => "with real processes on one computer",
         Platform::Simulated => "in the simulator",
@@ -200,7 +218,8 @@ fn consensus(scenario: &Scenario) -> String {
                 }
                 Faults::Minority => "most of them must be honest",
             };
-            let params = other.params.iter().map(|(name, value)| format!("; {name} is {value}"));
+            let params = other.params.iter().filter_map(|(name, value)| parameter(name, value));
+            let params = params.map(|text| format!("; {text}"));
             let blocks = if about.is_final() { "blocks are final" } else { &lottery };
             format!(
                 "known validators take part, and {faults}; {blocks}{}",
@@ -222,6 +241,33 @@ fn consensus(scenario: &Scenario) -> String {
         ),
     };
     described + &formula
+}
+
+/// A parameter of an added engine in words. `None` if it is empty.
+fn parameter(name: &str, value: &Value) -> Option<String> {
+    let words = |name: &str| name.replace(['_', '-'], " ");
+    if let Some((name, millis)) = name.strip_suffix("_ms").zip(value.as_f64()) {
+        return Some(format!("{}: {}", words(name), amount(millis / 1e3, "s")));
+    }
+    Some(format!("{}: {}", words(name), parameter_value(value)?))
+}
+
+fn parameter_value(value: &Value) -> Option<String> {
+    let text = match value {
+        Value::Array(items) => {
+            items.iter().filter_map(parameter_value).collect::<Vec<_>>().join(", ")
+        }
+        Value::Bool(is_on) => String::from(if *is_on { "yes" } else { "no" }),
+        Value::Null => String::new(),
+        Value::Number(number) => number.to_string(),
+        Value::Object(fields) => {
+            let fields: Vec<String> =
+                fields.iter().filter_map(|(name, value)| parameter(name, value)).collect();
+            if fields.is_empty() { String::new() } else { format!("({})", fields.join("; ")) }
+        }
+        Value::String(text) => text.clone(),
+    };
+    (!text.is_empty()).then_some(text)
 }
 
 fn blocks(scenario: &Scenario) -> String {
@@ -444,10 +490,31 @@ fn spread(distribution: &Distribution) -> String {
     }
 }
 
-fn time(span: Span) -> String {
+pub(super) fn time(span: Span) -> String {
     amount(span.secs(), "s")
 }
 
-fn bandwidth(rate: Rate) -> String {
+pub(super) fn bandwidth(rate: Rate) -> String {
     amount(rate.bytes_per_sec() as f64 * 8.0, "bit/s")
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn parameters_of_added_engines_are_words_and_empty_ones_are_left_out() {
+        let told = |name, value| parameter(name, &value);
+        assert_eq!(told("changes", json!([])), None);
+        assert_eq!(
+            told("election_timeout_ms", json!(1_000)).as_deref(),
+            Some("election timeout: 1 s")
+        );
+        assert_eq!(
+            told("changes", json!([{ "height": 5, "members": [0, 1] }])).as_deref(),
+            Some("changes: (height: 5; members: 0, 1)")
+        );
+    }
 }

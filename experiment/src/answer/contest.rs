@@ -106,6 +106,11 @@ impl<'a> Contest<'a> {
         Some(sentences.join(" "))
     }
 
+    /// The labels of each setting, with an empty one on the compared axis.
+    pub(super) fn settings(&self) -> &[Vec<String>] {
+        &self.settings
+    }
+
     /// Where the rivals stand in a setting. Its label on the compared axis does not matter.
     pub(super) fn standing(&self, metric: &Metric, setting: &[String]) -> Standing<'a> {
         let ranking: Vec<_> = self.ranking(metric, setting).into_iter().map(|it| it.0).collect();
@@ -162,13 +167,14 @@ impl<'a> Contest<'a> {
                 }
                 None => format!("more than {} runs", self.summary.repetitions),
             };
-            format!("{runs} against {rival}")
+            format!("{runs} against {}", self.names(&[rival]))
         };
         let runs = words::list(&standing.undecided.iter().map(describe).collect::<Vec<_>>(), "and");
         let place = match self.place(setting) {
             place if place.is_empty() => place,
             place => format!(" with {place}"),
         };
+        let best = self.names(&[best]);
         Some(format!("If {best} is really ahead{place}, showing it takes {runs} (--repetitions)."))
     }
 
@@ -177,7 +183,7 @@ impl<'a> Contest<'a> {
         let standings = self.settings.iter().map(|setting| self.standing(metric, setting));
         let contested = standings.filter(|standing| !standing.leaders.is_empty());
         let rivals: BTreeSet<&String> = contested.flat_map(|it| it.unmeasured).collect();
-        let rivals = words::list(&rivals.into_iter().collect::<Vec<_>>(), "and");
+        let rivals = self.names(&Vec::from_iter(rivals));
         (!rivals.is_empty()).then(|| format!("Left out where no run measured this: {rivals}."))
     }
 
@@ -186,6 +192,11 @@ impl<'a> Contest<'a> {
         let others: Vec<usize> =
             self.summary.varied_axes().into_iter().filter(|axis| *axis != self.axis).collect();
         words::place(&self.summary.axes, setting, &others)
+    }
+
+    /// Rivals as the subject of a sentence.
+    fn names(&self, rivals: &[&String]) -> String {
+        words::rivals(&self.summary.axes[self.axis], rivals)
     }
 
     fn contrast(&self, metric: &Metric, setting: &[String], one: &str, other: &str) -> Contrast {
@@ -229,7 +240,7 @@ impl<'a> Contest<'a> {
     fn tally(&self, metric: &Metric) -> String {
         let standings = self.settings.iter().map(|setting| self.standing(metric, setting));
         let (decided, undecided): (Vec<_>, Vec<_>) = standings
-            .filter(|standing| standing.clause().is_some())
+            .filter(|standing| standing.clause(&self.summary.axes[self.axis]).is_some())
             .partition(Standing::is_decided);
         let count = |rival: &'a String| {
             (decided.iter().filter(|standing| standing.leaders.contains(&rival)).count(), rival)
@@ -239,8 +250,8 @@ impl<'a> Contest<'a> {
         counts.sort_by_key(|(count, _)| std::cmp::Reverse(*count));
         let settings = self.settings.len();
         let describe = |(index, (count, rival)): (usize, (usize, &String))| match index {
-            0 => format!("{rival} is best in {count} of {settings} settings"),
-            _ => format!("{rival} in {count}"),
+            0 => format!("{} is best in {count} of {settings} settings", self.names(&[rival])),
+            _ => format!("{} in {count}", self.names(&[rival])),
         };
         let wins: Vec<String> = counts.into_iter().enumerate().map(describe).collect();
         let parts = [
@@ -252,7 +263,9 @@ impl<'a> Contest<'a> {
     }
 
     fn winners(&self, metric: &Metric) -> Option<String> {
-        let winners_in = |setting: &[String]| self.standing(metric, setting).clause();
+        let winners_in = |setting: &[String]| {
+            self.standing(metric, setting).clause(&self.summary.axes[self.axis])
+        };
         let cells: Vec<_> =
             self.settings.iter().filter_map(|it| Some((&it[..], winners_in(it)?))).collect();
         let everywhere = if cells.len() > 1 {
@@ -279,7 +292,8 @@ impl<'a> Contest<'a> {
         let ranking = self.ranking(metric, setting);
         let (best, _) = *ranking.first()?;
         let describe = |(rival, figure): &(&String, &Estimate)| {
-            let mut text = format!("{rival} has {}", words::estimate(metric, figure));
+            let mut text =
+                format!("{} has {}", self.names(&[rival]), words::estimate(metric, figure));
             let logs = self.contrast(metric, setting, rival, best).log_ratios();
             let is_clear = self.beats(metric, setting, best, rival) && !words::is_share(metric);
             if let Some(logs) = logs.filter(|_| is_clear) {
@@ -302,12 +316,12 @@ impl<'a> Contest<'a> {
     }
 
     /// For each pair of rivals whose order turns along the last numeric axis, where it does.
-    fn turns(&self, metric: &Metric, reference: &[String]) -> Vec<String> {
+    fn turns(&self, metric: &Metric, reference: &[String]) -> Option<String> {
         let mut others: Vec<usize> =
             self.summary.varied_axes().into_iter().filter(|axis| *axis != self.axis).collect();
         let numeric =
             others.iter().rev().find_map(|&axis| Some((axis, ascending(self.summary, axis)?)));
-        let Some((along, points)) = numeric else { return Vec::new() };
+        let (along, points) = numeric?;
         others.retain(|axis| *axis != along);
         let mut seen = BTreeSet::new();
         let mut lines: Vec<_> =
@@ -316,7 +330,7 @@ impl<'a> Contest<'a> {
             !self.is_crowded() || others.iter().all(|axis| line[*axis] == reference[*axis])
         });
         let rivals = &self.summary.axes[self.axis].values;
-        // Rivals that are overtaken at the same places share a sentence.
+        // Rivals that are overtaken at the same places share a clause.
         let mut found: Vec<(&String, Vec<&String>, String)> = Vec::new();
         for (one, other) in
             rivals.iter().flat_map(|one| rivals.iter().map(move |other| (one, other)))
@@ -336,10 +350,11 @@ impl<'a> Contest<'a> {
                 None => found.push((one, vec![other], turns)),
             }
         }
-        let sentence = |(one, overtaken, turns): &(&String, Vec<&String>, String)| {
-            format!("The order turns: {one} overtakes {} {turns}.", words::list(overtaken, "and"))
+        let clause = |(one, overtaken, turns): &(&String, Vec<&String>, String)| {
+            format!("{} overtakes {} {turns}", self.names(&[one]), self.names(overtaken))
         };
-        found.iter().take(TURNS_MAX).map(sentence).collect()
+        let clauses: Vec<String> = found.iter().take(TURNS_MAX).map(clause).collect();
+        (!clauses.is_empty()).then(|| format!("The order turns: {}.", clauses.join("; ")))
     }
 
     /// Where along a line `one`, which is clearly worse than `other` at some point, becomes clearly
@@ -412,7 +427,7 @@ pub(super) fn with_unit(value: f64, unit: &str) -> String {
     }
 }
 
-fn two_digits(value: f64) -> String {
+pub(super) fn two_digits(value: f64) -> String {
     let digits = if (0.8..1.25).contains(&value) { 2 } else { 1 };
     number(format!("{value:.digits$e}").parse().unwrap_or(value))
 }

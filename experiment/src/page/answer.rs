@@ -1,10 +1,10 @@
-//! The top of a report: the result in words, the plots that carry it, the assumptions, and the
-//! headline figures.
+//! The top of a report: the opening, and then the plots, the result in full, the assumptions, and
+//! the headline figures.
 
 use std::fmt::Write;
 
-use super::WRITE_TO_STRING;
 use super::text::escape;
+use super::{WRITE_TO_STRING, opening};
 use crate::outputs::figure_file;
 use crate::summary::Summary;
 use crate::summary_plots;
@@ -14,23 +14,21 @@ use crate::words::{self, capitalised, title};
 /// plots' files lie beside the page.
 pub(super) fn write(html: &mut String, summary: &Summary, label: Option<&String>, has_files: bool) {
     let answer = &summary.answer;
-    let heading = label.map_or("Result".to_owned(), |label| format!("Result of {}", escape(label)));
-    writeln!(html, "<section>\n<h2>{heading}</h2>\n<div class=\"verdict\">")
+    html.push_str("<section>\n");
+    if let Some(label) = label {
+        writeln!(html, "<h2>Result of {}</h2>", escape(label)).expect(WRITE_TO_STRING);
+    }
+    let mut figures = figures(summary, has_files).into_iter();
+    let first = answer.opening.rankings.is_empty().then(|| figures.next()).flatten();
+    opening::write(html, summary, first.as_deref());
+    let figures: String = figures.collect();
+    writeln!(html, "<h2>Details</h2>\n<div class=\"figures\">\n{figures}</div>")
         .expect(WRITE_TO_STRING);
-    for paragraph in &answer.verdict {
-        let (lead, rest) = paragraph
-            .split_once(". ")
-            .map_or((&**paragraph, ""), |(lead, rest)| (&paragraph[..=lead.len()], rest));
-        writeln!(html, "<p><strong>{}</strong> {}</p>", escape(lead), escape(rest))
-            .expect(WRITE_TO_STRING);
+    html.push_str("<div class=\"verdict\">\n");
+    for paragraph in answer.details() {
+        writeln!(html, "<p>{}</p>", escape(&paragraph)).expect(WRITE_TO_STRING);
     }
     html.push_str("</div>\n");
-    write_figures(html, summary, has_files);
-    let left_out = (!answer.left_out.is_empty())
-        .then(|| format!("Left out of the full grid (--full): {}.", answer.left_out.join("; ")));
-    for note in answer.notes.iter().chain(&left_out) {
-        writeln!(html, "<p>{}</p>", escape(note)).expect(WRITE_TO_STRING);
-    }
     html.push_str("<h2>What was assumed</h2>\n<dl>\n");
     let headline = || answer.headline.iter().filter_map(|name| summary.metric(name));
     let definitions = headline()
@@ -49,8 +47,9 @@ pub(super) fn write(html: &mut String, summary: &Summary, label: Option<&String>
     html.push_str("</section>\n");
 }
 
-fn write_figures(html: &mut String, summary: &Summary, has_files: bool) {
-    html.push_str("<div class=\"figures\">\n");
+/// The plots that carry the result, each as an element.
+fn figures(summary: &Summary, has_files: bool) -> Vec<String> {
+    let mut figures = Vec::new();
     for (index, plot) in summary_plots::figures(summary).iter().enumerate() {
         // Within a page, an SVG needs no namespace.
         let svg = plot.svg().replacen(" xmlns=\"http://www.w3.org/2000/svg\"", "", 1);
@@ -62,13 +61,11 @@ fn write_figures(html: &mut String, summary: &Summary, has_files: bool) {
             "<figcaption>Figure {}. Bars are confidence intervals.{links}</figcaption>",
             index + 1
         );
-        writeln!(
-            html,
-            "<figure><div role=\"img\" aria-label=\"{label}\">{svg}</div>{caption}</figure>"
-        )
-        .expect(WRITE_TO_STRING);
+        figures.push(format!(
+            "<figure><div role=\"img\" aria-label=\"{label}\">{svg}</div>{caption}</figure>\n"
+        ));
     }
-    html.push_str("</div>\n");
+    figures
 }
 
 /// The headline metrics of all cells.

@@ -1,5 +1,6 @@
 //! Where the rivals stand in one metric and one setting.
 
+use crate::summary::Axis;
 use crate::words;
 
 /// The rivals of a setting, each in one of four groups. Within a group, the best mean comes first.
@@ -24,9 +25,9 @@ impl Standing<'_> {
 
     /// The standing as a clause, such as `raft is best`. `None` if fewer than two rivals have a
     /// value.
-    pub(in crate::answer) fn clause(&self) -> Option<String> {
-        let leaders = words::list(&self.leaders, "and");
-        let undecided = words::list(&self.undecided, "and");
+    pub(in crate::answer) fn clause(&self, axis: &Axis) -> Option<String> {
+        let leaders = words::rivals(axis, &self.leaders);
+        let undecided = words::rivals(axis, &self.undecided);
         let is_alone = self.leaders.len() == 1;
         Some(match (self.is_decided(), self.beaten.is_empty()) {
             (true, true) if self.leaders.len() < 2 => return None,

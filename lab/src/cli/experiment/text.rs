@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use comfy_table::Cell;
 use serde::Serialize;
+use synod_experiment::answer::Opening;
 use synod_experiment::diff::Comparison;
 use synod_experiment::plot::figures_warning;
 use synod_experiment::summary::{CellSummary, Metric};
@@ -53,18 +54,56 @@ pub(super) fn warn_of_letters(summary: &Summary) {
     figures_warning(summary).iter().for_each(|warning| write_remark("warning", warning));
 }
 
-/// Formats the headline metrics of each cell, and the result in words.
+/// Formats the answer: three sentences and their figures, and then the details.
 fn answer(shell: Shell, summary: &Summary) -> String {
+    let opening = &summary.answer.opening;
+    let wrap = |paragraph: &String| layout::wrap(shell, paragraph);
+    let mut blocks: Vec<String> = opening.sentences.iter().map(wrap).collect();
+    let mut details: Vec<String> = summary.answer.details().iter().map(wrap).collect();
+    let mut caption = opening.conditions.clone();
+    if opening.rankings.is_empty() {
+        blocks.push(cells_table(shell, summary));
+    } else {
+        blocks.push(rivals_table(shell, summary));
+        if opening.rankings.iter().any(|ranking| ranking.ahead > 0) {
+            caption += &format!(" *: {}.", Opening::AHEAD);
+        }
+        let has_more = summary.cells.len() > opening.rankings[0].rivals.len()
+            || summary.answer.headline.len() > opening.rankings.len();
+        if has_more && summary.cells.len() <= ROWS_MAX {
+            details.insert(0, cells_table(shell, summary));
+        }
+    }
+    blocks.push(wrap(&caption));
+    blocks.extend(opening.cautions.iter().map(wrap));
+    blocks.extend((!details.is_empty()).then(|| "DETAILS".to_owned()));
+    blocks.extend(details);
+    blocks.join("\n\n") + "\n"
+}
+
+/// A longer table of all cells would push the answer off the screen. The report has it.
+const ROWS_MAX: usize = 24;
+
+/// Formats the headline metrics of the rivals in the reference setting.
+fn rivals_table(shell: Shell, summary: &Summary) -> String {
+    let opening = &summary.answer.opening;
+    let row = |(rival, figures): (&str, Vec<(String, bool)>)| {
+        let figures = figures.into_iter();
+        let figures =
+            figures.map(|(text, is_ahead)| if is_ahead { format!("* {text}") } else { text });
+        [rival.to_owned()].into_iter().chain(figures).map(Cell::new).collect()
+    };
+    let rows: Vec<Vec<Cell>> = opening.rows(summary).into_iter().map(row).collect();
+    let metrics: Vec<_> =
+        opening.rankings.iter().filter_map(|ranking| summary.metric(&ranking.metric)).collect();
+    metrics_table(shell, &Vec::from_iter(&summary.answer.compared), &metrics, &rows)
+}
+
+/// Formats the headline metrics of each cell.
+fn cells_table(shell: Shell, summary: &Summary) -> String {
     let metrics: Vec<_> =
         summary.answer.headline.iter().filter_map(|name| summary.metric(name)).collect();
     let axes = summary.varied_axes();
-    let mut header: Vec<String> =
-        axes.iter().map(|&axis| summary.axes[axis].name.to_uppercase()).collect();
-    header.extend(
-        metrics
-            .iter()
-            .map(|metric| format!("#{}", two_lines(&words::title(metric).to_uppercase()))),
-    );
     let row = |cell: &CellSummary| {
         let figure = |metric: &&Metric| {
             cell.figures.get(&metric.name).map_or("-".to_owned(), |it| words::estimate(metric, it))
@@ -76,21 +115,26 @@ fn answer(shell: Shell, summary: &Summary) -> String {
             .collect()
     };
     let rows: Vec<Vec<Cell>> = summary.cells.iter().map(row).collect();
+    let names: Vec<&String> = axes.iter().map(|&axis| &summary.axes[axis].name).collect();
+    metrics_table(shell, &names, &metrics, &rows)
+}
+
+/// Formats rows that have labels on these axes, and then figures of these metrics.
+fn metrics_table(
+    shell: Shell,
+    axes: &[&String],
+    metrics: &[&Metric],
+    rows: &[Vec<Cell>],
+) -> String {
+    let heading =
+        |metric: &&Metric| format!("#{}", two_lines(&words::title(metric).to_uppercase()));
+    let header: Vec<String> =
+        axes.iter().map(|name| name.to_uppercase()).chain(metrics.iter().map(heading)).collect();
     let header: Vec<&str> = header.iter().map(String::as_str).collect();
     // The first metrics are the most important ones.
     let optional =
         header[axes.len()..].iter().skip(1).rev().map(|name| name.trim_start_matches('#'));
-    let table = layout::narrow_table(shell, &header, &rows, &optional.collect::<Vec<_>>());
-    let left_out = &summary.answer.left_out;
-    let left_out =
-        (!left_out.is_empty()).then(|| format!("Left out (add --full): {}.", left_out.join("; ")));
-    let paragraphs = summary.answer.verdict.iter().chain(&summary.answer.notes).chain(&left_out);
-    [table]
-        .into_iter()
-        .chain(paragraphs.map(|paragraph| layout::wrap(shell, paragraph)))
-        .collect::<Vec<_>>()
-        .join("\n\n")
-        + "\n"
+    layout::narrow_table(shell, &header, rows, &optional.collect::<Vec<_>>())
 }
 
 /// Breaks a long heading at the space nearest to its middle.

@@ -1,0 +1,172 @@
+//! The conditions under which some cells were measured, short enough for a sentence or a caption.
+
+use std::collections::BTreeSet;
+
+use synod_scenario::Scenario;
+use synod_sim::model::Distribution;
+
+use super::assumptions::{bandwidth, time};
+use crate::Experiment;
+use crate::grid::{GridCell, Workload};
+use crate::summary::{Platform, Summary};
+use crate::words::{self, amount, capitalised, number, percent};
+
+/// The number of peers: `16 simulated peers`. `None` for attacks, which have no such number.
+pub(super) fn peers(summary: &Summary, cells: &[&GridCell]) -> Option<String> {
+    let counts = || cells.iter().filter_map(|cell| cell_peers(cell));
+    let (least, most) = (counts().min()?, counts().max()?);
+    let place = match summary.place {
+        Platform::Real => "real",
+        Platform::Simulated => "simulated",
+    };
+    Some(match least == most {
+        true => format!("{least} {place} peers"),
+        false => format!("{least} to {most} {place} peers"),
+    })
+}
+
+/// The peers, the load, and the labels on the varied axes, of cells that differ only on the axis
+/// `compared`.
+pub(super) fn in_short(
+    summary: &Summary,
+    experiment: &Experiment,
+    cells: &[&GridCell],
+    compared: usize,
+) -> String {
+    let mut axes = summary.varied_axes();
+    axes.retain(|axis| *axis != compared);
+    words::list(&common(summary, experiment, cells, &axes), "and")
+}
+
+/// All that these cells have in common, and what sets the rivals on the axis `compared` apart.
+pub(super) fn in_full(
+    summary: &Summary,
+    experiment: &Experiment,
+    cells: &[&GridCell],
+    compared: Option<usize>,
+) -> String {
+    let Some(first) = cells.first() else { return String::new() };
+    let is_held = |axis: &usize| cells.iter().all(|it| it.values[*axis] == first.values[*axis]);
+    let held: Vec<usize> = (0..summary.axes.len()).filter(is_held).collect();
+    let mut shared = common(summary, experiment, cells, &held);
+    let mut holders: Vec<(String, Vec<&GridCell>)> = Vec::new();
+    // Only rivals are few enough to be named with their own facts.
+    let first_facts = facts(first);
+    let is_told = |fact: &String| compared.is_some() || first_facts.contains(fact);
+    for &cell in cells {
+        for fact in facts(cell).into_iter().filter(is_told) {
+            match holders.iter_mut().find(|(known, _)| *known == fact) {
+                Some((_, cells)) => cells.push(cell),
+                None => holders.push((fact, vec![cell])),
+            }
+        }
+    }
+    let mut sentences = Vec::new();
+    for (fact, holders) in holders {
+        if holders.len() == cells.len() {
+            shared.extend((!shared.contains(&fact)).then_some(fact));
+        } else if let Some(axis) = compared {
+            let rivals: Vec<&String> = holders.iter().map(|cell| &cell.values[axis]).collect();
+            sentences.push(format!("For {}: {fact}.", words::rivals(&summary.axes[axis], &rivals)));
+        }
+    }
+    let shared = (!shared.is_empty()).then(|| capitalised(&format!("{}.", shared.join(", "))));
+    let sentences = shared.into_iter().chain(sentences).chain(runs(summary, cells));
+    sentences.collect::<Vec<_>>().join(" ")
+}
+
+/// The peers, the labels on these axes, and the load if all cells have the same.
+fn common(
+    summary: &Summary,
+    experiment: &Experiment,
+    cells: &[&GridCell],
+    axes: &[usize],
+) -> Vec<String> {
+    let Some(first) = cells.first() else { return Vec::new() };
+    let mut parts = Vec::from_iter(peers(summary, cells));
+    let named = axes.iter().filter(|axis| summary.axes[**axis].name != "peers");
+    parts.extend(named.map(|&axis| words::setting(&summary.axes[axis], &[&first.values[axis]])));
+    let load_of = |cell: &GridCell| load(experiment, cell.scenario()?);
+    let load = load_of(first).filter(|load| !parts.contains(load));
+    parts.extend(load.filter(|_| cells.iter().all(|cell| load_of(cell) == load_of(first))));
+    parts
+}
+
+fn load(experiment: &Experiment, scenario: &Scenario) -> Option<String> {
+    let load = scenario.load.as_ref()?;
+    Some(match (&experiment.knee, load.clients, load.rate) {
+        (Some(knee), ..) => format!("a load of {} of the capacity", percent(knee.share)),
+        (None, Some(clients), _) => format!("{} clients", clients.count),
+        (None, None, rate) => words::payments_per_second(&number(rate?)),
+    })
+}
+
+fn cell_peers(cell: &GridCell) -> Option<u32> {
+    match &cell.workload {
+        Workload::Attack(_) => None,
+        Workload::Chain(scenario) => Some(scenario.peers),
+        Workload::Search(search) => Some(search.peers),
+    }
+}
+
+/// What shapes the result of a cell most, besides its peers and its load.
+fn facts(cell: &GridCell) -> Vec<String> {
+    match &cell.workload {
+        Workload::Attack(attack) => {
+            let unit = if attack.counts_blocks() { "blocks" } else { "attempts" };
+            vec![format!("{} {unit} in each run", attack.tries)]
+        }
+        Workload::Chain(scenario) => chain_facts(scenario),
+        Workload::Search(search) => {
+            let churn = if search.churn.is_some() { "peers leave and return" } else { "no churn" };
+            vec![churn.to_owned(), format!("{} searches in each run", search.queries)]
+        }
+    }
+}
+
+fn chain_facts(scenario: &Scenario) -> Vec<String> {
+    let links = &scenario.links;
+    let delay = links.delay.as_ref().map(|delay| match delay {
+        Distribution::Constant { value } => format!("a link delay of {}", time(*value)),
+        Distribution::LogNormal { median, .. } => {
+            format!("a median link delay of {}", time(*median))
+        }
+        Distribution::Exponential { .. }
+        | Distribution::Pareto { .. }
+        | Distribution::Uniform { .. }
+        | Distribution::Weibull { .. } => {
+            format!("a mean link delay of {}", amount(delay.mean_secs(), "s"))
+        }
+    });
+    let is_faultless =
+        scenario.actions.is_empty() && scenario.churn.is_none() && scenario.adversaries.is_empty();
+    let blocks = match scenario.chain().is_ok_and(|chain| chain.about().is_final()) {
+        true => "blocks are final at once".to_owned(),
+        false => format!(
+            "a block every {}, and a payment counts when it is {} deep",
+            time(scenario.chain.block_time),
+            scenario.confirmations
+        ),
+    };
+    let facts = [
+        delay,
+        links.regions.as_ref().map(|name| format!("the links of the regions `{name}`")),
+        links.upload.map(|rate| format!("{} up", bandwidth(rate))),
+        is_faultless.then(|| "no faults".to_owned()),
+        Some(blocks),
+    ];
+    facts.into_iter().flatten().collect()
+}
+
+/// The number of runs behind each figure, and what ± means.
+fn runs(summary: &Summary, cells: &[&GridCell]) -> Option<String> {
+    let labels: BTreeSet<_> = cells.iter().map(|cell| &cell.values).collect();
+    let summaries = summary.cells.iter().filter(|cell| labels.contains(&cell.values));
+    let counts: Vec<u32> = summaries.map(|cell| cell.runs).filter(|runs| *runs > 0).collect();
+    let count = match (*counts.iter().min()?, *counts.iter().max()?) {
+        (_, 1) => return Some("Each figure is from one run.".to_owned()),
+        (least, most) if least == most => least.to_string(),
+        (least, most) => format!("{least} to {most}"),
+    };
+    Some(format!("Means of {count} runs, with {} intervals.", percent(1.0 - summary.doubt)))
+}
