@@ -155,7 +155,7 @@ fn knee_plot(summary: &Summary, compared: Option<usize>) -> Option<Plot> {
     let place = words::place(&summary.axes, &summary.answer.reference, &fixed);
     let place = if place.is_empty() { place } else { format!(", with {place}") };
     series.iter().any(|series| !series.points.is_empty()).then(|| Plot {
-        title: format!("Latency by load{place}; the dashed line is the knee"),
+        title: format!("Latency by load{place}; a vertical line is a knee"),
         x: with_unit("load", PAYMENTS_PER_SECOND),
         y: with_unit("median client latency", "s"),
         is_log_x: true,
