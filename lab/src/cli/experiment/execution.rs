@@ -247,6 +247,7 @@ pub(super) fn run_part(
         let failures = results.failures.iter();
         let mut lines: Vec<String> = failures
             .map(|run| format!("FAILED {}, seed {}: {}", run.cell.join(" "), run.seed, run.reason))
+            .map(|line| escape::line(&line).into_owned())
             .collect();
         let of = part.of;
         let part = part.number;
