@@ -10,7 +10,7 @@ use synod_experiment::pool::{self, PlannedRun, RunShare};
 use synod_experiment::record::{self, Runner, SimulationRunner};
 use synod_experiment::slurm::{PollTimes, SlurmCluster, SlurmJob};
 use synod_experiment::summary::{Platform, RunFailure};
-use synod_experiment::{Experiment, ExperimentError, write_results};
+use synod_experiment::{Experiment, ExperimentError, escape, write_results};
 
 use super::progress::ExperimentProgress;
 use super::recordings::record_runs;
