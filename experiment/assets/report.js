@@ -331,7 +331,7 @@
         x: { time: false, distr: how.isLogX ? 3 : 1, range: () => widths(lines.xs, how) },
         y: { distr: how.isLogY ? 3 : 1, range: () => heights(lines.all, isAbove, how) },
       },
-      axes: [{ ...axis, label: how.x, ...ticksAt }, { ...axis, label: how.y, size: 72 }],
+      axes: [{ ...axis, label: how.x, ...ticksAt }, { ...axis, label: how.y, size: 72, ...(how.isLogY ? { splits: () => logTicks(bottom, top), filter: (_, splits) => splits } : {}) }],
       series: [{ label: how.x }, ...series],
       cursor: { drag: { x: false, y: false }, points: { show: false } },
       legend: {
@@ -347,6 +347,14 @@
     };
     const means = lines.all.map((line) => line.figures.map((figure) => (isAbove(figure?.mean) ? figure.mean : null)));
     return new uPlot(options, [lines.xs, ...means], canvas);
+  }
+
+  // Round values for a logarithmic axis. uPlot's own search for them does not end for some ranges that begin at no round value.
+  function logTicks(low, high) {
+    const [first, last] = [Math.floor(Math.log10(low)), Math.ceil(Math.log10(high))];
+    const digits = high / low < 10 ? [1, 1.5, 2, 3, 4, 5, 7] : last - first > 5 ? [1] : [1, 2, 5];
+    const powers = Array.from({ length: last - first + 1 }, (_, index) => first + index);
+    return powers.flatMap((power) => digits.map((digit) => Number(`${digit}e${power}`))).filter((tick) => low <= tick && tick <= high);
   }
 
   // Drops the ticks whose labels would overlap the previous one.
