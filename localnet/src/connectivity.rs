@@ -5,9 +5,10 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use synod_ledger::BlockId;
-use synod_node::api::types::ConnectedPeer;
+use synod_node::api::types::{ConnectedPeer, Faults};
 
 use crate::error::LocalnetError;
+use crate::faults;
 use crate::network::Network;
 
 /// How well peers are connected.
@@ -21,7 +22,9 @@ pub struct Connectivity {
 
 impl Network {
     /// Waits until the peers at `indices` form one connected network, agree on a tip, and each have
-    /// at least three connections (or as many as there are other peers).
+    /// at least three connections (or as many as there are other peers). In a network to play
+    /// with, which can start in a partition, this holds for each side. Peers that have started from
+    /// a snapshot then get its delays, under which they might not have connected.
     pub async fn wait_connected(
         &self,
         indices: &[usize],
@@ -29,7 +32,10 @@ impl Network {
         mut on_change: impl FnMut(Connectivity),
     ) -> Result<(), LocalnetError> {
         let deadline = Instant::now() + limit;
-        let connections_min = CONNECTIONS_MIN.min(indices.len() - 1);
+        let cuts = self.cuts(indices).await;
+        let sides = faults::sides(self.peers(), &cuts);
+        let connections_min =
+            |index| faults::linked(self.peers(), &cuts, index).take(CONNECTIONS_MIN).count();
         // Only the next block breaks a tie, and in a network to play with nobody makes one unasked.
         let settings = &self.manifest().settings;
         let allows_ties = settings.play.is_some() && settings.validator_count() == 0;
@@ -38,18 +44,26 @@ impl Network {
         };
         loop {
             let peers = join_all(indices.iter().map(|&index| self.connections(index))).await;
-            let is_connected =
-                |peer: &Connections| peer.others.len() >= connections_min && peer.tip.is_some();
-            let connected = peers.iter().filter(|peer| is_connected(peer)).count();
-            let first = peers.first().and_then(|peer| peer.tip.as_ref());
-            let agree = peers.iter().all(|peer| peer.tip.as_ref().zip(first).is_some_and(is_same));
+            let is_connected = |peer: &&Connections| {
+                peer.others.len() >= connections_min(peer.index) && peer.tip.is_some()
+            };
+            let connected = peers.iter().filter(is_connected).count();
+            let members = |side: &Vec<usize>| -> Vec<&Connections> {
+                peers.iter().filter(|peer| side.contains(&peer.index)).collect()
+            };
+            let agree = sides.iter().map(members).all(|side| {
+                let first = side[0].tip.as_ref();
+                side.iter().all(|peer| peer.tip.as_ref().zip(first).is_some_and(is_same))
+            });
             on_change(Connectivity { connected, agree });
-            if connected == indices.len() && agree && is_one_network(&peers) {
-                return Ok(());
+            let are_sides_whole = || sides.iter().all(|side| is_one_network(&members(side)));
+            if connected == indices.len() && agree && are_sides_whole() {
+                return self.restore_faults(indices).await;
             }
             if Instant::now() >= deadline {
-                let isolated = peers.iter().position(|peer| !is_connected(peer));
+                let isolated = peers.iter().position(|peer| !is_connected(&peer));
                 let index = indices[isolated.unwrap_or(0)];
+                let connections_min = connections_min(index);
                 let name = &self.peers()[index].name;
                 let what = match isolated {
                     Some(found) => {
@@ -67,6 +81,16 @@ impl Network {
         }
     }
 
+    /// The faults of the peers at `indices`, if they can have started with cut links.
+    async fn cuts(&self, indices: &[usize]) -> BTreeMap<usize, Faults> {
+        let is_play = self.manifest().settings.play.is_some();
+        let cuts = indices.iter().map(async |&index| {
+            let faults = if is_play { self.client(index).faults().await.ok() } else { None };
+            (index, faults.unwrap_or_default())
+        });
+        join_all(cuts).await.into_iter().collect()
+    }
+
     async fn connections(&self, index: usize) -> Connections {
         let client = self.client(index);
         let (status, others) = futures::join!(client.status(), client.peers());
@@ -75,6 +99,7 @@ impl Network {
             .filter(|status| status.settled)
             .map(|status| Tip { id: status.tip, work: status.work });
         Connections {
+            index,
             peer_id: self.peers()[index].peer_id.clone(),
             others: others.unwrap_or_default(),
             tip,
@@ -84,6 +109,7 @@ impl Network {
 
 /// A peer's tip and its connections to other peers.
 struct Connections {
+    index: usize,
     peer_id: String,
     others: Vec<ConnectedPeer>,
     /// `None` while the peer does not answer or is changing its tip.
@@ -97,7 +123,7 @@ struct Tip {
 
 /// The minimum number of connections of each peer. A random graph in which each node has three
 /// neighbours is almost always connected.
-const CONNECTIONS_MIN: usize = 3;
+pub(crate) const CONNECTIONS_MIN: usize = 3;
 /// The interval between requests to the peers.
 const POLL: Duration = Duration::from_millis(200);
 /// In a large network the interval is longer, so that the requests do not slow the peers down.
@@ -105,7 +131,7 @@ pub(crate) const POLL_PER_PEER: Duration = Duration::from_millis(10);
 
 /// Whether every peer can be reached from the first peer. A connection counts if at least one of
 /// its ends reports it.
-fn is_one_network(peers: &[Connections]) -> bool {
+fn is_one_network(peers: &[&Connections]) -> bool {
     let mut links: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for peer in peers {
         for other in &peer.others {
@@ -146,6 +172,7 @@ mod tests {
             dropped_frames: 0,
         };
         Connections {
+            index: 0,
             peer_id: peer.to_owned(),
             others: others.iter().map(other).collect(),
             tip: None,
@@ -155,14 +182,14 @@ mod tests {
     #[test]
     fn a_partitioned_network_is_not_one_network() {
         assert!(is_one_network(&[]));
-        assert!(is_one_network(&[connections("a", &[])]));
+        assert!(is_one_network(&[&connections("a", &[])]));
         assert!(is_one_network(&[
-            connections("a", &["b"]),
-            connections("b", &[]),
-            connections("c", &["b"])
+            &connections("a", &["b"]),
+            &connections("b", &[]),
+            &connections("c", &["b"])
         ]));
         let halves = [("a", "b"), ("b", "a"), ("c", "d"), ("d", "c")]
             .map(|(peer, other)| connections(peer, &[other]));
-        assert!(!is_one_network(&halves));
+        assert!(!is_one_network(&halves.each_ref()));
     }
 }

@@ -125,6 +125,11 @@ pub fn node_config(manifest: &Manifest, index: usize) -> Config {
         count => (0..count).filter(|other| *other != index).collect(),
     };
     let bootstrap = known.into_iter().flat_map(|other| manifest.peers[other].addresses(transport));
+    let play = manifest.settings.play.as_ref();
+    // One peer at a time makes the blocks for payments, so that there are no forks. With pBFT, all
+    // let their payments go.
+    let takes_turns = validators == 0 && play.is_some_and(|play| play.mine == MineWhen::Payments);
+    let earlier = manifest.peers[..index].iter().filter(|_| takes_turns);
     Config {
         name: entry.name.clone(),
         data: DATA.into(),
@@ -138,12 +143,8 @@ pub fn node_config(manifest: &Manifest, index: usize) -> Config {
             hash_rate: manifest.settings.hash_rate,
             threads: 1,
         }),
-        mine: match &manifest.settings.play {
-            // One peer makes the blocks, so that there are no forks. With pBFT, all let their
-            // payments go.
-            Some(play) if index == 0 || validators > 0 => play.mine,
-            Some(_) | None => MineWhen::OnDemand,
-        },
+        mine: play.map_or(MineWhen::OnDemand, |play| play.mine),
+        mine_after: earlier.map(|other| other.peer_id.clone()).collect(),
         adversary: manifest.settings.adversaries.get(&entry.name).cloned(),
         light,
         prune: manifest.settings.prune && !light,
@@ -445,7 +446,7 @@ fn make_genesis(
 const PLAY_START: Duration = Duration::from_secs(1_767_225_600);
 
 /// The name of a node's key in its data folder.
-const IDENTITY_FILE: &str = "identity.key";
+pub(crate) const IDENTITY_FILE: &str = "identity.key";
 
 #[cfg(test)]
 mod tests {

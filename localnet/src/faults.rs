@@ -3,15 +3,20 @@
 
 mod peer_list;
 
-use std::time::Duration;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::time::{Duration, Instant};
 
 use futures::future::{join_all, try_join_all};
 use nix::sys::signal::Signal;
 use serde::Serialize;
 use synod_node::api::types::{Faults, Shape};
+use synod_node::play::FAULTS_FILE;
 
 use crate::error::LocalnetError;
-use crate::network::{Network, PeerState};
+use crate::files;
+use crate::manifest::PeerEntry;
+use crate::network::{Network, POLL, PeerState};
 use crate::settings::Transport;
 
 pub use self::peer_list::PeerListError;
@@ -92,7 +97,10 @@ impl Network {
                 }
             }
             Fault::Loss(share) => self.shape(indices, |link| link.loss = share).await?,
-            Fault::Pause => self.signal_all(indices, Signal::SIGSTOP)?,
+            Fault::Pause => {
+                self.signal_all(indices, Signal::SIGSTOP)?;
+                self.wait_paused(indices).await?;
+            }
             Fault::PauseMining => {
                 return self.change_ready(indices, |_, faults| faults.resting = true).await;
             }
@@ -142,6 +150,32 @@ impl Network {
             }
         });
         try_join_all(requests).await
+    }
+
+    /// Gives peers that have started from a snapshot its delays, losses and bandwidth limits. They
+    /// have cut their links themselves, and should be connected by now.
+    pub(crate) async fn restore_faults(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+        let mut saved = BTreeMap::new();
+        for &index in indices {
+            saved.insert(index, read(&self.data_path(index).join(FAULTS_FILE))?);
+        }
+        saved.retain(|_, faults| *faults != Faults::default());
+        let indices: Vec<usize> = saved.keys().copied().collect();
+        self.change_faults(&indices, |index, faults| faults.clone_from(&saved[&index])).await
+    }
+
+    /// Waits until the system has suspended the processes that were sent SIGSTOP.
+    pub(crate) async fn wait_paused(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+        let deadline = Instant::now() + SUSPEND_TIME_MAX;
+        while indices.iter().any(|index| self.state(*index).is_active()) {
+            if Instant::now() > deadline {
+                let what = "suspending the peers".to_owned();
+                let limit = SUSPEND_TIME_MAX;
+                return Err(LocalnetError::TimedOut { what, limit, log: Vec::new() });
+            }
+            tokio::time::sleep(POLL / 10).await;
+        }
+        Ok(())
     }
 
     /// The peers in `indices` whose API is ready.
@@ -219,10 +253,71 @@ impl Network {
     }
 }
 
+/// How long the system may take to suspend a process.
+const SUSPEND_TIME_MAX: Duration = Duration::from_secs(10);
+
+/// The faults in a file of a peer's data folder. Without the file, there are none.
+pub(crate) fn read(path: &Path) -> Result<Faults, LocalnetError> {
+    if !path.exists() {
+        return Ok(Faults::default());
+    }
+    serde_json::from_str(&files::read(path)?).map_err(|error| LocalnetError::io(path, error.into()))
+}
+
+/// Those peers in `faults` whose link to the peer at `index` neither end has cut. `faults` has
+/// peers by their indices in `peers`.
+pub(crate) fn linked<'a>(
+    peers: &'a [PeerEntry],
+    faults: &'a BTreeMap<usize, Faults>,
+    index: usize,
+) -> impl Iterator<Item = usize> + 'a {
+    let cuts = move |one: usize, other: usize| faults[&one].cut.contains(&peers[other].peer_id);
+    let others = faults.keys().copied();
+    others.filter(move |&other| other != index && !cuts(index, other) && !cuts(other, index))
+}
+
+/// Groups the peers in `faults` by who can reach whom, directly or over others of them. The sides
+/// and their peers are in the order of `peers`.
+pub(crate) fn sides(peers: &[PeerEntry], faults: &BTreeMap<usize, Faults>) -> Vec<Vec<usize>> {
+    let mut rest: BTreeSet<usize> = faults.keys().copied().collect();
+    let mut sides = Vec::new();
+    while let Some(first) = rest.pop_first() {
+        let mut side = vec![first];
+        let mut visited = 0;
+        while let Some(&index) = side.get(visited).filter(|_| !rest.is_empty()) {
+            side.extend(linked(peers, faults, index).filter(|other| rest.remove(other)));
+            visited += 1;
+        }
+        side.sort_unstable();
+        sides.push(side);
+    }
+    sides
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::settings::Settings;
+
+    #[test]
+    fn a_side_ends_where_either_end_has_cut_every_way() {
+        let base = tempfile::tempdir().expect("a directory");
+        let settings = Settings { nodes: 3, ..Settings::default() };
+        let network = Network::create(&base.path().join("net"), &settings, "unused".as_ref())
+            .expect("the directory is new");
+        let peers = network.peers();
+        let sides_with = |cuts: &[(usize, &[usize])]| {
+            let faults = cuts.iter().map(|(index, cut)| {
+                let cut = cut.iter().map(|other| peers[*other].peer_id.clone()).collect();
+                (*index, Faults { cut, ..Faults::default() })
+            });
+            sides(peers, &faults.collect())
+        };
+        assert_eq!(sides_with(&[(0, &[1]), (1, &[0]), (2, &[])]), [[0, 1, 2]], "over the third");
+        assert_eq!(sides_with(&[(0, &[1]), (1, &[0])]), [[0], [1]], "the third does not run");
+        let restarted = sides_with(&[(0, &[]), (1, &[0]), (2, &[0])]);
+        assert_eq!(restarted, [vec![0], vec![1, 2]], "the first has lost its cuts");
+    }
 
     #[test]
     fn links_over_quic_cannot_be_shaped() {

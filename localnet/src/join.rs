@@ -123,6 +123,7 @@ pub fn create_peer(
         mining: peer.mining,
         adversary: None,
         mine: MineWhen::default(),
+        mine_after: Vec::new(),
         light: peer.light,
         prune: false,
         network: NetworkConfig { gossip: target.gossip.kind(), ..NetworkConfig::default() },

@@ -54,6 +54,11 @@ impl PeerState {
         }
     }
 
+    /// Whether there is a process that is not paused.
+    pub(crate) const fn is_active(&self) -> bool {
+        matches!(self, Self::Ready(_) | Self::Starting { .. })
+    }
+
     /// Its name in tables and JSON.
     pub const fn name(&self) -> &'static str {
         match self {
@@ -357,7 +362,8 @@ impl Network {
         for &index in indices {
             self.start(index, false)?;
         }
-        self.wait_ready(indices, limit, |_| {}).await
+        self.wait_ready(indices, limit, |_| {}).await?;
+        self.restore_faults(indices).await
     }
 
     /// Waits until the processes of `indices` have ended, at most for `limit`. Returns the indices

@@ -2,8 +2,9 @@
 
 use futures::future::join_all;
 use serde::Serialize;
+use synod_ledger::BlockId;
 use synod_node::api::client::{Client, ClientError};
-use synod_node::api::types::Status;
+use synod_node::api::types::{BlockRef, Status};
 
 use crate::error::LocalnetError;
 use crate::network::{Network, PeerState};
@@ -37,6 +38,20 @@ impl ReachablePeer {
     /// Adds the peer's name to an error of its API.
     pub fn error(&self, source: ClientError) -> LocalnetError {
         LocalnetError::api(&self.name, source)
+    }
+
+    /// The peer's present status.
+    pub(crate) async fn status_now(&self) -> Result<Status, LocalnetError> {
+        self.client.status().await.map_err(|error| self.error(error))
+    }
+
+    /// Whether a block is on the peer's main chain.
+    pub(crate) async fn has_followed(&self, id: BlockId) -> Result<bool, LocalnetError> {
+        match self.client.block(BlockRef::Id(id)).await {
+            Ok(block) => Ok(block.active),
+            Err(ClientError::Api(error)) if error.status == 404 => Ok(false),
+            Err(error) => Err(self.error(error)),
+        }
     }
 
     async fn reach(name: String, client: Client) -> Result<Self, LocalnetError> {

@@ -63,6 +63,7 @@ pub(crate) fn write_config(
         mining: options.mining,
         adversary: options.adversary,
         mine: MineWhen::default(),
+        mine_after: Vec::new(),
         light: false,
         prune: false,
         network: NetworkConfig {

@@ -28,7 +28,7 @@ mod tests;
 pub mod types;
 pub(crate) mod views;
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
@@ -41,9 +41,11 @@ pub use self::chain_events::DROPPED;
 use self::error::Failure;
 pub use self::history::FILE as HISTORY_FILE;
 use self::history::History;
+pub(crate) use self::routes::faults::parse as parse_faults;
 pub use self::server::serve;
 use crate::handle::NodeHandle;
 use crate::metrics::Submits;
+use crate::store::StoreError;
 
 /// The state that all handlers share.
 #[derive(Clone)]
@@ -54,8 +56,8 @@ struct Api {
     submits: Submits,
     /// Becomes true when the node stops.
     stop: watch::Receiver<bool>,
-    /// The index of transactions by address, once somebody has asked for it.
-    history: Arc<OnceLock<History>>,
+    /// The index of transactions by address.
+    history: Arc<History>,
     /// Permits for concurrent reads.
     readers: Arc<Semaphore>,
     /// Permits for scans. There are fewer of them than of `readers`, so that scans never block all
@@ -80,17 +82,20 @@ impl Api {
         work: impl FnOnce() -> Result<T, Failure> + Send + 'static,
     ) -> Result<T, Failure> {
         let _reader = self.readers.acquire().await.expect("the semaphore is never closed");
-        tokio::task::spawn_blocking(work).await.expect("reading does not panic")
+        tokio::task::spawn_blocking(work).await.unwrap_or_else(|error| {
+            // Records that decode, but contradict each other, can break the ledger's assertions.
+            Err(StoreError::Corrupt(error.to_string()).into())
+        })
     }
 }
 
 /// The router that answers all requests to the API.
 fn router(handle: NodeHandle, registry: Registry, stop: watch::Receiver<bool>) -> Router {
     let api = Api {
+        history: Arc::new(History::new(handle.archive().folder())),
         handle,
         registry: Arc::new(registry),
         submits: Submits::default(),
-        history: Arc::default(),
         stop,
         readers: Arc::new(Semaphore::new(READERS_MAX)),
         scanners: Arc::new(Semaphore::new(READERS_MAX / 2)),

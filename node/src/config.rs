@@ -83,6 +83,10 @@ pub struct Config {
     /// When the node makes blocks on a chain to play with.
     #[serde(default, skip_serializing_if = "MineWhen::is_on_demand")]
     pub mine: MineWhen,
+    /// With `mine = "payments"`: the ids of the peers that make the blocks before this one. It
+    /// takes over if their block does not arrive.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub mine_after: Vec<String>,
     /// Connections and gossip.
     #[serde(default)]
     pub network: NetworkConfig,

@@ -23,6 +23,7 @@ mod release;
 mod requests;
 mod submissions;
 mod traffic;
+mod turn;
 mod waiting;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -51,6 +52,7 @@ pub(crate) use self::play::Play;
 pub use self::release::writes;
 use self::submissions::Submissions;
 pub use self::traffic::OverlayTraffic;
+pub(crate) use self::turn::Turn;
 use crate::config::OverlaysConfig;
 use crate::handle::{EngineRequest, NodeHandle, NodeInfo};
 use crate::metrics::ChainMetrics;
@@ -268,7 +270,7 @@ impl Engine {
         loop {
             self.read_early()?;
             self.flush().await?;
-            if self.parts.play.wants_block {
+            if self.is_block_due() {
                 self.make_wanted_block();
                 continue;
             }
@@ -308,6 +310,7 @@ impl Engine {
             .dialler
             .tick_at
             .map_or(wait, |at| wait.min(at.saturating_duration_since(Instant::now())));
+        let wait = wait.min(self.parts.play.sleep_max());
         let has_room = self.has_room();
         let is_download_due = self.is_download_due();
         let parts = &mut self.parts;

@@ -238,6 +238,8 @@ async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), St
         net::start(net_config(&config, &chain, &identity)?, net_sender, &mut registry).await?,
     );
     let (request_sender, requests) = mpsc::unbounded_channel();
+    let tell_engine = |request| _ = request_sender.send(request);
+    let play = play::start(&config, &chain, &network, tell_engine).await?;
     let handle = NodeHandle::new(
         move |request| request_sender.send(request).map_err(|_| Stopped),
         Arc::new(Records(Arc::clone(&store))),
@@ -266,7 +268,7 @@ async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), St
         ),
         connections_max: config.network.connections_max,
         is_first: config.bootstrap.is_empty(),
-        play: play::start(&config, &chain),
+        play,
         seed: (seed_of(&identity), unix_ms()),
         prune: config.prune,
         stop: stop.clone(),

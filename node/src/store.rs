@@ -30,7 +30,7 @@ use synod_consensus::Record as ReplicaRecord;
 use synod_machine::{Bytes, Key, Wire, wire};
 
 use coins::COINS;
-use damage::catch_damage;
+pub(crate) use damage::catch_damage;
 pub use error::StoreError;
 use error::storage;
 pub use hot::Hot;
@@ -156,6 +156,13 @@ impl Store {
     pub fn preview(path: &Path, identity: &StoreIdentity) -> Result<Self, StoreError> {
         check_file(path, identity)?;
         Self::open_with_backend(Preview::open(path)?, identity)
+    }
+
+    /// Like [`preview`](Self::preview), but first compares every page with its checksum.
+    pub fn verify(path: &Path, identity: &StoreIdentity) -> Result<Self, StoreError> {
+        let mut store = Self::preview(path, identity)?;
+        catch_damage(|| store.database.check_integrity().map_err(storage))?;
+        Ok(store)
     }
 
     /// Opens a store on `backend` instead of a file, for tests that inject faults. If the back-end

@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
+use serde::Serialize;
 use serde_json::json;
 use synod_ledger::Amount;
-use synod_localnet::LocalnetError;
-use synod_localnet::play::{self, Reorganised};
-use synod_localnet::reach::ReachablePeer;
-use synod_localnet::snapshots::{Returned, Snapshot};
+use synod_localnet::play::{self, Reorganised, Side};
+use synod_localnet::reach::UnreachablePeer;
+use synod_localnet::snapshots::{Returned, Snapshot, SnapshotList};
 use synod_node::api::types::{IdBeginning, MineRequest, MinedBlock};
 
 use super::context::Context;
@@ -70,14 +70,14 @@ pub(super) enum TimeCommand {
 /// `synod snapshot`.
 #[derive(Debug, Subcommand)]
 pub(super) enum SnapshotCommand {
-    /// Save the state of all peers
+    /// Save the state and the faults of all peers
     #[command(after_help = "Example:\n  synod snapshot save paid")]
     Save {
         /// The snapshot's name
         name: String,
     },
-    /// Bring all peers back to a saved state, with the chain's time; payments since then are
-    /// dropped and listed
+    /// Bring all peers back to a saved state, with the chain's time and the faults; payments since
+    /// then are dropped and listed
     #[command(after_help = "Example:\n  synod snapshot revert paid")]
     Revert {
         /// The snapshot's name
@@ -99,27 +99,31 @@ pub(super) async fn mine(context: &Context, args: MineArgs) -> Result<(), Comman
         args.to.map(|to| context.wallets().resolve(&to)).transpose()?.map(|named| named.address);
     let blocks = Some(args.blocks).filter(|blocks| *blocks > 1);
     let request = MineRequest { blocks, to, ..MineRequest::default() };
-    let blocks = play::mine(&peers(context).await?, &request).await?;
-    context.shell.result(&json!({ "blocks": blocks }), || block_lines(&blocks));
+    let network = context.network()?;
+    let _lock = network.lock_play().await?;
+    let side = network.side().await?;
+    let blocks = play::mine(&network, &side, &request).await?;
+    report(context, &side, &json!({ "blocks": blocks }), || block_lines(&blocks));
     Ok(())
 }
 
 pub(super) async fn reorg(context: &Context, args: ReorgArgs) -> Result<(), CommandError> {
-    let peers = peers(context).await?;
-    let replaced = match &args.replace {
-        Some(beginning) => Some(peers[0].transaction_id(beginning).await?),
-        None => None,
-    };
-    let result = play::reorganise(&peers, &context.wallets(), args.depth, replaced).await?;
-    context.shell.result(&result, || reorg_text(&result));
+    let network = context.network()?;
+    let _lock = network.lock_play().await?;
+    let side = network.side().await?;
+    let replaced = args.replace.as_ref();
+    let result = play::reorganise(&side, &context.wallets(), args.depth, replaced).await?;
+    report(context, &side, &result, || reorg_text(&result));
     Ok(())
 }
 
 pub(super) async fn fund(context: &Context, args: FundArgs) -> Result<(), CommandError> {
     let to = context.wallets().resolve(&args.to)?.address;
     let network = context.network()?;
-    let receipt = play::fund(&network, &peers(context).await?, to, args.amount).await?;
-    context.shell.result(&receipt, || {
+    let _lock = network.lock_play().await?;
+    let side = network.side().await?;
+    let receipt = play::fund(&network, &side, to, args.amount).await?;
+    report(context, &side, &receipt, || {
         let height =
             receipt.height.map_or_else(String::new, |height| format!(" in block {height}"));
         format!(
@@ -132,17 +136,20 @@ pub(super) async fn fund(context: &Context, args: FundArgs) -> Result<(), Comman
 
 pub(super) async fn time(context: &Context, command: TimeCommand) -> Result<(), CommandError> {
     let network = context.network()?;
-    network.check_play()?;
-    let time = match command {
-        TimeCommand::Forward { by } => play::forward_time(&network, by).await?,
-        TimeCommand::Show => {
-            let peer = network.reach_any().await?;
-            peer.client.chain_time().await.map_err(|error| peer.error(error))?
+    let _lock = network.lock_play().await?;
+    let text = |time| format!("the next block will be from {}", play::format_time(time));
+    match command {
+        TimeCommand::Forward { by } => {
+            let time = play::forward_time(&network, by).await?;
+            context.shell.result(&time, || text(time));
         }
-    };
-    context
-        .shell
-        .result(&time, || format!("the next block will be from {}", play::format_time(time)));
+        TimeCommand::Show => {
+            let side = network.side().await?;
+            let peer = side.first();
+            let time = peer.client.chain_time().await.map_err(|error| peer.error(error))?;
+            report(context, &side, &time, || text(time));
+        }
+    }
     Ok(())
 }
 
@@ -161,36 +168,42 @@ pub(super) async fn snapshot(
             context.shell.result(&returned, || returned_text(&returned));
         }
         SnapshotCommand::List => {
-            let snapshots = network.snapshots()?;
-            context.shell.result(&json!({ "snapshots": snapshots }), || {
-                let mut table = context.shell.table(&["NAME", "#HEIGHT", "TIP"]);
-                for snapshot in &snapshots {
-                    table.add_row([
-                        snapshot.name.clone(),
-                        snapshot.height.to_string(),
-                        short(snapshot.tip),
-                    ]);
-                }
-                render(&table)
-            });
+            let list = network.snapshots()?;
+            context.shell.result(&list, || list_text(context, &list));
         }
-        SnapshotCommand::Remove { name } => {
-            let snapshot = network.remove_snapshot(&name)?;
-            context.shell.result(&snapshot, || format!("removed {}", describe(&snapshot)));
-        }
+        SnapshotCommand::Remove { name } => match network.remove_snapshot(&name).await? {
+            Some(snapshot) => {
+                context.shell.result(&snapshot, || format!("removed {}", describe(&snapshot)));
+            }
+            None => context.shell.result(&json!({ "name": name }), || format!("removed {name}")),
+        },
     }
     Ok(())
 }
 
-/// The peers that answer, of a network to play with.
-async fn peers(context: &Context) -> Result<Vec<ReachablePeer>, CommandError> {
-    context.network()?.check_play()?;
-    let peers = play::same_side(context.reachable().await?).await;
-    if peers.is_empty() {
-        Err(LocalnetError::TooFewPeers { wanted: 1, running: 0 }.into())
-    } else {
-        Ok(peers)
+/// Prints the result of a command that has acted on a side, and the peers that it has left out.
+fn report<T: Serialize>(context: &Context, side: &Side, result: &T, text: impl FnOnce() -> String) {
+    #[derive(Serialize)]
+    struct Report<'a, T> {
+        #[serde(flatten)]
+        result: &'a T,
+        #[serde(skip_serializing_if = "<[_]>::is_empty")]
+        left_out: &'a [UnreachablePeer],
     }
+    let left_out = side.left_out();
+    context.shell.result(&Report { result, left_out }, || {
+        left_out.iter().fold(text(), |text, peer| format!("{text}\nleft out: {}", peer.error))
+    });
+}
+
+fn list_text(context: &Context, list: &SnapshotList) -> String {
+    let mut table = context.shell.table(&["NAME", "#HEIGHT", "TIP"]);
+    for snapshot in &list.snapshots {
+        table.add_row([snapshot.name.clone(), snapshot.height.to_string(), short(snapshot.tip)]);
+    }
+    list.damaged.iter().fold(render(&table), |text, snapshot| {
+        format!("{text}\n{} is damaged: {}", snapshot.name, snapshot.error)
+    })
 }
 
 fn block_lines(blocks: &[MinedBlock]) -> String {

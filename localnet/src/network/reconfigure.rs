@@ -100,6 +100,12 @@ impl Network {
             replace_port(&mut config.listen, entry.port);
             replace_old(&mut config.bootstrap, &addresses);
             replace_old(&mut config.overlays.index, &addresses);
+            // In networks of earlier releases, no peer takes over the first one's blocks.
+            let usual = node_config(&self.manifest, index);
+            if config.mine_after.is_empty() && !usual.mine_after.is_empty() {
+                config.mine = usual.mine;
+                config.mine_after = usual.mine_after;
+            }
             if config != before {
                 save_config(&path, &config)?;
             }
@@ -203,6 +209,7 @@ fn update(config: &mut Config, old: &Config, new: Config) {
     set(&mut config.mining, &old.mining, new.mining);
     set(&mut config.adversary, &old.adversary, new.adversary);
     set(&mut config.mine, &old.mine, new.mine);
+    set(&mut config.mine_after, &old.mine_after, new.mine_after);
     set(&mut config.light, &old.light, new.light);
     set(&mut config.prune, &old.prune, new.prune);
     set(

@@ -1,13 +1,13 @@
-//! What snapshots need from the stores of stopped peers: what a return drops, and copies that know
-//! no addresses.
+//! What snapshots need from the stores of stopped peers: whether they are whole, what a return
+//! drops, and copies that know no addresses.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use synod_consensus::Record as ReplicaRecord;
-use synod_ledger::{Block, BlockId, Tx, TxId};
+use synod_consensus::{Chain, Record as ReplicaRecord};
+use synod_ledger::{Block, BlockId, Height, Tx, TxId};
 use synod_machine::{Bytes, Key, wire};
 use synod_node::api::DROPPED;
 use synod_node::config::load_genesis;
@@ -15,33 +15,52 @@ use synod_node::net::public_key_of;
 use synod_node::store::{Store, StoreError, StoreIdentity, Write};
 use synod_peer::Record;
 
-use super::{STORE, saved_store};
+use super::STORE;
+use super::folder::store_name;
 use crate::error::LocalnetError;
+use crate::files;
+use crate::manifest::MANIFEST;
 use crate::network::{Network, POLL};
-use crate::{create, files};
 
 impl Network {
+    /// Checks that `folder` has a store of each peer, with every page as it was written. Returns
+    /// the blocks that they have.
+    pub(super) fn verify_stores(
+        &self,
+        folder: &Path,
+    ) -> Result<BTreeSet<(BlockId, Height)>, LocalnetError> {
+        let chain = Chain::real(load_genesis(&self.genesis_path())?)
+            .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
+        let mut blocks = BTreeSet::from([(chain.id(), Height::GENESIS)]);
+        for (index, entry) in self.peers().iter().enumerate() {
+            let store = self.open_store(index, folder.join(store_name(entry)), Store::verify)?;
+            blocks.extend(store.blocks);
+        }
+        Ok(blocks)
+    }
+
     /// Returns the payments that peers have and that the snapshot in `folder` lacks. Writes the
     /// blocks that a peer will lack to the folder [`DROPPED`] of all peers, for readers of events.
     /// No peer may run.
     pub(super) fn record_dropped(&self, folder: &Path) -> Result<Vec<TxId>, LocalnetError> {
         let mut saved = Vec::new();
         for (index, entry) in self.peers().iter().enumerate() {
-            saved.extend(self.open_store(index, saved_store(folder, entry), Store::preview)?);
+            saved.push(self.open_store(index, folder.join(store_name(entry)), Store::preview)?);
         }
         let mut blocks = BTreeMap::new();
         let mut payments = BTreeSet::new();
         for index in self.indices() {
             // A damaged store must not prevent the return that replaces it.
-            let Ok(Some(store)) =
+            let Ok(store) =
                 self.open_store(index, self.data_path(index).join(STORE), Store::preview)
             else {
                 continue;
             };
-            for id in &store.blocks {
-                if !blocks.contains_key(id) && !saved.iter().all(|saved| saved.blocks.contains(id))
+            for id in store.blocks.keys() {
+                if !blocks.contains_key(id)
+                    && !saved.iter().all(|saved| saved.blocks.contains_key(id))
                 {
-                    blocks.extend(store.block(*id)?.map(|block| (*id, block)));
+                    blocks.extend(store.block(*id).map(|block| (*id, block)));
                 }
             }
             payments.extend(store.acknowledged);
@@ -63,24 +82,24 @@ impl Network {
     /// Removes the addresses of other peers from a copy of a peer's store. They lead to the
     /// original network, whose peers have the same keys as those that the copy looks for.
     pub(super) fn forget_contacts(&self, index: usize, copy: PathBuf) -> Result<(), LocalnetError> {
-        let Some(copy) = self.open_store(index, copy, Store::open)? else { return Ok(()) };
+        let copy = self.open_store(index, copy, Store::open)?;
         let writes: Vec<Write> = copy.contacts.iter().map(|&key| Write::Delete { key }).collect();
         copy.store.commit(&writes).map_err(|error| failure(&copy.path, &error))
     }
 
-    /// Opens a store of a peer, if the file exists.
+    /// Opens a store of a peer.
     fn open_store(
         &self,
         index: usize,
         path: PathBuf,
         open: fn(&Path, &StoreIdentity) -> Result<Store, StoreError>,
-    ) -> Result<Option<PeerStore>, LocalnetError> {
-        if !path.exists() {
-            return Ok(None);
-        }
+    ) -> Result<PeerStore, LocalnetError> {
         let genesis = load_genesis(&self.genesis_path())?;
-        let peer = create::load_identity(&self.data_path(index))?.peer();
-        let peer = Bytes(public_key_of(&peer).expect("a peer of a network has an ed25519 key"));
+        let entry = &self.peers()[index];
+        let peer = entry.peer_id.parse().ok().and_then(|peer| public_key_of(&peer)).map(Bytes);
+        let peer = peer.ok_or_else(|| LocalnetError::Check {
+            what: format!("the `peer_id` of {} in {MANIFEST} is invalid", entry.name),
+        })?;
         let owner = StoreIdentity { chain: genesis.name.clone(), genesis: genesis.digest(), peer };
         let deadline = Instant::now() + UNLOCK_TIME_MAX;
         loop {
@@ -88,7 +107,7 @@ impl Network {
                 Err(StoreError::Locked) if Instant::now() < deadline => {
                     std::thread::sleep(POLL / 10)
                 }
-                opened => return opened.map(Some).map_err(|error| failure(&path, &error)),
+                opened => return opened.map_err(|error| failure(&path, &error)),
             }
         }
     }
@@ -103,20 +122,21 @@ struct PeerStore {
     path: PathBuf,
     /// The payments that the peer's user has submitted.
     acknowledged: BTreeSet<TxId>,
-    blocks: BTreeSet<BlockId>,
+    /// The blocks whose headers it has.
+    blocks: BTreeMap<BlockId, Height>,
     contacts: Vec<Key>,
 }
 
 impl PeerStore {
     fn read(store: Store, path: &Path) -> Result<Self, StoreError> {
         let mut acknowledged = BTreeSet::new();
-        let mut blocks = BTreeSet::new();
+        let mut blocks = BTreeMap::new();
         let mut contacts = Vec::new();
         for record in store.hot()? {
             match record? {
                 (key, Record::Neighbours(_)) => contacts.push(key),
-                (key, Record::Replica(ReplicaRecord::Header(_))) => {
-                    _ = blocks.insert(BlockId(key.name))
+                (key, Record::Replica(ReplicaRecord::Header(stored))) => {
+                    _ = blocks.insert(BlockId(key.name), stored.header.height)
                 }
                 (_, Record::Replica(ReplicaRecord::Payment(tx))) => {
                     _ = acknowledged.insert(tx.id())
@@ -127,17 +147,10 @@ impl PeerStore {
         Ok(Self { store, path: path.to_owned(), acknowledged, blocks, contacts })
     }
 
-    /// A block. Of some branches, a peer has the headers only.
-    fn block(&self, id: BlockId) -> Result<Option<Block>, LocalnetError> {
-        let record = self
-            .store
-            .record(&ReplicaRecord::body_key(id))
-            .map_err(|error| failure(&self.path, &error))?;
-        Ok(if let Some(Record::Replica(ReplicaRecord::Body(block))) = record {
-            Some(block)
-        } else {
-            None
-        })
+    /// A block, if it can be read. Of some branches, a peer has the headers only.
+    fn block(&self, id: BlockId) -> Option<Block> {
+        let record = self.store.record(&ReplicaRecord::body_key(id)).ok()??;
+        if let Record::Replica(ReplicaRecord::Body(block)) = record { Some(block) } else { None }
     }
 
     /// Those of the `payments` that were neither submitted to this peer nor are in one of its

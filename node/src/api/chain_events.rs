@@ -196,7 +196,8 @@ async fn find_dropped(api: &Api, after: Option<BlockRef>) -> Result<VecDeque<Blo
         let read = move || {
             Ok(std::fs::read(path).ok().and_then(|bytes| wire::decode::<Block>(&bytes).ok()))
         };
-        let Some(block) = api.read(read).await? else {
+        // A damaged file may hold another block, whose parents could lead in a circle.
+        let Some(block) = api.read(read).await?.filter(|block| block.id() == id) else {
             return Ok(VecDeque::new()); // The block is unknown.
         };
         next = Some(BlockRef::Id(block.header().parent));

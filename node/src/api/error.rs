@@ -200,14 +200,7 @@ impl From<WireError> for Failure {
 impl From<StoreError> for Failure {
     fn from(error: StoreError) -> Self {
         tracing::error!(%error, "the store cannot be read");
-        Self::new(StatusCode::INTERNAL_SERVER_ERROR, "store", error.to_string())
-    }
-}
-
-impl From<redb::Error> for Failure {
-    fn from(error: redb::Error) -> Self {
-        tracing::error!(%error, "the index of addresses cannot be read");
-        Self::new(StatusCode::INTERNAL_SERVER_ERROR, "store", error.to_string())
+        Self::new(StatusCode::INTERNAL_SERVER_ERROR, "store", error.to_string()).hint(error.hint())
     }
 }
 

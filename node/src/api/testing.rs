@@ -329,7 +329,7 @@ fn limits() -> Limits {
     Limits { bodies_max: 2, ..Limits::default() }
 }
 
-pub(super) fn node_info() -> NodeInfo {
+pub(crate) fn node_info() -> NodeInfo {
     NodeInfo {
         name: "peer1".to_owned(),
         adversary: None,
@@ -362,6 +362,7 @@ pub(super) fn node_info() -> NodeInfo {
 pub(super) struct Node {
     pub(super) handle: NodeHandle,
     app: Router,
+    disk: Arc<Disk>,
     inputs: Sender<EngineInput>,
     /// The API stops when this is dropped.
     _stop: watch::Sender<bool>,
@@ -381,7 +382,7 @@ impl Node {
         let handle = NodeHandle::new(send, disk.clone());
         let engine = TestEngine {
             host: None,
-            disk,
+            disk: Arc::clone(&disk),
             handle: handle.clone(),
             node,
             now: Time::ZERO,
@@ -391,7 +392,7 @@ impl Node {
         };
         let thread = std::thread::spawn(move || engine.run(&inbox));
         let (app, stop) = app(handle.clone());
-        Self { handle, app, inputs, _stop: stop, thread: Some(thread) }
+        Self { handle, app, disk, inputs, _stop: stop, thread: Some(thread) }
     }
 
     /// Mines one block on the tip.
@@ -404,6 +405,13 @@ impl Node {
     pub(super) async fn receive(&self, block: Block) {
         self.inputs.send(EngineInput::Block(block)).expect("the engine runs");
         self.handle.query(|_| ()).await.expect("the engine runs");
+    }
+
+    /// Deletes the body and the undo data of a block from the disk.
+    pub(super) fn prune(&self, id: BlockId) {
+        let mut records = self.disk.records.lock().expect("no test panics while it holds the lock");
+        records.remove(&Record::body_key(id));
+        records.remove(&Record::undo_key(id));
     }
 
     /// Stops the engine thread but not the API.

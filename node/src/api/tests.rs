@@ -1,6 +1,7 @@
 //! Tests of the API in front of a real replica, without sockets where possible.
 
 mod access;
+mod addresses;
 mod client;
 mod errors;
 mod events;

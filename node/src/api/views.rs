@@ -17,10 +17,10 @@ use synod_ledger::{
 pub(super) use self::overlays::{item, overlays};
 use super::types::{
     AddressInfo, BlockInfo, BlockSummary, BlockTransaction, CertifiedBlock, ChainInfo, CoinInfo,
-    CoinRef, CoinbaseInfo, ConflictInfo, ConnectedPeer, Direction, EvidenceInfo, HistoryEntry,
-    InputInfo, MempoolEntry, MempoolInfo, MempoolSize, NodeStatus, OutputInfo, PaymentInfo,
-    ProofInfo, RepliesInfo, SealInfo, SealKind, StakeHeader, StakeInfo, Status, TreeNode,
-    ViolationInfo, VoteInfo,
+    CoinRef, CoinbaseInfo, ConflictInfo, ConnectedPeer, Direction, EvidenceInfo, InputInfo,
+    MempoolEntry, MempoolInfo, MempoolSize, NodeStatus, OutputInfo, PaymentInfo, ProofInfo,
+    RepliesInfo, SealInfo, SealKind, StakeHeader, StakeInfo, Status, TreeNode, ViolationInfo,
+    VoteInfo,
 };
 use crate::handle::{ChainView, FullChainView, PeerInfo, View};
 
@@ -280,61 +280,6 @@ pub(super) fn pending_amounts(full: &FullChainView<'_>, tx: &Tx) -> Option<Vec<A
         None => Some(full.state.is_loaded(coin).then(|| full.state.coin(coin))??.output.amount),
     };
     tx.inputs.iter().map(amount).collect()
-}
-
-/// A payment as `address` sees it, or `None` if it does not concern the address. `spent` are the
-/// amounts of the inputs.
-pub(super) fn history_entry(address: Address, tx: &Tx, spent: &[Amount]) -> Option<HistoryEntry> {
-    let owners: Vec<Address> = tx.inputs.iter().map(|input| input.key.address()).collect();
-    let paid = owners
-        .iter()
-        .zip(spent)
-        .filter(|(owner, _)| **owner == address)
-        .map(|(_, amount)| amount.0)
-        .sum::<u64>();
-    let received = tx
-        .outputs
-        .iter()
-        .filter(|output| output.to == address)
-        .map(|output| output.amount.0)
-        .sum::<u64>();
-    let has_paid = owners.contains(&address);
-    if !has_paid && received == 0 {
-        return None;
-    }
-    let others =
-        if has_paid { tx.outputs.iter().map(|output| output.to).collect() } else { owners };
-    let others: BTreeSet<Address> = others.into_iter().filter(|other| *other != address).collect();
-    let amount = i64::try_from(i128::from(received) - i128::from(paid))
-        .expect("the supply fits into 63 bits");
-    let others = others.into_iter().collect();
-    Some(HistoryEntry {
-        id: tx.id(),
-        amount,
-        others,
-        coinbase: false,
-        height: None,
-        time_unix_ms: None,
-    })
-}
-
-/// A block's reward as `address` sees it.
-pub(super) fn reward_entry(address: Address, coinbase: &Coinbase) -> HistoryEntry {
-    let received = coinbase
-        .outputs
-        .iter()
-        .filter(|output| output.to == address)
-        .map(|output| output.amount.0)
-        .sum::<u64>();
-    let amount = i64::try_from(received).expect("the supply fits into 63 bits");
-    HistoryEntry {
-        id: coinbase.id(),
-        amount,
-        others: Vec::new(),
-        coinbase: true,
-        height: None,
-        time_unix_ms: None,
-    }
 }
 
 /// The fee of a payment that spends these amounts.

@@ -80,6 +80,7 @@ fn all_values_are_read_and_paths_are_relative_to_the_file() {
         mining: Some(MiningConfig { address: address(), hash_rate: 50_000, threads: 2 }),
         adversary: None,
         mine: MineWhen::OnDemand,
+        mine_after: Vec::new(),
         light: false,
         prune: false,
         network: NetworkConfig {
@@ -118,6 +119,7 @@ fn only_name_and_genesis_are_required() {
         mining: None,
         adversary: None,
         mine: MineWhen::OnDemand,
+        mine_after: Vec::new(),
         light: false,
         prune: false,
         network: NetworkConfig {

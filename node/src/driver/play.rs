@@ -1,6 +1,7 @@
 //! Makes blocks on demand, on a chain to play with.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
 
 use synod_consensus::play::{self, Draft, DraftError};
 use synod_consensus::{Command as ReplicaCommand, Replica, TxStatus};
@@ -10,13 +11,13 @@ use synod_peer::{ChainNode, Command};
 use tokio::sync::oneshot;
 
 use super::Engine;
+use super::turn::{AWAKE_INTERVAL, Turn};
 use crate::config::MineWhen;
 use crate::play::{MineError, MineOrder, PlayRequest};
 
 type MineReply = oneshot::Sender<Result<Vec<BlockId>, MineError>>;
 
 /// What the engine keeps for a chain to play with.
-#[derive(Default)]
 pub(crate) struct Play {
     /// Who gets the rewards by default.
     reward_to: Option<Address>,
@@ -26,7 +27,15 @@ pub(crate) struct Play {
     /// get none.
     arrived: BTreeSet<TxId>,
     /// Whether to try a block for them.
-    pub(super) wants_block: bool,
+    wants_block: bool,
+    /// Since when they have waited without a new tip.
+    waiting_since: Option<Instant>,
+    /// Whether this peer makes their block.
+    turn: Turn,
+    /// Whether the store comes from a snapshot, and is not loaded yet.
+    is_restoring: bool,
+    /// The payments that were pending in that snapshot. They get no block of their own.
+    restored: BTreeSet<TxId>,
     /// Callers by the last block that they wait for, with all of their blocks.
     made: BTreeMap<BlockId, (Vec<BlockId>, MineReply)>,
     /// Callers that wait until the validators have decided these payments.
@@ -37,14 +46,43 @@ pub(crate) struct Play {
 /// The latest time of a block. The ledger's times end after 584 years.
 const TIME_MAX: Time = Time::from_secs(200 * 365 * 86_400);
 
+/// How often a peer that stands by checks whether its turn has come.
+const TURN_INTERVAL: Duration = Duration::from_millis(20);
+
 /// The payments of the next block.
 fn selected(replica: &Replica) -> Vec<Tx> {
     replica.mempool().select(replica.chain().rules().payload_bytes_max())
 }
 
 impl Play {
-    pub(crate) fn new(reward_to: Option<Address>, mine: Option<MineWhen>) -> Self {
-        Self { reward_to, mine, ..Self::default() }
+    pub(crate) fn new(
+        reward_to: Option<Address>,
+        mine: Option<MineWhen>,
+        turn: Turn,
+        is_restoring: bool,
+    ) -> Self {
+        Self {
+            reward_to,
+            mine,
+            arrived: BTreeSet::new(),
+            wants_block: false,
+            waiting_since: None,
+            turn,
+            is_restoring,
+            restored: BTreeSet::new(),
+            made: BTreeMap::new(),
+            released: Vec::new(),
+            time_replies: Vec::new(),
+        }
+    }
+
+    /// How long the engine may sleep.
+    pub(super) fn sleep_max(&self) -> Duration {
+        match self.mine {
+            Some(MineWhen::Payments) if self.wants_block => TURN_INTERVAL,
+            Some(MineWhen::Payments) => AWAKE_INTERVAL,
+            Some(MineWhen::OnDemand) | None => Duration::MAX,
+        }
     }
 
     /// A payment has entered the mempool.
@@ -58,6 +96,7 @@ impl Play {
     /// The chain has a new tip, which may have had no room for all payments.
     pub(super) fn on_tip(&mut self) {
         self.wants_block |= !self.arrived.is_empty();
+        self.waiting_since = None;
     }
 
     /// A block is on disk.
@@ -120,15 +159,41 @@ impl Engine {
         if time > TIME_MAX { Err(MineError::Future) } else { Ok(()) }
     }
 
-    /// Makes a block for the payments that wait, if that is configured. More than one may be needed
-    /// for them.
+    /// Whether payments have arrived for which this peer makes a block now.
+    pub(super) fn is_block_due(&mut self) -> bool {
+        let play = &mut self.parts.play;
+        let ChainNode::Full(replica) = self.host.protocol().chain_node() else { return false };
+        if play.mine != Some(MineWhen::Payments) {
+            return false;
+        }
+        let now = Instant::now();
+        play.turn.on_awake(now);
+        if !replica.is_settled() {
+            return false;
+        }
+        if std::mem::take(&mut play.is_restoring) {
+            play.restored = replica.mempool().ids().collect();
+        }
+        if !play.wants_block {
+            return false;
+        }
+        let is_waiting = |id: &TxId| replica.mempool().contains(id) && !play.restored.contains(id);
+        play.arrived.retain(|id| replica.chain().pbft().is_none() && is_waiting(id));
+        if play.arrived.is_empty() {
+            play.wants_block = false;
+            play.waiting_since = None;
+            return false;
+        }
+        let waited = now - *play.waiting_since.get_or_insert(now);
+        let height = replica.state().height();
+        self.refresh_info();
+        self.parts.play.turn.has_come(waited, height, &self.parts.info)
+    }
+
+    /// Makes a block for the payments that wait. More than one may be needed for them.
     pub(super) fn make_wanted_block(&mut self) {
         self.parts.play.wants_block = false;
-        let ChainNode::Full(replica) = self.host.protocol().chain_node() else { return };
-        let arrived = &mut self.parts.play.arrived;
-        arrived.retain(|id| replica.chain().pbft().is_none() && replica.mempool().contains(id));
-        let has_payments =
-            !arrived.is_empty() && replica.is_settled() && !selected(replica).is_empty();
+        let has_payments = self.replica().is_ok_and(|replica| !selected(replica).is_empty());
         if has_payments
             && let Err(error) = self.mine(MineOrder { blocks: 1, ..MineOrder::default() })
         {

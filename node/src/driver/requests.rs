@@ -75,7 +75,7 @@ impl Engine {
         }
     }
 
-    fn refresh_info(&mut self) {
+    pub(super) fn refresh_info(&mut self) {
         if self.info_refreshed_at.is_some_and(|refreshed_at| refreshed_at.elapsed() < INFO_AGE_MAX)
         {
             return;

@@ -50,7 +50,7 @@ pub(super) struct Task {
     pub(super) requested_dials: BTreeSet<ConnectionId>,
     /// Peers that the engine has asked to dial, until the result is known.
     pub(super) requested_peers: BTreeSet<PeerId>,
-    /// Peers that were disconnected by a cut, with the addresses to dial when the cut ends.
+    /// Peers that a cut keeps away, with the addresses to dial when the cut ends.
     pub(super) cut_off_peers: BTreeMap<PeerId, Vec<Multiaddr>>,
     /// Messages whose topic has no subscriber yet, oldest first.
     pub(super) queued_gossip: VecDeque<QueuedGossip>,
@@ -149,6 +149,10 @@ impl Task {
 
     /// Dials a peer to exchange frames with it.
     pub(super) fn dial(&mut self, peer: PeerId, mut addresses: Vec<Multiaddr>) {
+        if self.links.is_cut(&peer) {
+            // The dial fails, and the engine waits longer and longer. The cut's end does not.
+            self.cut_off_peers.entry(peer).or_insert_with(|| addresses.clone());
+        }
         addresses
             .retain(|address| is_dialable(address) && !self.links.bypasses_faults(&peer, address));
         // For links with faults, do not try other known addresses: a QUIC address could win the

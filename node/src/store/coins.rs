@@ -7,7 +7,7 @@ use synod_machine::{Bytes, Key, wire};
 use synod_peer::Record;
 
 use super::runs::{self, MergeTree};
-use super::{RECORDS, Store, StoreError, Write, decode, storage, write_schema};
+use super::{RECORDS, Store, StoreError, Write, catch_damage, decode, storage, write_schema};
 
 /// The coins, each under the name of its [`Key`]. Only a merge of all runs drops spent coins, so
 /// runs have no limit.
@@ -61,6 +61,14 @@ impl Store {
     /// The coins of `owner` on disk, or `None` if the disk has another snapshot than `snapshot`.
     /// This reads all coins.
     pub fn coins_of(
+        &self,
+        snapshot: &Snapshot,
+        owner: &Address,
+    ) -> Result<Option<Vec<(OutPoint, Coin)>>, StoreError> {
+        catch_damage(|| self.find_coins(snapshot, owner))
+    }
+
+    fn find_coins(
         &self,
         snapshot: &Snapshot,
         owner: &Address,

@@ -16,7 +16,7 @@ thread_local! {
 ///
 /// After a panic, nothing that `work` has changed may be used again, except a
 /// [`Database`](redb::Database), which stays consistent.
-pub(super) fn catch_damage<T>(
+pub(crate) fn catch_damage<T>(
     work: impl FnOnce() -> Result<T, StoreError>,
 ) -> Result<T, StoreError> {
     static HOOK: Once = Once::new();

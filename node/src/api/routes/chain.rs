@@ -2,6 +2,7 @@
 
 use axum::Json;
 use axum::extract::State;
+use axum::http::HeaderMap;
 use synod_ledger::Height;
 
 use crate::api::client::ErrorCode;
@@ -15,7 +16,8 @@ use crate::api::{Api, remote, views};
 use crate::handle::{ChainView, View};
 
 /// Lists blocks of the main chain, newest first. For the next page, set `before` to the height of
-/// the last block in the list.
+/// the last block in the list. If the list ends early because the peer has pruned the next block,
+/// the header `synod-pruned-up-to` has that block's height.
 #[utoipa::path(
     get,
     path = "/v1/chain",
@@ -25,13 +27,14 @@ use crate::handle::{ChainView, View};
         (status = 200, description = "Newest first", body = Vec<BlockSummary>),
         (status = 400, description = "Invalid query", body = ErrorBody),
         (status = 409, description = "A light peer: `light`", body = ErrorBody),
+        (status = 410, description = "All these blocks are deleted: `pruned`", body = ErrorBody),
         (status = 503, description = "The node is stopping", body = ErrorBody)
     )
 )]
 pub(in crate::api) async fn chain(
     State(api): State<Api>,
     QueryParams(query): QueryParams<ChainQuery>,
-) -> Result<Json<Vec<BlockSummary>>, Failure> {
+) -> Result<(HeaderMap, Json<Vec<BlockSummary>>), Failure> {
     let limit = query.limit.unwrap_or(CHAIN_DEFAULT).min(CHAIN_MAX) as usize;
     let before = query.before.map(Height);
     let read_view = move |view: &View<'_>| match view.chain_view {
@@ -50,16 +53,20 @@ pub(in crate::api) async fn chain(
             Ok(views::block_summary(chain.genesis(), &block))
         };
         let mut summaries = Vec::with_capacity(blocks.len());
+        let mut headers = HeaderMap::new();
         for position in &blocks {
             match summary(position) {
                 // The list ends where the pruned blocks begin.
-                Err(failure) if failure.is(ErrorCode::Pruned) && !summaries.is_empty() => break,
+                Err(failure) if failure.is(ErrorCode::Pruned) && !summaries.is_empty() => {
+                    headers.insert("synod-pruned-up-to", position.height.0.into());
+                    break;
+                }
                 summary => summaries.push(summary?),
             }
         }
-        Ok(summaries)
+        Ok((headers, Json(summaries)))
     });
-    Ok(Json(summaries.await?))
+    summaries.await
 }
 
 /// Lists the blocks of all branches at the latest heights, highest first.

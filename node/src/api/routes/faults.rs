@@ -12,6 +12,7 @@ use crate::api::extract::Body;
 use crate::api::types::{ErrorBody, Faults, Shape};
 use crate::handle::View;
 use crate::net::{self, PeerId};
+use crate::play;
 
 /// Returns the injected faults of this peer.
 #[utoipa::path(
@@ -75,7 +76,14 @@ pub(in crate::api) async fn set_faults(
         .hint("add a TCP address to `listen`; `cut` works with QUIC, too"));
     }
     api.handle.set_faults(faults.clone(), requested.resting).await?;
-    Ok(Json(to_api(&faults, requested.resting)))
+    let faults = to_api(&faults, requested.resting);
+    let is_play = api.handle.query(|view| view.chain.genesis().is_play()).await?;
+    if let Some(data) = api.handle.archive().folder().filter(|_| is_play)
+        && let Err(error) = play::record_faults(&data, &faults)
+    {
+        tracing::warn!(%error, "the faults cannot be written down, so snapshots will lack them");
+    }
+    Ok(Json(faults))
 }
 
 fn has_link_shaping(faults: &net::Faults) -> bool {
@@ -83,7 +91,7 @@ fn has_link_shaping(faults: &net::Faults) -> bool {
     faults.default != unshaped || faults.links.values().any(|shape| *shape != unshaped)
 }
 
-fn parse(requested: &Faults) -> Result<net::Faults, Failure> {
+pub(crate) fn parse(requested: &Faults) -> Result<net::Faults, Failure> {
     let cut: Result<BTreeSet<_>, _> = requested.cut.iter().map(|text| peer_id(text)).collect();
     let links: Result<BTreeMap<_, _>, Failure> = requested
         .links

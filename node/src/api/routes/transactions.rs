@@ -12,7 +12,7 @@ use synod_machine::wire;
 use crate::api::client::ErrorCode;
 use crate::api::error::Failure;
 use crate::api::extract::{Body, PathParam, QueryParams};
-use crate::api::history::{self, TxPlace};
+use crate::api::history::{self, Transfer, TxPlace};
 use crate::api::types::{
     AddressInfo, BatchOutcome, BatchRequest, CheckedPayment, CoinPage, ErrorBody, HistoryEntry,
     HistoryPage, HistoryQuery, MempoolInfo, MempoolQuery, RawTransaction, SubmitRequest, Submitted,
@@ -370,7 +370,8 @@ pub(in crate::api) async fn raw(
 /// other side of each.
 ///
 /// The first request after a long time reads the blocks since then, which can take a while: then
-/// the answer is 503 `indexing`, and the same request goes on.
+/// the answer is 503 `indexing`, and the same request goes on. A list that lacks the
+/// transactions of pruned blocks has `pruned_up_to`.
 #[utoipa::path(
     get,
     path = "/v1/addresses/{address}/transactions",
@@ -404,7 +405,7 @@ pub(in crate::api) async fn history(
     let deadline = Instant::now() + INDEXING_TIME_MAX;
     // The pending payments and the blocks must be of one moment, or a payment between them would be
     // missing.
-    let (height, tip, mut transactions, confirmed, next) = loop {
+    let (height, tip, mut transactions, confirmed) = loop {
         if Instant::now() > deadline {
             let message = "the node is still reading old blocks for this list";
             return Err(Failure::new(StatusCode::SERVICE_UNAVAILABLE, "indexing", message)
@@ -416,10 +417,7 @@ pub(in crate::api) async fn history(
         };
         let read_view = move |view: &View<'_>| {
             let ChainView::Full(full) = &view.chain_view else { return None };
-            let entry = |tx: &Tx| {
-                let amounts = views::pending_amounts(full, tx).unwrap_or_default();
-                views::history_entry(address, tx, &amounts)
-            };
+            let entry = |tx: &Tx| Transfer::pending(full, tx).entry(address, None);
             let is_current = view.settled && view.tip() == last;
             is_current.then(|| {
                 (
@@ -429,23 +427,23 @@ pub(in crate::api) async fn history(
             })
         };
         if let Some((height, pending)) = api.handle.query(read_view).await?
-            && let Some((confirmed, next)) =
-                history::page(&api, last, address, before, limit).await?
+            && let Some(confirmed) = history::page(&api, last, address, before, limit).await?
         {
-            break (height, last, pending, confirmed, next);
+            break (height, last, pending, confirmed);
         }
         tokio::time::sleep(RETRY_INTERVAL).await;
     };
     if before.is_some() {
         transactions.clear(); // They are on the first page.
     }
-    transactions.extend(confirmed);
+    transactions.extend(confirmed.entries);
     Ok(Json(HistoryPage {
         address,
         height,
         tip,
         transactions,
-        next: next.map(|place| place.to_string()),
+        next: confirmed.next.map(|place| place.to_string()),
+        pruned_up_to: confirmed.pruned_up_to,
     }))
 }
 
@@ -495,8 +493,7 @@ fn count_result(api: &Api, result: &Result<Submitted, Failure>) {
     api.submits.get_or_create(&[("result", result.to_owned())]).inc();
 }
 
-/// The maximum number of transactions on a page of an address's history. Each may take a block to
-/// be read.
+/// The maximum number of transactions on a page of an address's history.
 const HISTORY_MAX: u32 = 1_000;
 /// How long a request for the history reads old blocks.
 const INDEXING_TIME_MAX: Duration = Duration::from_secs(5);

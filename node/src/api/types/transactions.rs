@@ -463,6 +463,11 @@ pub struct HistoryPage {
     /// Where the next page begins, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
+    /// Present if the list is partial: the peer has pruned blocks up to this height, and their
+    /// transactions are missing. Ask a peer that runs without `prune`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<u64>)]
+    pub pruned_up_to: Option<Height>,
 }
 
 /// A transaction as an address sees it.
