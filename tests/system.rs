@@ -43,6 +43,8 @@ mod experiments;
 mod fairness;
 #[path = "system/gossip.rs"]
 mod gossip;
+#[path = "system/hostile_text.rs"]
+mod hostile_text;
 #[path = "system/joining.rs"]
 mod joining;
 #[path = "system/light.rs"]
