@@ -1,6 +1,7 @@
 //! `synod up` creates and starts a local network and shows its status; `synod down` stops it.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
@@ -20,9 +21,10 @@ use synod_node::config::{
     DhtKind, MineWhen, SearchKind, adversaries, format_hash_rate, parse_hash_rate,
 };
 use synod_view::{Server, Source};
+use tokio::runtime::Handle;
 
 use super::context::{Context, program};
-use super::signals::{unless_interrupted, wait_for_signal};
+use super::signals::{unless_interrupted, wait_for_signal, workers};
 use super::view;
 use super::{choices, layout, status, violation};
 use crate::error::CommandError;
@@ -156,10 +158,8 @@ struct UpReport {
 }
 
 pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandError> {
+    let args = Arc::new(args);
     let from_file = args.config.as_deref().map(Settings::load).transpose()?;
-    let choose = |current: Option<&Settings>| {
-        args.apply(from_file.as_ref().or(current).cloned().unwrap_or_default())
-    };
     let program = program()?;
     if let Some(original) = &args.copy_of {
         // The lock is taken again below.
@@ -167,6 +167,8 @@ pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandEr
         drop(unless_interrupted(copying).await?);
     }
     let parent = std::os::unix::process::parent_id();
+    let PreparedNetwork { mut network, mut lock, created, new_ports } =
+        prepare(context.dir.clone(), program, Arc::clone(&args), from_file)?;
     let interrupt = wait_for_signal();
     let signal = async {
         tokio::select! {
@@ -175,11 +177,6 @@ pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandEr
         }
     };
     tokio::pin!(signal);
-    let prepared = tokio::select! {
-        () = &mut signal => Err(LocalnetError::Interrupted),
-        prepared = Network::prepare(&context.dir, &program, choose) => prepared,
-    };
-    let PreparedNetwork { mut network, mut lock, created, new_ports } = prepared?;
     lock.note_start(!args.detach).map_err(|error| CommandError::io(network.dir(), error))?;
     let ready = tokio::select! {
         biased; // After a signal, no further peer starts.
@@ -237,6 +234,24 @@ pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandEr
         Some(violation) => Err(violation.error().into()),
         None => Ok(stopped.map(|_| ())?),
     }
+}
+
+/// Creates or opens the network. To write the files of hundreds of peers takes seconds, so a worker
+/// does it. If a signal cuts it short, the next `up` removes or completes what it has left.
+fn prepare(
+    dir: PathBuf,
+    program: PathBuf,
+    args: Arc<UpArgs>,
+    from_file: Option<Settings>,
+) -> Result<PreparedNetwork, CommandError> {
+    let runtime = Handle::current();
+    let prepared = workers::compute(move || {
+        let choose = |current: Option<&Settings>| {
+            args.apply(from_file.as_ref().or(current).cloned().unwrap_or_default())
+        };
+        runtime.block_on(Network::prepare(&dir, &program, choose))
+    })?;
+    Ok(prepared?)
 }
 
 /// Completes when the process that started this one has ended. Then another one is the parent.
