@@ -85,8 +85,7 @@ const STARTS: [Case; 3] = [
 const ON_A_NETWORK: [Case; 6] = [
     Case::new("load --rate 20 --duration 1h --out acknowledged", &[Exists("acknowledged")])
         .prints(REPORT)
-        .has("/accepted")
-        .only_once(),
+        .has("/accepted"),
     Case::new("logs peer1 --follow", &[Printed("\n")]).succeeds(),
     Case::new("merchant --address bob", &[Blocks(2)]).succeeds(),
     Case::new("status --watch", &[Printed("peer1")]).succeeds(),

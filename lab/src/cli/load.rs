@@ -154,6 +154,7 @@ fn text(context: &Context, report: &LoadReport) -> String {
     ));
     lines.push(format!("not sent    {}", report.not_sent));
     lines.push(format!("confirmed   {}", report.confirmed));
+    lines.extend(report.interrupted.then(|| "interrupted before the load's end".to_owned()));
     let mut table = context.shell.table(&["LATENCY (ms)", "#P50", "#P95", "#P99", "#MAX", "#MEAN"]);
     for (name, latency) in
         [("acceptance", report.acceptance), ("confirmation", report.confirmation)]
