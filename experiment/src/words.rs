@@ -60,6 +60,11 @@ pub fn estimate(metric: &Metric, estimate: &Estimate) -> String {
         return format!("{}{unit}", number(mean));
     }
     let decimals = (2.0 - mean.abs().max(half).log10().floor()).max(0.0) as usize;
+    // The interval of a share near 100 % needs more digits to show that it has one.
+    let decimals = match is_share(metric) {
+        true => decimals.max((-half.log10()).ceil().clamp(0.0, 3.0) as usize),
+        false => decimals,
+    };
     // An interval that rounds to nothing is shown as one unit of the last digit.
     let half = half.max(10_f64.powi(-(decimals as i32)));
     if (estimate.high + estimate.low) * factor / 2.0 - mean > half / 4.0 {
@@ -331,6 +336,7 @@ mod tests {
         assert_eq!(show("stale_rate", "", 0.0, 0.0, 0.0153), "0.000 (up to 1.530) %");
         assert_eq!(show("success", "", 1.0, 0.964, 1.0), "100 (down to 96) %");
         assert_eq!(show("stale_rate", "", 0.0195, 0.0, 0.0418), "1.95 (0.00 to 4.18) %");
+        assert_eq!(show("success", "", 1.0, 0.9977, 1.0), "100.0 (down to 99.8) %");
         assert_eq!(show("votes", "", 8_064.0, 8_064.0, 8_064.0), "8064");
     }
 

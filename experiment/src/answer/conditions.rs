@@ -70,7 +70,7 @@ pub(super) fn in_full(
             sentences.push(format!("For {}: {fact}.", words::rivals(&summary.axes[axis], &rivals)));
         }
     }
-    let shared = (!shared.is_empty()).then(|| capitalised(&format!("{}.", shared.join(", "))));
+    let shared = (!shared.is_empty()).then(|| capitalised(&format!("{}.", shared.join("; "))));
     let sentences = shared.into_iter().chain(sentences).chain(runs(summary, cells));
     sentences.collect::<Vec<_>>().join(" ")
 }

@@ -84,7 +84,7 @@ fn the_page_and_the_markdown_open_with_the_answer_and_say_what_the_costs_are() {
     let (folder, _, summary) = run(runs.path(), &text, &SimulationRunner);
     let opening = &summary.answer.opening;
     assert!(opening.sentences[0].starts_with("With 4 simulated peers and 2 payments/s, "));
-    let conditions = "4 simulated peers, 2 payments/s, a link delay of 50 ms, no faults. For pow: \
+    let conditions = "4 simulated peers; 2 payments/s; a link delay of 50 ms; no faults. For pow: \
                       a block every 5 s, and a payment counts when it is 2 deep. For pbft: blocks \
                       are final at once. Means of 2 runs, with 95 % intervals.";
     assert_eq!(opening.conditions, conditions);

@@ -7,7 +7,6 @@ mod recordings;
 mod text;
 
 use std::fs;
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::AtomicBool;
 
@@ -35,7 +34,7 @@ use super::signals::until_stopped;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::quote::{quote, quote_path};
-use crate::shell::Shell;
+use crate::shell::{Shell, write_remark};
 
 /// The options that `synod run` and `synod compare` share.
 #[derive(Clone, Debug, Args)]
@@ -196,8 +195,8 @@ Example:
   synod compare search --real
 
 By default a small grid runs. In that of `faults`, `load` and `search`, only the built-in
-protocols take part; --only or --full adds the others. Before the runs begin on this machine,
-the command estimates their time. Simulations are deterministic: the same command produces the
+protocols take part; --only or --full adds the others. From its first runs, the command
+estimates the time of the rest. Simulations are deterministic: the same command produces the
 same records, byte for byte.")]
 pub(super) struct CompareArgs {
     /// What to compare
@@ -419,10 +418,8 @@ fn warn_of_other_program(manifest: &Manifest) {
     } else {
         return;
     };
-    let _ = writeln!(
-        std::io::stderr(),
-        "warning: {difference}; for runs that can be compared, run its experiment.toml anew"
-    );
+    let advice = "for runs that can be compared, run its experiment.toml anew";
+    write_remark("warning", &format!("{difference}; {advice}"));
 }
 
 /// An experiment that has a results folder, with the cells of its grid.
