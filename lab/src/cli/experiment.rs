@@ -30,7 +30,6 @@ use self::execution::{Execution, run_all, run_part};
 use self::text::{ExperimentResults, changes_text, results_text, warn_of_letters};
 use super::COMMIT;
 use super::context::Context;
-use super::signals::until_stopped;
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::quote::{quote, quote_path};
@@ -254,21 +253,20 @@ pub(super) struct DiffArgs {
     check: bool,
 }
 
-pub(super) async fn run(context: &Context, args: RunArgs) -> Result<Exit, CommandError> {
+pub(super) fn run(context: &Context, args: RunArgs) -> Result<Exit, CommandError> {
     let shell = context.shell;
     if let Some(folder) = args.resume {
-        return until_stopped(move |stop| resume(shell, &folder, args.part, &args.grid, stop))
-            .await;
+        return resume(shell, &folder, args.part, &args.grid);
     }
     let file = args.file.expect("clap requires a file without --resume");
     let bytes = input::read(&file, input::SETTINGS_BYTES_MAX)
         .map_err(|error| CommandError::io(&file, error))?;
     let text = decode(&bytes)
         .map_err(|error| CommandError::Experiment { file: file.clone(), source: error.into() })?;
-    start(shell, file, text, None, args.grid).await
+    start(shell, file, text, None, args.grid)
 }
 
-pub(super) async fn compare(context: &Context, args: CompareArgs) -> Result<Exit, CommandError> {
+pub(super) fn compare(context: &Context, args: CompareArgs) -> Result<Exit, CommandError> {
     let what =
         args.what.to_possible_value().expect("no comparison is hidden").get_name().to_owned();
     let Preset { name, text, small } = match (args.what, args.grid.real) {
@@ -303,7 +301,7 @@ pub(super) async fn compare(context: &Context, args: CompareArgs) -> Result<Exit
     command.extend(args.grid.repetitions.map(|count| format!(" --repetitions {count}")));
     command.extend(args.grid.precision.map(|precision| format!(" --precision {}", precision.0)));
     let preset = PresetRun { command, small: if args.full { &[] } else { small } };
-    start(context.shell, PathBuf::from(name), text.to_owned(), Some(preset), args.grid).await
+    start(context.shell, PathBuf::from(name), text.to_owned(), Some(preset), args.grid)
 }
 
 /// How a built-in experiment is run.
@@ -347,7 +345,7 @@ fn choose_grid(
 }
 
 /// Runs a new experiment.
-async fn start(
+fn start(
     shell: Shell,
     file: PathBuf,
     text: String,
@@ -383,7 +381,7 @@ async fn start(
         ExperimentFolder::create(&args.results, &experiment, &manifest).map_err(to_error)?;
     execution.log_to(&folder);
     let stored = StoredExperiment { folder, experiment, cells };
-    until_stopped(move |stop| run_all(shell, &stored, &execution, stop)).await
+    run_all(shell, &stored, &execution)
 }
 
 fn resume(
@@ -391,7 +389,6 @@ fn resume(
     path: &Path,
     part: Option<RunShare>,
     args: &GridArgs,
-    stop: &AtomicBool,
 ) -> Result<Exit, CommandError> {
     let stored = open(path)?;
     let to_error = |source| CommandError::Experiment { file: path.to_path_buf(), source };
@@ -402,8 +399,8 @@ fn resume(
     let mut execution = Execution::new(manifest.place == Platform::Real, &args)?;
     execution.log_to(&stored.folder);
     match part {
-        Some(part) => run_part(shell, &stored, part, &execution, stop),
-        None => run_all(shell, &stored, &execution, stop),
+        Some(part) => run_part(shell, &stored, part, &execution),
+        None => run_all(shell, &stored, &execution),
     }
 }
 

@@ -61,13 +61,6 @@ pub(super) async fn unless_interrupted<T>(
     }
 }
 
-/// Runs `work`, which gets the flag that the first signal sets.
-pub(super) async fn until_stopped(
-    work: impl FnOnce(&AtomicBool) -> Result<Exit, CommandError> + Send + 'static,
-) -> Result<Exit, CommandError> {
-    work(stop_flag())
-}
-
 /// Whether a signal has arrived.
 pub(super) fn is_interrupted() -> bool {
     STOP.load(Ordering::Relaxed)

@@ -8,6 +8,7 @@ use clap::Args;
 use futures::future::OptionFuture;
 use serde::Serialize;
 use synod_consensus::adversary::Behaviour;
+use synod_experiment::escape;
 use synod_ledger::{Amount, BlockId, Height, Lottery};
 use synod_localnet::LocalnetError;
 use synod_localnet::create::miner_wallet;
@@ -399,7 +400,7 @@ fn welcome(context: &Context, network: &Network, started: &UpReport) -> String {
         "{} of {count} {} is running. Directory: {}, chain: {}, {}.\n",
         if started.created { "The new network" } else { "The network" },
         if count == 1 { "peer" } else { "peers" },
-        network.dir().display(),
+        escape::line(&network.dir().to_string_lossy()),
         network.manifest().chain_id,
         describe_consensus(settings),
     );
@@ -492,7 +493,7 @@ async fn watch_status(
         if !lock.is_in(network.dir()) {
             shell.print_text(&format!(
                 "The peers are stopping, because {} is gone.",
-                network.dir().display()
+                escape::line(&network.dir().to_string_lossy())
             ));
             return None;
         }

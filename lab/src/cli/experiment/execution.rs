@@ -99,7 +99,6 @@ pub(super) fn run_all(
     shell: Shell,
     stored: &StoredExperiment,
     execution: &Execution,
-    _stop: &AtomicBool,
 ) -> Result<Exit, CommandError> {
     let StoredExperiment { folder, cells, .. } = stored;
     let to_error = |source| CommandError::Experiment { file: folder.path().to_path_buf(), source };
@@ -215,7 +214,6 @@ pub(super) fn run_part(
     stored: &StoredExperiment,
     part: RunShare,
     execution: &Execution,
-    _stop: &AtomicBool,
 ) -> Result<Exit, CommandError> {
     let StoredExperiment { folder, experiment, cells } = stored;
     let to_error = |source| CommandError::Experiment { file: folder.path().to_path_buf(), source };
