@@ -113,6 +113,11 @@ impl Network {
         &self.dir
     }
 
+    /// The `synod` program that runs its peers.
+    pub(crate) fn program(&self) -> &Path {
+        &self.program
+    }
+
     /// Its manifest.
     pub const fn manifest(&self) -> &Manifest {
         &self.manifest

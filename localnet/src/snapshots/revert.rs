@@ -7,6 +7,7 @@
 use std::fs;
 use std::io;
 use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use serde::Serialize;
@@ -124,17 +125,27 @@ impl Network {
         self.wait_for_ports(&[running, paused].concat()).await;
         // These start alone, so that they exchange no blocks before they are paused again.
         for &index in paused {
-            self.start(index, false)?;
-            self.wait_ready(&[index], limit, |_| {}).await?;
-            self.restore_faults(&[index]).await?;
+            self.start_by_command(index)?;
             self.apply(Fault::Pause, &[index]).await?;
         }
         for &index in running {
             self.start(index, false)?;
         }
         self.wait_ready(running, limit, |_| {}).await?;
-        self.wait_connected(running, limit, |_| {}).await?;
-        self.restore_faults(running).await
+        self.wait_connected(running, limit, |_| {}).await
+    }
+
+    /// Has another command start a peer. A child of this process could not stay paused: when its
+    /// parent ends, the system sends SIGHUP to a stopped process group.
+    fn start_by_command(&self, index: usize) -> Result<(), LocalnetError> {
+        let peer = self.peers()[index].name.clone();
+        let mut command = Command::new(self.program());
+        command.args(["fault", "restart", &peer, "--dir"]).arg(self.dir());
+        let output = command.output().map_err(|error| LocalnetError::io(self.program(), error))?;
+        if output.status.success() {
+            return Ok(());
+        }
+        Err(LocalnetError::PeerStopped { peer, log: self.log_tail(index) })
     }
 }
 
