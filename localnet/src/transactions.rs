@@ -2,7 +2,7 @@
 
 use serde::Serialize;
 use synod_ledger::{Address, Height, TxId};
-use synod_node::api::client::{ApiError, ClientError};
+use synod_node::api::client::{ApiError, ClientError, ErrorCode};
 use synod_node::api::types::{
     BlockRef, BlockSummary, ChainQuery, MempoolQuery, OutputInfo, PaymentInfo, TransactionStatus,
 };
@@ -26,6 +26,37 @@ pub struct ListedTransaction {
     pub outputs: Vec<OutputInfo>,
 }
 
+/// The result of [`ReachablePeer::transactions`].
+#[derive(Clone, Debug, Serialize)]
+#[non_exhaustive]
+pub struct TransactionList {
+    /// The payments.
+    pub transactions: Vec<ListedTransaction>,
+    /// Why further payments may exist, unless the list is complete.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub partial: Option<Partial>,
+}
+
+/// Why a list of payments ends early.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case", tag = "reason")]
+pub enum Partial {
+    /// Only so many blocks were to be searched.
+    Blocks {
+        /// The highest block that was not searched.
+        height: Height,
+    },
+    /// The list has as many payments as were asked for, and there are more.
+    Limit,
+    /// More payments are pending than the API lists.
+    Mempool,
+    /// The peer has deleted the older blocks.
+    Pruned {
+        /// The highest of them.
+        height: Height,
+    },
+}
+
 impl ReachablePeer {
     /// Lists up to `limit` payments, pending ones first, then those of the last `blocks` blocks.
     /// With an address, only payments from or to it are listed.
@@ -34,14 +65,22 @@ impl ReachablePeer {
         address: Option<Address>,
         blocks: u64,
         limit: usize,
-    ) -> Result<Vec<ListedTransaction>, LocalnetError> {
-        let mut found = self.pending_transactions(address, limit).await?;
+    ) -> Result<TransactionList, LocalnetError> {
+        // One payment more tells whether the limit cuts the list.
+        let wanted = limit.saturating_add(1);
+        let mut found = self.pending_transactions(address, wanted).await?;
+        let mut partial =
+            (self.status.mempool.payments > PENDING_MAX.into()).then_some(Partial::Mempool);
         let mut height = self.status.height.0;
         let end = height.saturating_sub(blocks);
-        while height > end && found.len() < limit {
-            for summary in self.summaries(height, end).await? {
+        while height > end && found.len() < wanted {
+            let Some(summaries) = self.summaries(height, end).await? else {
+                partial = Some(Partial::Pruned { height: Height(height) });
+                break;
+            };
+            for summary in summaries {
                 height = summary.height.0.saturating_sub(1);
-                if summary.payments == 0 || found.len() >= limit {
+                if summary.payments == 0 || found.len() >= wanted {
                     continue;
                 }
                 let block = self
@@ -60,23 +99,34 @@ impl ReachablePeer {
                 }));
             }
         }
-        found.truncate(limit);
-        Ok(found)
+        if found.len() > limit {
+            found.truncate(limit);
+            partial = Some(Partial::Limit);
+        }
+        let unsearched = (end > 0).then_some(Partial::Blocks { height: Height(end) });
+        Ok(TransactionList { transactions: found, partial: partial.or(unsearched) })
     }
 
     /// The blocks from height `top` down to height `end`, which is excluded. If these are more than
-    /// the API lists at once, the lower blocks are left out.
-    async fn summaries(&self, top: u64, end: u64) -> Result<Vec<BlockSummary>, LocalnetError> {
+    /// the API lists at once, the lower blocks are left out. `None` if block `top` is pruned.
+    async fn summaries(
+        &self,
+        top: u64,
+        end: u64,
+    ) -> Result<Option<Vec<BlockSummary>>, LocalnetError> {
         let limit = u32::try_from((top - end).min(BLOCKS_MAX))
             .expect("the API's maximum fits into 32 bits");
         let query = ChainQuery { before: Some(top + 1), limit: Some(limit) };
-        let found = self.client.chain(query).await.map_err(|error| self.error(error))?;
+        let found = match self.client.chain(query).await {
+            Err(ClientError::Api(error)) if error.is(ErrorCode::Pruned) => return Ok(None),
+            found => found.map_err(|error| self.error(error))?,
+        };
         if found.is_empty() {
             return Err(LocalnetError::Check {
                 what: format!("{} has no block at height {top}", self.name),
             });
         }
-        Ok(found)
+        Ok(Some(found))
     }
 
     async fn pending_transactions(

@@ -13,6 +13,8 @@ use serde_json::{Value, json};
 use synod_ledger::Height;
 use synod_localnet::block_tree::BlockTree;
 use synod_localnet::status::SafetyViolation;
+use synod_localnet::transactions::Partial;
+use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{
     BlockInfo, BlockRef, BlockSummary, ChainQuery, IdBeginning, MempoolInfo, MempoolQuery,
 };
@@ -100,11 +102,24 @@ pub(super) async fn chain(context: &Context, args: ChainArgs) -> Result<Exit, Co
         return show_tree(context, &args).await;
     }
     let peer = context.reach(&args.peer).await?;
-    let query = ChainQuery { before: args.before, limit: Some(args.limit.unwrap_or(LIMIT)) };
+    let limit = args.limit.unwrap_or(LIMIT);
+    let query = ChainQuery { before: args.before, limit: Some(limit) };
     let blocks = peer.client.chain(query).await.map_err(|error| peer.error(error))?;
-    let value = json!({ "peer": peer.name, "height": peer.status.height, "blocks": blocks });
+    let mut value = json!({ "peer": peer.name, "height": peer.status.height, "blocks": blocks });
+    let mut note = String::new();
+    let last = blocks.last().map_or(0, |block| block.height.0);
+    if last > 0 && blocks.len() < limit as usize {
+        let next = peer.client.chain(ChainQuery { before: Some(last), limit: Some(1) }).await;
+        if matches!(next, Err(ClientError::Api(error)) if error.is(ErrorCode::Pruned)) {
+            value["partial"] = json!(Partial::Pruned { height: Height(last - 1) });
+            note = format!("\n{} has pruned the blocks up to height {}", peer.name, last - 1);
+        } else {
+            value["partial"] = json!(Partial::Limit);
+            note = format!("\na peer lists no more blocks at once; go on with --before {last}");
+        }
+    }
     let violation = SafetyViolation::find(std::iter::once(&peer.status));
-    Ok(show(context, value, violation.as_ref(), || chain_table(context, &blocks)))
+    Ok(show(context, value, violation.as_ref(), || chain_table(context, &blocks) + &note))
 }
 
 async fn show_tree(context: &Context, args: &ChainArgs) -> Result<Exit, CommandError> {

@@ -8,7 +8,7 @@ use serde_json::json;
 use synod_ledger::{Address, Amount};
 use synod_localnet::LocalnetError;
 use synod_localnet::payments::{ConfirmationWait, PaymentOrder, PaymentReceipt, pay};
-use synod_localnet::transactions::ListedTransaction;
+use synod_localnet::transactions::{ListedTransaction, Partial};
 use synod_node::api::types::{IdBeginning, TransactionInfo, TransactionStatus};
 
 use super::context::{Context, PeerArg};
@@ -153,9 +153,22 @@ async fn list(context: &Context, args: ListArgs) -> Result<(), CommandError> {
         (None, address) => address,
     };
     let peer = context.reach(&args.peer).await?;
-    let transactions = peer.transactions(address, args.blocks, args.limit).await?;
-    let value = json!({ "peer": peer.name, "transactions": transactions });
-    context.shell.result(&value, || list_table(context, &transactions));
+    let list = peer.transactions(address, args.blocks, args.limit).await?;
+    let mut value = json!(list);
+    value["peer"] = json!(peer.name);
+    let note = match list.partial {
+        Some(Partial::Blocks { height }) => {
+            format!("\nthe blocks up to height {height} were not searched; raise --blocks")
+        }
+        Some(Partial::Limit) => "\nthere are more payments; raise --limit".to_owned(),
+        Some(Partial::Mempool) => format!("\nmore payments are pending than {} lists", peer.name),
+        Some(Partial::Pruned { height }) => format!(
+            "\n{} has pruned the blocks up to height {height}, whose payments are missing",
+            peer.name
+        ),
+        None => String::new(),
+    };
+    context.shell.result(&value, || list_table(context, &list.transactions) + &note);
     Ok(())
 }
 
