@@ -65,6 +65,8 @@ mod partition;
 mod payments;
 #[path = "system/play.rs"]
 mod play;
+#[path = "system/play_with_faults.rs"]
+mod play_with_faults;
 #[path = "system/reading.rs"]
 mod reading;
 #[path = "system/readme.rs"]
@@ -79,6 +81,8 @@ mod signals;
 mod sim;
 #[path = "system/statistics.rs"]
 mod statistics;
+#[path = "system/snapshots.rs"]
+mod snapshots;
 #[path = "system/strained_overlays.rs"]
 mod strained_overlays;
 #[path = "system/supervisor.rs"]

@@ -37,6 +37,15 @@ impl NetDir {
         let args: Vec<&str> = command.split_whitespace().chain(["--json"]).collect();
         json(&args, &synod_in(&self.path, &args))
     }
+
+    /// Runs a command, which must fail without a panic, and returns the error's message.
+    pub(crate) fn refuse(&self, command: &str) -> String {
+        let args: Vec<&str> = command.split_whitespace().chain(["--json"]).collect();
+        let output = synod_in(&self.path, &args);
+        let answer: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
+        let message = answer["error"]["message"].as_str().filter(|_| !output.status.success());
+        message.unwrap_or_else(|| panic!("`{command}` was not refused: {output:?}")).to_owned()
+    }
 }
 
 impl Drop for NetDir {

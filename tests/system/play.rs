@@ -1,7 +1,7 @@
 //! Networks to play with: blocks on demand, the same ids every time, snapshots, time,
 //! reorganisations and money.
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use synod_ledger::{
     Amount, ChainId, Coin, Height, OutPoint, Output, PaymentBuilder, SecretKey, TxId,
 };
@@ -84,7 +84,7 @@ async fn a_snapshot_brings_back_coins_time_and_events() {
     let dropped = net.synod_json(&["fund", "bob", "2"]);
     let last = client.status().await.expect("the peer answers").tip;
     let reverted = net.synod_json(&["snapshot", "revert", "paid"]);
-    assert_eq!(reverted["dropped"], serde_json::json!([dropped["id"]]));
+    assert_eq!(reverted["dropped"], json!([dropped["id"]]));
     let client = net.client(1);
     assert_eq!(client.chain_time().await.expect("the peer answers"), time);
     let history = client.history(bob, &HistoryQuery::default()).await.expect("the peer answers");
@@ -106,7 +106,7 @@ fn a_return_lists_dropped_payments_below_many_blocks_and_while_the_network_is_st
         commands.iter().for_each(|command| drop(net.run(command)));
         assert_eq!(
             net.run("snapshot revert start")["dropped"],
-            serde_json::json!([paid["id"]]),
+            json!([paid["id"]]),
             "{commands:?}"
         );
     }
@@ -178,6 +178,35 @@ async fn a_payment_can_be_replaced_by_a_double_spend() {
     let new = text(&result, "/double_spend");
     assert_eq!(net.synod_json(&["tx", "show", old])["status"], "conflicted");
     assert_eq!(net.synod_json(&["tx", "show", new])["status"], "confirmed");
+}
+
+#[test]
+fn a_payment_of_a_whole_coin_to_its_owner_is_replaced_by_another_payment() {
+    let net = NetDir::new();
+    net.up("--nodes 1 --seed 7");
+    let paid = net.run("tx send --from dave --to dave --amount 9.99999 --wait 1");
+    let old = text(&paid, "/id");
+    let result = net.run(&format!("reorg --depth 1 --replace {old}"));
+    let status = |id| net.run(&format!("tx show {id}"))["status"].clone();
+    assert_eq!([old, text(&result, "/double_spend")].map(status), ["conflicted", "confirmed"]);
+}
+
+#[test]
+fn a_list_of_payments_or_blocks_says_why_it_ends_early() {
+    let net = NetDir::new();
+    net.up("--nodes 1 --seed 7");
+    for command in ["fund bob 1", "fund bob 2", "mine 200"] {
+        net.run(command);
+    }
+    for (command, partial) in [
+        ("tx list --wallet bob", json!({ "reason": "blocks", "height": 102 })),
+        ("tx list --blocks 202 --limit 1", json!({ "reason": "limit" })),
+        ("tx list --blocks 202 --limit 2", Value::Null),
+        ("chain --limit 201", json!({ "reason": "limit" })),
+        ("chain --before 5", Value::Null),
+    ] {
+        assert_eq!(net.run(command)["partial"], partial, "{command}");
+    }
 }
 
 /// The copy has the same keys, and the same peers under other ports.
