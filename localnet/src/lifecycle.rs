@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use serde::Serialize;
+use synod_node::config::RunFile;
 
 use crate::connectivity::Connectivity;
 use crate::create;
@@ -174,11 +175,17 @@ impl Network {
         }
     }
 
-    /// Stops all peers that run.
+    /// Stops all peers that run. Those that were killed no longer await their restart.
     pub async fn stop_all(&mut self) -> Result<StoppedPeers, LocalnetError> {
         let running: Vec<usize> =
             self.indices().into_iter().filter(|index| self.state(*index).pid().is_some()).collect();
         let killed = self.stop(&running, STOP_GRACE).await?;
+        for index in self.indices() {
+            if self.state(index) == PeerState::Stopped {
+                // The peers have stopped, even if their folders are damaged.
+                let _ = RunFile::remove(&self.data_path(index));
+            }
+        }
         let names = |indices: &[usize]| {
             indices.iter().map(|index| self.peers()[*index].name.clone()).collect()
         };

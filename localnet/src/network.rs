@@ -208,6 +208,16 @@ impl Network {
         (0..self.peers().len()).filter(|index| self.state(*index) != PeerState::Stopped).count()
     }
 
+    /// Whether a peer of a network to play with was killed, and has not started since. Such a
+    /// network is not over: `fault restart` and `snapshot revert` bring its peers back.
+    pub fn awaits_restart(&self) -> bool {
+        let was_killed = |index| {
+            self.state(index) == PeerState::Stopped
+                && create::run_file(&self.data_path(index)).is_some()
+        };
+        self.manifest.settings.play.is_some() && self.indices().into_iter().any(was_killed)
+    }
+
     /// The resource usage of the running peers.
     pub fn resource_usage(&self) -> Vec<ResourceUsage> {
         let pids = self.indices().into_iter().filter_map(|index| self.state(index).pid());

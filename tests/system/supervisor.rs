@@ -7,10 +7,11 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
 use serde_json::Value;
+use synod_localnet::network::Network;
 use synod_localnet::process::{PeerProcess, find_peers};
 use tempfile::TempDir;
 
-use crate::support::{Net, json, program, synod_in, wait};
+use crate::support::{Net, Running, json, program, synod_in, wait};
 
 /// A directory for a network, which is stopped when the value is dropped.
 struct Scratch {
@@ -83,6 +84,23 @@ async fn peers_end_with_a_killed_supervisor_even_if_another_command_restarted_th
     up.wait().expect("the supervisor ends");
     wait("the peers to end", async || scratch.peers().is_empty()).await;
     assert_eq!(scratch.synod_json(&["up", "--detach"])["created"], false);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_network_to_play_with_outlasts_its_killed_peers_until_it_is_stopped() {
+    let scratch = Scratch::new();
+    let args = ["up", "--nodes", "1", "--mine", "on-demand"];
+    let mut up = Running(spawn(&scratch.dir, &args, Stdio::piped()));
+    let mut lines = BufReader::new(up.0.stdout.take().expect("a pipe")).lines();
+    lines.next().expect("the network is ready").expect("a line");
+    let network = Network::open(&scratch.dir, program()).expect("the network exists");
+    for command in ["kill", "restart", "kill"] {
+        scratch.synod_json(&["fault", command, "peer1"]);
+        assert_eq!(network.awaits_restart(), command == "kill");
+    }
+    assert!(up.0.try_wait().expect("the process can be asked").is_none());
+    scratch.synod_json(&["down"]);
+    wait("`up` to end", async || up.0.try_wait().is_ok_and(|status| status.is_some())).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

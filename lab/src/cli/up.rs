@@ -503,7 +503,8 @@ async fn watch_status(
         }
         let now = network.status().await;
         // `synod fault restart all` stops all peers for a moment.
-        let is_running = now.peers.iter().any(|peer| peer.pid.is_some());
+        let is_running =
+            now.peers.iter().any(|peer| peer.pid.is_some()) || network.awaits_restart();
         if !is_running && !was_running {
             shell.print_text("All peers have stopped.");
             return None;
