@@ -24,8 +24,8 @@ use crate::reach::ReachablePeer;
 use crate::reservations::Reservations;
 use crate::wallets::Wallets;
 
-/// Makes blocks with the payments that wait at any peer of the side, and waits until all its peers
-/// have them.
+/// Makes blocks with the payments that wait at any peer of the side. Its other peers get them
+/// later; see [`wait_followed`].
 pub async fn mine(
     network: &Network,
     side: &Side,
@@ -56,10 +56,9 @@ pub async fn mine(
     }
     blocks.sort_unstable_by_key(|block| (block.height, block.id));
     blocks.dedup();
-    match (blocks.last(), refusal) {
-        (None, Some(refusal)) => Err(refusal),
-        (None, None) => Ok(blocks),
-        (Some(last), _) => wait_followed(side, *last).await.map(|()| blocks),
+    match refusal {
+        Some(refusal) if blocks.is_empty() => Err(refusal),
+        Some(_) | None => Ok(blocks),
     }
 }
 
@@ -175,7 +174,8 @@ async fn confirm(
             if is_confirmed(first).await? {
                 break;
             }
-            mine(network, side, &MineRequest::default()).await?;
+            let blocks = mine(network, side, &MineRequest::default()).await?;
+            wait_followed(side, &blocks).await?;
         }
     }
     side.wait_all("the payment in a block", is_confirmed).await?;
@@ -185,8 +185,9 @@ async fn confirm(
 /// The number of blocks that are made for a payment at most.
 const BLOCKS_MAX: usize = 100;
 
-/// Waits until the main chain of all peers has a new block.
-async fn wait_followed(side: &Side, block: MinedBlock) -> Result<(), LocalnetError> {
+/// Waits until the main chain of all peers has these new blocks, of which the last is the highest.
+pub async fn wait_followed(side: &Side, blocks: &[MinedBlock]) -> Result<(), LocalnetError> {
+    let Some(block) = blocks.last() else { return Ok(()) };
     let what = format!("block {}, which was made,", block.height);
     side.wait_all(&what, async |peer| peer.has_followed(block.id).await).await
 }

@@ -93,7 +93,8 @@ const ON_A_NETWORK: [Case; 6] = [
     Case::new("view --no-open", &[Printed("http")]).succeeds(),
 ];
 
-const MINE: [Case; 1] = [Case::new("mine 1000", &[Blocks(1)]).prints(NOTHING).only_once()];
+const MINE: [Case; 1] =
+    [Case::new("mine 10", &[Blocks(1)]).prints(REPORT).has("/blocks/9/height").only_once()];
 
 const NODE: [Case; 1] = [Case::new("node --config net/peer1/node.toml", &[Blocks(1)]).succeeds()];
 
@@ -183,9 +184,9 @@ async fn a_signal_ends_commands_that_follow_a_network() {
 }
 
 #[tokio::test]
-async fn a_signal_ends_the_wait_for_many_mined_blocks() {
+async fn a_signal_ends_the_wait_for_mined_blocks_and_they_are_listed() {
     let net = Net::up(2, |settings| settings.play = Some(Default::default())).await;
-    net.synod_json(&["fault", "delay", "all", "5s"]);
+    net.synod_json(&["fault", "delay", "all", "10s"]);
     walk(&MINE, Some(&net)).await;
 }
 

@@ -7,13 +7,16 @@ use clap::{Args, Subcommand};
 use serde::Serialize;
 use serde_json::json;
 use synod_ledger::Amount;
+use synod_localnet::LocalnetError;
 use synod_localnet::play::{self, Reorganised, Side};
 use synod_localnet::reach::UnreachablePeer;
 use synod_localnet::snapshots::{Returned, Snapshot, SnapshotList};
 use synod_node::api::types::{IdBeginning, MineRequest, MinedBlock};
 
 use super::context::Context;
+use super::signals::{unless_interrupted, wait_for_signal};
 use crate::error::CommandError;
+use crate::exit::Exit;
 use crate::shell::{render, short};
 use crate::units;
 
@@ -94,18 +97,41 @@ pub(super) enum SnapshotCommand {
     },
 }
 
-pub(super) async fn mine(context: &Context, args: MineArgs) -> Result<(), CommandError> {
+pub(super) async fn mine(context: &Context, args: MineArgs) -> Result<Exit, CommandError> {
     let to =
         args.to.map(|to| context.wallets().resolve(&to)).transpose()?.map(|named| named.address);
     let blocks = Some(args.blocks).filter(|blocks| *blocks > 1);
     let request = MineRequest { blocks, to, ..MineRequest::default() };
     let network = context.network()?;
-    let _lock = network.lock_play().await?;
-    let side = network.side().await?;
-    let blocks = play::mine(&network, &side, &request).await?;
-    report(context, &side, &json!({ "blocks": blocks }), || block_lines(&blocks));
-    Ok(())
+    let (_lock, side) =
+        unless_interrupted(async { Ok((network.lock_play().await?, network.side().await?)) })
+            .await?;
+    let given_up = async {
+        wait_for_signal().await;
+        tokio::time::sleep(ANSWER_TIME_MAX).await;
+    };
+    let blocks = tokio::select! {
+        blocks = play::mine(&network, &side, &request) => blocks?,
+        () = given_up => return Err(LocalnetError::Interrupted.into()),
+    };
+    tokio::select! {
+        followed = play::wait_followed(&side, &blocks) => {
+            followed?;
+            report(context, &side, &json!({ "blocks": blocks }), || block_lines(&blocks));
+            Ok(Exit::Ok)
+        }
+        () = wait_for_signal() => {
+            report(context, &side, &json!({ "blocks": blocks, "interrupted": true }), || {
+                format!("{}\ninterrupted; other peers may still lack these", block_lines(&blocks))
+            });
+            Ok(Exit::Interrupted)
+        }
+    }
 }
+
+/// How long `mine` waits after a signal for the blocks that it has asked for. A peer makes them
+/// anyway, so the user should learn of them.
+const ANSWER_TIME_MAX: Duration = Duration::from_millis(1_500);
 
 pub(super) async fn reorg(context: &Context, args: ReorgArgs) -> Result<(), CommandError> {
     let network = context.network()?;

@@ -76,7 +76,7 @@ pub async fn reorganise(
             break;
         }
     }
-    wait_followed(side, parent).await?;
+    wait_followed(side, &blocks).await?;
     Ok(Reorganised { blocks, replaced: old, double_spend: double_spend.map(|tx| tx.id()) })
 }
 
