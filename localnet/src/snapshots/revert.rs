@@ -19,10 +19,10 @@ use super::folder::{faults_name, remove, store_name, sync};
 use super::{FOLDER, STORE, Snapshot};
 use crate::error::LocalnetError;
 use crate::faults::Fault;
-use crate::files;
 use crate::manifest::PeerEntry;
 use crate::network::{Network, PeerState};
 use crate::reservations::Reservations;
+use crate::{files, lock};
 
 /// The folder in a network's directory with the state to which it is returning.
 const REVERTING: &str = ".reverting";
@@ -70,7 +70,11 @@ impl Network {
         self.complete_return()?;
         let mut snapshot = about.snapshot;
         if running.is_empty() {
-            return Ok(Returned { snapshot, dropped });
+            // In the foreground, a network goes on even if all its peers were killed.
+            if !self.awaits_restart() || lock::supervisor(self.dir()).is_none() {
+                return Ok(Returned { snapshot, dropped });
+            }
+            running = self.indices();
         }
         let mut paused = Vec::new();
         if let Some(contents) = &about.contents {
