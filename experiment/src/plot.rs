@@ -337,6 +337,10 @@ fn wrap(text: &str, width: i32) -> Vec<String> {
                 line.push(' ');
             }
         }
+        if text_width(word) <= width {
+            line.push_str(word);
+            continue;
+        }
         for letter in word.chars() {
             line.push(letter);
             if text_width(&line) > width {

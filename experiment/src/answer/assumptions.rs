@@ -11,7 +11,7 @@ use synod_sim::model::{Distribution, Links, Processor, Rate, Span, Topology};
 use super::conditions;
 use crate::Experiment;
 use crate::attack::{AttackConfig, AttackKind};
-use crate::grid::{GridCell, Window, Workload};
+use crate::grid::{GridCell, Window, Workload, engine_of};
 use crate::search::SearchConfig;
 use crate::summary::{Platform, Summary};
 use crate::words::{self, Group, amount, capitalised, number, percent};
@@ -200,11 +200,7 @@ fn consensus(scenario: &Scenario) -> String {
     let lottery = format!(
         "a block every {interval} on average, and a payment counts when it is {depth} deep"
     );
-    let formula = scenario
-        .chain()
-        .ok()
-        .map(|chain| chain.about().votes_formula)
-        .filter(|formula| !formula.is_empty());
+    let formula = Some(engine_of(scenario).votes_formula).filter(|formula| !formula.is_empty());
     let formula = formula.map_or(String::new(), |formula| {
         format!("; in theory, the votes of n validators are {formula}")
     });
@@ -277,7 +273,7 @@ fn blocks(scenario: &Scenario) -> String {
         padded => format!("padded to {}", size(padded)),
     };
     if scenario.chain.engine.validator_count(scenario.peers) >= scenario.peers
-        && scenario.chain().is_ok_and(|chain| chain.about().is_final())
+        && engine_of(scenario).is_final()
     {
         return format!(
             "at most {}, sent by the primary to all validators",

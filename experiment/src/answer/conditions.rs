@@ -7,7 +7,7 @@ use synod_sim::model::Distribution;
 
 use super::assumptions::{bandwidth, time};
 use crate::Experiment;
-use crate::grid::{GridCell, Workload};
+use crate::grid::{GridCell, Workload, engine_of};
 use crate::summary::{Platform, Summary};
 use crate::words::{self, amount, capitalised, number, percent};
 
@@ -140,7 +140,7 @@ fn chain_facts(scenario: &Scenario) -> Vec<String> {
     });
     let is_faultless =
         scenario.actions.is_empty() && scenario.churn.is_none() && scenario.adversaries.is_empty();
-    let blocks = match scenario.chain().is_ok_and(|chain| chain.about().is_final()) {
+    let blocks = match engine_of(scenario).is_final() {
         true => "blocks are final at once".to_owned(),
         false => format!(
             "a block every {}, and a payment counts when it is {} deep",
