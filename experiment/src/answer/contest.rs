@@ -126,6 +126,7 @@ impl<'a> Contest<'a> {
             } else if rank == 0 || (standing.beaten.is_empty() && ties_with_best()) {
                 &mut standing.leaders
             } else {
+                standing.contenders += usize::from(standing.beaten.is_empty());
                 &mut standing.undecided
             };
             group.push(rival);
@@ -236,42 +237,15 @@ impl<'a> Contest<'a> {
         self.summary.axes[self.axis].values.len() > DETAILED_RIVALS_MAX
     }
 
-    /// In how many settings each rival has won, and how many are undecided.
-    fn tally(&self, metric: &Metric) -> String {
-        let standings = self.settings.iter().map(|setting| self.standing(metric, setting));
-        let (decided, undecided): (Vec<_>, Vec<_>) = standings
-            .filter(|standing| standing.clause(&self.summary.axes[self.axis]).is_some())
-            .partition(Standing::is_decided);
-        let count = |rival: &'a String| {
-            (decided.iter().filter(|standing| standing.leaders.contains(&rival)).count(), rival)
-        };
-        let mut counts: Vec<_> =
-            self.summary.axes[self.axis].values.iter().map(count).filter(|it| it.0 > 0).collect();
-        counts.sort_by_key(|(count, _)| std::cmp::Reverse(*count));
-        let settings = self.settings.len();
-        let describe = |(index, (count, rival)): (usize, (usize, &String))| match index {
-            0 => format!("{} is best in {count} of {settings} settings", self.names(&[rival])),
-            _ => format!("{} in {count}", self.names(&[rival])),
-        };
-        let wins: Vec<String> = counts.into_iter().enumerate().map(describe).collect();
-        let parts = [
-            (!wins.is_empty()).then(|| words::list(&wins, "and")),
-            (!undecided.is_empty())
-                .then(|| format!("undecided in {} of {settings} settings", undecided.len())),
-        ];
-        parts.into_iter().flatten().collect::<Vec<_>>().join("; ")
-    }
-
     fn winners(&self, metric: &Metric) -> Option<String> {
         let winners_in = |setting: &[String]| {
             self.standing(metric, setting).clause(&self.summary.axes[self.axis])
         };
         let cells: Vec<_> =
             self.settings.iter().filter_map(|it| Some((&it[..], winners_in(it)?))).collect();
-        let everywhere = if cells.len() > 1 {
-            format!(" in all {} settings", cells.len())
-        } else {
-            String::new()
+        let everywhere = match cells.len() {
+            ..2 => String::new(),
+            count => format!(" in {}", all_settings(count)),
         };
         let describe = |Group { value: text, place }: Group<String>| match place.is_empty() {
             true => format!("{text}{everywhere}"),
@@ -280,7 +254,7 @@ impl<'a> Contest<'a> {
         let groups: Vec<String> =
             words::group(&self.summary.axes, &cells).into_iter().map(describe).collect();
         let text = if self.is_crowded() && groups.len() > 2 {
-            self.tally(metric)
+            tally(cells.iter().map(|(_, clause)| clause))
         } else {
             groups.join("; ")
         };
@@ -290,7 +264,7 @@ impl<'a> Contest<'a> {
     /// The estimate of each rival in a setting, and its ratio to the best.
     fn figures(&self, metric: &Metric, setting: &[String]) -> Option<String> {
         let ranking = self.ranking(metric, setting);
-        let (best, _) = *ranking.first()?;
+        let (best, of_best) = *ranking.first()?;
         let describe = |(rival, figure): &(&String, &Estimate)| {
             let mut text =
                 format!("{} has {}", self.names(&[rival]), words::estimate(metric, figure));
@@ -298,8 +272,11 @@ impl<'a> Contest<'a> {
             let is_clear = self.beats(metric, setting, best, rival) && !words::is_share(metric);
             if let Some(logs) = logs.filter(|_| is_clear) {
                 let log = crate::estimate(&logs, self.summary.doubt);
+                // The ratio is that of the means, as in the opening. The interval is that of the
+                // ratios within pairs, which can miss it if the runs are skewed.
+                let ratio = figure.mean / of_best.mean;
                 let [ratio, low, high] =
-                    [log.mean, log.low, log.high].map(|log| two_digits(log.exp()));
+                    [ratio, log.low.exp().min(ratio), log.high.exp().max(ratio)].map(two_digits);
                 text += &if low == high || self.is_crowded() {
                     format!(" ({ratio} times as much)")
                 } else {
@@ -389,9 +366,34 @@ impl<'a> Contest<'a> {
     }
 }
 
+/// In how many settings each clause holds, the most frequent first.
+fn tally<'a>(clauses: impl ExactSizeIterator<Item = &'a String>) -> String {
+    let settings = clauses.len();
+    let mut counts: BTreeMap<&String, usize> = BTreeMap::new();
+    clauses.for_each(|clause| *counts.entry(clause).or_default() += 1);
+    let mut counts = Vec::from_iter(counts);
+    counts.sort_by_key(|(_, count)| std::cmp::Reverse(*count));
+    let describe = |(index, (clause, count)): (usize, &(&String, usize))| match index {
+        0 => format!("{clause} in {count} of {settings} settings"),
+        _ => format!("{clause} in {count}"),
+    };
+    let mut parts: Vec<String> =
+        counts.iter().take(CLAUSES_MAX).enumerate().map(describe).collect();
+    let others: usize = counts.iter().skip(CLAUSES_MAX).map(|(_, count)| count).sum();
+    parts.extend((others > 0).then(|| format!("other results in {others}")));
+    parts.join("; ")
+}
+
+/// Two or more settings: `both settings`, `all 12 settings`.
+pub(super) fn all_settings(count: usize) -> String {
+    if count == 2 { "both settings".to_owned() } else { format!("all {count} settings") }
+}
+
+/// Rarer results are only counted.
+const CLAUSES_MAX: usize = 5;
 /// Further turns are left to the tables.
 const TURNS_MAX: usize = 4;
-/// With more rivals, wins are counted, and turns are told for the reference setting only.
+/// With more rivals, results are counted, and turns are told for the reference setting only.
 const DETAILED_RIVALS_MAX: usize = 5;
 
 /// A factor that makes smaller values better.

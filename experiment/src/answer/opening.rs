@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::contest::{Contest, two_digits};
+use super::contest::{Contest, all_settings, two_digits};
 use super::{Answer, Lookup, conditions, with_label};
 use crate::Experiment;
 use crate::grid::GridCell;
@@ -84,13 +84,20 @@ pub(super) fn of_findings(
     cells: &[GridCell],
     findings: &[String],
 ) -> Opening {
-    let cells: Vec<&GridCell> = cells.iter().collect();
+    let measured = cells.iter().zip(&summary.cells).filter(|(_, results)| results.runs > 0);
+    let cells: Vec<&GridCell> = measured.map(|(cell, _)| cell).collect();
     let peers = conditions::peers(summary, &cells);
     let axes = summary.varied_axes().into_iter().map(|axis| &summary.axes[axis]);
     let spans = axes.filter(|axis| peers.is_none() || axis.name != "peers").map(words::span);
     let covered: Vec<String> = peers.iter().cloned().chain(spans).collect();
-    let scope = (!covered.is_empty())
-        .then(|| format!("This was measured with {}.", words::list(&covered, "and")));
+    let scope = match (cells.len(), summary.cells.len()) {
+        (0, _) => Some("No run has a result.".to_owned()),
+        (measured, all) if measured < all => {
+            Some(format!("There are results for only {measured} of the {all} cells."))
+        }
+        _ if covered.is_empty() => None,
+        _ => Some(format!("This was measured with {}.", words::list(&covered, "and"))),
+    };
     Opening {
         sentences: findings.iter().take(2).cloned().chain(scope).collect(),
         conditions: conditions::in_full(summary, experiment, &cells, None),
@@ -197,17 +204,18 @@ impl<'a> ContestOpening<'a> {
         }
         let [best, worst] = [quantity(0), quantity(ahead - 1)];
         let own = if best == worst { best } else { format!("{best} to {worst}") };
-        let margin = margin(metric, rivals[ahead - 1].1.mean, rivals[*ahead].1.mean);
-        let margin = margin.map(|margin| format!(" ({margin})")).unwrap_or_default();
+        let means = [0, ahead - 1, *ahead].map(|rank| rivals[rank].1.mean);
+        let margin = margin(metric, means).map(|margin| format!(" ({margin})")).unwrap_or_default();
         let ahead_of_all = outcome.ahead();
-        let open: Vec<&String> =
-            undecided.iter().copied().filter(|rival| !ahead_of_all.contains(rival)).collect();
+        let (contenders, open): (Vec<&String>, Vec<&String>) =
+            undecided.iter().copied().partition(|rival| ahead_of_all.contains(rival));
+        let among = if contenders.is_empty() { "" } else { " (undecided among them)" };
         let open = match open.is_empty() {
             true => String::new(),
             false => format!(", undecided against {}", self.names(&open)),
         };
         format!(
-            "{} with {own}, ahead of {} at {}{margin}{open}",
+            "{} with {own}{among}, ahead of {} at {}{margin}{open}",
             self.winners(outcome),
             self.names(&[&rivals[*ahead].0]),
             quantity(*ahead)
@@ -231,9 +239,18 @@ impl<'a> ContestOpening<'a> {
         if settings.len() < 2 {
             return "No other setting was measured.".to_owned();
         }
+        let is_contested = |setting: &&Vec<String>| {
+            outcomes.iter().any(|outcome| self.outcome(outcome.metric, setting).is_some())
+        };
         let axes = self.summary.varied_axes().into_iter().filter(|axis| *axis != self.axis);
         let spans: Vec<String> = axes.map(|axis| words::span(&self.summary.axes[axis])).collect();
-        let all = format!("the {} settings ({})", settings.len(), spans.join(", "));
+        let all = match settings.iter().filter(is_contested).count() {
+            ..2 => return "No other setting has runs to compare.".to_owned(),
+            count if count < settings.len() => {
+                format!("the {count} of {} settings that have runs to compare", settings.len())
+            }
+            count => format!("{} ({})", all_settings(count), spans.join(", ")),
+        };
         let upsets: Vec<(&Vec<String>, Vec<Upset<'_>>)> = settings
             .iter()
             .map(|setting| {
@@ -252,8 +269,8 @@ impl<'a> ContestOpening<'a> {
         );
         let Some((setting, examples)) = clearest else {
             return match outcomes.iter().any(|outcome| outcome.ranking.ahead > 0) {
-                true => format!("Those ahead here are not beaten in any of {all}."),
-                false => format!("The runs find no winner in any of {all}."),
+                true => format!("The leaders stay unbeaten in {all}."),
+                false => capitalised(&format!("{all} are without a winner.")),
             };
         };
         let is_upset = |metric: &Metric| {
@@ -265,9 +282,9 @@ impl<'a> ContestOpening<'a> {
         let examples: Vec<String> = examples.iter().map(|it| self.winners(&it.outcome)).collect();
         let example = format!("with {place}, {}", examples.join(", and "));
         capitalised(&match steady.is_empty() {
-            true => format!("the result differs among {all}: {example}."),
+            true => format!("the result is not the same in {all}: {example}."),
             false => format!(
-                "the lead in {} is not lost in any of {all}, but {example}.",
+                "the leaders on {} stay unbeaten in {all}, but {example}.",
                 words::list(&steady, "and")
             ),
         })
@@ -304,13 +321,22 @@ struct Upset<'a> {
     is_complete: bool,
 }
 
-/// How the next rival's mean compares with that of the last one ahead. `None` for shares, whose
-/// per cents would be mistaken, and if there is no ratio.
-fn margin(metric: &Metric, ahead: f64, next: f64) -> Option<String> {
-    let ratio = next / ahead;
-    (ahead > 0.0 && next > 0.0 && !words::is_share(metric)).then(|| match ratio {
-        2.0.. => format!("{} times as much", two_digits(ratio)),
-        1.0.. => format!("{} % more", two_digits((ratio - 1.0) * 100.0)),
-        _ => format!("{} % less", two_digits((1.0 - ratio) * 100.0)),
+/// How the next rival's mean compares with those of the last and the best that are ahead of it.
+/// `None` for shares, whose per cents would be mistaken, and if there is no ratio.
+fn margin(metric: &Metric, [best, last, next]: [f64; 3]) -> Option<String> {
+    if words::is_share(metric) || best.min(last).min(next) <= 0.0 {
+        return None;
+    }
+    let ratios = [next / last, next / best];
+    let (amounts, unit) = match ratios[0] {
+        2.0.. => (ratios, "times as much"),
+        1.0.. => (ratios.map(|ratio| (ratio - 1.0) * 100.0), "% more"),
+        _ => (ratios.map(|ratio| (1.0 - ratio) * 100.0), "% less"),
+    };
+    let [least, most] = amounts.map(two_digits);
+    Some(if least == most {
+        format!("{least} {unit}")
+    } else {
+        format!("{least} to {most} {unit}")
     })
 }

@@ -5,12 +5,13 @@ use std::fs;
 use super::SMALL;
 use super::runs::run;
 use super::verdicts::made_up;
+use crate::folder::Results;
 use crate::record::SimulationRunner;
 use crate::{Summary, grid, summarise};
 
-/// The summary of searches with the axes `peers` and `rival`, from the time in each cell. The times
+/// The results of searches with the axes `peers` and `rival`, from the time in each cell. The times
 /// of five runs differ by up to 4 %, and not in the same way in each cell.
-fn summary_of(peers: &str, rivals: &[&str], times: &[f64]) -> Summary {
+fn results_of(peers: &str, rivals: &[&str], times: &[f64]) -> Results {
     let cases: Vec<String> = rivals.iter().map(|name| format!("{{ name = '{name}' }}")).collect();
     let text = format!(
         "name = 'x'\nsearch = {{ mode = 'chord', queries = 9 }}\naxes = [{{ name = 'peers', \
@@ -18,8 +19,15 @@ fn summary_of(peers: &str, rivals: &[&str], times: &[f64]) -> Summary {
         cases.join(", ")
     );
     let noise = |cell: usize, seed: u64| 0.98 + 0.01 * ((seed + cell as u64) % 5) as f64;
-    let results = made_up(&text, |cell, seed| vec![("time", times[cell] * noise(cell, seed))]);
-    summarise(&results, &grid::cells(&results.experiment, "").expect("the cells are valid"))
+    made_up(&text, |cell, seed| vec![("time", times[cell] * noise(cell, seed))])
+}
+
+fn summarised(results: &Results) -> Summary {
+    summarise(results, &grid::cells(&results.experiment, "").expect("the cells are valid"))
+}
+
+fn summary_of(peers: &str, rivals: &[&str], times: &[f64]) -> Summary {
+    summarised(&results_of(peers, rivals, times))
 }
 
 fn sentences(peers: &str, rivals: &[&str], times: &[f64]) -> Vec<String> {
@@ -40,7 +48,7 @@ fn the_opening_says_what_won_by_how_much_and_with_how_many_peers() {
         sentences("[8, 16]", &["a", "b"], &[1.0, 3.0, 2.0, 3.0]),
         [
             "With 16 simulated peers, a wins on time with 2 s, ahead of b at 3 s (50 % more).",
-            "Those ahead here are not beaten in any of the 2 settings (8 to 16 peers)."
+            "The leaders stay unbeaten in both settings (8 to 16 peers)."
         ]
     );
 }
@@ -49,7 +57,8 @@ fn the_opening_says_what_won_by_how_much_and_with_how_many_peers() {
 fn the_opening_names_a_setting_with_another_winner() {
     assert_eq!(
         sentences("[8, 16]", &["a", "b"], &[9.0, 3.0, 1.0, 3.0])[1],
-        "The result differs among the 2 settings (8 to 16 peers): with 8 peers, b wins on time."
+        "The result is not the same in both settings (8 to 16 peers): with 8 peers, b wins on \
+         time."
     );
 }
 
@@ -57,12 +66,62 @@ fn the_opening_names_a_setting_with_another_winner() {
 fn the_opening_names_no_winner_where_the_runs_do_not_decide() {
     assert_eq!(
         sentences("[8]", &["a", "b", "c"], &[2.0, 2.01, 20.1])[0],
-        "With 8 simulated peers, a and b lead together on time with 2 s to 2.01 s, ahead of c at \
-         20.1 s (10 times as much)."
+        "With 8 simulated peers, a and b lead together on time with 2 s to 2.01 s (undecided \
+         among them), ahead of c at 20.1 s (10 times as much)."
     );
     assert_eq!(
         sentences("[8]", &["a", "b"], &[2.0, 2.01])[0],
         "With 8 simulated peers, time is undecided (2 s for a to 2.01 s for b)."
+    );
+}
+
+#[test]
+fn the_margin_over_a_group_reaches_that_of_the_details() {
+    let answer = summary_of("[8]", &["a", "b", "c"], &[2.0, 2.02, 19.0]).answer;
+    assert!(answer.opening.sentences[0].ends_with("(9.4 to 9.5 times as much)."), "{answer:?}");
+    assert!(answer.verdict[0].contains("(9.5 times as much"), "{answer:?}");
+}
+
+#[test]
+fn the_details_name_a_leading_group_whichever_of_it_has_the_best_mean() {
+    let verdict = |rivals: &[&str], peers, times: &[f64]| {
+        summary_of(peers, rivals, times).answer.verdict.remove(0)
+    };
+    let said = verdict(&["a", "b", "c"], "[8, 16]", &[2.0, 2.01, 90.0, 2.01, 2.0, 90.0]);
+    assert!(
+        said.starts_with("Time: a and b lead (undecided among them) in both settings."),
+        "{said}"
+    );
+    let times = [
+        [2.0, 2.01, 90.0, 90.0, 90.0, 90.0],
+        [2.01, 2.0, 90.0, 90.0, 90.0, 90.0],
+        [90.0, 90.0, 2.0, 90.0, 90.0, 90.0],
+        [90.0, 90.0, 90.0, 2.0, 90.0, 90.0],
+    ];
+    let said = verdict(&["a", "b", "c", "d", "e", "f"], "[8, 16, 32, 64]", &times.concat());
+    let tally = "Time: a and b lead (undecided among them) in 2 of 4 settings; c is best in 1; d \
+                 is best in 1.";
+    assert!(said.starts_with(tally), "{said}");
+}
+
+#[test]
+fn the_opening_claims_nothing_about_cells_without_runs() {
+    let last_without = |peers: &str, rivals: &[&str], times: &[f64]| {
+        let mut results = results_of(peers, rivals, times);
+        results.records.retain(|record| record.cell[0] != "32");
+        summarised(&results).answer.opening.sentences.pop().expect("there are sentences")
+    };
+    assert_eq!(
+        last_without("[8, 16, 32]", &["a", "b"], &[1.0, 9.0].repeat(3)),
+        "The leaders stay unbeaten in the 2 of 3 settings that have runs to compare."
+    );
+    assert_eq!(
+        last_without("[8, 32]", &["a", "b"], &[1.0, 9.0].repeat(2)),
+        "No other setting has runs to compare."
+    );
+    assert_eq!(
+        last_without("[8, 32]", &["a"], &[1.0, 9.0]),
+        "There are results for only 1 of the 2 cells."
     );
 }
 

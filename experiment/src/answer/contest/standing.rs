@@ -15,6 +15,8 @@ pub(in crate::answer) struct Standing<'a> {
     pub(in crate::answer) beaten: Vec<&'a String>,
     /// The rivals whose cell has no value of the metric, for example because its runs failed.
     pub(in crate::answer) unmeasured: Vec<&'a String>,
+    /// How many of the `undecided` have a better mean than all that are beaten.
+    pub(in crate::answer) contenders: usize,
 }
 
 impl Standing<'_> {
@@ -26,8 +28,13 @@ impl Standing<'_> {
     /// The standing as a clause, such as `raft is best`. `None` if fewer than two rivals have a
     /// value.
     pub(in crate::answer) fn clause(&self, axis: &Axis) -> Option<String> {
-        let leaders = words::rivals(axis, &self.leaders);
-        let undecided = words::rivals(axis, &self.undecided);
+        // In the order of the axis, settings that differ only by chance have the same clause.
+        let names = |rivals: &[&String]| {
+            let labels = axis.values.iter().filter(|label| rivals.contains(label));
+            words::rivals(axis, &labels.collect::<Vec<_>>())
+        };
+        let leaders = names(&self.leaders);
+        let undecided = names(&self.undecided);
         let is_alone = self.leaders.len() == 1;
         Some(match (self.is_decided(), self.beaten.is_empty()) {
             (true, true) if self.leaders.len() < 2 => return None,
@@ -35,6 +42,16 @@ impl Standing<'_> {
             (true, false) if is_alone => format!("{leaders} is best"),
             (true, false) => format!("{leaders} share the lead"),
             (false, true) => "undecided".to_owned(),
+            (false, false) if self.contenders > 0 => {
+                let (contenders, others) = self.undecided.split_at(self.contenders);
+                let group = names(&[&self.leaders[..], contenders].concat());
+                match others {
+                    [] => format!("{group} lead (undecided among them)"),
+                    _ => {
+                        format!("{group} lead (undecided among them and against {})", names(others))
+                    }
+                }
+            }
             (false, false) if is_alone => {
                 format!("{leaders} is ahead but undecided against {undecided}")
             }

@@ -99,7 +99,7 @@ fn rivals_table(shell: Shell, summary: &Summary) -> String {
     metrics_table(shell, &Vec::from_iter(&summary.answer.compared), &metrics, &rows)
 }
 
-/// Formats the headline metrics of each cell.
+/// Formats the headline metrics of each cell in which a run has ended.
 fn cells_table(shell: Shell, summary: &Summary) -> String {
     let metrics: Vec<_> =
         summary.answer.headline.iter().filter_map(|name| summary.metric(name)).collect();
@@ -114,7 +114,8 @@ fn cells_table(shell: Shell, summary: &Summary) -> String {
             .map(Cell::new)
             .collect()
     };
-    let rows: Vec<Vec<Cell>> = summary.cells.iter().map(row).collect();
+    let begun = summary.cells.iter().filter(|cell| cell.runs + cell.failed > 0);
+    let rows: Vec<Vec<Cell>> = begun.map(row).collect();
     let names: Vec<&String> = axes.iter().map(|&axis| &summary.axes[axis].name).collect();
     metrics_table(shell, &names, &metrics, &rows)
 }
