@@ -132,9 +132,10 @@ pub async fn run(
         let message = "`--amount 0`: a payment must be more than 0".to_owned();
         return Err(LocalnetError::InvalidRequest { message });
     }
-    let peer = reach_any(&targets).await?;
-    let (claim, groups) =
-        prepare::reserve_coins(&plan, &peer, &targets, &payers, reservations, stop.clone()).await?;
+    let peer = unless_stopped(reach_any(&targets), stop.clone()).await??;
+    let reserving =
+        prepare::reserve_coins(&plan, &peer, &targets, &payers, reservations, stop.clone());
+    let (claim, groups) = unless_stopped(reserving, stop.clone()).await??;
     plan.clients = plan.clients.min(groups.len());
     let pools = distribute(groups, plan.clients);
     let common = LoadContext {
@@ -224,6 +225,24 @@ impl LoadContext {
     }
 }
 
+/// Awaits requests, but gives up [`STOP_GRACE`] after `stop` has become true. A paused peer would
+/// otherwise delay the end by the timeout of each request.
+async fn unless_stopped<T>(
+    requests: impl Future<Output = T>,
+    mut stop: watch::Receiver<bool>,
+) -> Result<T, LocalnetError> {
+    let stopped = async {
+        // The sender is gone only if the load was cancelled.
+        let _ = stop.wait_for(|stop| *stop).await;
+        tokio::time::sleep(STOP_GRACE).await;
+    };
+    tokio::select! {
+        biased;
+        answer = requests => Ok(answer),
+        () = stopped => Err(LocalnetError::Interrupted),
+    }
+}
+
 /// The first peer that answers and has read its chain, or else the last one that answers.
 async fn reach_any(targets: &[Target]) -> Result<ReachablePeer, LocalnetError> {
     let mut last_error = String::from("there are no peers");
@@ -246,9 +265,26 @@ pub const fn is_usable(coin: &CoinInfo) -> bool {
 
 /// The time limit of a request. A peer that exceeds it counts as unreachable.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a stopped load still waits for answers.
+const STOP_GRACE: Duration = Duration::from_secs(1);
 /// The delay before the first payment.
 const START_DELAY: Duration = Duration::from_millis(100);
 /// The interval of progress reports.
 const TICK: Duration = Duration::from_millis(200);
 /// The time before an unreachable peer is tried again.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
+
+#[cfg(test)]
+mod tests {
+    use std::future::{pending, ready};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_stopped_load_takes_the_answers_that_come_and_gives_up_the_others() {
+        let (_sender, stop) = watch::channel(true);
+        assert!(matches!(unless_stopped(ready(7), stop.clone()).await, Ok(7)));
+        let unanswered = unless_stopped(pending::<()>(), stop).await;
+        assert!(matches!(unanswered, Err(LocalnetError::Interrupted)));
+    }
+}

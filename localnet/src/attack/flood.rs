@@ -255,16 +255,25 @@ fn listen_address(target: &AttackedNetwork) -> Result<SocketAddr, LocalnetError>
 async fn connect(
     address: SocketAddr,
     params: FloodParams,
-    stop: watch::Receiver<bool>,
+    mut stop: watch::Receiver<bool>,
 ) -> (u64, u64) {
     let mut opened = 0;
     let mut refused = 0;
     let mut connections = VecDeque::new();
     let mut ticks = tokio::time::interval(Duration::from_secs_f64(1.0 / params.rate));
     let end = Instant::now() + params.duration;
-    while Instant::now() < end && !*stop.borrow() {
-        ticks.tick().await;
-        match TcpStream::connect(address).await {
+    loop {
+        let connecting = async {
+            ticks.tick().await;
+            TcpStream::connect(address).await
+        };
+        let connected = tokio::select! {
+            biased;
+            _ = stop.wait_for(|stop| *stop) => break,
+            () = tokio::time::sleep_until(end) => break,
+            connected = connecting => connected,
+        };
+        match connected {
             Ok(connection) => {
                 opened += 1;
                 connections.push_back(connection);
@@ -286,3 +295,26 @@ const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(30);
 const CLIENTS: usize = 8;
 /// The maximum number of connections that the attacker keeps open.
 const CONNECTIONS_MAX: usize = 400;
+
+#[cfg(test)]
+mod tests {
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_slow_flood_of_connections_stops_before_its_next_connection() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port is free");
+        let address = listener.local_addr().expect("the listener has an address");
+        let duration = Duration::from_secs(86_400);
+        let params =
+            FloodParams { kind: FloodKind::Connections, rate: 1e-4, honest_rate: 1.0, duration };
+        let (stop_sender, stop) = watch::channel(false);
+        let flooding = tokio::spawn(connect(address, params, stop));
+        let _first = listener.accept().await.expect("the first connection comes at once");
+        stop_sender.send_replace(true);
+        let ended = tokio::time::timeout(Duration::from_secs(60), flooding).await;
+        let (opened, refused) = ended.expect("the flood must stop").expect("it does not panic");
+        assert!(opened <= 1 && refused == 0, "{opened} opened, {refused} refused");
+    }
+}

@@ -12,9 +12,9 @@ use synod_node::api::client::{ClientError, ErrorCode};
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
-use super::LoadContext;
 use super::coins::{CoinPool, CreatedCoins, OwnCoin, SelectedCoins};
 use super::follow::ChainStep;
+use super::{LoadContext, unless_stopped};
 
 /// A payment's due time and result.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,8 +37,11 @@ pub(super) enum SubmissionResult {
         /// The time of the acknowledgement.
         at: Instant,
     },
-    /// It was never sent.
-    NotSent,
+    /// It is the first of the payments that a client never sent.
+    NotSent {
+        /// The number of these payments. Billions of them may remain when a long load is stopped.
+        count: u64,
+    },
     /// A peer refused it.
     Refused {
         /// The error code.
@@ -82,6 +85,7 @@ struct Sender {
     waiting: VecDeque<u64>,
     in_flight: FuturesUnordered<BoxFuture<'static, Submission>>,
     outcomes: mpsc::UnboundedSender<PaymentOutcome>,
+    stop: watch::Receiver<bool>,
 }
 
 /// The maximum number of a client's payments in flight. Further payments wait, which counts as
@@ -100,9 +104,14 @@ pub(super) async fn run(
     // The numbers of the payments that are not due yet.
     let mut upcoming = common.schedule.of_client(client_index, common.plan.clients).peekable();
     let deadline = common.start + common.plan.duration + common.plan.settle;
-    let in_flight = FuturesUnordered::new();
-    let mut sender =
-        Sender { common: Arc::clone(&common), pool, waiting: VecDeque::new(), in_flight, outcomes };
+    let mut sender = Sender {
+        common: Arc::clone(&common),
+        pool,
+        waiting: VecDeque::new(),
+        in_flight: FuturesUnordered::new(),
+        outcomes,
+        stop: stop.clone(),
+    };
     loop {
         let is_done =
             upcoming.peek().is_none() && sender.waiting.is_empty() && sender.in_flight.is_empty();
@@ -141,8 +150,10 @@ impl Sender {
             self.waiting.pop_front();
             let (tx, created) = self.common.payment(number, &selected);
             let common = Arc::clone(&self.common);
+            let stop = self.stop.clone();
             let sending = async move {
-                let answer = common.send(&tx, &selected).await;
+                let answer = unless_stopped(common.send(&tx, &selected), stop).await;
+                let answer = answer.unwrap_or(Answer::Unknown);
                 Submission { number, selected, created, answer }
             };
             self.in_flight.push(Box::pin(sending));
@@ -207,9 +218,11 @@ impl Sender {
         while let Some(submission) = self.in_flight.next().await {
             self.on_answer(submission);
         }
-        let waiting = std::mem::take(&mut self.waiting);
-        for number in waiting.into_iter().chain(upcoming) {
-            self.report(number, SubmissionResult::NotSent);
+        let mut rest = self.waiting.iter().copied().chain(upcoming);
+        // The schedule knows its length without going through it.
+        let count = rest.size_hint().0 as u64;
+        if let Some(first) = rest.next() {
+            self.report(first, SubmissionResult::NotSent { count });
         }
     }
 

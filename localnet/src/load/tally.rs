@@ -78,7 +78,7 @@ impl LoadTally {
                     self.unconfirmed.insert(id);
                 }
             }
-            SubmissionResult::NotSent => self.not_sent += 1,
+            SubmissionResult::NotSent { count } => self.not_sent += count,
             SubmissionResult::Refused { code } => *self.refused.entry(code).or_default() += 1,
             SubmissionResult::Unknown { id } => {
                 self.unknown.insert(id);
@@ -206,7 +206,7 @@ mod tests {
         count(&mut tally, due, SubmissionResult::Accepted { id: id(1), peer: 0, at });
         count(&mut tally, due, SubmissionResult::Unknown { id: id(2) });
         count(&mut tally, due, SubmissionResult::Refused { code: "tx_pool_full".into() });
-        count(&mut tally, due, SubmissionResult::NotSent);
+        count(&mut tally, due, SubmissionResult::NotSent { count: 1 });
         assert!(!tally.is_settled());
         tally.apply_step(&ChainStep::Connected {
             ids: vec![id(1), id(2), id(7)],
