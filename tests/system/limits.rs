@@ -65,6 +65,7 @@ fn a_size_on_the_command_line_is_refused_with_its_limit() {
         ("compare search --only search.queries=1000000000".to_owned(), 3, "at most 10000000,"),
         ("sim run /dev/zero".to_owned(), 1, "limit of 16777216 bytes"),
         ("run /dev/zero".to_owned(), 1, "limit of 16777216 bytes"),
+        ("node --config /dev/zero".to_owned(), 3, "limit of 16777216 bytes"),
         ("bench sync --empty 18446744073709551615".to_owned(), 2, "at most 2000000 blocks"),
         ("bench sync --payments 6000".to_owned(), 2, "at most 5250 payments"),
         (format!("attack selfish-mining --sim --alpha {shares} --gamma {shares}"), 2, "10000 comb"),

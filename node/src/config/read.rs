@@ -1,8 +1,8 @@
 //! Reads configuration and genesis files. Errors in the text are reported with their line and
 //! column.
 
-use std::fs;
-use std::io;
+use std::fs::File;
+use std::io::{self, Read as _};
 use std::net::IpAddr;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -53,7 +53,7 @@ pub enum ConfigError {
 impl Config {
     /// Reads the configuration file at `path` and resolves the paths in it.
     pub fn load(path: &Path) -> Result<Self, ConfigError> {
-        Self::parse(&read(path)?, path)
+        Self::parse(&read(path, CONFIG_BYTES_MAX)?, path)
     }
 
     /// Parses `text` as the content of the file `path`.
@@ -169,7 +169,7 @@ pub fn adversaries() -> impl Iterator<Item = &'static str> {
 
 /// Reads and checks the genesis file at `path`.
 pub fn load_genesis(path: &Path) -> Result<VersionedGenesis, ConfigError> {
-    parse_genesis(&read(path)?, path)
+    parse_genesis(&read(path, GENESIS_BYTES_MAX)?, path)
 }
 
 /// Parses and checks `text` as the content of the genesis file `path`.
@@ -179,9 +179,21 @@ pub fn parse_genesis(text: &str, path: &Path) -> Result<VersionedGenesis, Config
     Ok(genesis)
 }
 
-fn read(path: &Path) -> Result<String, ConfigError> {
-    let bytes =
-        fs::read(path).map_err(|source| ConfigError::Read { path: path.to_path_buf(), source })?;
+/// The maximum size of a configuration file.
+const CONFIG_BYTES_MAX: u64 = 16 << 20;
+/// The maximum size of a genesis file. It is enough for the maximum number of coins.
+const GENESIS_BYTES_MAX: u64 = 1 << 30;
+
+fn read(path: &Path, bytes_max: u64) -> Result<String, ConfigError> {
+    let failed = |source| ConfigError::Read { path: path.to_path_buf(), source };
+    let mut bytes = Vec::new();
+    File::open(path)
+        .and_then(|file| file.take(bytes_max + 1).read_to_end(&mut bytes))
+        .map_err(failed)?;
+    if bytes.len() as u64 > bytes_max {
+        let message = format!("the file is larger than the limit of {bytes_max} bytes");
+        return Err(failed(io::Error::new(io::ErrorKind::FileTooLarge, message)));
+    }
     text::decode(&bytes).map_err(|TextError { line, column, reason }| ConfigError::Invalid {
         path: path.to_path_buf(),
         line,
