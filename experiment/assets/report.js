@@ -21,7 +21,10 @@
   const BRIEF_MIN = 1e6;
   const LABEL_LETTERS_MAX = 22;
 
-  const element = (name, text = "") => Object.assign(document.createElement(name), { textContent: text });
+  // Shows control characters as `escape::lines` does in the tables, so that no name can reverse or hide the text around it.
+  const CONTROLS = /[^\P{Cc}\n\t]|[\p{Bidi_Control}\u2028\u2029\ufffe\uffff]/gu;
+  const visible = (text) => text.replace(CONTROLS, (letter) => (letter === "\r" ? "\\r" : `\\u${letter.charCodeAt(0).toString(16).padStart(4, "0")}`));
+  const element = (name, text = "") => Object.assign(document.createElement(name), { textContent: visible(text) });
   const runs = JSON.parse(document.getElementById("data").textContent).map(([label, summary]) => ({ label, summary }));
 
   // The merged grid of all runs. `page/grid.rs` builds the same one, so the indices of axes and labels agree.
@@ -267,13 +270,13 @@
       if (!lines.has(id)) {
         const texts = others.filter(([axis]) => axis.values.length > 1).map(([axis, , value]) => `${axis.name} = ${axis.values[value]}`);
         if (along !== RUN && runs.length > 1) texts.push(runs[run].label);
-        const label = texts.join(", ") || metric.name;
+        const label = visible(texts.join(", ")) || metric.name;
         lines.set(id, { label, run, combination: combinations.get(combination), figures: spots.map(() => null) });
       }
       lines.get(id).figures[spots.indexOf(x(spot(point)))] = figure(point);
     }
     const all = [...lines.values()].sort((one, other) => one.combination - other.combination || one.run - other.run);
-    const names = spots.map((value) => (isNumeric ? String(value) : along === RUN ? runs[value].label : axes[along].values[value]));
+    const names = spots.map((value) => (isNumeric ? String(value) : along === RUN ? runs[value].label : axes[along].values[value])).map(visible);
     // Categories are placed side by side.
     return { xs: isNumeric ? spots : spots.map((_, number) => number), names, all };
   }

@@ -3,13 +3,22 @@
 /** @typedef {Node | string | false | undefined} Child */
 /** @typedef {Record<string, string | number | boolean | undefined | ((event: MouseEvent) => void)>} Attributes */
 
+const CONTROLS = /[^\P{Cc}\n\t]|[\p{Bidi_Control}\u2028\u2029\ufffe\uffff]/gu;
+
+/** Shows control characters as escapes, so that no name can reverse the text around it. @param {string} text */
+export const visible = (text) =>
+  text.replace(CONTROLS, (letter) =>
+    letter === "\r" ? "\\r" : `\\u${letter.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
+
 /** @template {Element} E @param {E} element @param {Attributes} attributes @param {Child[]} children */
 function build(element, attributes, children) {
   for (const [name, value] of Object.entries(attributes)) {
     if (typeof value === "function") element.addEventListener(name, /** @type {EventListener} */ (value));
     else if (value !== undefined && value !== false) element.setAttribute(name, String(value));
   }
-  element.append(...children.filter((child) => child !== false && child !== undefined));
+  const present = children.filter((child) => child !== false && child !== undefined);
+  element.append(...present.map((child) => (typeof child === "string" ? visible(child) : child)));
   return element;
 }
 

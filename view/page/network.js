@@ -1,6 +1,6 @@
 // The network: nodes as buttons, their links on a canvas, and messages in flight on a second one.
 
-import { fill, html, part, say } from "./dom.js";
+import { fill, html, part, say, visible } from "./dom.js";
 import { LAYOUTS, layOut, onGrid } from "./layout.js";
 import { shownSearches } from "./search.js";
 import { CLASSES, classOf, number } from "./words.js";
@@ -111,7 +111,7 @@ export function network(page) {
         badges.length > 0 && "unusual",
         lacksBlock && "faint",
       ];
-      const label = [model.name(node), ...badges, role].filter(Boolean).join("\n");
+      const label = [visible(model.name(node)), ...badges, role].filter(Boolean).join("\n");
       const state = { className: `node ${classes.filter(Boolean).join(" ")}`, ariaPressed: String(isChosen) };
       const title = `${label}\nat height ${number(moment.tips[node]?.height ?? 0)}`;
       if (button.title === title && button.className === state.className && button.ariaPressed === state.ariaPressed)
