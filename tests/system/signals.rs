@@ -83,7 +83,7 @@ const STARTS: [Case; 3] = [
 ];
 
 const ON_A_NETWORK: [Case; 6] = [
-    Case::new("load --rate 20 --duration 1h --out acknowledged", &[Exists("acknowledged")])
+    Case::new("load --rate 20 --duration 99y --out acknowledged", &[Exists("acknowledged")])
         .prints(REPORT)
         .has("/accepted"),
     Case::new("logs peer1 --follow", &[Printed("\n")]).succeeds(),
@@ -107,7 +107,7 @@ const WITH_OWN_PEERS: [Case; 4] = [
 
 const ON_WORK: [Case; 3] = [
     Case::new("attack double-spend --share 0.3 -z 1000", &[Nodes(1)]).prints(NOTHING),
-    Case::new("attack flood --for 1h", &[Blocks(8)]).prints(ATTACK),
+    Case::new("attack flood --for 99y", &[Blocks(8)]).prints(ATTACK),
     Case::new("attack selfish-mining --blocks 1000", &[Nodes(1), Blocks(8)]).prints(ATTACK),
 ];
 
