@@ -285,7 +285,7 @@ async fn the_names_of_peers_items_wallets_and_snapshots_stay_text() {
     fs::write(network.config_path(0), renamed).expect("the file can be written");
     // Dropping it ends the peers, also if the test fails.
     let _net = Net { network, folder: tempfile::tempdir().expect("the folder can be created") };
-    folder.run(&["up", "--detach", "--json"]);
+    folder.run(&["up", "--detach"]);
 
     let item = folder.write("item", "content");
     let printed = folder.run(&["put", &item, "--name", NAME, "--keywords", "ßδж节"]);
