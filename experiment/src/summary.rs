@@ -38,6 +38,17 @@ pub struct Summary {
 }
 
 impl Summary {
+    /// How often the cells were run, such as `5 times`. After an interruption or with a
+    /// `precision` they differ: `2 to 5 times`.
+    pub(crate) fn times_run(&self) -> String {
+        let runs = self.cells.iter().map(|cell| cell.runs + cell.failed);
+        match (runs.clone().min().unwrap_or(0), runs.max().unwrap_or(0)) {
+            (1, 1) => "once".to_owned(),
+            (fewest, most) if fewest == most => format!("{most} times"),
+            (fewest, most) => format!("{fewest} to {most} times"),
+        }
+    }
+
     /// The metric with this name, if a run has it.
     pub fn metric(&self, name: &str) -> Option<&Metric> {
         self.metrics.iter().find(|metric| metric.name == name)

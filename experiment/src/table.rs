@@ -146,10 +146,10 @@ pub fn markdown(summary: &Summary, show: &[String]) -> String {
         Platform::Simulated => "in the simulator",
     };
     let level = 100.0 * (1.0 - summary.doubt);
+    let times = summary.times_run();
     add(&format!(
-        "Each cell was run {} times {place}, each time with another seed. The table has the mean \
-         of each metric and half the width of its {level} % confidence interval.\n",
-        summary.repetitions
+        "Each cell was run {times} {place}, each time with another seed. The table has the \
+         mean of each metric and half the width of its {level} % confidence interval.\n"
     ));
     let metrics: Vec<&Metric> = summary
         .metrics

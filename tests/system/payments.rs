@@ -110,8 +110,11 @@ async fn stake_that_is_locked_at_once_is_locked_in_full() {
     for output in run_at_once(&net, &args, 8) {
         json(&args, &output);
     }
-    let stake = net.synod_json(&["stake", "show", "alice"]);
-    assert_eq!(stake["locked"], 16 * 100_000_000_u64, "{stake:#}");
+    // Each command has waited for its own peer only.
+    wait("the first peer to show all eight locks", async || {
+        net.synod_json(&["stake", "show", "alice"])["locked"] == 16 * 100_000_000_u64
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

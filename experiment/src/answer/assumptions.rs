@@ -133,11 +133,7 @@ fn of_experiment(summary: &Summary, experiment: &Experiment) -> Topics {
         "Each cell ran {} {place}, with seeds from {}{}. ± is the {} interval of the mean over \
          runs. Rivals have the same seeds and are compared run by run; all these comparisons hold \
          together at that level (Holm).",
-        if summary.repetitions == 1 {
-            "once".to_owned()
-        } else {
-            format!("{} times", summary.repetitions)
-        },
+        summary.times_run(),
         experiment.first_seed,
         more.unwrap_or_default(),
         percent(1.0 - summary.doubt),

@@ -273,10 +273,6 @@ fn executions_with_different_axes_are_shown_side_by_side() {
     let second = between(means, "<tr data-place=\"0 0 0\">", "</tr>");
     assert!(second.contains("<td data-metric=\"0\" data-run=\"1\" data-value=\"10.25\""));
     assert!(table(&html, "runs").contains("<td>processes on one computer</td>"));
-    assert!(
-        !html.contains("Each cell was run"),
-        "the executions differ in their number of repetitions"
-    );
 }
 
 #[test]

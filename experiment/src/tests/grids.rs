@@ -115,12 +115,12 @@ fn errors_name_the_line_the_field_and_what_was_expected() {
             "",
             "axes[0].values: expected either `values` or `cases`, got both or neither",
         ),
-        ("name = \"engine\"", "name = \"en/gine\"", "axes[1].name: expected letters, digits and -"),
-        ("name = \"engine\"", "name = \"hops\"", "axes[1].name: expected letters, digits and -"),
+        ("name = \"engine\"", "name = \"en/gine\"", "axes[1].name: expected up to 192 bytes of"),
+        ("name = \"engine\"", "name = \"hops\"", "axes[1].name: expected up to 192 bytes of"),
         (
             "name = \"engine\"",
             "name = \"peers\"",
-            "line 26, column 8: axes[1].name: expected letters, digits and -, a unique name",
+            "line 26, column 8: axes[1].name: expected up to 192 bytes of letters, digits and -",
         ),
         (
             "\"= peers\"",
@@ -154,7 +154,7 @@ fn errors_name_the_line_the_field_and_what_was_expected() {
             "[knee]\nprecision = 0.0\n[scenario]",
             "line 9, column 13: knee.precision: expected from 0.001 to 1, got 0",
         ),
-        ("name = \"engine\"", "name = \"knee\"", "axes[1].name: expected letters, digits and -"),
+        ("name = \"engine\"", "name = \"knee\"", "axes[1].name: expected up to 192 bytes of"),
     ];
     for (from, to, expected) in cases {
         let error = error_after(from, to);

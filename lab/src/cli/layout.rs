@@ -50,7 +50,7 @@ pub(super) fn narrow_table(
 pub(super) fn wrap(shell: Shell, paragraph: &str) -> String {
     let width = text_columns(shell);
     let mut lines: Vec<String> = Vec::new();
-    for word in escape::lines(paragraph).split_whitespace() {
+    for word in escape::line(paragraph).split_whitespace() {
         match lines
             .last_mut()
             .filter(|line| measure_text_width(line) + measure_text_width(word) < width)

@@ -76,7 +76,7 @@ shown with their defaults:
                          can reach
   mine = \"on-demand\"                   # when it makes blocks on a chain to play with, or \
                          payments
-  mine_after = [\"12D3...\"]             # with payments: the peers whose block it waits for
+  mine_after = []                      # with payments: ids of peers whose block it waits for
   [mining]                             # without this section the peer does not mine
   address = \"syn1...\"                  # receives the block rewards
   hash_rate = 50000                    # hashes per second of all threads together; 0 disables \

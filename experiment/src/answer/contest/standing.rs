@@ -25,7 +25,7 @@ impl Standing<'_> {
         self.undecided.is_empty()
     }
 
-    /// The standing as a clause, such as `raft is best`. `None` if fewer than two rivals have a
+    /// The standing as a clause, such as `pbft is best`. `None` if fewer than two rivals have a
     /// value.
     pub(in crate::answer) fn clause(&self, axis: &Axis) -> Option<String> {
         // In the order of the axis, settings that differ only by chance have the same clause.
