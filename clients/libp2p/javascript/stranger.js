@@ -19,7 +19,8 @@ import { COIN, Node, Wallet } from "synod-client";
 
 /** The longest block, and room for gossipsub's envelope. */
 const RPC_BYTES_MAX = (4 << 20) + (128 << 10);
-const [WORK, STAKE, AGREED] = [1, 3, 4];
+/** Kinds of seals. Only the simulator uses kind 2. */
+const [GENESIS, WORK, STAKE, AGREED, OTHER] = [0, 1, 3, 4, 5];
 
 /** @param {Uint8Array[]} parts */
 const sha256 = (...parts) => createHash("sha256").update(Buffer.concat(parts)).digest();
@@ -82,12 +83,16 @@ function readHeader(reader) {
   const start = reader.at;
   const [chain, parent, height] = [reader.bytes(), reader.bytes(), reader.number()];
   const [_time, root, seal] = [reader.number(), reader.bytes(), Number(reader.number())];
-  assert([WORK, STAKE, AGREED].includes(seal), `unexpected seal ${seal}`);
+  assert([GENESIS, WORK, STAKE, AGREED, OTHER].includes(seal), `unexpected seal ${seal}`);
   if (seal === WORK) reader.number(); // target
   if (seal === STAKE) [reader.bytes(), reader.number(), reader.bytes()]; // key, difficulty, signature
+  if (seal === OTHER) reader.bytes(); // the engine's data
   const core = digest("header", reader.data.subarray(start, reader.at));
   const nonce = seal === WORK ? reader.number() : 0;
-  if (seal === AGREED) [reader.number(), reader.list(() => [reader.take(1), reader.bytes()])]; // view, votes
+  if (seal === AGREED || seal === OTHER) {
+    reader.number(); // view
+    reader.list(() => [reader.take(1), reader.bytes()]); // votes
+  }
   return { id: sha256(core, parent, chain, eightBytes(nonce)).toString("hex"), height, root };
 }
 
@@ -147,8 +152,8 @@ for await (const [{ detail }] of grafts) if (waiting.delete(detail.topic) && wai
 const largestCoin = (await node.coins(wallet.address)).slice(0, 1);
 const payment = wallet.pay(chain.id, largestCoin, receiver, COIN, BigInt(chain.fee_min));
 const encoded = Buffer.from(payment.transaction, "hex");
-// With pBFT, nodes ignore gossiped payments.
-await (chain.engine === "pbft" ? node.submit(payment) : pubsub.publish(txTopic, encoded));
+// With pBFT and Raft, nodes ignore gossiped payments.
+await (["pbft", "raft"].includes(chain.engine) ? node.submit(payment) : pubsub.publish(txTopic, encoded));
 console.log(`payment ${payment.id}`);
 
 for await (const [{ detail }] of messages) {

@@ -21,7 +21,7 @@ from multiaddr import Multiaddr  # type: ignore[import-untyped]
 from synod_client import COIN, Node, Wallet
 
 RPC_BYTES_MAX = (4 << 20) + (128 << 10)  # The longest block, and room for gossipsub's envelope.
-WORK, STAKE, AGREED = 1, 3, 4
+GENESIS, WORK, STAKE, AGREED, OTHER = 0, 1, 3, 4, 5  # Kinds of seals. Only the simulator uses kind 2.
 T = TypeVar("T")
 
 
@@ -79,11 +79,13 @@ def read_header(reader: Reader) -> Header:
         _target = reader.number()
     elif seal == STAKE:
         _key, _difficulty, _signature = reader.blob(), reader.number(), reader.blob()
-    elif seal != AGREED:
+    elif seal == OTHER:
+        _engine_data = reader.blob()
+    elif seal not in (GENESIS, AGREED):
         raise ValueError(f"unexpected seal {seal}")
     core = digest("header", reader.data[start : reader.at])
     nonce = reader.number() if seal == WORK else 0
-    if seal == AGREED:
+    if seal in (AGREED, OTHER):
         _view, _votes = reader.number(), reader.items(lambda: (reader.take(1), reader.blob()))
     return Header(hashlib.sha256(core + parent + chain + nonce.to_bytes(8, "little")).hexdigest(), height, root)
 
@@ -140,7 +142,7 @@ async def main(node: Node, wallet: Wallet, receiver: str) -> None:
         largest_coin = node.coins(wallet.address)[:1]
         payment = wallet.pay(chain["id"], largest_coin, receiver, COIN, chain["fee_min"])
         encoded = bytes.fromhex(payment.transaction)
-        if chain["engine"] == "pbft":  # With pBFT, nodes ignore gossiped payments.
+        if chain["engine"] in ("pbft", "raft"):  # With pBFT and Raft, nodes ignore gossiped payments.
             node.submit(payment)
         else:
             await pubsub.publish(tx_topic, encoded)
