@@ -37,6 +37,10 @@ mod classics;
 mod clocks;
 #[path = "system/command_line.rs"]
 mod command_line;
+#[path = "system/committees.rs"]
+mod committees;
+#[path = "system/conformance.rs"]
+mod conformance;
 #[path = "system/experiments.rs"]
 mod experiments;
 #[path = "system/fairness.rs"]
@@ -79,10 +83,10 @@ mod selfish;
 mod signals;
 #[path = "system/sim.rs"]
 mod sim;
-#[path = "system/statistics.rs"]
-mod statistics;
 #[path = "system/snapshots.rs"]
 mod snapshots;
+#[path = "system/statistics.rs"]
+mod statistics;
 #[path = "system/strained_overlays.rs"]
 mod strained_overlays;
 #[path = "system/supervisor.rs"]

@@ -249,7 +249,10 @@ fn every_long_test_exists_and_belongs_to_a_part() {
         list.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).collect();
     let (sections, names): (Vec<&str>, Vec<&str>) =
         lines.iter().partition(|line| line.starts_with('['));
-    assert_eq!(sections, ["[samples]", "[published]", "[networks]", "[calibration]", "[planted]"]);
+    assert_eq!(
+        sections,
+        ["[samples]", "[twins]", "[published]", "[networks]", "[calibration]", "[planted]"]
+    );
     assert_eq!(lines[0], sections[0], "a name stands before the first section");
     let sources = our_files("rs");
     for name in names {
@@ -284,6 +287,55 @@ fn added_engines_are_short_and_only_the_main_function_names_them() {
             .filter(|(path, _)| path.starts_with(root().join("engines").join(engine)));
         assert!(own.map(|(_, text)| text.lines().count()).sum::<usize>() <= 1_500, "{engine}");
     }
+}
+
+/// The code that makes a genesis, or must know the rules on its own: the simulator's miners,
+/// oracles and forgers, benchmarks, and helpers of tests.
+const MAY_NAME_ENGINES: [&str; 23] = [
+    "classics/src/state/ledger_snapshot.rs",
+    "consensus",
+    "fuzz",
+    "ledger",
+    "localnet/src/bench",
+    "localnet/src/create.rs",
+    "localnet/src/measure/layout.rs",
+    "localnet/src/settings.rs",
+    "localnet/src/settings",
+    "node/src/api/testing.rs",
+    "peer/benches",
+    "scenario/src/attack",
+    "scenario/src/chain_experiment.rs",
+    "scenario/src/chain_experiment/engine_log.rs",
+    "scenario/src/config",
+    "scenario/src/direct_replica.rs",
+    "scenario/src/forge",
+    "scenario/src/forge.rs",
+    "scenario/src/oracle",
+    "scenario/src/oracle.rs",
+    "scenario/src/swarm",
+    "scenario/src/testing.rs",
+    "tests",
+];
+
+#[test]
+fn no_other_code_asks_which_engine_runs() {
+    let enums = ["Consensus", "Engine", "EngineConfig", "Rule"];
+    let variants = enums.iter().flat_map(|name| {
+        ["Other", "Pbft", "Pos", "Pow"].map(|variant| format!("{name}::{variant}"))
+    });
+    let getters = [".other()", ".pbft()", ".pos()", ".pow()"].map(String::from);
+    let questions: Vec<String> = variants.chain(getters).collect();
+    let mut asking = Vec::new();
+    for (path, text) in our_files("rs") {
+        let path = path.strip_prefix(root()).expect("it lies in the workspace");
+        let is_test = path.ends_with("tests.rs") || path.iter().any(|part| part == "tests");
+        let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+        if !is_test && !MAY_NAME_ENGINES.iter().any(|place| path.starts_with(place)) {
+            let asked = questions.iter().filter(|question| code.contains(question.as_str()));
+            asking.extend(asked.map(|question| format!("{}: {question}", path.display())));
+        }
+    }
+    assert!(asking.is_empty(), "read the engine's `About` or its `Chain` instead: {asking:#?}");
 }
 
 #[test]

@@ -4,15 +4,20 @@
 use alloc::sync::Arc;
 use core::time::Duration;
 
-use synod_ledger::{Block, BlockId, GenesisError, Rules, State, VersionedGenesis};
+use serde::{Deserialize, Serialize};
+use synod_ledger::{
+    Block, BlockId, BlockNode, BlockTree, GenesisError, PublicKey, Rules, State, U256,
+    VersionedGenesis,
+};
 use synod_machine::Time;
 
+use crate::adversary::Behaviour;
 use crate::engine::{About, EngineError, OtherRule};
-use crate::pbft::{self, Validators};
+use crate::pbft::{self, ValidatorId, Validators};
 use crate::{PbftRule, PosRule, PowRule, Rule};
 
 /// The genesis, rules and initial state of a chain.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Chain {
     genesis: VersionedGenesis,
     rules: Rules,
@@ -20,6 +25,39 @@ pub struct Chain {
     state: State,
     rule: Rule,
     relay: BlockRelay,
+    payment_route: PaymentRoute,
+    has_finality: bool,
+    is_simulated: bool,
+}
+
+/// How payments reach those who make blocks. All peers of a network must use the same.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum PaymentRoute {
+    /// They are gossiped to all peers.
+    Gossip,
+    /// They are sent to the leader.
+    Leader,
+}
+
+impl PaymentRoute {
+    /// Its name in commands and files.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Gossip => "gossip",
+            Self::Leader => "leader",
+        }
+    }
+}
+
+/// Payments cannot go to the leader, because the engine has none.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{engine} has no leader that payments could be sent to; use `gossip`")]
+#[non_exhaustive]
+pub struct NoLeader {
+    /// The engine's name.
+    pub engine: &'static str,
 }
 
 /// How the peers of a network pass blocks on. All must use the same. Real networks use the default.
@@ -72,7 +110,7 @@ impl Chain {
         if genesis.engine.pow().is_some_and(|params| params.declared) {
             return Err(ChainError::Declared);
         }
-        Self::simulated(genesis)
+        Ok(Arc::new(Self { is_simulated: false, ..Self::new(genesis, BlockRelay::default())? }))
     }
 
     /// Checks a genesis for a simulation, and derives the chain's rules and initial state. In a
@@ -86,12 +124,96 @@ impl Chain {
         genesis: VersionedGenesis,
         relay: BlockRelay,
     ) -> Result<Arc<Self>, ChainError> {
+        Self::new(genesis, relay).map(Arc::new)
+    }
+
+    fn new(genesis: VersionedGenesis, relay: BlockRelay) -> Result<Self, ChainError> {
         genesis.check()?;
         let rule = Rule::checked(&genesis.engine, genesis.version(), genesis.lottery())?;
         let block = genesis.block();
-        let state = State::after_genesis_block(&genesis, &block);
-        let rules = genesis.rules();
-        Ok(Arc::new(Self { genesis, rules, block, state, rule, relay }))
+        let first = block.shared_header();
+        Ok(Self {
+            state: State::after_genesis_block(&genesis, &block),
+            rules: genesis.rules(),
+            payment_route: match rule.request_interval() {
+                Some(_) => PaymentRoute::Leader,
+                None => PaymentRoute::Gossip,
+            },
+            has_finality: rule
+                .finalized(&BlockTree::new(first.clone(), U256::ZERO), first)
+                .is_some(),
+            is_simulated: true,
+            genesis,
+            block,
+            rule,
+            relay,
+        })
+    }
+
+    /// The same chain for a network whose payments take this route. `None` keeps the route, which
+    /// is at first the engine's own.
+    pub fn with_payment_route(
+        self: Arc<Self>,
+        route: Option<PaymentRoute>,
+    ) -> Result<Arc<Self>, NoLeader> {
+        match route {
+            None => Ok(self),
+            Some(PaymentRoute::Leader) if self.rule.leader_timeout().is_none() => {
+                Err(NoLeader { engine: self.about().name })
+            }
+            Some(payment_route) => {
+                Ok(Arc::new(Self { payment_route, ..Arc::unwrap_or_clone(self) }))
+            }
+        }
+    }
+
+    /// How payments reach those who make blocks.
+    pub const fn payment_route(&self) -> PaymentRoute {
+        self.payment_route
+    }
+
+    /// Whether blocks become final, at once or later.
+    pub const fn has_finality(&self) -> bool {
+        self.has_finality
+    }
+
+    /// The last final block of the chain that ends with `tip`, which must be in a peer's `tree`.
+    /// `None` if the engine makes no block final.
+    pub fn last_final<'a>(&self, tree: &'a BlockTree, tip: &BlockId) -> Option<&'a BlockNode> {
+        self.has_finality.then(|| tree.common_ancestor(&tree.last_final().id(), tip))
+    }
+
+    /// The behaviour of a validator that is the adversary with this name, if the engine has it.
+    pub fn adversary(&self, name: &str) -> Option<Behaviour> {
+        match &self.rule {
+            Rule::Other(rule) => {
+                let known = rule.engine().adversaries().iter().find(|known| **known == name);
+                known.map(|name| Behaviour::Other(name))
+            }
+            Rule::Pbft(rule) => {
+                Behaviour::named(name, Duration::from_millis(rule.params().view_timeout_ms))
+            }
+            Rule::Pos(_) | Rule::Pow(_) => None,
+        }
+    }
+
+    /// The validator that has this key.
+    pub fn validator(&self, key: &PublicKey) -> Option<ValidatorId> {
+        let validators = self.genesis.engine.validators();
+        validators.iter().position(|known| known.key == *key).map(|index| ValidatorId(index as u8))
+    }
+
+    /// The validator that has made a block, as its reward shows. `None` if it has no reward.
+    pub fn maker(&self, block: &Block) -> Option<ValidatorId> {
+        let to = block.coinbase().outputs.first()?.to;
+        let validators = self.genesis.engine.validators();
+        let index = validators.iter().position(|validator| validator.key.address() == to)?;
+        Some(ValidatorId(index as u8))
+    }
+
+    /// Whether the chain runs in the simulator, whose processors need to know a replica's costs.
+    pub(crate) const fn is_simulated(&self) -> bool {
+        self.is_simulated
     }
 
     /// How peers pass blocks on.
@@ -165,6 +287,11 @@ impl Chain {
     /// The proof-of-stake rule, if the chain uses it.
     pub const fn pos(&self) -> Option<&PosRule> {
         if let Rule::Pos(pos) = &self.rule { Some(pos) } else { None }
+    }
+
+    /// Whether the genesis names validators.
+    pub(crate) fn has_validators(&self) -> bool {
+        !self.genesis.engine.validators().is_empty()
     }
 
     /// The intended time from one block to the next.

@@ -3,14 +3,15 @@
 //! An engine has two parts. Its *rule* says which headers are valid and which branch wins; all
 //! peers of a process share it. The engine itself belongs to one replica and makes blocks, if that
 //! replica may. It sees the chain through a [`Context`], which also takes what it wants done.
-//! Everything else is the same for all engines: the replica stores blocks, follows the best chain
-//! and serves it to others.
+//! Everything else is the same for all engines: the replica stores blocks, follows the best chain,
+//! knows which blocks are final, and carries payments, votes and blocks to those who need them.
 //!
 //! A program adds an engine of its own with [`register`]. This module exports all that such an
 //! engine needs, and `docs/your-own-engine.md` leads through one.
 
 mod about;
 mod context;
+mod state;
 
 use alloc::boxed::Box;
 use alloc::string::String;
@@ -24,9 +25,10 @@ pub use synod_ledger::{
 };
 pub use synod_machine::{Bytes, Key, PeerId, Reject, Rng, Time};
 
-pub use self::about::{About, Faults, HeaderProof, all, find};
+pub use self::about::{About, Faults, HeaderProof, Makers, all, find};
 pub use self::context::Context;
 pub(crate) use self::context::Request;
+pub use self::state::{EngineState, Role, Round};
 pub use crate::block_template::BlockTemplate;
 pub use crate::other::{
     Addable, Adversary, Config, EngineError, EngineEvent, EngineType, Oracle, OtherMessage,
@@ -40,6 +42,9 @@ use crate::{Message, Solution, Timer};
 pub trait Engine: Debug + Send + Sync + Sized + 'static {
     /// The engine's name and what it assumes.
     const ABOUT: About;
+    /// Whether each validator learns from the votes which block is final, and adds it itself. Such
+    /// blocks are not gossiped: only the peers that do not vote get a copy.
+    const VOTERS_DECIDE: bool = false;
 
     /// The rule for headers, with the parameters of a chain. For an added engine, [`Config`] of its
     /// [`Parameters`].
@@ -67,6 +72,22 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
         U256::from(1)
     }
 
+    /// The last block of a header's chain that the header proves to be final. The header is in the
+    /// tree. A peer never leaves a final block, and halts if it learns of two that conflict.
+    ///
+    /// An engine with final blocks returns one for every header, at least the genesis. By default
+    /// each block is final if [`About::proof`] says so, and otherwise none.
+    fn finalized(_: &Self::Rule, _: &BlockTree, header: &SharedHeader) -> Option<BlockId> {
+        Self::ABOUT.is_final().then(|| header.id())
+    }
+
+    /// The number of signatures that [`check_header`](Self::check_header) checks. They take time on
+    /// a simulated processor.
+    fn signatures_in(_: &Self::Rule, header: &SharedHeader) -> usize {
+        let votes = header.seal.certificate().map_or(0, |certificate| certificate.votes().len());
+        votes + usize::from(header.seal.staker().is_some())
+    }
+
     /// Creates a replica's engine from the records that it has saved. `tree` has all headers that
     /// the replica knows.
     fn restore(
@@ -79,10 +100,21 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
     /// Handles an event: an input that is for the engine, or a change of the replica.
     fn on_event(&mut self, event: EventOf<'_, Self>, cx: &mut Context<'_>);
 
-    /// After this time, a payment that waits for a block is sent again. `None` means that payments
-    /// are gossiped. Otherwise they go to those who make blocks ([`Context::set_leader`], or
-    /// [`ChainEvent::Pooled`] if built in).
+    /// How long a payment may wait for the leader ([`Context::set_leader`]) before it is sent
+    /// again. `None` if the engine has no leader, so that payments can only be gossiped.
+    fn leader_timeout(rule: &Self::Rule) -> Option<Duration> {
+        Self::request_interval(rule)
+    }
+
+    /// The [`leader_timeout`](Self::leader_timeout) of an engine whose payments go to the leader
+    /// unless the network sets another [route](crate::PaymentRoute).
     fn request_interval(_: &Self::Rule) -> Option<Duration> {
+        None
+    }
+
+    /// If blocks become [final](Self::finalized) later than they are made: the mean time from a
+    /// payment until it is final in theory, if there are no faults.
+    fn time_to_finality(_: &Self::Rule) -> Option<Duration> {
         None
     }
 
@@ -91,8 +123,13 @@ pub trait Engine: Debug + Send + Sync + Sized + 'static {
         None
     }
 
-    /// A line for `synod status`. If blocks are final, it says why none comes, and is `None` while
-    /// all is well.
+    /// The round and its leader, as far as this replica knows. `tip` is its last connected block.
+    fn state(&self, _tip: &SharedHeader) -> EngineState {
+        EngineState::default()
+    }
+
+    /// Why no block comes, or none becomes final, as a line for `synod status`. `None` while all is
+    /// well.
     fn status(&self) -> Option<String> {
         None
     }
@@ -165,14 +202,14 @@ pub enum ChainEvent<'a, M = Message, T = Timer> {
     Message(PeerId, M),
     /// The host has solved the mining job with this id.
     Mined(u64, Solution),
-    /// It is time to send the payments of this peer's user again ([`Engine::request_interval`]).
+    /// The replica is about to send waiting payments again ([`Engine::leader_timeout`]).
     Offer,
     /// The connection to a neighbour closed.
     PeerDown(PeerId),
     /// A neighbour connected.
     PeerUp(PeerId),
     /// A payment is new in the mempool: the user submitted it, or a neighbour requested it
-    /// ([`Context::add_payment`]). It has to reach those who make blocks.
+    /// ([`Context::add_payment`]). The replica then sends it on.
     Pooled(&'a Tx),
     /// The coins after the tip are being written to disk. A restart begins with them, and with what
     /// the engine writes now.

@@ -4,18 +4,20 @@ use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
-use synod_ledger::{BlockId, BlockStatus, BlockTree, Height, NodeIndex, SharedHeader, U256};
+use synod_ledger::{
+    BlockId, BlockNode, BlockStatus, BlockTree, Height, NodeIndex, SharedHeader, U256,
+};
 use synod_machine::{Out, Reject, Time};
 
-use crate::engine::HeaderProof;
 use crate::sync::Syncing;
 use crate::{Chain, Record, StoredHeader};
 
-/// Two certified blocks of the same height.
+/// Two final blocks of the same height.
 ///
-/// They prove that more than f validators are faulty, and then PBFT guarantees nothing (Castro and
-/// Liskov 1999, section 3). A peer that sees a violation keeps both headers, which are a proof for
-/// everybody who knows the genesis, and reports them to its host. From then on it accepts neither
+/// They prove that more validators are faulty than the engine tolerates, and then it guarantees
+/// nothing (Castro and Liskov 1999, section 3). A peer that sees a violation keeps both headers and
+/// those that make them final, which are a proof for everybody who knows the genesis, and reports
+/// them to its host. From then on it accepts neither
 /// blocks nor payments, and does not vote. It still answers requests, so that its neighbours see
 /// the violation too. It stops again after each restart. The only remedy is a new chain with
 /// another genesis.
@@ -27,6 +29,19 @@ pub struct SafetyViolation {
     pub headers: [SharedHeader; 2],
 }
 
+impl SafetyViolation {
+    /// For each of the two blocks, the first header in the peer's `tree` that makes it final. Where
+    /// blocks are final at once, that is its own.
+    pub fn proofs<'a>(&self, chain: &Chain, tree: &'a BlockTree) -> [Option<&'a SharedHeader>; 2] {
+        self.headers.each_ref().map(|block| {
+            tree.iter().map(BlockNode::shared_header).find(|header| {
+                let last = chain.rule().finalized(tree, header);
+                last.is_some_and(|last| tree.is_on_chain(&block.id(), &last))
+            })
+        })
+    }
+}
+
 /// All headers that a peer knows.
 #[derive(Debug)]
 pub(crate) struct Headers {
@@ -34,15 +49,29 @@ pub(crate) struct Headers {
     pub(crate) tree: BlockTree,
     /// Once this is set, the peer accepts nothing more.
     pub(crate) violation: Option<Box<SafetyViolation>>,
+    /// The highest block that any header proves to be final. The tree's own final block follows it
+    /// as blocks are connected.
+    proved_final: NodeIndex,
 }
 
 impl Headers {
-    /// Restores the headers from disk.
-    pub(crate) fn restore(chain: Arc<Chain>, stored: Vec<StoredHeader>) -> Self {
+    /// Restores the headers from disk. Those whose status `is_followed` make blocks final.
+    pub(crate) fn restore(
+        chain: Arc<Chain>,
+        stored: Vec<StoredHeader>,
+        is_followed: fn(BlockStatus) -> bool,
+    ) -> Self {
         let tree = restore_tree(&chain, stored);
-        let mut headers = Self { chain, tree, violation: None };
-        headers.violation =
-            headers.tree.iter().find_map(|node| headers.violation_above(&node.id())).map(Box::new);
+        let with_finality = tree.iter().filter(|_| chain.has_finality());
+        let indices: Vec<NodeIndex> =
+            with_finality.filter_map(|node| tree.index_of(&node.id())).collect();
+        let mut headers = Self { chain, tree, violation: None, proved_final: NodeIndex::ROOT };
+        for index in indices {
+            headers.halt_if_violated(index);
+            if is_followed(headers.tree.at(index).status()) {
+                headers.follow(index);
+            }
+        }
         headers
     }
 
@@ -83,15 +112,31 @@ impl Headers {
         index
     }
 
-    /// Stops this peer if a new header is the second valid one of its height. Returns whether it
-    /// is.
-    pub(crate) fn halt_if_violated(&mut self, index: NodeIndex) -> bool {
-        let violation = self.violation_above(&self.tree.at(index).header().parent);
-        let is_violated = violation.is_some();
-        if is_violated {
-            self.violation = violation.map(Box::new);
+    /// Makes the block final that a header proves to be, because the peer follows that header.
+    pub(crate) fn follow(&mut self, index: NodeIndex) {
+        if let Some(id) = self.finalized_by(index) {
+            self.tree.finalize(&id);
         }
-        is_violated
+    }
+
+    /// Stops this peer if a new header makes a block final that conflicts with another final one.
+    /// Returns whether it does.
+    pub(crate) fn halt_if_violated(&mut self, index: NodeIndex) -> bool {
+        let Some(id) = self.finalized_by(index).filter(|_| !self.is_halted()) else { return false };
+        let known = self.tree.at(self.proved_final).id();
+        let common = self.tree.common_ancestor(&known, &id);
+        if common.id() == known {
+            self.proved_final = self.tree.index_of(&id).expect("it has an ancestor in the tree");
+        } else if common.id() != id {
+            let height = common.height().next();
+            let mut rivals = [known, id].map(|last| {
+                self.tree.ancestor(&last, height).expect("both are above their common ancestor")
+            });
+            rivals.sort_by_key(|node| node.arrival());
+            let headers = rivals.map(|node| node.shared_header().clone());
+            self.violation = Some(Box::new(SafetyViolation { height, headers }));
+        }
+        self.is_halted()
     }
 
     /// Writes a header and the status of its block to disk.
@@ -107,14 +152,8 @@ impl Headers {
         );
     }
 
-    /// The safety violation that a block with two children shows, if valid headers are final.
-    fn violation_above(&self, parent: &BlockId) -> Option<SafetyViolation> {
-        if self.chain.rule().proof() != HeaderProof::Finality {
-            return None;
-        }
-        let mut children = self.tree.children(parent).map(|child| child.shared_header().clone());
-        let headers = [children.next()?, children.next()?];
-        Some(SafetyViolation { height: headers[0].height, headers })
+    fn finalized_by(&self, index: NodeIndex) -> Option<BlockId> {
+        self.chain.rule().finalized(&self.tree, self.tree.at(index).shared_header())
     }
 }
 

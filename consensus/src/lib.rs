@@ -21,7 +21,9 @@ extern crate std;
 pub mod adversary;
 mod block_template;
 mod chain;
+mod committee;
 mod compat;
+mod costs;
 pub mod engine;
 mod headers;
 pub mod light;
@@ -42,7 +44,7 @@ mod testing;
 #[cfg(test)]
 mod tests;
 
-pub use chain::{BlockRelay, Chain, ChainError, RelayMode};
+pub use chain::{BlockRelay, Chain, ChainError, NoLeader, PaymentRoute, RelayMode};
 pub use compat::root::*;
 pub use headers::SafetyViolation;
 pub use light::Light;
@@ -54,6 +56,6 @@ pub use pow::{HeaderError, MiningJob, PowRule, Solution};
 pub use record::{Record, StoredCoin, StoredHeader};
 pub use replica::{
     Command, Event, GossipId, GossipItem, GossipVerdict, Limits, Params, Replica, SubmitError,
-    Timer, ValidatorTimer, play,
+    Timer, ValidatorTimer, Waiting, WaitingFor, play,
 };
 pub use rule::Rule;

@@ -24,13 +24,14 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use synod_ledger::{
-    Block, BlockId, BlockTree, Height, NodeIndex, PublicKey, SharedHeader, Tx, TxId,
+    Block, BlockId, BlockStatus, BlockTree, Height, NodeIndex, PublicKey, SharedHeader, Tx, TxId,
 };
 use synod_machine::{Input, Key, Out, PeerId, Protocol, Reject, Time};
 
 pub use self::proofs::{HeaderInfo, Inclusion, LightError};
 use self::tx_relay::TxRelay;
 pub use crate::compat::light::*;
+use crate::engine::Makers;
 use crate::headers::Headers;
 use crate::message::INVENTORY_MAX;
 use crate::pool::send_payments;
@@ -44,8 +45,8 @@ use crate::{
 /// Limits on the payments that a light peer sends to full peers.
 #[derive(Clone, Debug)]
 pub struct Limits {
-    /// The number of full peers to which a payment is sent at the same time. With PBFT, at least
-    /// f + 1 validators are used, even if this number is lower.
+    /// The number of full peers to which a payment is sent at the same time. If payments go to the
+    /// leader, at least f + 1 validators are used, even if this number is lower.
     pub helpers: usize,
     /// The maximum number of submitted payments that the light peer keeps and sends again.
     pub payments_max: usize,
@@ -69,23 +70,20 @@ pub struct Params {
     limits: Limits,
 }
 
-/// The error for a chain that light peers cannot follow: one of proof of stake, or of an added
-/// engine.
+/// The error for a chain of proof of stake, which light peers cannot follow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "a light peer cannot follow a proof-of-stake chain: a header proves nothing there without the \
-     coins. Nor can it follow an added engine"
+     coins"
 )]
 pub struct LightUnsupported;
 
 impl Params {
-    /// Parameters for a chain with proof of work or PBFT. `limits.payments_max` is reduced to
+    /// Parameters for a chain with miners or validators. `limits.payments_max` is reduced to
     /// [`INVENTORY_MAX`], because one message names all payments.
     pub fn new(chain: Arc<Chain>, limits: Limits) -> Result<Self, LightUnsupported> {
         let limits = Limits { payments_max: limits.payments_max.min(INVENTORY_MAX), ..limits };
-        // Light peers send payments as pBFT's clients do, which the validators of added engines do
-        // not expect.
-        let is_supported = chain.pow().is_some() || chain.pbft().is_some();
+        let is_supported = chain.about().makers() != Makers::Stakers;
         if is_supported { Ok(Self { chain, limits }) } else { Err(LightUnsupported) }
     }
 }
@@ -148,7 +146,7 @@ pub enum Event {
         /// What to do with the item.
         verdict: GossipVerdict,
     },
-    /// Two headers of one height have certificates, so more than f validators are faulty. This peer
+    /// Two blocks of one height are final, so too many validators are faulty. This peer
     /// stops at that height. It emits the event again after each restart.
     Violation(Box<SafetyViolation>),
 }
@@ -237,12 +235,11 @@ impl Light {
         match message {
             // Votes are for validators only, but earlier releases send `Hello` to all.
             Message::Agreement(_) => {}
+            Message::Other(signal) if signal.is_signal() => {}
             // A light peer never requests blocks or payments.
             Message::Block(_) | Message::Payments(_) => out.reject(from, Reject::Unsolicited),
             // These messages are for validators only.
-            Message::Client(_) | Message::Other(_) | Message::Request(_) => {
-                out.reject(from, Reject::Unsolicited)
-            }
+            Message::Client(_) | Message::Other(_) => out.reject(from, Reject::Unsolicited),
             Message::Evidence(_) => out.reject(from, Reject::BlockEvidenceOff),
             Message::GetBlocks(ids) if ids.is_empty() => {}
             Message::GetBlocks(ids) => out.send(from, Message::Missing(ids)),
@@ -250,7 +247,8 @@ impl Light {
             Message::GetHeaders(_) => out.send(from, Message::Headers(Vec::new())),
             Message::GetPayments(ids) => send_payments(from, &ids, |id| self.tx_relay.get(id), out),
             Message::Headers(headers) => self.on_headers(now, from, headers, out),
-            Message::Missing(_) | Message::Pool(_) => {}
+            // On sparse links, payments for the leader go to all neighbours.
+            Message::Missing(_) | Message::Pool(_) | Message::Request(_) => {}
             // A light peer registers no keys. But a validator also replies to a repeated request if
             // another client has registered the payment's key.
             Message::Reply(_) if self.chain().pbft().is_some() => {}
@@ -355,6 +353,8 @@ impl Syncing for Light {
         let index = self.headers.insert(header, out);
         if self.headers.halt_if_violated(index) {
             self.report_violation(out);
+        } else {
+            self.headers.follow(index);
         }
         Ok(index)
     }
@@ -376,8 +376,10 @@ impl Protocol for Light {
                 |(_, record)| if let Record::Header(stored) = record { Some(stored) } else { None },
             );
         Self {
-            tx_relay: TxRelay::new(&chain, limits),
-            headers: Headers::restore(chain, headers.collect()),
+            tx_relay: TxRelay::new(limits),
+            headers: Headers::restore(chain, headers.collect(), |status| {
+                status != BlockStatus::Invalid
+            }),
             downloader: Downloader::default(),
             reported_tip: NodeIndex::ROOT,
         }

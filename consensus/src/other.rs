@@ -7,7 +7,6 @@
 
 mod adversary;
 mod config;
-mod forwarding;
 mod host;
 mod message;
 mod oracle;
@@ -26,7 +25,7 @@ use core::time::Duration;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use synod_ledger::{BlockId, BlockTree, Header, OtherParams, Seal, SharedHeader, U256};
+use synod_ledger::{Block, BlockId, BlockTree, Header, OtherParams, Seal, SharedHeader, U256};
 use synod_machine::{Key, Reject, Time, wire};
 
 pub use self::adversary::Adversary;
@@ -36,7 +35,7 @@ pub use self::message::OtherMessage;
 pub use self::oracle::{EngineEvent, Oracle};
 pub use self::registry::{EngineError, EngineType, added, register};
 pub(crate) use self::validator::Validator;
-use crate::engine::{ChainEvent, Context, Engine};
+use crate::engine::{ChainEvent, Context, Engine, EngineState, ValidatorId};
 use crate::rule::{FUTURE_MIN, check_successor};
 use crate::{HeaderError, Params, Record};
 
@@ -78,6 +77,7 @@ pub fn seal_of<S: Serialize + DeserializeOwned>(header: &Header) -> Option<S> {
 pub struct OtherRule {
     engine: &'static EngineType,
     block_time: Duration,
+    early_max: Duration,
     pub(crate) erased: Arc<dyn ErasedRule>,
 }
 
@@ -88,10 +88,13 @@ impl RefUnwindSafe for OtherRule {}
 impl OtherRule {
     pub(crate) fn new(params: &OtherParams) -> Result<Self, EngineError> {
         let engine = EngineType::named(&params.name)?;
+        let erased = engine.rule(params)?;
+        let early_max_ms = config::early_max_ms(&params.params).expect("the rule has checked it");
         Ok(Self {
             engine,
             block_time: Duration::from_millis(params.block_time_ms),
-            erased: engine.rule(params)?,
+            early_max: early_max_ms.map_or(FUTURE_MIN, Duration::from_millis),
+            erased,
         })
     }
 
@@ -104,6 +107,11 @@ impl OtherRule {
         self.block_time
     }
 
+    /// See [`Rule::early_max`](crate::Rule::early_max).
+    pub(crate) fn early_max(&self) -> Option<Duration> {
+        (!self.engine.about().is_final()).then_some(self.early_max)
+    }
+
     /// Checks what all added engines require of a header, and then what this one does.
     pub(crate) fn check(
         &self,
@@ -112,9 +120,10 @@ impl OtherRule {
         now: Time,
     ) -> Result<(), HeaderError> {
         self.check_without_engine(tree, header)?;
-        // The time of a final block is the voters' to judge.
-        if !self.engine.about().is_final() && header.time > now + FUTURE_MIN {
-            return Err(HeaderError::Future { expected: now + FUTURE_MIN, got: header.time });
+        if let Some(latest) = self.early_max().map(|early_max| now + early_max)
+            && header.time > latest
+        {
+            return Err(HeaderError::Future { expected: latest, got: header.time });
         }
         self.erased.check_header(tree, header, now)
     }
@@ -140,6 +149,8 @@ pub(crate) trait ErasedRule: Debug + Send + Sync {
         now: Time,
     ) -> Result<(), HeaderError>;
     fn earliest_time(&self, tree: &BlockTree, parent: &BlockId) -> Time;
+    fn finalized(&self, tree: &BlockTree, header: &SharedHeader) -> Option<BlockId>;
+    fn leader_timeout(&self) -> Option<Duration>;
     fn request_interval(&self) -> Option<Duration>;
     fn restore(
         &self,
@@ -148,6 +159,9 @@ pub(crate) trait ErasedRule: Debug + Send + Sync {
         disk: Vec<(Key, Record)>,
     ) -> Box<dyn ErasedEngine>;
     fn shows_weight(&self, header: &SharedHeader) -> bool;
+    fn signatures_in(&self, header: &SharedHeader) -> usize;
+    fn time_to_finality(&self) -> Option<Duration>;
+    fn voters_decide(&self) -> bool;
     fn votes_per_block(&self) -> Option<f64>;
     fn weight(&self, header: &SharedHeader) -> U256;
 }
@@ -158,6 +172,11 @@ pub(crate) trait ErasedEngine: Debug + Send + Sync {
     fn check_new_header(&mut self, header: &Header, cx: &mut Context<'_>) -> Result<(), Reject>;
     fn is_worth_taking(&mut self, header: &SharedHeader, cx: &mut Context<'_>) -> bool;
     fn on_event(&mut self, event: ChainEvent<'_>, cx: &mut Context<'_>);
+    /// See [`Context::set_leader`].
+    fn payee(&self) -> Option<ValidatorId>;
+    /// The valid proposals for the next height.
+    fn proposals(&self) -> Vec<&Block>;
+    fn state(&self, tip: &SharedHeader) -> EngineState;
     fn status(&self) -> Option<String>;
 }
 
@@ -178,6 +197,14 @@ impl<E: Addable> ErasedRule for RuleOf<E> {
         E::earliest_time(&self.0, tree, parent)
     }
 
+    fn finalized(&self, tree: &BlockTree, header: &SharedHeader) -> Option<BlockId> {
+        E::finalized(&self.0, tree, header)
+    }
+
+    fn leader_timeout(&self) -> Option<Duration> {
+        E::leader_timeout(&self.0)
+    }
+
     fn request_interval(&self) -> Option<Duration> {
         E::request_interval(&self.0)
     }
@@ -193,6 +220,18 @@ impl<E: Addable> ErasedRule for RuleOf<E> {
 
     fn shows_weight(&self, header: &SharedHeader) -> bool {
         E::shows_weight(&self.0, header)
+    }
+
+    fn signatures_in(&self, header: &SharedHeader) -> usize {
+        E::signatures_in(&self.0, header)
+    }
+
+    fn time_to_finality(&self) -> Option<Duration> {
+        E::time_to_finality(&self.0)
+    }
+
+    fn voters_decide(&self) -> bool {
+        E::VOTERS_DECIDE && E::ABOUT.is_final()
     }
 
     fn votes_per_block(&self) -> Option<f64> {

@@ -46,7 +46,6 @@ mod prepare;
 mod record;
 mod recovery;
 mod reply;
-mod request;
 mod restore;
 mod rule;
 mod signed;
@@ -64,7 +63,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use synod_ledger::{BlockId, Certificate, Height};
-use synod_machine::{Input, Key, Out, PeerId, Protocol, Time};
+use synod_machine::{Input, Key, Out, PeerId, Protocol, Reject, Time};
 
 pub use self::checkpoint::Checkpoint;
 pub use self::commit::Commit;
@@ -91,6 +90,7 @@ pub use self::types::{
 };
 pub use self::view_change::{PIPELINE_DEPTH_MAX, ViewChange};
 pub use crate::compat::pbft::*;
+use crate::costs::Costs;
 
 /// A command from the replica's host.
 #[derive(Clone, Debug)]
@@ -244,6 +244,8 @@ pub struct Agreement<P: Proposal> {
     recovery_points: BTreeMap<ValidatorId, Signed<RecoveryPoint>>,
     batching: Batching,
     timeouts: Timeouts,
+    /// The signatures since the host has last taken the count.
+    costs: Costs,
 }
 
 impl<P: Proposal> Agreement<P> {
@@ -356,7 +358,14 @@ impl<P: Proposal> Agreement<P> {
         self.my_id() == Some(by)
     }
 
-    pub(super) fn sign<T: Statement>(&self, statement: T) -> Signed<T> {
+    fn verify<T: Statement>(&mut self, signed: &Signed<T>) -> Result<(), Reject> {
+        self.costs.checked += 1;
+        self.costs.batched += signed.body().votes_within() as u32;
+        signed.check(&self.rules)
+    }
+
+    pub(super) fn sign<T: Statement>(&mut self, statement: T) -> Signed<T> {
+        self.costs.made += 1;
         let identity = self.identity.as_ref().expect("an observer handles no input");
         Signed::new(&self.rules, identity, statement)
     }

@@ -10,6 +10,7 @@ mod relay;
 #[cfg(test)]
 mod tests;
 
+use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use core::time::Duration;
@@ -23,7 +24,7 @@ pub use self::local_txs::TxStatus;
 pub(crate) use self::relay::send_payments;
 use crate::engine::HeaderProof;
 use crate::store::ChainStore;
-use crate::{Event, Record, Replica, SubmitError, Timer};
+use crate::{Event, PaymentRoute, Record, Replica, SubmitError, Timer};
 
 /// The maximum number of accepted payments that are not yet final. Further payments are refused.
 const LOCAL_TXS_MAX: usize = 100_000;
@@ -50,7 +51,7 @@ pub(crate) struct PaymentPool {
     /// Whether the mempool is known to contain all open payments of `local`. Then a new tip need
     /// not look at them.
     has_all_open: bool,
-    /// Always empty if payments are gossiped, because then nobody needs their order.
+    /// Empty unless the chain has validators, because nobody else needs the order of payments.
     arrivals: Arrivals,
     /// The payments of disconnected blocks, the last of the chain first. They return to the
     /// mempool.
@@ -59,9 +60,9 @@ pub(crate) struct PaymentPool {
     is_offer_timer_set: bool,
     /// The payments that the current offer has yet to name, the last one first.
     unoffered: Vec<TxId>,
-    /// Whether the payments of this peer's user wait before they are requested from the validators
-    /// ([`play`](crate::play)).
-    is_holding: bool,
+    /// While the payments of this peer's user are held back ([`play`](crate::play)): all others.
+    /// The engine sees only these.
+    released: Option<Box<Mempool>>,
 }
 
 impl PaymentPool {
@@ -75,17 +76,17 @@ impl PaymentPool {
             disconnected: Vec::new(),
             is_offer_timer_set: false,
             unoffered: Vec::new(),
-            is_holding: false,
+            released: None,
         }
     }
 
     pub(crate) const fn is_holding(&self) -> bool {
-        self.is_holding
+        self.released.is_some()
     }
 
     /// Holds the payments of this peer's user, or releases and returns them.
     pub(crate) fn hold(&mut self, is_holding: bool) -> Vec<Tx> {
-        self.is_holding = is_holding;
+        self.released = is_holding.then(|| Box::new(Mempool::new(MempoolLimits::default())));
         if is_holding {
             return Vec::new();
         }
@@ -98,6 +99,11 @@ impl PaymentPool {
 
     pub(crate) const fn mempool(&self) -> &Mempool {
         &self.mempool
+    }
+
+    /// The payments that are not held back.
+    pub(crate) const fn released(&self) -> &Mempool {
+        if let Some(released) = &self.released { released } else { &self.mempool }
     }
 
     /// The payments of this peer's user.
@@ -131,9 +137,21 @@ impl PaymentPool {
         self.arrivals.len()
     }
 
-    /// Forgets the oldest payments that are no longer in the mempool.
-    pub(crate) fn trim_arrivals(&mut self) {
+    /// Prepares what the engine sees: forgets the oldest arrivals that are no longer in the
+    /// mempool, and updates the released payments.
+    pub(crate) fn refresh(&mut self, store: &ChainStore) {
         self.arrivals.trim(|id| self.mempool.contains(id));
+        let Some(released) = &self.released else { return };
+        let is_current = self.oldest_first().count() == released.len()
+            && self.oldest_first().all(|tx| released.contains(&tx.id()));
+        if !is_current {
+            let mut released = Mempool::new(MempoolLimits::default());
+            for tx in self.oldest_first() {
+                // A payment that depends on a held one waits for it.
+                let _ = released.insert(store.state(), store.rules(), tx.clone(), true);
+            }
+            self.released = Some(Box::new(released));
+        }
     }
 
     /// Adds a payment to the mempool, and reports the conflict if it is a double spend. A `pinned`
@@ -154,9 +172,8 @@ impl PaymentPool {
             Ok(evicted) => {
                 self.has_all_open &= evicted.is_empty();
                 out.emit(Event::Pooled(id));
-                let is_held = pinned && self.is_holding;
-                if store.headers.chain.rule().request_interval().is_some() && !is_held {
-                    self.arrivals.insert(id);
+                if !pinned || !self.is_holding() {
+                    self.note_arrival(store, id);
                 }
                 Ok(())
             }
@@ -169,6 +186,12 @@ impl PaymentPool {
                 }
                 Err(error)
             }
+        }
+    }
+
+    fn note_arrival(&mut self, store: &ChainStore, id: TxId) {
+        if store.headers.chain.has_validators() {
+            self.arrivals.insert(id);
         }
     }
 
@@ -291,6 +314,7 @@ impl PaymentPool {
         // conflicted with it. Its parents must be there when it returns.
         let is_needed = |id: &TxId| self.local.contains(id) || self.local.has_open_child(id);
         for id in self.mempool.revalidate(store.state(), store.rules(), txs, is_needed).returned {
+            self.note_arrival(store, id);
             if let Some(tx) = self.mempool.get(&id).cloned()
                 && self.local.len() < LOCAL_TXS_MAX
                 && self.add(store, tx.clone(), true, out).is_ok()
@@ -317,29 +341,31 @@ impl PaymentPool {
         self.is_offer_timer_set = false;
     }
 
-    /// Sets the timer of the next offer, if a payment of this peer's user is pending.
+    /// Sets the timer of the next offer, if a payment of this peer's user has to be offered.
     pub(crate) fn set_offer_timer(
         &mut self,
         now: Time,
         store: &ChainStore,
         out: &mut Out<Replica>,
     ) {
-        if !self.is_offer_timer_set && !store.headers.is_halted() && self.local.has_open() {
+        if !self.is_offer_timer_set && self.has_offers(store) {
             self.is_offer_timer_set = true;
             let interval =
                 if self.unoffered.is_empty() { OFFER_INTERVAL } else { OFFER_PART_INTERVAL };
-            out.set(
-                Timer::Offer,
-                now + store.headers.chain.rule().request_interval().unwrap_or(interval),
-            );
+            out.set(Timer::Offer, now + interval);
         }
+    }
+
+    /// Payments that go to the leader are [forwarded](crate::committee::forwarding) again instead.
+    fn has_offers(&self, store: &ChainStore) -> bool {
+        let is_gossiped = store.headers.chain.payment_route() == PaymentRoute::Gossip;
+        self.local.has_open() && is_gossiped && !store.headers.is_halted()
     }
 
     /// Asserts that the payments of this peer's user will be offered again until they are decided.
     pub(crate) fn check(&self, store: &ChainStore) {
-        let can_offer = store.is_settled() && !store.headers.is_halted();
         assert!(
-            self.is_offer_timer_set || !can_offer || !self.local.has_open(),
+            self.is_offer_timer_set || !store.is_settled() || !self.has_offers(store),
             "an open payment must have a timer"
         );
         // One payment is checked, because this runs after each step.

@@ -2,7 +2,9 @@
 //!
 //! A [`Replica`] owns four machines and carries what one of them does to the others: the chain's
 //! store ([`store`](crate::store)), catching up with neighbours ([`sync`](crate::sync)), the pool
-//! of payments ([`pool`](crate::pool)) and the consensus engine ([`engine`](crate::engine)).
+//! of payments ([`pool`](crate::pool)) and the consensus engine ([`engine`](crate::engine)). If the
+//! chain has validators, a fifth carries their votes, payments and blocks
+//! ([`committee`](crate::committee)).
 
 mod any_engine;
 mod blocks;
@@ -10,15 +12,17 @@ mod delayed_payments;
 mod interface;
 mod params;
 pub mod play;
+mod validators;
+mod waiting;
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeSet, VecDeque};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 use synod_ledger::{
-    Address, Block, BlockId, BlockTree, Evidence, Mempool, NodeIndex, SecretKey, SharedHeader,
-    State, Tx, TxId,
+    Address, Block, BlockId, BlockNode, BlockTree, Evidence, Mempool, NodeIndex, SecretKey,
+    SharedHeader, State, Tx, TxId,
 };
 use synod_machine::{Input, Key, Out, PeerId, Protocol, Reject, Time};
 
@@ -27,13 +31,22 @@ pub use self::interface::{
     Command, Event, GossipId, GossipItem, GossipVerdict, SubmitError, Timer, ValidatorTimer,
 };
 pub use self::params::{Limits, Params};
-use crate::engine::{ChainEvent, Context, Request};
+pub use self::waiting::{Waiting, WaitingFor};
+use crate::committee::Committee;
+use crate::costs::Costs;
+use crate::engine::{ChainEvent, Context, EngineState, Request, Role};
 use crate::message::HEADERS_MAX;
 use crate::pbft::{AcceptedReply, Agreement, ValidatorId, View};
 use crate::pool::{LocalTxs, PaymentPool, TxStatus, send_payments};
 use crate::store::ChainStore;
 use crate::sync::{Announcements, Announcer, BlockServer, CatchUp, Downloader, Syncing, claim};
-use crate::{Chain, ChainTip, LastSigned, Message, MiningJob, Record, SafetyViolation};
+use crate::{
+    Chain, ChainTip, LastSigned, Message, MiningJob, PaymentRoute, Record, SafetyViolation,
+};
+
+/// How many neighbours are asked for headers when the engine finds itself behind. Each answers with
+/// the same certificates, which take kilobytes.
+const ASKED_MAX: usize = 6;
 
 /// A full node of one chain.
 #[derive(Debug)]
@@ -43,6 +56,10 @@ pub struct Replica {
     announcements: Announcements,
     pool: PaymentPool,
     engine: AnyEngine,
+    /// `None` if the chain has no validators.
+    committee: Option<Box<Committee>>,
+    /// The signatures of the current step.
+    costs: Costs,
     server: BlockServer,
     miner: Option<Address>,
     signer: Option<Box<SecretKey>>,
@@ -80,6 +97,26 @@ impl Replica {
     /// The last connected block.
     pub fn tip(&self) -> BlockId {
         self.state().tip()
+    }
+
+    /// The last final block of the chain that ends with the [`tip`](Self::tip). `None` if the
+    /// engine makes no block final. It only rises, except while the replica connects its blocks
+    /// again after a restart.
+    pub fn last_final(&self) -> Option<&BlockNode> {
+        self.chain().last_final(self.tree(), &self.tip())
+    }
+
+    /// The round, its leader and this replica's part in making blocks.
+    pub fn engine_state(&self) -> EngineState {
+        let state = self.engine.state(self.store.tip().shared_header());
+        let has_stake = |signer: &SecretKey| self.state().eligible_stake(&signer.address()).0 > 0;
+        match &self.engine {
+            AnyEngine::Pos(_) if self.signer().is_some_and(has_stake) => {
+                state.with_role(Role::Staker)
+            }
+            AnyEngine::Pow(_) if self.miner.is_some() => state.with_role(Role::Miner),
+            _ => state.of(self.committee.as_ref().and_then(|committee| committee.links.me)),
+        }
     }
 
     /// A block, if it is in memory.
@@ -145,7 +182,7 @@ impl Replica {
         self.engine.pos().into_iter().flat_map(|engine| engine.slashing.pending.iter())
     }
 
-    /// What an added engine says that it is doing.
+    /// Why an added engine says that no block comes. [`waiting`](Self::waiting) has all reasons.
     pub fn engine_status(&self) -> Option<alloc::string::String> {
         if let AnyEngine::Other(engine) = &self.engine { engine.status() } else { None }
     }
@@ -163,13 +200,10 @@ impl Replica {
             .map_or(View::FIRST, |engine| engine.view(self.store.tip().shared_header()))
     }
 
-    /// The validators among the connected neighbours, on a PBFT chain.
+    /// The other validators that this replica reaches: its neighbours, or all if its messages are
+    /// relayed.
     pub fn connected_validators(&self) -> BTreeSet<ValidatorId> {
-        self.engine
-            .pbft()
-            .into_iter()
-            .flat_map(|engine| engine.validator_peers.values().copied())
-            .collect()
+        self.committee.iter().flat_map(|it| it.links.reached().values().copied()).collect()
     }
 
     /// What f + 1 validators replied about a payment of this peer's user.
@@ -202,6 +236,8 @@ impl Replica {
         let store = &self.store;
         let pool = &self.pool;
         let neighbours = &self.downloader.neighbours;
+        static NO_VALIDATORS: BTreeMap<PeerId, ValidatorId> = BTreeMap::new();
+        let validators = self.committee.as_ref().map_or(&NO_VALIDATORS, |it| it.links.reached());
         (
             &mut self.engine,
             Context {
@@ -211,6 +247,8 @@ impl Replica {
                 store,
                 pool,
                 neighbours,
+                validators,
+                costs: &mut self.costs,
                 requests: Vec::new(),
                 validator: None,
             },
@@ -250,16 +288,13 @@ impl Replica {
                     self.tell(now, ChainEvent::Added(block, result), out);
                 }
             }
-            Request::AddPayment(from, tx) => {
-                match self.pool.add(&self.store, tx.clone(), false, out) {
-                    Ok(()) => self.tell(now, ChainEvent::Pooled(&tx), out),
-                    Err(error) => out.reject(from, error.reason()),
-                }
-            }
+            Request::AddPayment(from, tx) => self.on_requested_payment(now, from, tx, out),
             Request::Headers => {
-                self.peers()
-                    .into_iter()
-                    .for_each(|peer| self.catch_up(now, out).request_headers(peer));
+                let peers = self.peers();
+                let first = (now.as_millis() as usize).checked_rem(peers.len()).unwrap_or(0);
+                for peer in peers.iter().cycle().skip(first).take(ASKED_MAX.min(peers.len())) {
+                    self.catch_up(now, out).request_headers(*peer);
+                }
             }
             Request::LoadCoins(coins) => self.store.request_coins(&coins, out),
             Request::Invalidate(id) => {
@@ -269,13 +304,20 @@ impl Replica {
         }
     }
 
-    /// Lets the engine react to the step, until it asks for nothing more.
+    /// Lets the engine react to the step until it asks for nothing more, and then the committee.
     fn finish_step(&mut self, now: Time, out: &mut Out<Self>) {
         while !matches!(self.engine, AnyEngine::Pow(_)) && !self.store.is_reading_coins() {
-            self.pool.trim_arrivals();
+            self.pool.refresh(&self.store);
             if !self.consult(now, ChainEvent::StepDone, out) {
-                return;
+                break;
             }
+        }
+        if self.committee.is_some() {
+            self.finish_committee_step(now, out);
+        }
+        let costs = core::mem::take(&mut self.costs);
+        if costs != Costs::default() && self.chain().is_simulated() {
+            costs.report(out);
         }
     }
 
@@ -299,7 +341,7 @@ impl Replica {
         match command {
             Command::Authenticated { peer, key } => {
                 if self.downloader.neighbours.contains(peer) {
-                    self.tell(now, ChainEvent::Authenticated(peer, key), out);
+                    self.on_authenticated(now, peer, key, out);
                 }
             }
             Command::Gossip { id, from, item } => {
@@ -326,14 +368,31 @@ impl Replica {
     /// Accepts a payment of this peer's user and sends it to others.
     fn submit(&mut self, now: Time, tx: Tx, out: &mut Out<Self>) -> Result<TxId, SubmitError> {
         let id = tx.id();
-        if self.pool.submit(&self.store, &tx, out)? {
-            match self.chain().rule().request_interval() {
-                Some(_) if self.pool.is_holding() => {}
-                Some(_) => self.tell(now, ChainEvent::Pooled(&tx), out),
-                None => out.emit(Event::Publish(GossipItem::Payment(tx))),
-            }
+        if self.pool.submit(&self.store, &tx, out)? && !self.pool.is_holding() {
+            self.spread(now, tx, None, out);
         }
         Ok(id)
+    }
+
+    /// Accepts a payment that a neighbour wants to have in a block.
+    fn on_requested_payment(&mut self, now: Time, from: PeerId, tx: Tx, out: &mut Out<Self>) {
+        let is_ready = self.is_settled() && !self.store.headers.is_halted();
+        if is_ready && !self.mempool().contains(&tx.id()) {
+            match self.pool.add(&self.store, tx.clone(), false, out) {
+                Ok(()) => self.spread(now, tx, Some(from), out),
+                Err(error) => out.reject(from, error.reason()),
+            }
+        }
+    }
+
+    /// Sends a payment that is new in the mempool on its route. `from` is the neighbour that has
+    /// sent it, if any.
+    fn spread(&mut self, now: Time, tx: Tx, from: Option<PeerId>, out: &mut Out<Self>) {
+        self.tell(now, ChainEvent::Pooled(&tx), out);
+        match self.chain().payment_route() {
+            PaymentRoute::Gossip => out.emit(Event::Publish(GossipItem::Payment(tx))),
+            PaymentRoute::Leader => self.forward(&tx, from, out),
+        }
     }
 
     fn on_message(&mut self, now: Time, from: PeerId, message: Message, out: &mut Out<Self>) {
@@ -346,6 +405,7 @@ impl Replica {
         let store = &self.store;
         let neighbours = &mut self.downloader.neighbours;
         match message {
+            Message::Other(signal) if signal.is_signal() => self.on_signal(now, from, &signal, out),
             Message::Agreement(_)
             | Message::Client(_)
             | Message::Evidence(_)
@@ -406,7 +466,10 @@ impl Replica {
         self.downloader.neighbours.insert(peer);
         self.announcer(now, out).on_peer_up(peer);
         self.tell(now, ChainEvent::PeerUp(peer), out);
-        if self.chain().rule().request_interval().is_none() {
+        if let Some(committee) = &mut self.committee {
+            committee.links.on_peer_up(now);
+        }
+        if self.chain().payment_route() == PaymentRoute::Gossip && !self.pool.is_holding() {
             self.pool.on_peer_up(peer, out);
         }
     }
@@ -414,12 +477,17 @@ impl Replica {
     fn on_peer_down(&mut self, now: Time, peer: PeerId, out: &mut Out<Self>) {
         if self.downloader.remove_peer(peer) {
             self.tell(now, ChainEvent::PeerDown(peer), out);
+            self.tell_committee_of_peer_down(now, peer, out);
             self.server.remove_peer(peer);
             self.catch_up(now, out).request_blocks();
         }
     }
 
     fn on_timer(&mut self, now: Time, timer: Timer, out: &mut Out<Self>) {
+        if let (Timer::Refresh, Some(committee)) = (timer, &mut self.committee) {
+            committee.on_timer(now);
+            return self.update_remotes(now, out);
+        }
         match timer {
             Timer::Agreement(_) | Timer::Mint | Timer::Other | Timer::Refresh => {
                 self.tell(now, ChainEvent::Timer(timer), out)
@@ -430,15 +498,11 @@ impl Replica {
         }
     }
 
-    /// Offers the pending payments of this peer's user again. Where payments are gossiped, it sends
-    /// their ids to the neighbours, because gossip would drop a repeated item.
+    /// Offers the pending payments of this peer's user again. It sends their ids to the neighbours,
+    /// because gossip would drop a repeated item.
     fn on_offer(&mut self, now: Time, out: &mut Out<Self>) {
         self.pool.clear_offer_timer();
-        if self.pool.is_holding() {
-            // The payments wait for a command.
-        } else if self.chain().rule().request_interval().is_some() {
-            self.tell(now, ChainEvent::Offer, out);
-        } else {
+        if !self.pool.is_holding() {
             self.pool.offer(self.peers(), out);
         }
         self.pool.set_offer_timer(now, &self.store, out);
@@ -462,6 +526,7 @@ impl Syncing for Replica {
         if let Some(index) = self.store.headers.check(now, header)? {
             return Ok(index);
         }
+        self.costs.add_certificate(self.store.headers.chain.rule().signatures_in(header));
         let (engine, mut cx) = self.engine(now, out);
         engine.check_new_header(header, &mut cx)?;
         let index = self.store.headers.insert(header, out);
@@ -515,9 +580,11 @@ impl Protocol for Replica {
         store.play_time = play_time;
         let mut pool = PaymentPool::restore(params.limits.mempool, local_txs);
         // The host tells when payments may go, and none may go before.
-        pool.hold(params.chain.genesis().is_play() && params.chain.pbft().is_some());
+        pool.hold(params.chain.genesis().is_play() && params.chain.about().is_final());
         Self {
             engine: AnyEngine::restore(&params, store.tree(), engine_records),
+            committee: Committee::new(&params).map(Box::new),
+            costs: Costs::default(),
             store,
             downloader: Downloader::default(),
             announcements: Announcements::new(params.extra),

@@ -237,6 +237,75 @@ impl Rule {
         }
     }
 
+    /// See [`Engine::finalized`].
+    pub fn finalized(&self, tree: &BlockTree, header: &SharedHeader) -> Option<BlockId> {
+        match self {
+            Self::Other(rule) => rule.erased.finalized(tree, header),
+            Self::Pbft(rule) => PbftEngine::finalized(rule, tree, header),
+            Self::Pos(_) | Self::Pow(_) => None,
+        }
+    }
+
+    /// See [`Engine::time_to_finality`].
+    pub fn time_to_finality(&self) -> Option<Duration> {
+        match self {
+            Self::Other(rule) => rule.erased.time_to_finality(),
+            Self::Pbft(_) | Self::Pos(_) | Self::Pow(_) => None,
+        }
+    }
+
+    /// How far the time of a header may be ahead of the local clock. `None` if blocks are final at
+    /// once: their voters have judged the time.
+    pub fn early_max(&self) -> Option<Duration> {
+        match self {
+            Self::Other(rule) => rule.early_max(),
+            Self::Pbft(_) => None,
+            Self::Pos(rule) => Some(rule.future_max()),
+            Self::Pow(rule) => Some(rule.future_max()),
+        }
+    }
+
+    /// When the next block is possible, if the time of `tip` is so far ahead of the clock that none
+    /// is now. Validators never wait for that: they date a block just after its parent.
+    pub fn blocked_until(&self, tree: &BlockTree, tip: &BlockId, now: Time) -> Option<Time> {
+        let earliest = self.earliest_time(tree, tip);
+        // The clock of an honest peer may be ahead by this much.
+        let early_max = self.early_max().filter(|early_max| earliest.since(now) > *early_max)?;
+        match self {
+            Self::Other(_) | Self::Pbft(_) => None,
+            Self::Pos(_) => Some(earliest), // A wallet makes a block when its second has come.
+            Self::Pow(_) => Some(earliest - early_max),
+        }
+    }
+
+    /// See [`Engine::leader_timeout`].
+    pub fn leader_timeout(&self) -> Option<Duration> {
+        match self {
+            Self::Other(rule) => rule.erased.leader_timeout(),
+            Self::Pbft(rule) => PbftEngine::leader_timeout(rule),
+            Self::Pos(_) | Self::Pow(_) => None,
+        }
+    }
+
+    /// See [`Engine::VOTERS_DECIDE`].
+    pub fn voters_decide(&self) -> bool {
+        match self {
+            Self::Other(rule) => rule.erased.voters_decide(),
+            Self::Pbft(_) => PbftEngine::VOTERS_DECIDE,
+            Self::Pos(_) | Self::Pow(_) => false,
+        }
+    }
+
+    /// See [`Engine::signatures_in`].
+    pub(crate) fn signatures_in(&self, header: &SharedHeader) -> usize {
+        match self {
+            Self::Other(rule) => rule.erased.signatures_in(header),
+            Self::Pbft(rule) => PbftEngine::signatures_in(rule, header),
+            Self::Pos(rule) => PosEngine::signatures_in(rule, header),
+            Self::Pow(_) => 0,
+        }
+    }
+
     /// See [`Engine::request_interval`].
     pub(crate) fn request_interval(&self) -> Option<Duration> {
         match self {

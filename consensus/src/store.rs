@@ -70,7 +70,7 @@ impl ChainStore {
             Some((snapshot, stakes)) => State::on_disk(chain.rules(), snapshot, stakes),
             None => chain.state().clone(),
         };
-        let headers = Headers::restore(chain, headers);
+        let headers = Headers::restore(chain, headers, |status| status == BlockStatus::Valid);
         Self {
             reorg: Reorg::new(&state, &headers.tree),
             tip_index: headers

@@ -19,7 +19,7 @@ use core::time::Duration;
 use synod_ledger::{BlockId, Height, NodeIndex, SharedHeader};
 use synod_machine::{Out, PeerId, Protocol, Reject, Time};
 
-pub(crate) use self::announcements::{Announcements, Announcer, claim};
+pub(crate) use self::announcements::{Announcements, Announcer, claim, claim_of};
 use self::blocks::BlockRequests;
 use self::neighbours::Neighbour;
 pub(crate) use self::neighbours::Neighbours;
@@ -183,9 +183,9 @@ impl<P: Syncing> CatchUp<'_, P> {
 
     /// Whether a peer claims a heavier chain with an unknown tip.
     fn claims_heavier_chain(&self, neighbour: &Neighbour) -> bool {
-        // Validators decide on one block for each height. If a peer claims a different block, its
-        // headers prove a safety violation, however light its chain is.
-        let is_final = self.headers.chain.rule().proof() == HeaderProof::Finality;
+        // If blocks become final, the headers of another chain may prove a safety violation,
+        // however light it is.
+        let is_final = self.headers.chain.has_finality();
         let best_weight =
             || self.state.withheld.best_available(&self.headers.tree).weight().to_be_bytes::<32>();
         let is_relevant = |claim: &&ChainTip| is_final || claim.work.0 > best_weight();
@@ -249,7 +249,7 @@ impl<P: Syncing> CatchUp<'_, P> {
         let tree = &headers.tree;
         let presync = self.state.neighbours.get_mut(from)?.rare_mut().presync.take();
         let Some(first) = answer.first() else { return Some(answer) };
-        let weight_min = weight_min(rule, self.state.withheld.best_available(tree));
+        let weight_min = weight_min(&headers.chain, self.state.withheld.best_available(tree));
         let (mut presync, new) = match presync {
             Some(mut presync) if presync.has_enough_work && presync.start == first.parent => {
                 if !presync.take_repeated(&answer) {

@@ -12,7 +12,7 @@ use synod_scenario::overlay::compare::Mode;
 use synod_sim::model::Topology;
 
 use crate::Experiment;
-use crate::grid::{GridCell, Workload, engine_of};
+use crate::grid::{GridCell, Workload};
 use crate::summary::Platform;
 
 /// The pending and the ended runs of each cell.
@@ -120,7 +120,7 @@ fn modelled(experiment: &Experiment, cell: &GridCell, platform: Platform) -> Dur
 fn messages_per_second(scenario: &Scenario) -> f64 {
     let peers = f64::from(scenario.peers);
     let rate = scenario.load.as_ref().map_or(0.0, |load| load.rate.unwrap_or(10.0));
-    if engine_of(scenario).is_final() {
+    if scenario.chain.engine.about().is_final() {
         let votes = scenario.chain().ok().and_then(|chain| chain.rule().votes_per_block());
         let votes = votes.unwrap_or(peers);
         return rate.min(PBFT_BLOCKS_PER_SECOND) * (votes + BLOCK_MESSAGES * peers)

@@ -2,8 +2,7 @@
 //! are skipped.
 
 use serde::de::DeserializeOwned;
-use synod_consensus::engine::{self, About};
-use synod_scenario::config::{ChainConfig, EngineConfig, TextPosition};
+use synod_scenario::config::{ChainConfig, TextPosition};
 use synod_scenario::{Scenario, ScenarioError};
 use synod_sim::model::{Span, Topology};
 use toml::{Table, Value};
@@ -56,18 +55,6 @@ impl GridCell {
             Workload::Attack(_) | Workload::Search(_) => None,
         }
     }
-}
-
-/// The description of a scenario's engine. Its chain has it too, but to build the chain derives a
-/// key for each stake and validator.
-pub(crate) fn engine_of(scenario: &Scenario) -> &About {
-    let name = match &scenario.chain.engine {
-        EngineConfig::Other(other) => return other.engine.about(),
-        EngineConfig::Pbft { .. } => "pbft",
-        EngineConfig::Pos { .. } => "pos",
-        EngineConfig::Pow => "pow",
-    };
-    engine::find(name).expect("the engine is built in")
 }
 
 /// All cells of an experiment, the last axis changing fastest. Each cell is checked, and errors

@@ -7,7 +7,8 @@ mod bound;
 
 use std::num::NonZero;
 
-use synod_scenario::config::{EngineConfig, Retarget};
+use synod_consensus::engine::Makers;
+use synod_scenario::config::Retarget;
 use synod_scenario::overlay::compare::{Mode, SPAN};
 use synod_scenario::payer::PEOPLE;
 use synod_scenario::{Scenario, ScenarioError};
@@ -206,17 +207,12 @@ impl Growth {
     fn of(scenario: &Scenario) -> Self {
         let chain = &scenario.chain;
         let hash_rate = scenario.mining.hash_rate;
-        let has_votes = match &chain.engine {
-            EngineConfig::Other(other) => other.engine.about().is_final(),
-            EngineConfig::Pbft { .. } => true,
-            EngineConfig::Pos { .. } | EngineConfig::Pow => false,
-        };
-        let blocks_per_block_time = match (&chain.engine, chain.retarget) {
-            (EngineConfig::Pow, Retarget::Off) => hash_rate,
-            (EngineConfig::Pow, Retarget::Lwma { .. }) => hash_rate.min(1.0),
-            (EngineConfig::Other(_) | EngineConfig::Pbft { .. } | EngineConfig::Pos { .. }, _) => {
-                1.0
-            }
+        let about = chain.engine.about();
+        let has_votes = about.is_final();
+        let blocks_per_block_time = match (about.makers(), chain.retarget) {
+            (Makers::Miners, Retarget::Off) => hash_rate,
+            (Makers::Miners, Retarget::Lwma { .. }) => hash_rate.min(1.0),
+            _ => 1.0,
         };
         // Validators make a block when there is a payment, but each takes some round trips.
         let rate = scenario.load.as_ref().and_then(|load| load.rate).unwrap_or(0.0);

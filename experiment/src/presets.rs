@@ -1,7 +1,11 @@
 //! The experiments that are built into the program.
 
+use std::time::Duration;
+
 use synod_consensus::engine;
 use synod_dht::added;
+use synod_scenario::Scenario;
+use synod_sim::model::Span;
 
 use crate::Experiment;
 use crate::config::Case;
@@ -46,11 +50,8 @@ pub const LOAD: Preset = Preset {
 };
 
 /// How consensus engines handle crashes and partitions.
-pub const FAULTS: Preset = Preset {
-    name: "faults",
-    text: include_str!("../presets/faults.toml"),
-    small: &[("engine", &["pow", "pos", "pbft"])],
-};
+pub const FAULTS: Preset =
+    Preset { name: "faults", text: include_str!("../presets/faults.toml"), small: &[] };
 
 /// An added overlay may take any time, so it runs only when it is asked for.
 const BUILT_IN_MODES: (&str, &[&str]) =
@@ -150,14 +151,19 @@ fn add_engines(experiment: &mut Experiment) {
         else {
             continue;
         };
-        let mut set_kind = |field: &str, kind: &str| {
-            let table = toml::Table::from_iter([("kind".to_owned(), kind.into())]);
-            put(&mut set, field, &table.into())
-                .expect("the cases of built-in experiments have tables there");
-        };
-        set_kind("chain.engine", about.name);
-        if !about.votes.is_empty() {
-            set_kind("topology", "complete");
+        let table = toml::Table::from_iter([("kind".to_owned(), about.name.into())]);
+        put(&mut set, "chain.engine", &table.into())
+            .expect("the cases of built-in experiments have a table there");
+        // The window must hold several rounds of finality, and begin after the first.
+        if let Some(time) = time_to_finality(about.name, &experiment.scenario) {
+            for (field, span, least) in [
+                ("warm-up", experiment.warm_up, time * 3 / 2),
+                ("duration", experiment.duration, time * 2),
+                ("settle", experiment.settle, time * 2),
+            ] {
+                let span = span.max(Span::from_millis(least.as_millis() as u64));
+                set.insert(field.to_owned(), span.to_string().into());
+            }
         }
         axis.cases.push(Case { name: about.name.to_owned(), set });
         // All peers are validators, of which there can be no more than with pBFT.
@@ -166,4 +172,13 @@ fn add_engines(experiment: &mut Experiment) {
             .filter(|names| names.contains(&"pbft".into()))
             .for_each(|names| names.push(about.name.into()));
     }
+}
+
+/// How long an engine's blocks take to become final in a built-in scenario, if they do so later
+/// than they are made.
+fn time_to_finality(engine: &str, scenario: &toml::Table) -> Option<Duration> {
+    let block_time = scenario.get("chain")?.get("block-time")?;
+    let chain = format!("block-time = {block_time}, engine.kind = '{engine}'");
+    let scenario = Scenario::parse(&format!("name = 'probe'\npeers = 4\nchain = {{ {chain} }}"));
+    scenario.ok()?.chain().ok()?.rule().time_to_finality()
 }

@@ -11,7 +11,7 @@ use synod_machine::Time;
 use synod_scenario::config::Arrivals;
 use synod_scenario::measure::{
     CLIENT_METRICS, COUNTS, METRICS, MeasureParams, MeasuredPayment, MetricInfo, RECOVERY,
-    THEORY_METRICS, measure_with_energy,
+    THEORY_METRICS, TRAFFIC_METRICS, measure_with_energy,
 };
 use synod_scenario::{Plan, Scenario, Watch};
 
@@ -131,7 +131,8 @@ impl Runner for SimulationRunner {
                     .chain([&RECOVERY])
                     .chain(&CLIENT_METRICS)
                     .chain(&COUNTS)
-                    .chain(&THEORY_METRICS);
+                    .chain(&THEORY_METRICS)
+                    .chain(&TRAFFIC_METRICS);
                 knee.into_iter().chain(measured.map(metric)).collect()
             }
         }
@@ -249,7 +250,7 @@ pub(crate) fn plan_without_files(scenario: &Scenario, seed: u64) -> Result<Plan,
 }
 
 /// The description of one of the simulator's metrics.
-pub(crate) fn metric((name, unit, more_is_better, about): &MetricInfo) -> Metric {
+pub fn metric((name, unit, more_is_better, about): &MetricInfo) -> Metric {
     let better = match more_is_better {
         None => Better::Neither,
         Some(false) => Better::Less,

@@ -8,6 +8,7 @@
 #[cfg(test)]
 extern crate self as synod_lab;
 
+pub mod check;
 pub mod cli;
 mod error;
 mod exit;
@@ -27,4 +28,3 @@ pub use exit::Exit;
 pub use program::Program;
 pub use synod_consensus::engine;
 pub use synod_dht::added as overlay;
-pub use synod_scenario::check;

@@ -182,6 +182,8 @@ pub struct BlockTree {
     header_tips: Tips,
     /// The tips of all complete chains of valid or unchecked blocks.
     body_tips: Tips,
+    /// The last final block. All tips descend from it.
+    last_final: NodeIndex,
     /// The position of the next header in the order of arrival.
     next_arrival: u64,
     /// The position of the next complete block in the order of completion.
@@ -199,6 +201,7 @@ impl BlockTree {
             by_id: HashTable::new(),
             header_tips: Tips::new(TieBreaker::Arrival),
             body_tips: Tips::new(TieBreaker::Completion),
+            last_final: ROOT,
             next_arrival: 1,
             next_completion: 1,
         };
@@ -252,7 +255,9 @@ impl BlockTree {
         let index = self.push(BlockNode::new(header, weight, arrival, parent, jump));
         self.append_child(parent, index);
         self.header_tips.remove(&self.nodes, parent);
-        self.header_tips.add(&self.nodes, index);
+        if self.follows_final(index) {
+            self.header_tips.add(&self.nodes, index);
+        }
         Ok(InsertedHeader {
             id,
             place: index,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use synod_ledger::BlockId;
+use synod_ledger::{BlockId, Height};
 use synod_node::api::types::{ConnectedPeer, Faults};
 
 use crate::error::LocalnetError;
@@ -39,11 +39,18 @@ impl Network {
         // Only the next block breaks a tie, and in a network to play with nobody makes one unasked.
         let settings = &self.manifest().settings;
         let allows_ties = settings.play.is_some() && settings.validator_count() == 0;
-        let is_same = |(one, other): (&Tip, &Tip)| {
-            one.id == other.id || allows_ties && one.work == other.work
-        };
+        let mut first_height = None;
         loop {
             let peers = join_all(indices.iter().map(|&index| self.connections(index))).await;
+            let heights = peers.iter().map(|peer| Some(peer.tip.as_ref()?.height));
+            let heights: Option<Vec<Height>> = heights.collect();
+            first_height = first_height.or(heights.and_then(|all| all.into_iter().max()));
+            // A light peer hears of blocks some seconds late, so a fast chain is always ahead.
+            let is_same = |(one, other): (&Tip, &Tip)| {
+                one.id == other.id
+                    || allows_ties && one.work == other.work
+                    || one.is_light && first_height.is_some_and(|first| one.height >= first)
+            };
             let is_connected = |peer: &&Connections| {
                 peer.others.len() >= connections_min(peer.index) && peer.tip.is_some()
             };
@@ -94,10 +101,12 @@ impl Network {
     async fn connections(&self, index: usize) -> Connections {
         let client = self.client(index);
         let (status, others) = futures::join!(client.status(), client.peers());
-        let tip = status
-            .ok()
-            .filter(|status| status.settled)
-            .map(|status| Tip { id: status.tip, work: status.work });
+        let tip = status.ok().filter(|status| status.settled).map(|status| Tip {
+            id: status.tip,
+            height: status.height,
+            work: status.work,
+            is_light: status.light,
+        });
         Connections {
             index,
             peer_id: self.peers()[index].peer_id.clone(),
@@ -118,7 +127,9 @@ struct Connections {
 
 struct Tip {
     id: BlockId,
+    height: Height,
     work: String,
+    is_light: bool,
 }
 
 /// The minimum number of connections of each peer. A random graph in which each node has three

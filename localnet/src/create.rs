@@ -15,10 +15,12 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
+use synod_consensus::engine::Makers;
 use synod_consensus::pow::target_for;
+use synod_consensus::{Chain, PaymentRoute};
 use synod_ledger::{
-    Amount, Balance, CompactTarget, Engine, Genesis, Lottery, OtherParams, PbftParams, PosParams,
-    PowParams, PublicKey, Retarget, SecretKey, Validator, VersionedGenesis,
+    Amount, Balance, CompactTarget, Engine, Genesis, Lottery, PbftParams, PosParams, PowParams,
+    PublicKey, Retarget, SecretKey, Validator, VersionedGenesis,
 };
 use synod_node::config::{
     Config, MineWhen, MiningConfig, NetworkConfig, OverlaysConfig, RunFile, SearchKind,
@@ -185,7 +187,12 @@ fn network_config(manifest: &Manifest, validators: usize) -> NetworkConfig {
         0
     };
     let connections_max = defaults.connections_max.max(for_overlays) + validators;
-    NetworkConfig { gossip: manifest.settings.gossip.kind(), connections_max, ..defaults }
+    NetworkConfig {
+        gossip: manifest.settings.gossip.kind(),
+        payments: manifest.settings.payments,
+        connections_max,
+        ..defaults
+    }
 }
 
 /// The maximum number of connections of a peer, besides those to validators.
@@ -244,7 +251,7 @@ fn fill(dir: &Path, settings: &Settings) -> Result<(), LocalnetError> {
         balances.push(balance);
     }
     let peers = make_peers(dir, settings, &wallets)?;
-    if settings.consensus == Consensus::Pos {
+    if settings.consensus.makers() == Makers::Stakers {
         balances
             .extend(peers.iter().map(|(entry, key)| stake_of(&entry.name, *key, settings.stake)));
     }
@@ -255,6 +262,7 @@ fn fill(dir: &Path, settings: &Settings) -> Result<(), LocalnetError> {
     let peers = peers.into_iter().map(|(entry, _)| entry).collect();
     let genesis = make_genesis(settings, balances, validators);
     genesis.check().map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
+    check_route(&genesis, settings.payments)?;
     let text = toml::to_string(&genesis).expect("the genesis is valid TOML");
     files::write(&dir.join(GENESIS), text.as_bytes())?;
     let chain_id = genesis.chain_id().to_string();
@@ -263,6 +271,17 @@ fn fill(dir: &Path, settings: &Settings) -> Result<(), LocalnetError> {
         save_config(&dir.join(&entry.name).join(CONFIG), &node_config(&manifest, index))?;
     }
     manifest.save(&dir.join(MANIFEST))
+}
+
+/// Checks that payments can take a route on the chain of this genesis.
+pub(crate) fn check_route(
+    genesis: &VersionedGenesis,
+    route: Option<PaymentRoute>,
+) -> Result<(), LocalnetError> {
+    let chain = Chain::real(genesis.clone())
+        .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
+    let routed = chain.with_payment_route(route);
+    routed.map(drop).map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() })
 }
 
 /// Creates each peer's files except the configuration. Returns each peer with its public key, which
@@ -372,12 +391,7 @@ fn make_genesis(
     let engine = match settings.consensus {
         Consensus::Other(engine) => {
             let params = engine.complete(&settings.params).expect("the settings are checked");
-            Engine::Other(OtherParams {
-                name: engine.about().name.to_owned(),
-                block_time_ms,
-                validators,
-                params,
-            })
+            Engine::Other(engine.genesis(params, validators, block_time_ms))
         }
         Consensus::Pbft => {
             Engine::Pbft(PbftParams {
@@ -409,7 +423,7 @@ fn make_genesis(
             },
             // The defaults of a genesis file.
             unbonding: 256,
-            future_max_ms: 500,
+            future_max_ms: PosParams::future_max_ms_for(block_time_ms),
             slasher: settings.slasher,
             finder_share: 10,
         }),

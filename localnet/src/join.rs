@@ -27,6 +27,8 @@ pub struct JoinTarget {
     pub bootstrap: Vec<Multiaddr>,
     /// The gossip protocol of the network.
     pub gossip: Gossip,
+    /// How the network's payments travel. `None` for the engine's own route.
+    pub payments: Option<synod_consensus::PaymentRoute>,
     /// The overlays of the network.
     pub overlays: OverlaysConfig,
     /// The ports of the network's peers on this machine, which must stay free even if they do not
@@ -74,6 +76,7 @@ impl JoinTarget {
             genesis: network.genesis_path(),
             bootstrap: bootstrap.collect(),
             gossip: settings.gossip,
+            payments: settings.payments,
             overlays: overlays_config(network.manifest()),
             reserved_ports: network.manifest().ports().collect(),
         })
@@ -99,6 +102,9 @@ pub fn create_peer(
             expected: "it belongs to a network to play with, which accepts no other peers; use \
                        the genesis of an ordinary network",
         });
+    }
+    if target.payments.is_some() {
+        crate::create::check_route(&genesis, target.payments)?;
     }
     let chain_id = genesis.chain_id();
     let genesis = files::read(&target.genesis)?;
@@ -126,7 +132,11 @@ pub fn create_peer(
         mine_after: Vec::new(),
         light: peer.light,
         prune: false,
-        network: NetworkConfig { gossip: target.gossip.kind(), ..NetworkConfig::default() },
+        network: NetworkConfig {
+            gossip: target.gossip.kind(),
+            payments: target.payments,
+            ..NetworkConfig::default()
+        },
         overlays: target.overlays,
     };
     save_config(&path, &config)?;

@@ -52,6 +52,9 @@ pub struct LoadPlan {
     /// The maximum time after `duration` for clients to send late payments, and then the maximum
     /// time to wait until accepted payments are confirmed.
     pub settle: Duration,
+    /// Whether a payment counts as confirmed only when it is final, if the engine makes blocks
+    /// final.
+    pub waits_for_finality: bool,
 }
 
 /// A peer that payments are sent to.
@@ -148,7 +151,8 @@ pub async fn run(
         targets,
         plan,
     };
-    let clients = run_clients(Arc::new(common), peer.status.tip, pools, out, stop, on_progress);
+    let tip = follow::followed_tip(&common.plan, &peer.status);
+    let clients = run_clients(Arc::new(common), tip, pools, out, stop, on_progress);
     let report = tokio::select! {
         report = clients => report,
         never = reservations.renew(&claim) => match never {},

@@ -8,12 +8,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use synod_consensus::adversary::Behaviour;
+use synod_consensus::PaymentRoute;
+use synod_consensus::engine::Makers;
 use synod_experiment::memory::{MemoryBound, MemoryNeed};
-use synod_ledger::{
-    Amount, EngineFields, LedgerParams, Lottery, RulesVersion, STAKE_BLOCK_TIME_MIN_MS,
-    VALIDATORS_MAX, VALIDATORS_MIN,
-};
+use synod_ledger::{Amount, EngineFields, LedgerParams, Lottery, RulesVersion, VALIDATORS_MAX};
 use synod_machine::Bytes;
 use synod_node::config::{
     ConfigError, DhtKind, GRINDER, GossipKind, MULTI_MINTER, MineWhen, SABOTEUR, SELFISH_MINER,
@@ -103,6 +101,9 @@ pub struct Settings {
     pub transport: Transport,
     /// The gossip protocol for blocks and payments.
     pub gossip: Gossip,
+    /// How payments reach those who make blocks. By default, as the engine has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub payments: Option<PaymentRoute>,
     /// The distributed hash tables that all peers join.
     pub dht: Vec<DhtKind>,
     /// The search protocols that all peers join. The first peer is the server of the central index.
@@ -200,7 +201,8 @@ impl Default for Settings {
             retarget_window: 60,
             transport: Transport::Tcp, // Delays, losses and bandwidth limits need TCP.
             gossip: Gossip::Gossipsub, // Other libp2p programs support it.
-            dht: Vec::new(),           // Overlays cost maintenance traffic, so they are optional.
+            payments: None,
+            dht: Vec::new(), // Overlays cost maintenance traffic, so they are optional.
             search: Vec::new(),
             adversaries: BTreeMap::new(),
             params: EngineFields::new(),
@@ -290,37 +292,12 @@ impl Settings {
                 "at least one peer must store the blocks; use fewer light peers than `nodes`",
             );
         }
-        if self.light > 0 && self.consensus == Consensus::Pos {
-            return setting(
-                "light",
-                "light peers do not work with proof of stake, because they cannot verify a header \
-                 without the stakes; use pow or pbft",
-            );
-        }
-        if self.consensus == Consensus::Pos
-            && self.block_time.as_millis() < u128::from(STAKE_BLOCK_TIME_MIN_MS)
-        {
-            return setting(
-                "block_time",
-                "proof of stake needs 2s or more, because stakers have one attempt per second",
-            );
-        }
-        let max = self.full_count().min(VALIDATORS_MAX);
-        if self.consensus == Consensus::Pbft
-            && !(VALIDATORS_MIN..=max).contains(&self.validator_count())
-        {
-            return setting(
-                "validators",
-                "pbft needs from 4 to 128 validators, and each must be a full peer; change \
-                 `--validators` or `--nodes`",
-            );
-        }
         if self.block_time < Duration::from_millis(100)
             || self.block_time > Duration::from_secs(86_400)
         {
             return setting("block_time", "it must be from 100ms to 24h");
         }
-        self.check_added_engine()?;
+        self.check_engine()?;
         self.check_adversaries()?;
         self.check_play()?;
         let mut names: Vec<&str> = self.wallets.iter().map(|wallet| wallet.name.as_str()).collect();
@@ -329,39 +306,6 @@ impl Settings {
             return setting("wallets", "two wallets have the same name; rename one");
         }
         names.into_iter().try_for_each(crate::wallets::check_name)
-    }
-
-    fn check_added_engine(&self) -> Result<(), LocalnetError> {
-        let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
-        let Consensus::Other(engine) = self.consensus else {
-            return if self.params.is_empty() {
-                Ok(())
-            } else {
-                setting("params", "pow, pos and pbft take no engine parameters; remove them")
-            };
-        };
-        if self.light > 0 {
-            return setting(
-                "consensus",
-                "light peers do not work with an added engine; use pow or pbft",
-            );
-        }
-        if self.play.is_some() {
-            return setting(
-                "consensus",
-                "a network to play with (`--mine`, `--seed` or `--api-port`) does not work with \
-                 an added engine; use pow, pos or pbft",
-            );
-        }
-        if self.validator_count() > self.full_count().min(VALIDATORS_MAX) {
-            return setting(
-                "validators",
-                "there can be at most 128 validators, and each must be a peer; change \
-                 `--validators` or `--nodes`",
-            );
-        }
-        let checked = engine.check(&self.params, self.validator_count());
-        checked.map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() })
     }
 
     fn check_play(&self) -> Result<(), LocalnetError> {
@@ -410,13 +354,12 @@ impl Settings {
     }
 
     fn check_adversaries(&self) -> Result<(), LocalnetError> {
-        let (count, role, behaviours): (usize, &str, &[&str]) = match self.consensus {
-            Consensus::Other(engine) => {
-                (self.validator_count(), "validators", engine.adversaries())
-            }
-            Consensus::Pbft => (self.validator_count(), "validators", &Behaviour::NAMES),
-            Consensus::Pos => (self.nodes, "stakers", &[GRINDER, MULTI_MINTER]),
-            Consensus::Pow => (self.full_count(), "miners", &[SELFISH_MINER]),
+        let about = self.consensus.about();
+        let role = about.makers().name();
+        let (count, behaviours): (usize, &[&str]) = match about.makers() {
+            Makers::Miners => (self.full_count(), &[SELFISH_MINER]),
+            Makers::Stakers => (self.nodes, &[GRINDER, MULTI_MINTER]),
+            _ => (self.validator_count(), about.adversaries()),
         };
         let names_allowed: Vec<String> = (0..count).map(peer_name).collect();
         let has_overlays = !self.dht.is_empty() || !self.search.is_empty();
@@ -471,12 +414,7 @@ impl Settings {
                 new.validator_count().to_string(),
             );
         }
-        let with_defaults = |settings: &Self| match self.consensus {
-            Consensus::Other(engine) => {
-                engine.complete(&settings.params).unwrap_or_else(|_| settings.params.clone())
-            }
-            Consensus::Pbft | Consensus::Pos | Consensus::Pow => settings.params.clone(),
-        };
+        let with_defaults = |settings: &Self| self.consensus.complete(&settings.params);
         if new.consensus == self.consensus && with_defaults(new) != with_defaults(self) {
             let show = |settings| {
                 serde_json::to_string(&with_defaults(settings)).expect("they are JSON values")
@@ -495,6 +433,7 @@ impl Settings {
             hash_rate: self.hash_rate,
             light: self.light,
             params: self.params.clone(),
+            payments: self.payments,
             play: match (&self.play, &new.play) {
                 (Some(play), Some(new)) => Some(PlaySettings { mine: play.mine, ..new.clone() }),
                 _ => new.play.clone(),

@@ -3,6 +3,7 @@
 use std::pin::pin;
 
 use serde::Serialize;
+use synod_consensus::engine::Makers;
 use synod_ledger::{
     Address, Amount, BlockId, ChainId, Coin, Height, OutPoint, OutputKind, PaymentError, Tx, TxId,
     lock_stake, unlock_stake,
@@ -95,7 +96,7 @@ pub async fn change_stake(
     on_confirmations: impl FnMut(u64),
 ) -> Result<StakeReceipt, LocalnetError> {
     let mut interrupt = pin!(interrupt);
-    if Consensus::of(&peer.status.chain) != Some(Consensus::Pos) {
+    if Consensus::of(&peer.status.chain).map(Consensus::makers) != Some(Makers::Stakers) {
         return Err(no_stakes(peer));
     }
     let fee = order.fee.unwrap_or(peer.status.chain.fee_min);

@@ -2,9 +2,9 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use synod_consensus::engine::Makers;
 use synod_node::api::types::{Status, WaitingFor, WaitingInfo};
 
-use crate::settings::Consensus;
 use crate::status::NetworkStatus;
 
 /// What a peer waits for, with the time that is left.
@@ -17,7 +17,8 @@ pub fn describe(waiting: &WaitingInfo) -> String {
 
 /// Whether the peer waits for something that does not happen in a healthy network.
 pub fn is_halted(waiting: &WaitingInfo) -> bool {
-    matches!(waiting.reason, WaitingFor::Clock | WaitingFor::Leader | WaitingFor::Quorum)
+    use WaitingFor::{Clock, Disk, Leader, Quorum};
+    matches!(waiting.reason, Clock | Disk | Leader | Quorum)
 }
 
 /// Why the network makes no blocks, one sentence each. Empty if it does, or if no peer knows the
@@ -33,7 +34,8 @@ pub fn reasons(network: &NetworkStatus) -> Vec<String> {
         .iter()
         .filter_map(|status| Some((status.name.as_str(), status.waiting.as_ref()?)))
         .collect();
-    let mut reasons = without_quorum(&waiting);
+    let mut reasons = by_group(&waiting, WaitingFor::Disk);
+    reasons.extend(by_group(&waiting, WaitingFor::Quorum));
     let silent_leader =
         waiting.iter().map(|(_, info)| *info).filter(|info| info.reason == WaitingFor::Leader);
     // The peer whose timeout ends first determines when the next leader follows.
@@ -41,15 +43,15 @@ pub fn reasons(network: &NetworkStatus) -> Vec<String> {
         silent_leader.min_by_key(|info| info.until_unix_ms.unwrap_or(u64::MAX)).map(describe),
     );
     if reasons.is_empty() && !answers.is_empty() && waiting.len() == answers.len() {
-        reasons.extend(common_reason(network.consensus, &answers, &waiting));
+        reasons.extend(common_reason(network.consensus.makers(), &answers, &waiting));
     }
     reasons
 }
 
-/// A sentence for each group of validators that are connected to too few others.
-fn without_quorum(waiting: &[(&str, &WaitingInfo)]) -> Vec<String> {
+/// A sentence for each group of peers that give this reason in the same words.
+fn by_group(waiting: &[(&str, &WaitingInfo)], reason: WaitingFor) -> Vec<String> {
     let mut groups: Vec<(&str, Vec<&str>)> = Vec::new();
-    for (name, info) in waiting.iter().filter(|(_, info)| info.reason == WaitingFor::Quorum) {
+    for (name, info) in waiting.iter().filter(|(_, info)| info.reason == reason) {
         match groups.iter_mut().find(|(message, _)| *message == info.message) {
             Some((_, names)) => names.push(name),
             None => groups.push((&info.message, vec![name])),
@@ -65,7 +67,7 @@ fn without_quorum(waiting: &[(&str, &WaitingInfo)]) -> Vec<String> {
 
 /// Why there is no block although all peers are well. All of them wait for something.
 fn common_reason(
-    consensus: Consensus,
+    makers: Makers,
     answers: &[&Status],
     waiting: &[(&str, &WaitingInfo)],
 ) -> Option<String> {
@@ -78,12 +80,12 @@ fn common_reason(
             .min_by_key(|info| info.until_unix_ms)
             .map(describe);
     }
-    let is_engines_own = matches!(consensus, Consensus::Other(_)) && all(WaitingFor::Stake);
+    let is_engines_own = makers == Makers::Validators && all(WaitingFor::Stake);
     if all(WaitingFor::Payments) || all(WaitingFor::Request) || is_engines_own {
         return waiting.first().map(|(_, info)| info.message.clone());
     }
     if all(WaitingFor::Others) {
-        let reason = if consensus == Consensus::Pow {
+        let reason = if makers == Makers::Miners {
             "no peer mines; try `synod fault heal`, or `synod up --hash-rate 50k`"
         } else {
             "no peer makes blocks: either none of them has a stake, or they are suspended; try \
@@ -149,14 +151,14 @@ mod tests {
         let waiting =
             [("a", &four), ("b", &four), ("c", &four), ("d", &four), ("e", &six), ("f", &six)];
         assert_eq!(
-            without_quorum(&waiting),
+            by_group(&waiting, WaitingFor::Quorum),
             [
                 "a and 3 others: no quorum: 4 of 10 validators connected, 7 needed",
                 "e, f: no quorum: 6 of 10 validators connected, 7 needed"
             ]
         );
         assert_eq!(
-            without_quorum(&waiting[4..]),
+            by_group(&waiting[4..], WaitingFor::Quorum),
             ["no quorum: 6 of 10 validators connected, 7 needed"]
         );
     }

@@ -14,6 +14,7 @@ use std::path::PathBuf;
 
 use libp2p::Multiaddr;
 use serde::{Deserialize, Serialize};
+use synod_consensus::PaymentRoute;
 use synod_ledger::Address;
 
 pub use hash_rate::{ParseHashRateError, format_hash_rate, parse_hash_rate};
@@ -177,6 +178,10 @@ pub struct NetworkConfig {
     pub gossip_signed: bool,
     /// Whether it answers the public Kademlia protocol `/ipfs/kad/1.0.0`, too.
     pub kad_public: bool,
+    /// How payments reach those who make blocks, the same for all peers. By default, as the engine
+    /// has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub payments: Option<PaymentRoute>,
 }
 
 impl Default for NetworkConfig {
@@ -195,6 +200,7 @@ impl Default for NetworkConfig {
             // libp2p's default, StrictSign; other clients drop unsigned messages.
             gossip_signed: true,
             kad_public: true, // Lets other libp2p clients query the DHT.
+            payments: None,
         }
     }
 }

@@ -412,8 +412,9 @@ impl Engine {
                 if let Message::Replica(ReplicaMessage::Missing(missing)) = &message {
                     self.log_missing(&peer, missing);
                 }
-                if let Message::Gossip(gossip::Message::Push(synod_peer::Item::Block(block))) =
-                    &message
+                // A block that was requested is not new, because its header came first.
+                if let Message::Gossip(gossip::Message::Push(synod_peer::Item::Block(block)))
+                | Message::Replica(ReplicaMessage::Block(block)) = &message
                 {
                     self.measure_delay(block);
                 }

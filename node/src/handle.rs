@@ -9,12 +9,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use synod_consensus::engine::EngineState;
 use synod_consensus::{AcceptedReply, Chain, Light, Replica, SafetyViolation, TxStatus};
 use synod_dht::content_routing::Source;
 use synod_dht::{ContentRouting, Node};
 use synod_ledger::{
-    Address, Block, BlockId, BlockTree, Coin, Height, Mempool, OutPoint, Snapshot, State, Tx, TxId,
-    Undo,
+    Address, Block, BlockId, BlockNode, BlockTree, Coin, Height, Mempool, OutPoint, Snapshot,
+    State, Tx, TxId, Undo,
 };
 use synod_machine::{Counters, PeerId as Handle, Time};
 use tokio::sync::{Semaphore, broadcast, oneshot};
@@ -73,6 +74,8 @@ pub struct View<'a> {
     pub chain: &'a Arc<Chain>,
     /// The numbers of messages, bytes and rejected messages.
     pub counters: &'a Counters,
+    /// The round, its leader and the peer's part. `None` for a light peer.
+    pub engine: Option<EngineState>,
     /// The peer's part of the chain.
     pub chain_view: ChainView<'a>,
     /// The node and its connected peers.
@@ -130,6 +133,7 @@ impl<'a> View<'a> {
         Self {
             chain: replica.chain(),
             counters,
+            engine: Some(replica.engine_state()),
             chain_view: ChainView::Full(full),
             node,
             overlays: None,
@@ -145,6 +149,7 @@ impl<'a> View<'a> {
         Self {
             chain: light.chain(),
             counters,
+            engine: None,
             chain_view: ChainView::Light(light),
             node,
             overlays: None,
@@ -189,6 +194,16 @@ impl View<'_> {
             ChainView::Full(full) => full.state.height(),
             ChainView::Light(light) => light.tree().best_header().height(),
         }
+    }
+
+    /// The main chain's last final block. `None` if the engine makes no block final.
+    pub fn last_final(&self) -> Option<&BlockNode> {
+        self.chain.last_final(self.tree, &self.tip())
+    }
+
+    /// Whether the main chain's block at this height is final. The genesis needs no finality.
+    pub fn is_final(&self, height: Height) -> bool {
+        height > Height::GENESIS && self.last_final().is_some_and(|last| height <= last.height())
     }
 
     /// The height of the best known header, which is at least the tip's.

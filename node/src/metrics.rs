@@ -16,6 +16,7 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::metrics::{MetricType, TypedMetric};
 use prometheus_client::registry::{Registry, Unit};
+use synod_consensus::engine::{EngineState, Role};
 use synod_ledger::SignatureCount;
 use synod_machine::{Counters, MessageCount, Traffic};
 use sysinfo::{ProcessRefreshKind, ProcessesToUpdate, System};
@@ -43,7 +44,7 @@ impl ChainMetrics {
         // From 5 ms to 41 s, and from 1 to 128 blocks.
         let block_delay = Histogram::new(exponential_buckets(0.005, 2.0, 14));
         let reorganisation_depth = Histogram::new(exponential_buckets(1.0, 2.0, 8));
-        let help = "Time from the date in a block's header to its first arrival by gossip";
+        let help = "Time from the date in a block's header to its first arrival without a request";
         registry.register_with_unit("synod_block_delay", help, Unit::Seconds, block_delay.clone());
         let help = "Reorganisations, by the number of blocks that left the main chain";
         registry.register("synod_reorganisation_depth", help, reorganisation_depth.clone());
@@ -61,6 +62,8 @@ impl ChainMetrics {
 #[derive(Clone, Debug)]
 pub struct Snapshot {
     counters: Counters,
+    engine: Option<EngineState>,
+    final_height: Option<u64>,
     hash_rate: f64,
     hashes_total: u64,
     header_height: u64,
@@ -96,6 +99,8 @@ impl Snapshot {
         };
         Self {
             counters: view.counters.clone(),
+            engine: view.engine,
+            final_height: view.last_final().map(|last| last.height().0),
             hash_rate: view.node.hash_rate,
             hashes_total: view.node.hashes_total,
             header_height: view.best_header_height().0,
@@ -172,6 +177,16 @@ impl SnapshotCollector {
         )?;
         let help = "1 if the ledger's state is that of the best known block";
         writer.gauge("synod_chain_settled", help, None, u64::from(snapshot.settled))?;
+        if let Some(height) = snapshot.final_height {
+            let help = "Height of the main chain's last final block";
+            writer.gauge("synod_chain_final_height", help, None, height)?;
+        }
+        if let Some((round, role)) = snapshot.engine.and_then(|it| Some((it.round?, it.role))) {
+            let help = "Number of the engine's view, term, round or slot";
+            writer.gauge("synod_engine_round", help, None, round.number)?;
+            let help = "1 if this peer is the leader of that round";
+            writer.gauge("synod_engine_leader", help, None, u64::from(role == Role::Leader))?;
+        }
         let Some(ledger) = &snapshot.ledger else { return Ok(()) };
         writer.gauge(
             "synod_chain_supply_units",

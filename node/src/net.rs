@@ -167,6 +167,13 @@ pub enum NetCommand {
         /// The content.
         bytes: Vec<u8>,
     },
+    /// Publish a message that the peers get in another way, if another libp2p program listens.
+    PublishForStrangers {
+        /// The topic.
+        topic: Topic,
+        /// The content.
+        bytes: Vec<u8>,
+    },
     /// Send a frame to several peers. If a peer is not connected or its queue is full, the frame to
     /// it is dropped and counted.
     Send {

@@ -13,6 +13,7 @@ use std::thread;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use prometheus_client::registry::Registry;
+use synod_consensus::engine::Makers;
 use synod_consensus::{Chain, ChainError};
 use synod_ledger::{BLOCK_BYTES_MAX, TX_BYTES_MAX};
 use synod_machine::{Bytes, Wire, wire};
@@ -122,6 +123,9 @@ pub enum StartError {
         /// The reason.
         why: String,
     },
+    /// Payments cannot take the configured route.
+    #[error(transparent)]
+    Route(#[from] synod_consensus::NoLeader),
     /// The operating system refused a thread, a signal handler or another resource.
     #[error("the operating system refused a resource: {0}")]
     System(io::Error),
@@ -136,7 +140,8 @@ impl StartError {
             | Self::Chain { .. }
             | Self::Identity(_)
             | Self::Light { .. }
-            | Self::PlayPublic { .. } => 3,
+            | Self::PlayPublic { .. }
+            | Self::Route(_) => 3,
             Self::Store { source, .. } => match source {
                 StoreError::OtherNetwork { .. }
                 | StoreError::OtherPeer { .. }
@@ -168,6 +173,7 @@ impl StartError {
                 "correct the genesis file; all peers of a network need the same one"
             }
             Self::Config(_) => "correct the file; `synod node --help` lists its fields",
+            Self::Route(_) => "remove `payments` from the configuration",
             Self::DataGone { .. } => "start the node again where its files are now",
             Self::Data { .. } => {
                 "make the folder writable, or set another `data` folder in the configuration"
@@ -220,7 +226,8 @@ fn open_data(
 async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), StartError> {
     let genesis = load_genesis(&config.genesis)?;
     let chain = Chain::real(genesis)
-        .map_err(|source| StartError::Chain { path: config.genesis.clone(), source })?;
+        .map_err(|source| StartError::Chain { path: config.genesis.clone(), source })?
+        .with_payment_route(config.network.payments)?;
     check_adversary(&config, &chain)?;
     play::check(&config, &chain)?;
     let data_error = |source| StartError::Data { path: config.data.clone(), source };
@@ -393,7 +400,7 @@ fn open_store(
             "the store is missing; the node fetches the chain from its peers again"
         );
     }
-    let marker = (!is_key_unused && chain.pow().is_none()).then(|| {
+    let marker = (!is_key_unused && chain.about().makers() != Makers::Miners).then(|| {
         let (key, record) = synod_consensus::Record::disk_loss_marker();
         Write::Put { key, bytes: wire::encode(&synod_peer::Record::Replica(record)) }
     });

@@ -9,6 +9,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
+use synod_consensus::engine::{self, EngineEvent};
 use synod_consensus::{
     Event as ReplicaEvent, Message as ReplicaMessage, Record as ReplicaRecord, pbft,
 };
@@ -73,7 +74,7 @@ pub enum Observation<N> {
     Timer { name: String },
     /// The node has adopted a block as its tip, and has taken back `depth` blocks for it.
     Tip { id: ShortId, height: u64, depth: u64 },
-    /// A view of pBFT has begun, with this validator as its primary.
+    /// A round has begun, with this validator as its leader. pBFT calls it a view.
     View { view: u64, primary: u8 },
 }
 
@@ -139,8 +140,9 @@ impl<N> Observation<N> {
             ReplicaEvent::Pooled(id) => {
                 Some(Self::Payment { id: short_id(id.0), submitted: false })
             }
-            ReplicaEvent::Primary { view, validator } => {
-                Some(Self::View { view: view.0, primary: validator.0 })
+            ReplicaEvent::Other(EngineEvent::Round(state)) => {
+                let view = state.round.map_or(0, |round| round.number);
+                Some(Self::View { view, primary: state.leader?.0 })
             }
             ReplicaEvent::Submitted { result: Ok(id), .. } => {
                 Some(Self::Payment { id: short_id(id.0), submitted: true })
@@ -293,9 +295,11 @@ impl MessageFacts {
         Self { kind: message.kind().into(), about: key.map(short_id) }
     }
 
-    /// Whether it is one of pBFT's messages that decide on a block or a view.
+    /// Whether it is one of the messages that decide on a block under any engine, or on a view of
+    /// pBFT.
     pub fn is_vote(&self) -> bool {
-        matches!(&*self.kind, "pre_prepare" | "prepare" | "commit" | "view_change" | "new_view")
+        matches!(&*self.kind, "view_change" | "new_view")
+            || engine::all().any(|about| about.votes.contains(&&*self.kind))
     }
 
     /// Whether it carries a single payment.

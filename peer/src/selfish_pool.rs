@@ -18,6 +18,7 @@ use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use synod_consensus::adversary::{SelfishAction, SelfishMining};
+use synod_consensus::engine::Makers;
 use synod_consensus::{
     ChainTip, Event as ReplicaEvent, GossipItem, Message as ReplicaMessage, Replica,
 };
@@ -256,7 +257,8 @@ impl Peer {
     /// and publishes all secret blocks.
     pub(crate) fn update_selfish_pool(&mut self, now: Time, out: &mut Out<Self>) {
         let ChainNode::Full(replica) = &self.chain_node else { return };
-        let is_selfish = self.behaviour == Behaviour::Selfish && replica.chain().pow().is_some();
+        let is_selfish = self.behaviour == Behaviour::Selfish
+            && replica.chain().about().makers() == Makers::Miners;
         if is_selfish && self.selfish_pool.is_none() {
             self.selfish_pool = Some(Box::new(SelfishPool::new(replica.tree())));
         } else if !is_selfish && let Some(pool) = self.selfish_pool.take() {

@@ -11,8 +11,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
+use synod_consensus::engine::{EngineEvent, Makers};
 use synod_consensus::{
-    Chain, Command as ReplicaCommand, Event as ReplicaEvent, SafetyViolation, Solution,
+    Chain, Command as ReplicaCommand, Event as ReplicaEvent, SafetyViolation, Solution, WaitingFor,
 };
 use synod_ledger::{Block, BlockId, CompactTarget, Tx, TxId, Validator};
 use synod_machine::{Effect, Input, PeerId, Reject, Rng, Time};
@@ -21,10 +22,12 @@ use synod_sim::model::ChurnEvent;
 use synod_sim::{Experiment, NetOf, Setup, UnsyncedWrites, Work, World};
 
 use self::engine_log::EngineLog;
+use crate::by_role::Roles;
 use crate::mining_process::Race;
 use crate::observe::Observed;
 use crate::oracle::check_view_start;
 use crate::payer::{Payer, signer};
+use crate::twins::Twins;
 use crate::{ChurnSchedule, Plan};
 
 /// The simulated time that a peer needs to read a record from its disk.
@@ -44,7 +47,7 @@ pub enum Alarm {
     /// The next payment of the open loop is due.
     Pay,
     /// The mining timer with this number ticks. Each restart of the timer gives it a new number, so
-    /// that old ticks can be ignored.
+    /// that old ticks can be ignored. With validators, it ends a partition of twins instead.
     Seal(u64),
     /// This payment, the second of a double spend, is due.
     Rival(Tx),
@@ -101,6 +104,8 @@ pub struct Trial {
     kept_down: BTreeSet<PeerId>,
     /// The current behaviour of peers that were dishonest at some time.
     dishonest: BTreeMap<PeerId, Behaviour>,
+    roles: Roles,
+    pub(crate) twins: Twins,
 }
 
 impl Trial {
@@ -149,6 +154,8 @@ impl Trial {
             churn: plan.churn.clone(),
             kept_down: BTreeSet::new(),
             dishonest: BTreeMap::new(),
+            roles: Roles::default(),
+            twins: Twins::new(&plan),
             plan: Arc::new(plan),
         }
     }
@@ -204,6 +211,26 @@ impl Trial {
         self.dishonest.keys().chain(self.plan.adversaries.keys()).copied()
     }
 
+    /// Why the validators make no blocks although payments wait, or none that become final: the
+    /// reason that most of them give. `None` if a quorum of them gives none.
+    pub fn stall(&self, net: &NetOf<Self>) -> Option<String> {
+        let count = self.chain().genesis().engine.validators().len();
+        let mut reasons: BTreeMap<String, usize> = BTreeMap::new();
+        let mut content = 0;
+        for peer in net.peers().take(count) {
+            let Some(replica) = net.protocol(peer).map(Peer::replica) else { continue };
+            match replica.waiting(net.clock(peer)).filter(|it| it.reason != WaitingFor::Payments) {
+                Some(waiting) => {
+                    let reason = waiting.message.split(';').next().unwrap_or_default();
+                    *reasons.entry(reason.to_owned()).or_default() += 1;
+                }
+                None => content += 1,
+            }
+        }
+        let most = reasons.into_iter().max_by_key(|(_, count)| *count).map(|(reason, _)| reason);
+        most.filter(|_| content < self.chain().about().faults.quorum(count))
+    }
+
     /// Stops or restarts mining. If a payment falls due while mining is stopped, the payments end.
     pub fn set_mining(&mut self, net: &mut NetOf<Self>, is_on: bool) {
         self.is_over = !is_on;
@@ -232,6 +259,7 @@ impl Trial {
             net.alarm(self.plan.load.from, Alarm::Pay);
         }
         self.begin_clients(net);
+        self.twins.partition(net);
         self.restart_seal_timer(net);
     }
 
@@ -303,6 +331,9 @@ impl Trial {
             ReplicaEvent::Tip { tip, height, depth } => {
                 let Some(replica) = net.protocol(peer).map(Peer::replica) else { return };
                 self.observed.tip(net.now(), peer, replica, tip, height, depth);
+                if !self.plan.adversaries.contains_key(&peer) {
+                    self.twins.on_progress(net, peer);
+                }
                 self.on_committed_blocks(net, peer);
                 self.stop_if_done(net);
             }
@@ -312,7 +343,11 @@ impl Trial {
                 *self.observed.caught.entry(evidence.by()).or_default() += 1
             }
             ReplicaEvent::Other(event) => {
-                self.engine_log.on_event(event, !self.plan.adversaries.contains_key(&peer))
+                let is_honest = !self.plan.adversaries.contains_key(&peer);
+                if is_honest && matches!(event, EngineEvent::Round(_)) {
+                    self.twins.on_progress(net, peer);
+                }
+                self.engine_log.on_event(event, is_honest);
             }
             ReplicaEvent::Primary { view, .. } => {
                 self.observed.view = self.observed.view.max(view);
@@ -331,7 +366,7 @@ impl Trial {
     }
 
     /// Stops mining at the planned height, and ends the run when all online peers have the same
-    /// tip.
+    /// tip. Where blocks are made for payments only, the last payments get theirs first.
     fn stop_if_done(&mut self, net: &mut NetOf<Self>) {
         if self.observed.height() < self.plan.stop.blocks {
             return;
@@ -339,7 +374,12 @@ impl Trial {
         if !self.is_over {
             self.set_mining(net, false);
         }
-        if self.ends_at_height && self.observed.is_agreed() {
+        let is_pending = |peer| {
+            let mempool = net.protocol(peer).map(|it| it.replica().mempool());
+            !self.plan.adversaries.contains_key(&peer) && mempool.is_some_and(|it| !it.is_empty())
+        };
+        let has_work = || self.chain().about().is_final() && net.peers().any(is_pending);
+        if self.ends_at_height && self.observed.is_agreed() && !has_work() {
             net.stop(format!("all peers are on one tip at height {}", self.observed.height()));
         }
     }
@@ -367,8 +407,12 @@ impl Experiment for Trial {
                 chain: plan.chain.clone(),
                 limits: plan.limits.clone(),
                 miner: (plan.power[peer.0 as usize] > 0).then(|| self.payer.reward_address(peer)),
-                signer: plan.chain.pow().is_none().then(|| signer(peer)),
-                behaviour: plan.adversaries.get(&peer).copied().unwrap_or_default(),
+                signer: (plan.chain.about().makers() != Makers::Miners)
+                    .then(|| signer(self.twins.original(peer))),
+                // Each twin is honest.
+                behaviour: (plan.adversaries.get(&peer).copied())
+                    .filter(|_| !self.twins.contains(peer))
+                    .unwrap_or_default(),
                 extra: u64::from(peer.0),
             }),
         }
@@ -379,13 +423,18 @@ impl Experiment for Trial {
             Alarm::Churn(index, change) => self.on_churn(net, index, change),
             Alarm::Client(client) => self.on_client(net, client),
             Alarm::Deed(index) => {
-                let plan = Arc::clone(&self.plan);
-                self.act(net, &plan.deeds[index].1);
+                let mut action = self.plan.deeds[index].1.clone();
+                // The oracles and reports then read who was meant.
+                if self.roles.resolve(&mut action, &self.plan, net) {
+                    Arc::make_mut(&mut self.plan).deeds[index].1 = action.clone();
+                }
+                self.act(net, &action);
             }
             Alarm::Pay => self.on_pay(net),
             Alarm::Rival(tx) => {
                 self.submit(net, tx);
             }
+            Alarm::Seal(number) if !self.twins.is_empty() => self.twins.on_timer(net, number),
             Alarm::Seal(seal_timer) => {
                 if seal_timer == self.seal_timer {
                     self.on_seal(net);
@@ -399,7 +448,7 @@ impl Experiment for Trial {
     /// prove.
     fn on_connected(&mut self, net: &mut NetOf<Self>, peer: PeerId, other: PeerId) {
         if let Some(&Validator { key, .. }) =
-            self.plan.chain.genesis().engine.validators().get(other.0 as usize)
+            self.plan.chain.genesis().engine.validators().get(self.twins.original(other).0 as usize)
         {
             net.command(
                 net.now(),
@@ -438,8 +487,8 @@ impl Experiment for Trial {
         }
     }
 
-    fn input_work(peer: &Peer, input: &Input<Peer>) -> Work {
-        work::of_input(peer.replica(), input)
+    fn input_work(_: &Peer, input: &Input<Peer>) -> Work {
+        work::of_input(input)
     }
 
     fn effect_work(peer: &Peer, effect: &Effect<Peer>) -> Work {

@@ -2,14 +2,18 @@
 //! assertions do.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
-use synod_consensus::engine::EngineType;
+use synod_consensus::engine::{self, EngineType, Faults};
 use synod_dht::added::OverlayType;
 use synod_machine::Time;
 
 use crate::measure::{MeasureParams, measure};
+use crate::observe::FORK;
+use crate::oracle::Verdict;
 use crate::overlay::Overlay;
-use crate::swarm::{Swarm, failure, run_seeds};
+use crate::swarm::validators::with_twins;
+use crate::swarm::{Swarm, failure, run_scenario, run_seeds};
 use crate::{Outcome, Plan, Scenario, Watch};
 
 /// Runs the swarm's first seeds, or as many as `SYNOD_SEEDS` says. Returns what happened in at
@@ -33,6 +37,28 @@ pub fn swarm(engine: &'static EngineType, seeds: u64) -> BTreeMap<&'static str, 
     });
     assert!(failed.is_none(), "{}", failed.unwrap_or_default());
     met
+}
+
+/// Runs `validators` of equal stake, of which the first `twins` run twice with one key, under
+/// partitions that change with the rounds. Returns the first of the `seeds` in which two
+/// conflicting blocks are final at honest peers. An engine that tolerates f liars has none with f
+/// twins, and should have one with f + 1.
+///
+/// # Panics
+///
+/// If the program has no engine of this name with validators, or a run fails otherwise although the
+/// engine tolerates that many twins.
+pub fn twins(engine: &str, validators: u32, twins: u32, seeds: Range<u64>) -> Option<u64> {
+    let faults = engine::find(engine).expect("the program has the engine").faults;
+    let is_tolerated =
+        faults != Faults::Crashes && twins as usize <= faults.faulty_max(validators as usize);
+    seeds.into_iter().find(|seed| {
+        let scenario = with_twins(engine, validators, twins, *seed);
+        let verdict = run_scenario(&scenario, *seed).verdict;
+        let is_fork = matches!(&verdict, Verdict::Unsafe(_, reason) if reason.starts_with(FORK));
+        assert!(verdict.is_pass() || is_fork || !is_tolerated, "{verdict}\n{}", scenario.to_toml());
+        is_fork
+    })
 }
 
 /// Like [`swarm`], for an overlay.
@@ -74,7 +100,7 @@ pub fn measured(fields: &str) -> BTreeMap<&'static str, f64> {
     measured.expect("nothing stops the run").0.figures
 }
 
-fn seed_range(count: u64) -> std::ops::Range<u64> {
+fn seed_range(count: u64) -> Range<u64> {
     let count = std::env::var("SYNOD_SEEDS")
         .map_or(count, |count| count.parse().expect("SYNOD_SEEDS is a number"));
     assert!(count > 0, "a swarm of 0 seeds checks nothing; ask for at least one");

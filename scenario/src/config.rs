@@ -27,12 +27,12 @@ use synod_consensus::adversary;
 use synod_machine::{PeerId, Rng, Time, text};
 use synod_sim::model::{Links, Processor, Span, Topology};
 
-use crate::{ChurnSchedule, Load, Plan, Stop, input};
+use crate::{ChurnSchedule, Load, Plan, Stop, input, twins};
 
 pub use crate::compat::config::*;
 pub use actions::{Action, Direction, PeerBehaviour, Tail};
 pub use adversaries::{AdversaryConfig, ValidatorBehaviour};
-pub use chain::{ChainConfig, Coins, EngineConfig, Lottery, Relay, Retarget};
+pub use chain::{ChainConfig, Coins, EngineConfig, Lottery, PaymentRoute, Relay, Retarget};
 pub use error::{ScenarioError, TextPosition};
 pub use gossip::{FloodConfig, GossipConfig, Interest, MeshConfig, Mode, Phase, RumourConfig};
 pub use mining::{MiningConfig, Power};
@@ -65,7 +65,8 @@ pub struct Scenario {
     /// Slower, with the same result.
     #[serde(default)]
     pub codec: bool,
-    /// The depth at which a payment counts as confirmed. The default is Bitcoin's custom.
+    /// The depth at which a payment counts as confirmed. The default is Bitcoin's custom. If the
+    /// engine makes blocks final, a payment counts when it is final instead.
     #[serde(default = "six_blocks")]
     pub confirmations: u64,
     /// Peers that do not start at the beginning, but with a `start` or `heal` action.
@@ -173,10 +174,17 @@ impl Scenario {
         read: impl Fn(&str) -> io::Result<String>,
     ) -> Result<Plan, ScenarioError> {
         self.check()?;
-        let drawn = self.draw(seed)?;
+        let mut drawn = self.draw(seed)?;
         let mut rng = Rng::new(seed, 0, "topology");
         let graph = self.topology.build(self.peers, &mut rng, &read);
         let graph = graph.map_err(|error| ScenarioError::model("topology", error))?;
+        let graph = twins::add_copies(graph, &mut drawn.adversaries)
+            .map_err(|error| ScenarioError::model("adversaries", error))?;
+        let affected = drawn.fault_actions.iter_mut().filter_map(|(_, action)| action.peers_mut());
+        for peers in affected.chain([&mut drawn.absent]) {
+            twins::include_copies(peers, self.peers, &drawn.adversaries);
+        }
+        drawn.power.resize(graph.peer_count() as usize, 0);
         let links = self
             .links
             .compile(seed, &read)

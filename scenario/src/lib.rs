@@ -7,6 +7,7 @@
 pub mod attack;
 pub mod averaging;
 pub mod bundled;
+mod by_role;
 mod chain_experiment;
 pub mod check;
 pub mod checked_run;
@@ -30,6 +31,7 @@ mod run;
 pub mod shrink;
 pub mod stats;
 pub mod swarm;
+mod twins;
 
 pub use chain_experiment::{Acknowledged, Alarm, Trial};
 pub use churn_schedule::ChurnSchedule;

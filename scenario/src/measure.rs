@@ -9,18 +9,20 @@
 
 mod client;
 mod theory;
+mod traffic;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
-use synod_consensus::engine::Faults;
+use synod_consensus::engine::{Faults, Makers};
 use synod_ledger::TxId;
 use synod_machine::{MessageCount, Time};
 use synod_sim::{RunStatus, World};
 
 pub use self::client::CLIENT_METRICS;
 pub use self::theory::{THEORY_METRICS, gossip_messages};
+pub use self::traffic::{TRAFFIC_METRICS, traffic_figures};
 use crate::energy::{EnergyModel, Usage};
 use crate::outcome::{main_chain_blocks, stakes};
 use crate::private_mining::Wait;
@@ -48,8 +50,9 @@ pub struct MeasuredPayment {
     /// The time at which a peer acknowledged the payment, in seconds since the start of the run.
     pub at: f64,
     /// The time from the acknowledgement until the payment was committed, in seconds; `None` if it
-    /// was not committed by the end of the run. A payment is committed when half of the peers have
-    /// the block that gives it the plan's number of confirmations.
+    /// was not committed by the end of the run. A payment is committed when it is final at half of
+    /// the peers. If the engine makes no block final, they need the block that gives it the plan's
+    /// number of confirmations.
     pub took: Option<f64>,
 }
 
@@ -69,7 +72,8 @@ pub struct Measured {
 /// neither direction is), and its meaning.
 pub type MetricInfo = (&'static str, &'static str, Option<bool>, &'static str);
 
-/// All figures except [`CLIENT_METRICS`], [`COUNTS`] and [`RECOVERY`].
+/// All figures except [`CLIENT_METRICS`], [`COUNTS`], [`RECOVERY`], [`THEORY_METRICS`] and
+/// [`TRAFFIC_METRICS`].
 pub const METRICS: [MetricInfo; 26] = [
     (
         "payments_per_second",
@@ -300,7 +304,7 @@ fn measured(
     let span = params.span();
     let main = trial.observed().main_chain();
     let heights = payment_heights(world);
-    let committed = commits(plan, &main, &heights);
+    let committed = commits(trial, &main, &heights);
     let ids: Vec<TxId> = trial
         .acknowledged()
         .iter()
@@ -339,10 +343,19 @@ fn measured(
     figures.set("messages_per_payment", ratio(messages, paid));
     figures.set("bytes_per_payment", ratio(bytes, paid));
     figures.set("bytes_per_peer_second", Some(bytes / span / world.net().len() as f64));
-    let mining_seconds = plan.chain.pow().map_or(0.0, |_| plan.hash_rate * span);
-    // A staker computes one hash a second.
-    let staking = plan.chain.pos().map(|_| plan.chain.state().stakes().len() as f64 * span);
-    let hashes = plan.chain.pow().map(|_| energy.hash_rate * mining_seconds).or(staking);
+    figures.0.extend(traffic_figures(
+        plan.chain.about(),
+        sent.iter().map(|(kind, count)| (*kind, *count)),
+        paid,
+    ));
+    let makers = plan.chain.about().makers();
+    let mining_seconds = if makers == Makers::Miners { plan.hash_rate * span } else { 0.0 };
+    let hashes = match makers {
+        Makers::Miners => Some(energy.hash_rate * mining_seconds),
+        // A staker computes one hash a second.
+        Makers::Stakers => Some(plan.chain.state().stakes().len() as f64 * span),
+        _ => None,
+    };
     let usage = Usage { mining_seconds, cpu_seconds: secs(cpu_time), bytes };
     figures.set("hashes_per_payment", hashes.and_then(|hashes| ratio(hashes, paid)));
     figures.set("cpu_seconds_per_payment", ratio(usage.cpu_seconds, paid));
@@ -476,12 +489,16 @@ fn payment_heights(world: &World<Trial>) -> BTreeMap<TxId, usize> {
 
 /// The time at which each payment on the chain was committed, as [`MeasuredPayment::took`] defines
 /// it.
-fn commits(plan: &Plan, main: &[&Found], heights: &BTreeMap<TxId, usize>) -> BTreeMap<TxId, Time> {
-    let blocks_above = plan.confirmations.max(1) as usize - 1;
-    heights
-        .iter()
-        .filter_map(|(id, height)| Some((*id, main.get(height + blocks_above)?.reached_at[0]?)))
-        .collect()
+fn commits(
+    trial: &Trial,
+    main: &[&Found],
+    heights: &BTreeMap<TxId, usize>,
+) -> BTreeMap<TxId, Time> {
+    let committed_at = |height: usize| match trial.plan().blocks_above() {
+        Some(blocks_above) => main.get(height + blocks_above)?.reached_at[0],
+        None => trial.observed().finality.at_half(main.get(height)?),
+    };
+    heights.iter().filter_map(|(id, height)| Some((*id, committed_at(*height)?))).collect()
 }
 
 /// The mean time from finding a block until a share of the peers had it, over the blocks that
@@ -494,9 +511,9 @@ fn mean_block_delay(blocks: &[&&Found], index: usize) -> Option<f64> {
     ratio(spans.iter().sum(), spans.len() as f64)
 }
 
-/// The time until a payment is safe, in seconds. If blocks are final, this is the time until it is
-/// committed, provided that the engine tolerates lies and fewer than a third of the validators are
-/// faulty. Otherwise, it is the time that the chain takes for the number of confirmations that
+/// The time until a payment is safe, in seconds. If blocks become final, this is the time until it
+/// is committed, provided that the engine tolerates lies and fewer than a third of the validators
+/// are faulty. Otherwise, it is the time that the chain takes for the number of confirmations that
 /// Rosenfeld's formula requires. For proof of stake, the formula assumes that the attacker produces
 /// blocks like all other stakers.
 fn safety_time(
@@ -506,7 +523,7 @@ fn safety_time(
     latency: Option<f64>,
 ) -> Option<f64> {
     let about = plan.chain.about();
-    if about.is_final() {
+    if plan.chain.has_finality() {
         return latency
             .filter(|_| about.faults != Faults::Crashes && params.attacker_share < 1.0 / 3.0);
     }
@@ -525,16 +542,17 @@ fn reward_distance(world: &World<Trial>, main: &[&Found]) -> Option<f64> {
     }
     let block_share =
         |peer: u32| main[1..].iter().filter(|block| block.by.0 == peer).count() as f64 / count;
-    let shares: Vec<(f64, f64)> = if plan.chain.pos().is_some() {
-        stakes(world).iter().map(|stake| (stake.block_share, stake.stake_share)).collect()
-    } else {
-        let all: f64 =
-            plan.chain.pow().map(|_| plan.power.iter().map(|power| *power as f64).sum())?;
-        plan.power
-            .iter()
-            .zip(0..)
-            .map(|(power, peer)| (block_share(peer), *power as f64 / all.max(1.0)))
-            .collect()
+    let shares: Vec<(f64, f64)> = match plan.chain.about().makers() {
+        Makers::Miners => {
+            let all: f64 = plan.power.iter().map(|power| *power as f64).sum();
+            let share =
+                |(power, peer): (&u64, u32)| (block_share(peer), *power as f64 / all.max(1.0));
+            plan.power.iter().zip(0..).map(share).collect()
+        }
+        Makers::Stakers => {
+            stakes(world).iter().map(|stake| (stake.block_share, stake.stake_share)).collect()
+        }
+        _ => return None,
     };
     Some(shares.iter().map(|(blocks, power)| (blocks - power).abs()).sum::<f64>() / 2.0)
 }
@@ -700,7 +718,14 @@ mod tests {
     #[test]
     fn every_figure_is_finite_and_described_in_metrics() {
         let measured = run(test_plan(1), &params(100, 400));
-        let all = || METRICS.iter().chain(&CLIENT_METRICS).chain(&COUNTS).chain(&THEORY_METRICS);
+        let all = || {
+            METRICS
+                .iter()
+                .chain(&CLIENT_METRICS)
+                .chain(&COUNTS)
+                .chain(&THEORY_METRICS)
+                .chain(&TRAFFIC_METRICS)
+        };
         for (name, figure) in &measured.figures {
             assert!(all().any(|about| about.0 == *name), "{name}");
             assert!(figure.is_finite(), "{name}");

@@ -1,15 +1,18 @@
 //! Observations of a whole network: who found each block, when it reached the peers, forks and
 //! reorganisations.
 
+mod finality;
+
 use std::collections::{BTreeMap, HashMap};
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
 use synod_consensus::Replica;
 use synod_consensus::pbft::{ValidatorId, View};
-use synod_ledger::{BlockId, Height, PublicKey};
+use synod_ledger::{Address, BlockId, Height};
 use synod_machine::{PeerId, Reject, Time};
 
+pub(crate) use self::finality::{FORK, Finality};
 use crate::Plan;
 use crate::forge::CheapBranch;
 use crate::payer::signer;
@@ -63,10 +66,10 @@ pub const REACHES: [u64; 4] = [50, 90, 99, 100];
 pub struct Observed {
     peers: u32,
     pub(crate) keeps_arrivals: bool,
-    /// The peer that signs blocks with each key; empty without proof of stake. The first peer that
-    /// has a block on its chain may not be the signer, because a staker does not always adopt its
-    /// own block.
-    signers: HashMap<PublicKey, PeerId>,
+    /// The staker or validator that has each address. The first peer that has a block on its chain
+    /// need not be its maker.
+    makers: HashMap<Address, PeerId>,
+    pub(crate) finality: Finality,
     /// All blocks, parents before children, beginning with the genesis.
     found: Vec<Found>,
     /// The index of each block in `found`.
@@ -121,13 +124,16 @@ impl Observed {
             arrivals: Vec::new(),
             stamp: Time::ZERO,
         };
-        let signer_count = plan.chain.pos().map_or(0, |_| peers);
+        let signer_count = match plan.chain.genesis().engine.validators().len() {
+            0 if plan.chain.state().stakes().is_empty() => 0,
+            0 => peers,
+            validators => validators as u32,
+        };
         Self {
             peers,
             keeps_arrivals: false,
-            signers: (0..signer_count)
-                .map(|peer| (signer(PeerId(peer)).public(), PeerId(peer)))
-                .collect(),
+            makers: (0..signer_count).map(PeerId).map(|it| (signer(it).address(), it)).collect(),
+            finality: Finality::new(plan),
             index: HashMap::from([(genesis.id, 0)]),
             found: vec![genesis],
             tips: vec![None; peers as usize],
@@ -224,22 +230,24 @@ impl Observed {
         }
         self.on_tip[position] += 1;
         self.mark(now, peer, position);
+        self.finality.on_tip(now, peer, replica, tip, self.keeps_arrivals);
     }
 
-    /// Adds a block and its unknown ancestors. With proof of stake, the finder is the staker that
-    /// signed the block. Otherwise, it is the first peer that has the block.
+    /// Adds a block and its unknown ancestors. The finder is the staker that signed the block, or
+    /// the validator that it rewards. Otherwise, it is the first peer that has the block.
     fn add(&mut self, now: Time, peer: PeerId, replica: &Replica, tip: BlockId) -> usize {
         let header = replica.tree().get(&tip).expect("a tip is in the tree").header();
         let parent = header.parent;
         let height = header.height;
         let stamp = header.time;
-        let by =
-            header.seal.staker().and_then(|key| self.signers.get(&key).copied()).unwrap_or(peer);
+        let block = replica.block(&tip);
+        let rewarded = || Some(block.as_ref()?.coinbase().outputs.first()?.to);
+        let maker = header.seal.staker().map(|key| key.address()).or_else(rewarded);
+        let by = maker.and_then(|address| self.makers.get(&address).copied()).unwrap_or(peer);
         let parent = match self.index.get(&parent) {
             Some(position) => *position,
             None => self.add(now, peer, replica, parent),
         };
-        let block = replica.block(&tip);
         self.found.push(Found {
             id: tip,
             parent: Some(parent),
@@ -293,10 +301,11 @@ impl Observed {
         }
     }
 
-    /// For each block that reached half of the peers since the last call, returns the ancestor that
-    /// is this number of generations older, unless that is the genesis.
-    pub(crate) fn take_committed(&mut self, generations: u64) -> Vec<BlockId> {
+    /// The blocks whose payments were committed since the last call: those that are `generations`
+    /// below a block that reached half of the peers, or else those that half of them have as final.
+    pub(crate) fn take_committed(&mut self, generations: Option<usize>) -> Vec<BlockId> {
         let reached_half = std::mem::take(&mut self.reached_half);
+        let Some(generations) = generations else { return self.finality.take_committed() };
         let ancestor_id = |index: &usize| {
             let ancestor =
                 (0..generations).try_fold(*index, |index, _| self.found[index].parent)?;

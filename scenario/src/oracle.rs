@@ -30,6 +30,7 @@ use synod_sim::World;
 use self::headers::Wide;
 use self::model::Model;
 pub use self::run::{RunReport, run_with_oracles, run_world_with_oracles, world};
+pub(crate) use self::run::{STRETCH_FACTOR, STRETCH_TIMEOUT_MIN, STRETCH_TIMEOUTS};
 use self::scope::Scope;
 use self::validators::check_identities;
 pub(crate) use self::validators::check_view_start;
@@ -41,7 +42,7 @@ use crate::{FaultAction, Plan, Trial};
 /// The oracles, by the property that each of them checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Oracle {
-    /// Validators agree on one block per height, and every peer can append it to its chain. They
+    /// At most one block per height is final, and every peer can append it to its chain. They
     /// recognise each other, keep the proposals that they voted for, and start no view by what one
     /// of them said before it lost its disk. An added engine's own oracle has this name, too.
     Agreement,
@@ -251,6 +252,8 @@ impl Oracles {
 
     fn check_within(&mut self, world: &World<Trial>, scope: Scope) -> CheckResult {
         self.scope = scope;
+        // Actions that name the leader have their peers once they were due.
+        self.plan = Arc::clone(&world.experiment().plan);
         let now = world.net().now();
         self.note_wipes(now);
         check_rejects(world)?;
@@ -346,10 +349,11 @@ impl Oracles {
     /// evidence against honest validators. A validator whose disk was wiped does not count as
     /// honest: it may contradict votes that it forgot.
     fn check_validators(&self, world: &World<Trial>) -> CheckResult {
-        if let Some(reason) = &world.experiment().engine_log.violation {
+        let observed = world.experiment().observed();
+        let engines_own = &world.experiment().engine_log.violation;
+        if let Some(reason) = observed.finality.violation.as_ref().or(engines_own.as_ref()) {
             return Err(Verdict::Unsafe(Oracle::Agreement, reason.clone()));
         }
-        let observed = world.experiment().observed();
         if let Some((peer, height, reason)) =
             observed.stuck.iter().find(|(peer, ..)| !self.is_faulty(*peer))
         {

@@ -52,10 +52,23 @@ pub struct Plan {
     pub stop: Stop,
     /// Peers that do not start at the beginning of the run.
     pub absent: Vec<PeerId>,
-    /// The number of confirmations after which a payment counts as committed.
+    /// The number of confirmations after which a payment counts as committed, if the engine makes
+    /// no block final.
     pub confirmations: u64,
     /// The Byzantine validators and their behaviour during the whole run.
     pub adversaries: BTreeMap<PeerId, adversary::Behaviour>,
+}
+
+impl Plan {
+    /// How many blocks above its own confirm a payment. `None` if blocks become final later than
+    /// they are made: a payment then counts when its block is final.
+    pub(crate) fn blocks_above(&self) -> Option<usize> {
+        match (self.chain.has_finality(), self.chain.about().is_final()) {
+            (true, true) => Some(0),
+            (true, false) => None,
+            (false, _) => Some(self.confirmations.max(1) as usize - 1),
+        }
+    }
 }
 
 /// The payments of a run.
@@ -117,7 +130,8 @@ pub struct Stop {
     pub time: Time,
 }
 
-/// A scheduled fault, repair or other action on peers.
+/// A scheduled fault, repair or other action on peers. If a scenario names the leader or its
+/// followers, ids above those of all peers stand for them until the action is due.
 #[derive(Clone, Debug, PartialEq)]
 pub enum FaultAction {
     /// Changes the offset and the drift of clocks.
@@ -201,4 +215,24 @@ pub enum FaultAction {
         /// The peers.
         peers: Vec<PeerId>,
     },
+}
+
+impl FaultAction {
+    /// The peers that the action names.
+    pub(crate) fn peers_mut(&mut self) -> Option<&mut Vec<PeerId>> {
+        match self {
+            Self::Clock { peers, .. }
+            | Self::Crash { peers, .. }
+            | Self::Cut { peers, .. }
+            | Self::Forge { peers, .. }
+            | Self::Omit { peers, .. }
+            | Self::Pause { peers }
+            | Self::Reap { peers, .. }
+            | Self::Resume { peers }
+            | Self::Start { peers }
+            | Self::Turn { peers, .. }
+            | Self::Wipe { peers } => Some(peers),
+            Self::Heal | Self::Reconnect => None,
+        }
+    }
 }

@@ -236,8 +236,8 @@ fn fewer_peers(scenario: &Scenario, peers: u32) -> Scenario {
     let mut candidate = Scenario { peers, ..scenario.clone() };
     let remove_others = |selection: &mut PeerSelection| {
         if let PeerSelection::Listed(ranges) = selection {
-            *selection =
-                PeerSelection::of(peers_in(ranges).filter(|peer| *peer < peers).map(PeerId));
+            let stays = |peer: &PeerId| peer.0 < peers || crate::by_role::is_role(*peer);
+            *selection = PeerSelection::of(peers_in(ranges).map(PeerId).filter(stays));
         }
     };
     remove_others(&mut candidate.absent);

@@ -9,6 +9,7 @@ mod other;
 mod pbft;
 mod pos;
 mod pow;
+pub(crate) mod validators;
 
 use std::collections::BTreeMap;
 use std::fmt;

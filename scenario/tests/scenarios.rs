@@ -186,7 +186,7 @@ fn with_too_many_colluders_two_blocks_are_certified_and_the_run_fails_with_both_
     assert_eq!(output.status.code(), Some(5), "{errors}");
     assert!(
         errors.contains("unsafe (agreement): ")
-            && errors.contains("two blocks are agreed on at height "),
+            && errors.contains("two blocks are final at height "),
         "{errors}"
     );
     assert_eq!(errors.matches(", certificate ").count(), 2, "{errors}");

@@ -50,10 +50,12 @@ function factsOf({ model, moment }, block) {
         `${number(seal.hashes)} hashes expected${maker === undefined ? "" : `; found${by}${withShare("hash rate")}`}`,
     ],
     ["Draw", seal.kind === "stake" && `won${by}${withShare("stake")}, at a difficulty of ${number(seal.difficulty)}`],
+    ["Made by", seal.kind === "votes" && model.name(maker)],
     [
       "Certificate",
       seal.kind === "votes" &&
-        `${seal.validators.length} of ${model.validators} validators in view ${seal.view}: ${model.names(seal.validators)}`,
+        seal.validators.length > 0 &&
+        `${seal.validators.length} of ${model.validators} validators in ${model.round} ${seal.view}: ${model.names(seal.validators)}`,
     ],
     [
       "In the chain of",
@@ -110,7 +112,7 @@ export function chain(page) {
     const view = model.views.at(moment.time);
     say(
       "chain-hint",
-      view ? `View ${view.view}; the primary is ${model.name(view.primary)}.` : "The main chain is the top row.",
+      view ? `${model.name(view.primary)} leads ${model.round} ${view.view}.` : "The main chain is the top row.",
     );
   };
 }

@@ -2,7 +2,7 @@
 
 import { Messages } from "./messages.js";
 import { entry, Timeline } from "./timeline.js";
-import { duration, learnKind, stopwatch } from "./words.js";
+import { duration, learnKind, learnVotes, stopwatch } from "./words.js";
 
 /** The most names in a list. */
 const NAMED_MAX = 6;
@@ -41,6 +41,7 @@ export class Model {
     this.header = header;
     /** The run of a classic has none: its nodes tell their own story, within milliseconds. */
     this.hasChain = header.engine !== "none";
+    learnVotes(header.votes ?? []);
     this.nodes = header.nodes.map(() => new NodeHistory());
     this.nodeByAddress = new Map(header.nodes.map((node, index) => [node.address, index]));
   }
@@ -132,10 +133,12 @@ export class Model {
     return blocks;
   }
 
-  /** The node that has made a block. Under pBFT, it is the primary of the block's view. @param {Block} block */
+  /** The node that has made a block. A validator's block pays it the reward. @param {Block} block */
   maker(block) {
     if (block.seal.kind === "genesis") return undefined;
-    if (block.seal.kind === "votes") return block.seal.view % this.validators;
+    // Recordings of pBFT by older programs have no addresses. There, the view names the primary.
+    if (block.seal.kind === "votes")
+      return this.nodeByAddress.get(block.miner ?? "") ?? block.seal.view % this.validators;
     if (this.header.is_simulated) return block.node;
     const owner = this.nodeByAddress.get(block.seal.kind === "stake" ? block.seal.owner : (block.miner ?? ""));
     return owner ?? (this.header.nodes[block.node].role === "attacker" ? block.node : undefined);
@@ -144,6 +147,11 @@ export class Model {
   /** A time, as precisely as the run needs. @param {number} time */
   stamp(time) {
     return this.hasChain ? stopwatch(time) : duration(Math.max(0, time));
+  }
+
+  /** What the engine calls a period with one leader. */
+  get round() {
+    return this.header.engine === "pbft" ? "view" : "round";
   }
 
   get validators() {

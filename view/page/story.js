@@ -74,8 +74,8 @@ export class Story {
       case "view":
         return this.#join(
           record,
-          `view ${record.view}`,
-          () => `View ${record.view}, led by ${model.name(record.primary)}.`,
+          `view ${record.view} ${record.primary}`,
+          () => `${model.name(record.primary)} leads ${model.round} ${record.view}.`,
         );
     }
   }

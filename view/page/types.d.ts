@@ -9,6 +9,7 @@ interface Header {
   about: string;
   is_simulated: boolean;
   engine: string;
+  votes?: string[];
   block_time_ms: number;
   speed: number;
   nodes: { name: string; address?: string; share?: number; role?: "validator" | "light" | "attacker" }[];

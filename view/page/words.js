@@ -64,5 +64,15 @@ export function learnKind(kind) {
   learnt.add(kind);
 }
 
+/** Gives an engine's votes the colours of pBFT's. @param {string[]} kinds */
+export function learnVotes(kinds) {
+  const colours = [CLASSES["pre-prepare"], CLASSES.prepare, CLASSES.commit];
+  for (const [index, kind] of kinds.filter((it) => /^[a-z_]+$/.test(it) && !CLASS_OF_KIND.has(it)).entries()) {
+    const name = kind.replaceAll("_", " ");
+    CLASSES[name] = colours[index % colours.length];
+    CLASS_OF_KIND.set(kind, name);
+  }
+}
+
 /** @param {Message} message */
 export const classOf = (message) => CLASS_OF_KIND.get(message.kind) ?? "other";

@@ -13,9 +13,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
+use synod_consensus::engine::Makers;
 use synod_localnet::logs;
 use synod_localnet::network::Network;
-use synod_localnet::settings::Consensus;
 use synod_localnet::wallets::{Wallets, is_test};
 use synod_node::api::types::FindMode;
 
@@ -182,12 +182,13 @@ fn header(network: &Network) -> Header {
     engine.insert("kind".to_owned(), about.name.into());
     engine.extend((validators > 0).then(|| ("validators".to_owned(), (validators as i64).into())));
     engine.extend(
-        (settings.consensus == Consensus::Pos)
-            .then(|| ("minters".to_owned(), (full as i64).into())),
+        (about.makers() == Makers::Stakers).then(|| ("minters".to_owned(), (full as i64).into())),
     );
     let load = if about.is_final() { "\n[load]\nrate = 5.0" } else { "" };
+    let route = settings.payments.map(|route| format!("\npayments = \"{}\"", route.name()));
+    let route = route.unwrap_or_default();
     let engine = format!(
-        "engine = {}\nblock-time = \"{block_time_ms} ms\"{load}",
+        "engine = {}\nblock-time = \"{block_time_ms} ms\"{route}{load}",
         toml::Value::Table(engine)
     );
     let topology = if settings.nodes <= 12 || validators > 0 {
@@ -201,6 +202,7 @@ fn header(network: &Network) -> Header {
         about: String::new(),
         is_simulated: false,
         engine: about.name,
+        votes: about.votes,
         block_time_ms,
         speed: 1.0,
         nodes: network.peers().iter().enumerate().map(node).chain([attacker]).collect(),

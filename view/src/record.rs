@@ -29,6 +29,8 @@ pub(crate) struct Header {
     pub(crate) about: String,
     pub(crate) is_simulated: bool,
     pub(crate) engine: &'static str,
+    /// The kinds of messages that decide a block.
+    pub(crate) votes: &'static [&'static str],
     pub(crate) block_time_ms: u64,
     /// The factor on time at which a person can follow.
     pub(crate) speed: f64,

@@ -262,11 +262,12 @@ fn speed(plan: &Plan) -> f64 {
 
 fn header(scenario: &Scenario, plan: &Plan) -> Header {
     let engine = plan.chain.about().name;
-    let validators = plan.chain.genesis().engine.validators().len();
+    let keys = plan.chain.genesis().engine.validators();
+    let validators = keys.len();
     let total: u64 = plan.power.iter().sum();
     let node = |(node, power): (usize, &u64)| NodeFacts {
         name: name(node),
-        address: None,
+        address: keys.get(node).map(|validator| validator.key.address()),
         share: (validators == 0 && total > 0)
             .then(|| (1e6 * *power as f64 / total as f64).round() / 1e6),
         role: (node < validators).then_some("validator"),
@@ -283,6 +284,7 @@ fn header(scenario: &Scenario, plan: &Plan) -> Header {
         about: scenario.about.clone(),
         is_simulated: true,
         engine,
+        votes: plan.chain.about().votes,
         block_time_ms: plan.chain.block_time().as_millis() as u64,
         speed: speed(plan),
         nodes: plan.power.iter().enumerate().map(node).collect(),

@@ -168,6 +168,20 @@ test("a scenario's oracles end a run that is watched", async () => {
   await run.stop();
 });
 
+test("the maker of Raft's blocks is its leader, whatever the term is", async () => {
+  for (const seed of ["1", "2", "3"]) {
+    const raft = ["--set", "chain.engine.kind=raft", "--set", "load.rate=1", "--set", "stop.time=20s"];
+    await bench.synod("sim", "run", "clicked.toml", ...raft, "--peers", "5", "--seed", seed, "--record", "raft.jsonl");
+    const viewer = await bench.serve("view", "raft.jsonl");
+    const page = await openAtEnd(viewer.url);
+    await sees(page, "#chain-hint", /leads round/);
+    const [leader] = (await page.locator("#chain-hint").textContent()).split(" ");
+    await sees(page, "#block", new RegExp(`Made by\\s*${leader}`));
+    await page.close();
+    await viewer.stop();
+  }
+});
+
 test("a recording stays if the command that would replace it fails", async () => {
   const read = () => readFileSync(join(bench.folder, "run.jsonl"), "utf8");
   const [earlier, port] = [read(), new URL(recording.served).port];

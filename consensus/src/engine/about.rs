@@ -1,7 +1,8 @@
 //! What commands, reports and tests know about an engine. They read it here, and list no engines
 //! themselves.
 
-use super::{Engine, added};
+use super::{Engine, EngineType, added};
+use crate::adversary::Behaviour;
 use crate::pbft::PbftEngine;
 use crate::pos::PosEngine;
 use crate::pow::PowEngine;
@@ -51,6 +52,29 @@ pub enum Faults {
     Minority,
 }
 
+/// Who may make the blocks of a chain.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Makers {
+    /// Anybody, by hashing.
+    Miners,
+    /// The owners of stakes, which the ledger knows.
+    Stakers,
+    /// The validators that the genesis names.
+    Validators,
+}
+
+impl Makers {
+    /// Their name in messages, such as `miners`.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Miners => "miners",
+            Self::Stakers => "stakers",
+            Self::Validators => "validators",
+        }
+    }
+}
+
 impl About {
     /// An engine without votes, whose longest chain wins.
     pub const fn named(name: &'static str) -> Self {
@@ -69,9 +93,37 @@ impl About {
     pub const fn is_final(&self) -> bool {
         matches!(self.proof, HeaderProof::Finality)
     }
+
+    /// The names of the ways in which its validators can misbehave. Empty without validators.
+    pub fn adversaries(&self) -> &'static [&'static str] {
+        match EngineType::named(self.name) {
+            Ok(engine) => engine.adversaries(),
+            Err(_) if self.makers() == Makers::Validators => &Behaviour::NAMES,
+            Err(_) => &[],
+        }
+    }
+
+    /// Who makes its blocks. Every added engine has validators.
+    pub fn makers(&self) -> Makers {
+        if self.name == PowEngine::ABOUT.name {
+            Makers::Miners
+        } else if self.name == PosEngine::ABOUT.name {
+            Makers::Stakers
+        } else {
+            Makers::Validators
+        }
+    }
 }
 
 impl Faults {
+    /// How many of these validators have to agree on a block.
+    pub const fn quorum(self, validators: usize) -> usize {
+        match self {
+            Self::Byzantine => synod_ledger::quorum(validators),
+            Self::Crashes | Self::Minority => validators / 2 + 1,
+        }
+    }
+
     /// How many of these validators may be faulty.
     pub const fn faulty_max(self, validators: usize) -> usize {
         match self {

@@ -2,12 +2,14 @@
 
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 
 use synod_ledger::{Block, BlockId, BlockNode, BlockTree, Mempool, OutPoint, State, Tx, TxId};
 use synod_machine::{Out, PeerId, Reject, Time};
 
+use super::ValidatorId;
+use crate::costs::Costs;
 use crate::message::INVENTORY_MAX;
 use crate::other::Validator;
 use crate::pool::PaymentPool;
@@ -28,6 +30,9 @@ pub struct Context<'a> {
     pub(crate) store: &'a ChainStore,
     pub(crate) pool: &'a PaymentPool,
     pub(crate) neighbours: &'a Neighbours,
+    /// The validators that messages reach, as neighbours or through relays.
+    pub(crate) validators: &'a BTreeMap<PeerId, ValidatorId>,
+    pub(crate) costs: &'a mut Costs,
     /// The replica carries them out after the effects of the same event.
     pub(crate) requests: Vec<Request>,
     /// Only while an added engine is called.
@@ -111,13 +116,12 @@ impl<'a> Context<'a> {
         self.neighbours.peers()
     }
 
-    /// The payments that wait for a block.
+    /// The payments that wait for a block, without those that a chain to play with holds back.
     pub const fn mempool(&self) -> &'a Mempool {
-        self.pool.mempool()
+        self.pool.released()
     }
 
-    /// The payments of the mempool, the oldest first, if payments are not gossiped
-    /// ([`request_interval`](super::Engine::request_interval)).
+    /// The payments of the mempool, the oldest first, if the chain has validators.
     pub fn oldest_payments(&self) -> impl Iterator<Item = &'a Tx> + use<'a> {
         self.pool.oldest_first()
     }
@@ -155,7 +159,7 @@ impl<'a> Context<'a> {
     }
 
     /// Adds a payment that a neighbour sent to the mempool. [`Pooled`](super::ChainEvent::Pooled)
-    /// follows if it is valid, and otherwise the neighbour is rejected.
+    /// follows if it is new and valid. If it is invalid, the neighbour is rejected.
     pub fn add_payment(&mut self, from: PeerId, tx: Tx) {
         self.requests.push(Request::AddPayment(from, tx));
     }
@@ -165,7 +169,7 @@ impl<'a> Context<'a> {
         self.requests.push(Request::Invalidate(id));
     }
 
-    /// Asks all neighbours for headers, because this peer is behind.
+    /// Asks some neighbours for headers, because this peer is behind.
     pub fn request_headers(&mut self) {
         self.requests.push(Request::Headers);
     }

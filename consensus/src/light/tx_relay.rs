@@ -1,8 +1,8 @@
 //! Sending the payments of a light peer's user to full peers, which relay them.
 //!
-//! With proof of work, the full peers receive an inventory and request the payments, as replicas do
-//! from each other. With PBFT, the payments are sent as requests of a client (Castro and Liskov
-//! 1999, section 4.1).
+//! Where payments are gossiped, the full peers receive an inventory and request the payments, as
+//! replicas do from each other. Where they go to the leader, they are sent to validators, as the
+//! requests of a client (Castro and Liskov 1999, section 4.1).
 //!
 //! Without coins, a light peer can check only the form and the signatures of a payment. It also
 //! does not see whether the payment is confirmed. So it sends each payment several times, to
@@ -12,11 +12,11 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use synod_ledger::{PublicKey, Tx, TxId, check_without_coins};
+use synod_ledger::{PublicKey, Tx, TxId, check_without_coins, faulty_max};
 use synod_machine::{Out, PeerId, Time};
 
 use super::{Light, Limits, Timer};
-use crate::{Chain, Message, SubmitError, pbft};
+use crate::{Message, PaymentRoute, SubmitError};
 
 /// For this long after it was first sent, a payment is sent again and again. A full peer may lose
 /// the payment, or may not know yet the payment whose output it spends.
@@ -46,21 +46,18 @@ pub(super) struct TxRelay {
     due: Option<Time>,
     /// When payments were sent last.
     last_sent: Option<Time>,
-    /// The rules for checking that a neighbour is a validator; `None` without PBFT.
-    voting_rules: Option<pbft::VotingRules>,
     /// The neighbours that are validators.
     validators: BTreeSet<PeerId>,
 }
 
 impl TxRelay {
-    pub(super) fn new(chain: &Chain, limits: Limits) -> Self {
+    pub(super) fn new(limits: Limits) -> Self {
         Self {
             limits,
             txs: BTreeMap::new(),
             next_receiver: 0,
             due: None,
             last_sent: None,
-            voting_rules: chain.voting_rules(),
             validators: BTreeSet::new(),
         }
     }
@@ -82,9 +79,7 @@ impl TxRelay {
     }
 
     /// Chooses the next receivers in turn.
-    fn choose_receivers(&mut self, full_peers: &[PeerId]) -> Vec<PeerId> {
-        let count_min =
-            self.voting_rules.as_ref().map_or(0, |rules| rules.validators.weak_quorum());
+    fn choose_receivers(&mut self, full_peers: &[PeerId], count_min: usize) -> Vec<PeerId> {
         let count = self.limits.helpers.max(count_min).min(full_peers.len());
         let first = self.next_receiver % full_peers.len().max(1);
         self.next_receiver = self.next_receiver.wrapping_add(count);
@@ -110,14 +105,14 @@ impl Light {
             return Err(SubmitError::TooMany { expected, got });
         }
         self.tx_relay.txs.insert(id, RelayedTx { tx, until: None });
-        let has_validators = self.tx_relay.voting_rules.is_some();
+        let is_requested = self.sends_requests();
         let next_inventory = self.tx_relay.last_sent.map_or(now, |sent| sent + INVENTORY_INTERVAL);
-        if has_validators {
+        if is_requested {
             self.send_payments(now, &[id], out);
         } else if next_inventory <= now {
             self.send_all_payments(now, out);
         }
-        let is_sent = has_validators || next_inventory <= now;
+        let is_sent = is_requested || next_inventory <= now;
         self.set_offer_timer(if is_sent { now + OFFER_INTERVAL } else { next_inventory }, out);
         Ok(id)
     }
@@ -147,34 +142,36 @@ impl Light {
         if full_peers.is_empty() {
             return;
         }
-        let receivers = self.tx_relay.choose_receivers(&full_peers);
+        let validators = self.chain().genesis().engine.validators().len();
+        let count_min = if self.sends_requests() { faulty_max(validators) + 1 } else { 0 };
+        let receivers = self.tx_relay.choose_receivers(&full_peers, count_min);
+        let is_requested = self.sends_requests();
         self.tx_relay.last_sent = Some(now);
         for id in ids {
             let Some(relayed) = self.tx_relay.txs.get_mut(id) else { continue };
             relayed.until.get_or_insert(now + RELAY_TIME);
-            if self.tx_relay.voting_rules.is_some() {
+            if is_requested {
                 out.broadcast(receivers.clone(), Message::Request(relayed.tx.clone()));
             }
         }
-        if self.tx_relay.voting_rules.is_none() {
+        if !is_requested {
             out.broadcast(receivers, Message::Pool(ids.to_vec()));
         }
     }
 
-    /// The neighbours that can relay payments: with PBFT the validators, and otherwise all
-    /// neighbours that claim a tip, because only full peers do.
+    fn sends_requests(&self) -> bool {
+        self.chain().payment_route() == PaymentRoute::Leader
+    }
+
+    /// The neighbours that can relay payments: for requests the validators if there are any, and
+    /// otherwise all neighbours that claim a tip, because only full peers do.
     fn full_peers(&self) -> Vec<PeerId> {
-        match &self.tx_relay.voting_rules {
-            Some(_) => self.tx_relay.validators.iter().copied().collect(),
-            None => {
-                let claimants = self
-                    .downloader
-                    .neighbours
-                    .iter()
-                    .filter(|neighbour| neighbour.best_tip(self.tree()).is_some());
-                claimants.map(|neighbour| neighbour.peer).collect()
-            }
+        if self.sends_requests() && !self.tx_relay.validators.is_empty() {
+            return self.tx_relay.validators.iter().copied().collect();
         }
+        let neighbours = self.downloader.neighbours.iter();
+        let claimants = neighbours.filter(|neighbour| neighbour.best_tip(self.tree()).is_some());
+        claimants.map(|neighbour| neighbour.peer).collect()
     }
 
     /// Sets the timer, unless it is already due earlier.
@@ -187,10 +184,7 @@ impl Light {
 
     /// Remembers which neighbours are validators.
     pub(super) fn on_authenticated(&mut self, peer: PeerId, key: &PublicKey) {
-        let rules = self.tx_relay.voting_rules.as_ref();
-        if self.downloader.neighbours.contains(peer)
-            && rules.is_some_and(|rules| rules.validators.find(key).is_some())
-        {
+        if self.downloader.neighbours.contains(peer) && self.chain().validator(key).is_some() {
             self.tx_relay.validators.insert(peer);
         }
     }

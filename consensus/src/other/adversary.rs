@@ -35,8 +35,8 @@ pub trait Adversary<E: Engine>: Debug + Send + Sync {
 }
 
 /// Runs the engine twice with one key. Each twin hears and reaches half of the validators, so that
-/// the pair equivocates (Bano et al., "Twins: BFT Systems Made Robust", OPODIS 2021). The
-/// [host](super::host) does that.
+/// the pair equivocates. The [host](super::host) does that for real nodes, whose transport cannot
+/// tell two peers with one key apart. A scenario runs two whole peers instead.
 pub(super) const TWINS: &str = "twins";
 /// The adversaries that never lie.
 pub(super) const BENIGN: [&str; 3] = ["replayer", "silent", "slow"];

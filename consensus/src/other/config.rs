@@ -89,6 +89,23 @@ impl<P: Parameters> Config<P> {
     }
 }
 
+/// The parameter that every added engine has besides its own: how far the time of a block may be
+/// ahead of the receiver's clock. Genesis files of earlier releases lack it.
+pub(super) const EARLY_MAX: &str = "early_max_ms";
+
+/// The value of [`EARLY_MAX`] among the `given` parameters, in milliseconds.
+pub(super) fn early_max_ms(given: &EngineFields) -> Result<Option<u64>, String> {
+    let Some((name, value)) = given.iter().find(|(name, _)| is_early_max(name)) else {
+        return Ok(None);
+    };
+    let millis = value.as_u64().filter(|millis| *millis <= 86_400_000);
+    millis.map(Some).ok_or_else(|| format!("`{name}` is {value}, but must be 0 to 86400000"))
+}
+
+fn is_early_max(name: &str) -> bool {
+    name.replace('-', "_") == EARLY_MAX
+}
+
 /// The fields of parameters. TOML has no null, so those without a value are left out.
 pub(super) fn fields_of<P: Parameters>(params: &P) -> EngineFields {
     let mut fields = all_fields_of(params);
@@ -112,6 +129,10 @@ pub(super) fn parse<P: Parameters>(given: &EngineFields) -> Result<P, String> {
     for (name, value) in given {
         let is_meant = |known: &&String| known.replace('-', "_") == name.replace('-', "_");
         let Some(known) = fields.keys().find(is_meant).cloned() else {
+            if is_early_max(name) {
+                early_max_ms(given)?;
+                continue;
+            }
             let names: Vec<&str> = fields.keys().map(String::as_str).collect();
             let expected = if names.is_empty() {
                 "it has none".to_string()

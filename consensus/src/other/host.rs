@@ -15,12 +15,11 @@ use synod_ledger::{Block, BlockId, BlockNode, BlockTree, Header, SharedHeader};
 use synod_machine::registry::{Tag, tag_of};
 use synod_machine::{Key, PeerId, Reject, Time, wire};
 
-use super::forwarding::Forwarding;
 use super::validator::Output;
 use super::{
     Addable, Adversary, Config, EngineEvent, ErasedEngine, OtherMessage, Validator, adversary,
 };
-use crate::engine::{ChainEvent, Context, EventOf, HeaderProof, Request};
+use crate::engine::{ChainEvent, Context, EngineState, EventOf, HeaderProof, Request, Role};
 use crate::pbft::{ValidatorId, ValidatorIdentity};
 use crate::{Event, GossipItem, Message, Params, Record, Timer};
 
@@ -33,7 +32,6 @@ pub(super) struct Host<E: Addable> {
     adversary: Option<Box<dyn Adversary<E>>>,
     /// `None` while the context has it.
     validator: Option<Box<Validator>>,
-    forwarding: Option<Forwarding>,
     is_retired: bool,
     /// The tip that the engine knows. `None` until it has started.
     tip: Option<BlockId>,
@@ -100,8 +98,8 @@ impl<E: Addable> Host<E> {
         };
         let engines = (0..=u8::from(name == adversary::TWINS)).map(&mut restore).collect();
         let identity = params.signer.as_ref().and_then(|secret| {
-            let index = config.validators.iter().position(|key| *key == secret.public())?;
-            Some(ValidatorIdentity { id: ValidatorId(index as u8), secret: secret.clone() })
+            let id = params.chain.validator(&secret.public())?;
+            Some(ValidatorIdentity { id, secret: secret.clone() })
         });
         Self {
             tag: tag_of(E::ABOUT.name),
@@ -116,7 +114,6 @@ impl<E: Addable> Host<E> {
                 identity: identity.filter(|_| !is_retired),
                 ..Validator::default()
             })),
-            forwarding: E::request_interval(config).map(Forwarding::new),
             tip: None,
             inbox: VecDeque::new(),
             inbox_bytes: 0,
@@ -142,7 +139,8 @@ impl<E: Addable> Host<E> {
     fn handle(&mut self, event: ChainEvent<'_>, cx: &mut Context<'_>) {
         match event {
             ChainEvent::Added(block, Ok(true))
-                if block.coinbase().extra | twin_bit(1) == cx.extra | twin_bit(1) =>
+                if !cx.chain().rule().voters_decide()
+                    && block.coinbase().extra | twin_bit(1) == cx.extra | twin_bit(1) =>
             {
                 cx.out.emit(Event::Publish(GossipItem::Block(block)));
             }
@@ -151,31 +149,9 @@ impl<E: Addable> Host<E> {
             ChainEvent::Added(block, Err(reason)) => {
                 cx.out.emit(Event::Stuck { height: block.height(), reason })
             }
-            ChainEvent::Authenticated(peer, key) => {
-                let index = cx
-                    .chain()
-                    .genesis()
-                    .engine
-                    .validators()
-                    .iter()
-                    .position(|known| known.key == key);
-                cx.validator_mut()
-                    .peers
-                    .extend(index.map(|index| (peer, ValidatorId(index as u8))));
-            }
             ChainEvent::Message(from, Message::Other(message)) => self.keep(from, message, cx),
-            ChainEvent::Message(from, Message::Request(tx)) if self.forwarding.is_some() => {
-                let is_wanted =
-                    cx.is_settled() && !cx.is_halted() && !cx.mempool().contains(&tx.id());
-                if is_wanted {
-                    cx.add_payment(from, tx);
-                }
-            }
+            ChainEvent::Message(from, Message::Request(tx)) => cx.add_payment(from, tx),
             ChainEvent::Message(from, message) => cx.refuse(from, &message),
-            ChainEvent::PeerDown(peer) => drop(cx.validator_mut().peers.remove(&peer)),
-            ChainEvent::Pooled(tx) => {
-                self.forwarding.iter().for_each(|forwarding| forwarding.forward(tx, cx))
-            }
             ChainEvent::Start if self.is_retired => cx.out.emit(Event::Other(EngineEvent::Retired)),
             ChainEvent::StepDone if cx.is_settled() && !cx.is_halted() => {
                 self.finish_step(cx);
@@ -215,7 +191,6 @@ impl<E: Addable> Host<E> {
                 cx.requests.iter().any(|request| matches!(request, Request::LoadCoins(_)));
             self.asked_at = (!cx.requests.is_empty() && !waits_for_coins).then(|| Moment::of(cx));
         }
-        self.forwarding.iter_mut().for_each(|forwarding| forwarding.update(cx));
     }
 
     /// Returns whether anything has waited.
@@ -229,7 +204,7 @@ impl<E: Addable> Host<E> {
                 if known_tip.is_none() { ChainEvent::Start } else { ChainEvent::Tip }
             });
         } else if let Some((from, message)) = self.next_message() {
-            match (message.decode::<E>(self.tag), cx.validator_at(from)) {
+            match (message.decode(self.tag), cx.validator_at(from)) {
                 (Ok(message), Some(sender)) => {
                     self.tell(self.twin_for(sender, cx), ChainEvent::Message(from, message), cx)
                 }
@@ -305,12 +280,6 @@ impl<E: Addable> Host<E> {
                 Output::Timer(timer, None) => drop(self.timers.remove(&(twin, unbox(timer)))),
             }
         }
-        let Validator { signatures_made, signatures_checked, .. } = cx.validator_mut();
-        let made = core::mem::take(signatures_made);
-        let checked = core::mem::take(signatures_checked);
-        if made + checked > 0 {
-            cx.out.emit(Event::Other(EngineEvent::Signatures { made, checked }));
-        }
     }
 
     fn send(
@@ -321,20 +290,17 @@ impl<E: Addable> Host<E> {
         delay: Duration,
         cx: &mut Context<'_>,
     ) {
-        let mut receivers: Vec<_> =
-            cx.validator_mut().peers.iter().map(|(peer, id)| (*peer, *id)).collect();
+        let mut receivers: Vec<_> = cx.validators.iter().map(|(peer, id)| (*peer, *id)).collect();
         receivers.retain(|(_, id)| to.is_none_or(|to| to == *id) && self.twin_for(*id, cx) == twin);
         let Some(adversary) = &mut self.adversary else {
             let peers = receivers.into_iter().map(|(peer, _)| peer).collect();
-            return cx
-                .out
-                .broadcast(peers, Message::Other(OtherMessage::new::<E>(self.tag, message)));
+            return cx.out.broadcast(peers, Message::Other(OtherMessage::new(self.tag, message)));
         };
         for (peer, id) in receivers {
             for message in adversary.rewrite(id, message.clone(), cx) {
                 self.late.push_back((
                     cx.now + delay,
-                    Late::Message(peer, OtherMessage::new::<E>(self.tag, message)),
+                    Late::Message(peer, OtherMessage::new(self.tag, message)),
                 ));
             }
         }
@@ -346,11 +312,8 @@ impl<E: Addable> Host<E> {
     }
 
     fn set_deadline(&mut self, cx: &mut Context<'_>) {
-        let others = [
-            self.late.front().map(|(at, _)| *at),
-            self.forwarding.as_ref().and_then(Forwarding::deadline),
-        ];
-        let earliest = self.timers.values().copied().chain(others.into_iter().flatten()).min();
+        let late = self.late.front().map(|(at, _)| *at);
+        let earliest = self.timers.values().copied().chain(late).min();
         // A timer that fires too early costs less than one that is moved in every step.
         if let Some(at) = earliest.filter(|at| self.deadline.is_none_or(|set| *at < set)) {
             self.deadline = Some(at);
@@ -382,6 +345,23 @@ impl<E: Addable> ErasedEngine for Host<E> {
 
     fn on_event(&mut self, event: ChainEvent<'_>, cx: &mut Context<'_>) {
         self.lend(cx, |host, cx| host.handle(event, cx));
+    }
+
+    fn payee(&self) -> Option<ValidatorId> {
+        self.validator.as_ref()?.leader
+    }
+
+    fn proposals(&self) -> Vec<&Block> {
+        let validated = self.validator.iter().flat_map(|validator| &validator.validated);
+        validated.map(|proposal| &proposal.block).collect()
+    }
+
+    fn state(&self, tip: &SharedHeader) -> EngineState {
+        let mut state = self.engines[0].state(tip);
+        if state.round.is_none() {
+            state.leader = self.payee();
+        }
+        if self.is_retired { state.with_role(Role::Retired) } else { state }
     }
 
     fn status(&self) -> Option<String> {

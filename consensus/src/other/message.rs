@@ -6,12 +6,16 @@ use alloc::vec::Vec;
 use core::any::Any;
 use core::fmt::{self, Debug};
 
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use synod_machine::registry::Tag;
 use synod_machine::{Reject, wire};
 
-use super::Addable;
 use super::registry::ENGINES;
+use crate::committee::signal::Signal;
+
+/// The tag of the replicas' own messages. No engine may have it.
+pub(super) const SIGNAL_TAG: Tag = [0, 0];
 
 /// The encoded message of an added engine. A clone only increments a reference count.
 #[derive(Clone, Serialize, Deserialize)]
@@ -33,7 +37,7 @@ trait Value: Any + Debug + Send + Sync {}
 impl<T: Any + Debug + Send + Sync> Value for T {}
 
 impl OtherMessage {
-    pub(super) fn new<E: Addable>(tag: Tag, message: E::Message) -> Self {
+    pub(super) fn new(tag: Tag, message: impl Serialize + Any + Debug + Send + Sync) -> Self {
         Self(Arc::new(Content {
             tag,
             bytes: wire::encode(&message),
@@ -41,13 +45,25 @@ impl OtherMessage {
         }))
     }
 
-    /// The message, if it is one of the engine `E`, which has this tag.
-    pub(super) fn decode<E: Addable>(&self, tag: Tag) -> Result<E::Message, Reject> {
-        let shared = self
-            .0
-            .value
-            .as_deref()
-            .and_then(|value| (value as &dyn Any).downcast_ref::<E::Message>());
+    pub(crate) fn of_signal(signal: Signal) -> Self {
+        Self::new(SIGNAL_TAG, signal)
+    }
+
+    pub(crate) fn is_signal(&self) -> bool {
+        self.0.tag == SIGNAL_TAG
+    }
+
+    pub(crate) fn signal(&self) -> Result<Signal, Reject> {
+        self.decode(SIGNAL_TAG)
+    }
+
+    /// The message, if it has this tag.
+    pub(super) fn decode<M>(&self, tag: Tag) -> Result<M, Reject>
+    where
+        M: Serialize + DeserializeOwned + Clone + Any,
+    {
+        let value = self.0.value.as_deref();
+        let shared = value.and_then(|value| (value as &dyn Any).downcast_ref::<M>());
         match shared {
             _ if self.0.tag != tag => Err(Reject::Unsolicited),
             Some(message) => Ok(message.clone()),
@@ -61,6 +77,9 @@ impl OtherMessage {
 
     /// The name of the message's variant, or `engine` if the program does not know it.
     pub fn kind(&self) -> &'static str {
+        if let Ok(signal) = self.signal() {
+            return signal.kind();
+        }
         let engine = ENGINES.tagged(self.0.tag);
         let kind = engine
             .zip(self.0.bytes.first())

@@ -4,9 +4,10 @@ use alloc::string::String;
 use alloc::sync::Arc;
 use core::any::Any;
 
+use crate::engine::EngineState;
 use crate::pbft::ValidatorId;
 
-/// An event of an added engine.
+/// An event of an engine.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum EngineEvent {
@@ -17,7 +18,11 @@ pub enum EngineEvent {
     /// This validator has lost its records or cannot read them. It follows the chain but signs
     /// nothing, because it could contradict what it has signed before.
     Retired,
-    /// The signatures of this step, which take time on a simulated processor.
+    /// The round or its leader has changed.
+    Round(EngineState),
+    /// The number of signatures that this step has checked together, in certificates and blocks.
+    SignatureBatch(u32),
+    /// The single signatures of this step. They take time on a simulated processor.
     Signatures {
         /// Those that the engine has made.
         made: u32,

@@ -6,11 +6,12 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 
-use synod_ledger::{EngineFields, OtherParams};
-use synod_machine::registry::Registry;
+use synod_ledger::{EngineFields, OtherParams, Validator};
+use synod_machine::registry::{Registry, tag_of};
 use synod_machine::{Rng, wire};
 
-use super::config::{fields_of, parse};
+use super::config::{EARLY_MAX, early_max_ms, fields_of, parse};
+use super::message::SIGNAL_TAG;
 use super::{Addable, Config, ErasedRule, Oracle, Parameters, RuleOf, SwarmSetting, adversary};
 use crate::engine::{About, Faults, all};
 
@@ -20,6 +21,11 @@ use crate::engine::{About, Faults, all};
 ///
 /// If another engine has its name, if the name is not plain, or if the program has 32 engines.
 pub fn register<E: Addable>() -> &'static EngineType {
+    assert!(
+        tag_of(E::ABOUT.name) != SIGNAL_TAG,
+        "the engine `{}` needs another name",
+        E::ABOUT.name
+    );
     ENGINES.add::<E>(E::ABOUT.name, &synod_ledger::Engine::BUILT_IN, EngineType::of::<E>)
 }
 
@@ -71,7 +77,11 @@ impl EngineType {
             kinds: wire::variant_names::<E::Message>(),
             adversaries: adversary::all::<E>().into_iter().map(|(name, _)| name).collect(),
             rule: |genesis| Ok(Arc::new(RuleOf::<E>(Config::new(genesis)?))),
-            complete: |given| parse::<E::Params>(given).map(|params| fields_of(&params)),
+            complete: |given| {
+                let mut fields = fields_of(&parse::<E::Params>(given)?);
+                fields.extend(early_max_ms(given)?.map(|millis| (EARLY_MAX.into(), millis.into())));
+                Ok(fields)
+            },
             check: |given, validators| parse::<E::Params>(given)?.check(validators),
             for_swarm: |setting, rng| fields_of(&E::Params::for_swarm(setting, rng)),
             oracle: E::oracle,
@@ -108,6 +118,23 @@ impl EngineType {
     pub fn complete(&self, given: &EngineFields) -> Result<EngineFields, EngineError> {
         (self.complete)(given)
             .map_err(|reason| EngineError::Params { engine: self.about.name, reason })
+    }
+
+    /// What the genesis of a new chain says about this engine. `params` are
+    /// [complete](Self::complete).
+    ///
+    /// Unless they say otherwise, a block that is not final may come a tenth of the block time too
+    /// early. With more, a fast clock would take the turns of others.
+    pub fn genesis(
+        &self,
+        mut params: EngineFields,
+        validators: Vec<Validator>,
+        block_time_ms: u64,
+    ) -> OtherParams {
+        if !self.about.is_final() {
+            params.entry(EARLY_MAX.into()).or_insert((block_time_ms / 10).into());
+        }
+        OtherParams { name: self.about.name.into(), block_time_ms, validators, params }
     }
 
     /// Checks parameters for a chain with this many validators.

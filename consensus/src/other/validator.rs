@@ -1,7 +1,7 @@
 //! What an added engine can do: send, set timers, save, sign, and make and validate blocks.
 
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::{BTreeSet, VecDeque};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::any::Any;
@@ -23,15 +23,17 @@ use crate::store::check_size_and_root;
 #[derive(Debug, Default)]
 pub(crate) struct Validator {
     pub(super) identity: Option<ValidatorIdentity>,
-    /// The neighbours that are validators.
-    pub(super) peers: BTreeMap<PeerId, ValidatorId>,
     pub(super) leader: Option<ValidatorId>,
     pub(super) outputs: Vec<Output>,
-    /// Valid proposals. A block keeps the result of connecting it only as long as somebody else
-    /// does.
-    pub(super) validated: VecDeque<Arc<ConnectedBlock>>,
-    pub(super) signatures_made: u32,
-    pub(super) signatures_checked: u32,
+    /// The latest valid proposals.
+    pub(super) validated: VecDeque<ValidProposal>,
+}
+
+#[derive(Debug)]
+pub(super) struct ValidProposal {
+    pub(super) block: Block,
+    /// A block keeps the result of connecting it only as long as somebody else does.
+    _connected: Arc<ConnectedBlock>,
 }
 
 /// What an engine wants done. A context is not generic over the engine, so messages and timers are
@@ -58,14 +60,14 @@ impl Context<'_> {
         self.validator().identity.as_ref().map(|identity| identity.id)
     }
 
-    /// The validator that a neighbour is, as the transport has proved.
+    /// The validator that has sent a message, as the transport or a signature has proved.
     pub fn validator_at(&self, peer: PeerId) -> Option<ValidatorId> {
-        self.validator().peers.get(&peer).copied()
+        self.validators.get(&peer).copied()
     }
 
-    /// The other validators to which this replica has a connection.
+    /// The other validators that messages go to: the neighbours, or all if messages are relayed.
     pub fn connected(&self) -> BTreeSet<ValidatorId> {
-        self.validator().peers.values().copied().collect()
+        self.validators.values().copied().collect()
     }
 
     /// Sends an [`Engine::Message`](crate::engine::Engine::Message) to a validator. It may be lost.
@@ -111,7 +113,8 @@ impl Context<'_> {
         self.validator_mut().outputs.extend(event);
     }
 
-    /// Names the validator that gets payments, if they are not gossiped. While there is none,
+    /// Names the validator that will put waiting payments into a block
+    /// ([`Engine::leader_timeout`](crate::engine::Engine::leader_timeout)). While there is none,
     /// others get them in turn.
     pub fn set_leader(&mut self, leader: Option<ValidatorId>) {
         self.validator_mut().leader = leader;
@@ -123,9 +126,8 @@ impl Context<'_> {
     ///
     /// If this replica is no validator ([`me`](Self::me)).
     pub fn sign(&mut self, digest: &Bytes<32>) -> Signature {
-        let validator = self.validator_mut();
-        validator.signatures_made += 1;
-        validator
+        self.costs.made += 1;
+        self.validator()
             .identity
             .as_ref()
             .expect("only a validator may sign")
@@ -135,7 +137,7 @@ impl Context<'_> {
 
     /// Whether a validator has signed a digest.
     pub fn verify(&mut self, by: ValidatorId, digest: &Bytes<32>, signature: &Signature) -> bool {
-        self.validator_mut().signatures_checked += 1;
+        self.costs.checked += 1;
         let validator = self.chain().genesis().engine.validators().get(usize::from(by.0));
         validator.is_some_and(|validator| validator.key.verify(digest.as_slice(), signature))
     }
@@ -155,7 +157,19 @@ impl Context<'_> {
     /// A block on the tip, with the best payments of the mempool and the reward for this validator.
     /// Its header has `seal` ([`seal_of`](super::seal_of)), and no signatures yet.
     pub fn propose(&self, seal: &impl Serialize) -> Block {
-        let payments = self.mempool().select(self.chain().rules().payload_bytes_max());
+        self.propose_within(usize::MAX, seal)
+    }
+
+    /// Like [`propose`](Self::propose), with at most this many bytes of payments. If no payment is
+    /// that short, the limit is doubled until one is.
+    pub fn propose_within(&self, bytes_max: usize, seal: &impl Serialize) -> Block {
+        let payload_max = self.chain().rules().payload_bytes_max();
+        let mut bytes_max = bytes_max.clamp(1, payload_max);
+        let mut payments = self.mempool().select(bytes_max);
+        while payments.is_empty() && !self.mempool().is_empty() && bytes_max < payload_max {
+            bytes_max = payload_max.min(2 * bytes_max);
+            payments = self.mempool().select(bytes_max);
+        }
         self.block_on(self.tip().shared_header(), payments, seal)
     }
 
@@ -187,26 +201,27 @@ impl Context<'_> {
         let Ok(connected) = block.connect(self.state(), rules, Signatures::Check) else {
             return Some(false);
         };
-        let unchecked = block.payments().iter().filter(|tx| !self.mempool().contains(&tx.id()));
-        let signatures = unchecked.map(|tx| tx.inputs.len() as u32).sum::<u32>();
-        let Validator { validated, signatures_checked, .. } = self.validator_mut();
-        if !validated.iter().any(|known| Arc::ptr_eq(known, &connected)) {
-            *signatures_checked += signatures;
+        let validated = &mut self.validator_mut().validated;
+        if !validated.iter().any(|known| known.block.id() == block.id()) {
             validated.truncate(VALIDATED_MAX - 1);
-            validated.push_front(connected);
+            validated.push_front(ValidProposal { block: block.clone(), _connected: connected });
+            self.costs.add_payments(block, self.pool.mempool());
         }
         Some(true)
     }
 
-    /// Whether a proposal's time is at most ten seconds ahead of this clock, or as early as the tip
-    /// permits. A final block from the future would stay in the chain for ever.
+    /// Whether a proposal's time is at most `early_max_ms` ahead of this clock (by default ten
+    /// seconds), or as early as the tip permits. A final block from the future would stay in the
+    /// chain for ever.
     pub fn is_timely(&self, block: &Block) -> bool {
+        let now = self.chain().block_clock(self.now);
+        let early_max = self.chain().other().map_or(FUTURE_MIN, |rule| rule.early_max);
         block.header().time
-            <= (self.now + FUTURE_MIN).max(self.earliest_time_after(self.tip().shared_header()))
+            <= (now + early_max).max(self.earliest_time_after(self.tip().shared_header()))
     }
 
     fn block_on(&self, parent: &SharedHeader, payments: Vec<Tx>, seal: &impl Serialize) -> Block {
-        let time = self.now.max(self.earliest_time_after(parent));
+        let time = self.time_after(parent).max(self.earliest_time_after(parent));
         let to = self.validator().identity.as_ref().map(|identity| identity.secret.address());
         let seal = Seal::Other { data: wire::encode(seal), certificate: Certificate::none() };
         self.assemble(parent, time, payments, (Vec::new(), Amount::ZERO), to, seal).into_block()

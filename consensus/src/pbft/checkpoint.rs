@@ -63,7 +63,7 @@ impl<P: Proposal> Agreement<P> {
         if checkpoint.body().height <= self.stable_checkpoint.0 || self.is_me(checkpoint.by()) {
             return;
         }
-        if let Err(reason) = checkpoint.check(&self.rules) {
+        if let Err(reason) = self.verify(&checkpoint) {
             return out.reject(from, reason);
         }
         self.note_vote(checkpoint.by(), self.view, checkpoint.body().height);

@@ -43,7 +43,7 @@ impl<P: Proposal> Agreement<P> {
         if !self.is_relevant(commit.by(), view, height) {
             return;
         }
-        if let Err(reason) = commit.check(&self.rules) {
+        if let Err(reason) = self.verify(&commit) {
             return out.reject(from, reason);
         }
         self.note_vote(commit.by(), view, height);

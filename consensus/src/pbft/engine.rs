@@ -1,7 +1,7 @@
 //! The engine of a replica whose chain has validators: it hosts [`Agreement`], by which they decide
 //! on blocks.
 //!
-//! It builds and validates proposals, queues payments for them ([`request`](super::request)), and
+//! It builds and validates proposals, takes their payments in the order of arrival, and
 //! gives each decided block with its certificate to the replica, like any other block. Observers,
 //! which do not vote, run the same code without a validator's key.
 
@@ -16,20 +16,17 @@ use synod_ledger::{
     Amount, Block, BlockId, BlockTree, Certificate, ConnectedBlock, Height, OutPoint, Seal,
     SecretKey, SharedHeader, Signatures, State, Tx, TxId,
 };
-use synod_machine::{Input, Key, Out, Parent, PeerId, Protocol, Time};
+use synod_machine::{Input, Key, Out, Parent, Protocol, Time};
 
 use super::reply::{Clients, Replies};
-use super::request::Requests;
 use super::rule::PbftRule;
 use super::{
-    Agreement, Command, Decision, Event as Voted, Proposal, Settings, ValidatorId,
-    ValidatorIdentity, View,
+    Agreement, Command, Decision, Event as Voted, Proposal, RequestId, Settings, ValidatorIdentity,
+    View,
 };
-use crate::engine::{About, ChainEvent, Context, Engine, Faults, HeaderProof};
+use crate::engine::{About, ChainEvent, Context, Engine, EngineState, Faults, HeaderProof, Role};
 use crate::store::check_size_and_root;
-use crate::{
-    Event, GossipItem, HeaderError, Message, Params, Record, Replica, Timer, ValidatorTimer, pbft,
-};
+use crate::{Event, HeaderError, Message, Params, Record, Replica, Timer, ValidatorTimer, pbft};
 
 #[derive(Debug)]
 pub(crate) struct PbftEngine {
@@ -42,8 +39,6 @@ pub(crate) struct PbftEngine {
     /// The proposal that `agreement` has asked about. The answer waits for the end of a
     /// reorganisation, or until the proposal's time has come.
     unvalidated: Option<Block>,
-    /// The neighbours that are validators.
-    pub(crate) validator_peers: BTreeMap<PeerId, ValidatorId>,
     /// The key of this peer, whether it is a validator or not. Proposed blocks pay its address.
     pub(crate) signer: Option<SecretKey>,
     /// The key that signs replies, if this peer is a validator.
@@ -52,9 +47,18 @@ pub(crate) struct PbftEngine {
     pub(super) clients: Clients,
     /// The replies to this client.
     pub(crate) replies: Replies,
-    pub(super) requests: Requests,
+    /// What `agreement` knows of the requests. `None` if it must be told even if nothing has
+    /// changed.
+    reported_requests: Option<RequestReport>,
     /// The tip that was reported to `agreement` last.
     reported_tip: BlockId,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct RequestReport {
+    /// The number of requests that are in no proposal.
+    pending: u32,
+    oldest: Option<RequestId>,
 }
 
 /// A valid proposal that is not yet decided, and the coins after it.
@@ -114,6 +118,7 @@ impl Engine for PbftEngine {
         // The request, and three phases.
         message_delays: Some(4),
     };
+    const VOTERS_DECIDE: bool = true;
 
     type Rule = PbftRule;
     type Message = Message;
@@ -173,14 +178,21 @@ impl Engine for PbftEngine {
             events: VecDeque::new(),
             open_proposals: BTreeMap::new(),
             unvalidated: None,
-            validator_peers: BTreeMap::new(),
             signer,
             identity,
             clients: Clients::default(),
             replies: Replies::default(),
-            requests: Requests::default(),
+            reported_requests: None,
             reported_tip: params.chain.id(),
         }
+    }
+
+    fn state(&self, tip: &SharedHeader) -> EngineState {
+        let view = self.view(tip);
+        let primary = self.agreement.rules().validators.primary(view);
+        let is_active = self.agreement.is_active() || view > self.agreement.view();
+        let state = EngineState::in_round("view", view.0, is_active.then_some(primary));
+        if self.agreement.must_not_vote() { state.with_role(Role::Recovering) } else { state }
     }
 
     fn check(&self) {
@@ -189,15 +201,13 @@ impl Engine for PbftEngine {
 
     fn on_event(&mut self, event: ChainEvent<'_>, cx: &mut Context<'_>) {
         match event {
-            ChainEvent::Added(block, Ok(_)) => self.on_decided(&block, cx),
+            ChainEvent::Added(block, Ok(_)) => self.reply_to_clients(&block, cx),
             // More than f validators are faulty, because they decided on an invalid block.
             ChainEvent::Added(block, Err(reason)) => {
                 cx.out.emit(Event::Stuck { height: block.height(), reason })
             }
             ChainEvent::Authenticated(peer, key) => {
                 let Some(validator) = self.agreement.rules().validators.find(&key) else { return };
-                self.validator_peers.insert(peer, validator);
-                self.requests.resend_all();
                 self.step(Input::Command(Command::Authenticated { peer, validator }), cx);
             }
             ChainEvent::Message(from, Message::Agreement(message)) => {
@@ -205,24 +215,26 @@ impl Engine for PbftEngine {
             }
             ChainEvent::Message(from, Message::Client(key)) => self.on_client(from, key, cx),
             ChainEvent::Message(from, Message::Reply(reply)) => self.on_reply(from, &reply, cx),
-            ChainEvent::Message(from, Message::Request(tx)) => self.on_request(from, tx, cx),
+            ChainEvent::Message(from, Message::Request(tx)) => {
+                let is_answered = self.resend_reply(from, tx.id(), cx);
+                if !is_answered {
+                    cx.add_payment(from, tx);
+                }
+            }
             ChainEvent::Message(from, message) => cx.refuse(from, &message),
             ChainEvent::PeerDown(peer) if !cx.is_halted() => {
-                self.validator_peers.remove(&peer);
                 self.clients.remove(peer);
                 self.replies.remove(peer);
                 self.step(Input::PeerDown(peer), cx);
             }
             ChainEvent::PeerUp(peer) => self.step(Input::PeerUp(peer), cx),
-            ChainEvent::Pooled(tx) => {
-                self.register_keys(core::slice::from_ref(tx), cx);
-                self.send_to_primary(tx, cx);
-            }
+            ChainEvent::Pooled(tx) => self.register_keys([tx], cx),
             ChainEvent::StepDone => self.update(cx),
             ChainEvent::Timer(Timer::Agreement(ValidatorTimer::Agreement(timer))) => {
                 self.step(Input::Timer(timer), cx);
             }
-            ChainEvent::Offer => self.resend_payments(cx),
+            ChainEvent::Offer => self.register_keys(cx.open_payments(), cx),
+            ChainEvent::Tip => self.replies.retain(|id| cx.tx_status(id)),
             _ => {}
         }
     }
@@ -248,6 +260,7 @@ impl PbftEngine {
     fn step_agreement(&mut self, now: Time, input: Input<Agreement<Block>>, cx: &mut Context<'_>) {
         let mut effects = Out::new();
         self.agreement.handle(now, input, &mut effects);
+        *cx.costs += core::mem::take(&mut self.agreement.costs);
         cx.out.adopt(&mut effects, |event, _| self.events.push_back(event));
     }
 
@@ -260,9 +273,10 @@ impl PbftEngine {
                     return cx.add_block(proposal.with_certificate(certificate));
                 }
                 Voted::Evidence(evidence) => cx.out.emit(Event::Evidence(Box::new(evidence))),
-                Voted::Overdue(request) => self.send_overdue(TxId(request), cx),
+                // The replica sends overdue payments to all validators, under every engine.
+                Voted::Overdue(_) => {}
                 Voted::Primary { view: number, validator } => {
-                    self.on_new_view(cx);
+                    self.on_new_view();
                     cx.out.emit(Event::Primary { view: number, validator });
                 }
                 Voted::Validate(block) => self.unvalidated = Some(block),
@@ -272,7 +286,7 @@ impl PbftEngine {
                     // again. After `None` they must not be reported before they change, or it would
                     // ask for the same proposal again at once.
                     if proposal.is_some() {
-                        self.requests.reported = None;
+                        self.reported_requests = None;
                     }
                     self.step_agreement(cx.now, Input::Command(Command::Propose(proposal)), cx);
                 }
@@ -281,22 +295,12 @@ impl PbftEngine {
     }
 
     /// Starts a new view: drops all proposals, because `agreement` asks again about those that the
-    /// view continues, and sends the oldest requests to the new primary.
-    fn on_new_view(&mut self, cx: &mut Context<'_>) {
+    /// view continues.
+    fn on_new_view(&mut self) {
         // A request that could not be proposed in the old view may be valid in the new one.
-        self.requests.reported = None;
+        self.reported_requests = None;
         self.open_proposals.clear();
         self.unvalidated = None;
-        self.resend_oldest(cx);
-    }
-
-    /// Replies to the clients whose payments are in a decided block. The validator that proposed
-    /// the block also gossips it, for the peers that do not vote.
-    fn on_decided(&mut self, block: &Block, cx: &mut Context<'_>) {
-        if block.coinbase().extra == cx.extra {
-            cx.out.emit(Event::Publish(GossipItem::Block(block.clone())));
-        }
-        self.reply_to_clients(block, cx);
     }
 
     /// Handles the remaining events, and reports to `agreement` what has changed since the last
@@ -322,7 +326,7 @@ impl PbftEngine {
         let tip = cx.tip();
         if self.reported_tip != tip.id() {
             self.reported_tip = tip.id();
-            self.requests.reported = None;
+            self.reported_requests = None;
             self.open_proposals.retain(|_, open| open.block.height() > tip.height());
             let Seal::Agreed { certificate } = &tip.header().seal else { return None };
             let height = tip.height();
@@ -331,6 +335,17 @@ impl PbftEngine {
             return Some(Command::Synced(Decision { height, id, certificate }));
         }
         self.validate_proposal(cx).or_else(|| self.requests_report(cx))
+    }
+
+    /// The report about the pending requests, if it differs from the last one.
+    fn requests_report(&mut self, cx: &Context<'_>) -> Option<Command<Block>> {
+        let proposed: usize = self.proposals().iter().map(|block| block.payments().len()).sum();
+        let pending = cx.arrivals_count().saturating_sub(proposed);
+        let pending = u32::try_from(pending).unwrap_or(u32::MAX);
+        let oldest = cx.oldest_payments().next().map(|tx| tx.id().0);
+        let report = Some(RequestReport { pending, oldest });
+        (core::mem::replace(&mut self.reported_requests, report) != report)
+            .then_some(Command::Requests { pending, oldest })
     }
 
     /// Checks whether the proposal that `agreement` has asked about may follow its parent. Returns
@@ -361,6 +376,7 @@ impl PbftEngine {
             return None;
         }
         let block = self.unvalidated.take()?;
+        cx.costs.add_payments(&block, cx.pool.mempool());
         Some(Command::Validated { id: block.id(), is_valid: self.connect_proposal(block, cx) })
     }
 
@@ -420,11 +436,10 @@ impl PbftEngine {
         self.connect_proposal(block.clone(), cx).then_some(block)
     }
 
-    /// The payments in the open proposals of the current view. The payments in proposals of earlier
-    /// views are pending again.
-    pub(super) fn proposed_txs(&self) -> impl Iterator<Item = &Tx> {
-        let branch = self.agreement.last_ordered().map(|last| self.open_branch(&last));
-        branch.into_iter().flatten().flat_map(Block::payments)
+    /// The open proposals of the current view. The payments in proposals of earlier views are
+    /// pending again.
+    pub(crate) fn proposals(&self) -> Vec<&Block> {
+        self.agreement.last_ordered().map_or_else(Vec::new, |last| self.open_branch(&last))
     }
 
     /// The open proposal `last` and those that it builds on, the highest first.

@@ -41,6 +41,11 @@ impl Statement for NewView {
         digest("new-view", &(chain, self))
     }
 
+    fn votes_within(&self) -> usize {
+        let changes = self.changes.iter().map(|change| 1 + change.body().votes_within());
+        changes.sum::<usize>() + self.orders.len()
+    }
+
     fn check_content(&self, by: ValidatorId, rules: &VotingRules) -> Result<(), Reject> {
         if rules.validators.primary(self.view) != by {
             return Err(Reject::VotePrimary);
@@ -112,7 +117,7 @@ impl<P: Proposal> Agreement<P> {
         if is_late || self.is_me(new_view.by()) {
             return; // A view starts once. A second new-view message for it changes nothing.
         }
-        if let Err(reason) = new_view.check(&self.rules) {
+        if let Err(reason) = self.verify(&new_view) {
             return out.reject(from, reason);
         }
         // A view in which a block was decided has started with a quorum, whatever its new-view

@@ -181,7 +181,7 @@ impl<P: Proposal> Agreement<P> {
         {
             return;
         }
-        if let Err(reason) = pre_prepare.check(&self.rules) {
+        if let Err(reason) = self.verify(&pre_prepare) {
             return out.reject(from, reason);
         }
         let is_ordered = (proposal.height(), proposal.id(), proposal.parent())

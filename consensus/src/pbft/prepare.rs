@@ -200,7 +200,7 @@ impl<P: Proposal> Agreement<P> {
         if is_prepared && order.view == self.view {
             return; // There are enough prepares. Checking one more signature would change nothing.
         }
-        if let Err(reason) = prepare.check(&self.rules) {
+        if let Err(reason) = self.verify(&prepare) {
             return out.reject(from, reason);
         }
         self.note_vote(prepare.by(), order.view, order.height);

@@ -121,17 +121,17 @@ impl<P: Proposal> Agreement<P> {
 
     /// Asks a peer for its last decision, or announces the recovery point to it, if this replica
     /// needs more replies.
-    pub(super) fn send_recall(&self, peer: PeerId, out: &mut Out<Self>) {
+    pub(super) fn send_recall(&mut self, peer: PeerId, out: &mut Out<Self>) {
         if self.is_waiting_for_replies() {
-            let announce = |height| Message::RecoveryPoint(self.sign(RecoveryPoint { height }));
-            out.send(
-                peer,
-                self.silent_until().map_or(Message::Recall { salt: self.salt }, announce),
-            );
+            let message = match self.silent_until() {
+                Some(height) => Message::RecoveryPoint(self.sign(RecoveryPoint { height })),
+                None => Message::Recall { salt: self.salt },
+            };
+            out.send(peer, message);
         }
     }
 
-    pub(super) fn on_recall(&self, from: PeerId, salt: u64, out: &mut Out<Self>) {
+    pub(super) fn on_recall(&mut self, from: PeerId, salt: u64, out: &mut Out<Self>) {
         if !self.must_not_vote() {
             let reply = self.sign(RecoveryReply { salt, base: self.decided.clone() });
             out.send(from, Message::Mark(reply));
@@ -148,7 +148,7 @@ impl<P: Proposal> Agreement<P> {
         if !is_unknown || reply.body().salt != self.salt || self.is_me(reply.by()) {
             return;
         }
-        if let Err(reason) = reply.check(&self.rules) {
+        if let Err(reason) = self.verify(reply) {
             return out.reject(from, reason);
         }
         let decision = reply.body().base.clone();
@@ -177,7 +177,7 @@ impl<P: Proposal> Agreement<P> {
         point: Signed<RecoveryPoint>,
         out: &mut Out<Self>,
     ) {
-        if let Err(reason) = point.check(&self.rules) {
+        if let Err(reason) = self.verify(&point) {
             return out.reject(from, reason);
         }
         let by = point.by();
@@ -223,7 +223,8 @@ impl<P: Proposal> Agreement<P> {
         {
             self.rejoining = None;
             out.forget(Record::<P>::REJOINING);
-            self.store_recovery_point(self.sign(RecoveryPoint { height }), out);
+            let point = self.sign(RecoveryPoint { height });
+            self.store_recovery_point(point, out);
         }
     }
 }

@@ -150,12 +150,16 @@ impl PbftEngine {
     /// Registers the keys that signed these payments with all validators, so that the validators
     /// reply to this peer. If this peer is a validator, it needs no replies, because it executes
     /// the payments itself.
-    pub(super) fn register_keys(&mut self, payments: &[Tx], cx: &mut Context<'_>) {
+    pub(super) fn register_keys<'a>(
+        &mut self,
+        payments: impl IntoIterator<Item = &'a Tx>,
+        cx: &mut Context<'_>,
+    ) {
         if self.identity.is_some() {
             return;
         }
-        for key in payments.iter().flat_map(|tx| &tx.inputs).map(|input| input.key) {
-            for peer in self.validator_peers.keys() {
+        for key in payments.into_iter().flat_map(|tx| &tx.inputs).map(|input| input.key) {
+            for peer in cx.validators.keys() {
                 if self.replies.registered.insert(*peer, key) {
                     cx.out.send(*peer, Message::Client(key));
                 }
@@ -216,6 +220,7 @@ impl PbftEngine {
         cx: &mut Context<'_>,
     ) {
         let Some(identity) = &self.identity else { return };
+        cx.costs.made += 1;
         let reply = Reply { view: self.view(cx.tip().shared_header()), height, block, payments };
         cx.out.send(to, Message::Reply(Signed::new(self.agreement.rules(), identity, reply)));
     }
@@ -231,6 +236,7 @@ impl PbftEngine {
         if awaited.is_empty() {
             return; // Usually f + 1 other validators have replied already.
         }
+        cx.costs.checked += 1;
         if let Err(reason) = reply.check(rules) {
             return cx.out.reject(from, reason);
         }

@@ -30,6 +30,7 @@ impl<P: Proposal> Agreement<P> {
             new_view: None,
             view_changes: BTreeMap::new(),
             log: Log::new(),
+            costs: crate::costs::Costs::default(),
             stable_checkpoint: (Height::GENESIS, genesis.id),
             executed: Height::GENESIS,
             decided: genesis,
@@ -152,8 +153,9 @@ impl<P: Proposal> Agreement<P> {
         }
         let certificates =
             self.log.above(self.decided.height).filter_map(|(_, slot)| slot.prepared.as_ref());
-        let prepared: Vec<Order> = certificates.map(|certificate| *certificate.order()).collect();
-        for order in prepared.into_iter().filter(|order| order.view == self.view) {
+        let orders = certificates.map(|certificate| *certificate.order());
+        let prepared: Vec<Order> = orders.filter(|order| order.view == self.view).collect();
+        for order in prepared {
             let commit = self.sign(Commit { view: order.view, height: order.height, id: order.id });
             self.log.at(order.height).commits.insert(commit.by(), commit);
         }

@@ -32,6 +32,11 @@ pub trait Statement: Clone + fmt::Debug + PartialEq {
         self.holds(by, rules)
     }
 
+    /// The number of votes in it that [`check_content`](Self::check_content) checks.
+    fn votes_within(&self) -> usize {
+        0
+    }
+
     /// The old name of [`check_content`](Self::check_content).
     #[deprecated(note = "renamed to `check_content`")]
     #[doc(hidden)]

@@ -20,6 +20,7 @@ impl<P: Proposal> Agreement<P> {
         if height <= self.decided.height {
             return;
         }
+        self.costs.add_certificate(decision.certificate.votes().len());
         if !decision.verify(&self.rules) {
             return out.reject(from, Reject::VoteCertificate);
         }

@@ -143,6 +143,14 @@ impl<P: Proposal> Agreement<P> {
         *last = (*last).max((view, height));
     }
 
+    /// Whether the replica will leave its view if nothing happens.
+    pub(crate) const fn is_view_timer_set(&self) -> bool {
+        match self.stage {
+            Stage::Active => self.timeouts.awaited.is_some(),
+            Stage::Changing => self.timeouts.is_new_view_timer_set,
+        }
+    }
+
     /// Sets or cancels the timers after an input.
     pub(super) fn update_timers(&mut self, now: Time, out: &mut Out<Self>) {
         let has_progress = self.decided.height > self.timeouts.last_decided;

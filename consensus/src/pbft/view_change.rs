@@ -38,6 +38,11 @@ impl Statement for ViewChange {
         digest("view-change", &(chain, self))
     }
 
+    fn votes_within(&self) -> usize {
+        let prepares: usize = self.prepared.iter().map(|prepared| 1 + prepared.votes.len()).sum();
+        self.base.certificate.votes().len() + prepares
+    }
+
     fn check_content(&self, _: ValidatorId, rules: &VotingRules) -> Result<(), Reject> {
         let mut height = self.base.height;
         let mut is_valid =
@@ -104,7 +109,7 @@ impl<P: Proposal> Agreement<P> {
         }
         // An invalid view change must not replace a valid one, so it is checked before it is
         // stored.
-        if let Err(reason) = change.check(&self.rules) {
+        if let Err(reason) = self.verify(&change) {
             return out.reject(from, reason);
         }
         self.note_decided_elsewhere(change.body().base.clone(), out);

@@ -10,12 +10,12 @@ use super::PaymentPool;
 use crate::message::{INVENTORY_MAX, PAYMENTS_BYTES_MAX};
 use crate::store::ChainStore;
 use crate::sync::Neighbours;
-use crate::{Event, GossipItem, GossipVerdict, Message, Replica};
+use crate::{Event, GossipItem, GossipVerdict, Message, PaymentRoute, Replica};
 
 /// Whether payments are exchanged between neighbours now. On some chains they are sent to those who
 /// make blocks.
 fn is_exchanging(store: &ChainStore) -> bool {
-    store.is_settled() && store.headers.chain.rule().request_interval().is_none()
+    store.is_settled() && store.headers.chain.payment_route() == PaymentRoute::Gossip
 }
 
 impl PaymentPool {

@@ -5,10 +5,10 @@
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-use synod_ledger::{BlockTree, Header, SharedHeader};
+use synod_ledger::{Block, BlockTree, Header, SharedHeader};
 use synod_machine::{Key, Reject};
 
-use crate::engine::{ChainEvent, Context, Engine};
+use crate::engine::{ChainEvent, Context, Engine, EngineState, ValidatorId};
 use crate::other::ErasedEngine;
 use crate::pbft::PbftEngine;
 use crate::pos::PosEngine;
@@ -52,6 +52,28 @@ impl AnyEngine {
             Self::Pbft(engine) => engine.on_event(event, cx),
             Self::Pos(engine) => engine.on_event(event, cx),
             Self::Pow(engine) => engine.on_event(event, cx),
+        }
+    }
+
+    pub(super) fn state(&self, tip: &SharedHeader) -> EngineState {
+        match self {
+            Self::Other(engine) => engine.state(tip),
+            Self::Pbft(engine) => engine.state(tip),
+            Self::Pos(_) | Self::Pow(_) => EngineState::default(),
+        }
+    }
+
+    /// The validator that takes payments now.
+    pub(super) fn payee(&self, tip: &SharedHeader) -> Option<ValidatorId> {
+        if let Self::Other(engine) = self { engine.payee() } else { self.state(tip).leader }
+    }
+
+    /// The valid proposals that wait for votes.
+    pub(super) fn proposals(&self) -> Vec<&Block> {
+        match self {
+            Self::Other(engine) => engine.proposals(),
+            Self::Pbft(engine) => engine.proposals(),
+            Self::Pos(_) | Self::Pow(_) => Vec::new(),
         }
     }
 

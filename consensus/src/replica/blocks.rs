@@ -30,11 +30,18 @@ impl Replica {
         }
     }
 
-    /// Handles a block that this replica has requested.
+    /// Handles a block that this replica has requested, or that its feeder has sent.
     pub(super) fn on_block(&mut self, now: Time, from: PeerId, block: Block, out: &mut Out<Self>) {
         let id = block.id();
-        if !self.tree().contains(&id) {
-            return out.reject(from, Reject::Unsolicited);
+        let is_requested = self.downloader.has_requested(&id, from);
+        let is_newest = self.tree().best_header().id() == id;
+        match self.committee.as_mut().and_then(|committee| committee.feed.as_mut()) {
+            Some(feed) if !is_requested => feed.on_pushed(from, out),
+            Some(feed) if is_newest => feed.on_downloaded(from, out),
+            None if !self.store.tree().contains(&id) => {
+                return out.reject(from, Reject::Unsolicited);
+            }
+            Some(_) | None => {}
         }
         self.announcements.is_tip_downloaded = true;
         if let Err(reason) = self.accept_block(now, block, Some(from), out) {
@@ -89,6 +96,9 @@ impl Replica {
         let index = self.accept_header(now, block.shared_header(), out)?;
         if self.store.headers.is_halted() {
             return Ok(false);
+        }
+        if from.is_some() {
+            self.costs.add_payments(&block, self.pool.mempool());
         }
         self.note_sent_by(from, index);
         self.store_block(index, block, out);
@@ -163,6 +173,7 @@ impl Replica {
                 Change::Connected(block) => {
                     self.tell(now, ChainEvent::Connected(&block), out);
                     self.pool.on_connected(&block, out);
+                    self.tell_committee_of_block(now, &block, out);
                     if self.store.limit_coins(&self.pool, out) {
                         self.tell(now, ChainEvent::Snapshot, out);
                     }

@@ -104,7 +104,7 @@ pub enum Event {
     /// A staker signed two blocks that contradict each other. The evidence is new to this replica
     /// and waits for a block.
     Offence(Box<Evidence>),
-    /// An added engine has something to tell.
+    /// The engine has something to tell.
     Other(crate::engine::EngineEvent),
     /// The validators entered a view with this primary.
     Primary {
@@ -163,8 +163,8 @@ pub enum Event {
         /// What to do with the item.
         verdict: GossipVerdict,
     },
-    /// Two blocks of the same height have certificates, so more than f validators are faulty. This
-    /// peer stops at that height. It emits the event again after each restart.
+    /// Two blocks of the same height are final, so too many validators are faulty. This peer stops.
+    /// It emits the event again after each restart.
     Violation(Box<SafetyViolation>),
 }
 
@@ -221,7 +221,8 @@ pub enum Timer {
     Offer,
     /// The earliest deadline of an added engine.
     Other,
-    /// Replace the block candidate by a fresh one.
+    /// Replace the block candidate by a fresh one. With validators: the earliest deadline of what
+    /// the replica does for them, such as sending payments again.
     Refresh,
     /// Retry the requests that were not answered in time.
     Sync,

@@ -18,7 +18,7 @@ use synod_ledger::{
 };
 use synod_machine::{Out, Time};
 
-use crate::engine::{ChainEvent, Context};
+use crate::engine::Context;
 use crate::{Event, GossipItem, PowRule, Record, Replica, Rule};
 
 /// How much later than its parent a block is.
@@ -31,8 +31,8 @@ const NONCES_MAX: u64 = 10_000;
 pub enum Command {
     /// Adds a [drafted](Replica::draft) block and gossips it.
     AddBlock(Block),
-    /// With validators: lets the payments of this peer's user wait, as after the start, or sends
-    /// them to the primary.
+    /// Where blocks are final at once: lets the payments of this peer's user wait, as after the
+    /// start, or sends them to the validators.
     HoldPayments(bool),
     /// Sets the earliest time of the next block. It is remembered over restarts.
     SetTime(Time),
@@ -151,9 +151,10 @@ impl Replica {
                     out.emit(Event::Publish(GossipItem::Block(block)));
                 }
             }
+            Command::HoldPayments(_) if !self.chain().about().is_final() => {}
             Command::HoldPayments(is_holding) => {
                 for tx in self.pool.hold(is_holding) {
-                    self.tell(now, ChainEvent::Pooled(&tx), out);
+                    self.spread(now, tx, None, out);
                 }
             }
             Command::SetTime(time) => {

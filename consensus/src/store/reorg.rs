@@ -184,6 +184,7 @@ impl ChainStore {
             out.persist(Record::undo_key(id), Record::Undo(connected.undo.clone()));
             self.headers.tree.set_status(&id, BlockStatus::Valid);
             self.headers.persist(index, out);
+            self.headers.follow(index);
         }
         self.cache.set_connected(&block, connected);
         self.reorg.connect.pop_front();

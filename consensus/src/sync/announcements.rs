@@ -24,7 +24,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use synod_ledger::{NodeIndex, U256};
+use synod_ledger::{BlockNode, NodeIndex, U256};
 use synod_machine::{Bytes, Out, PeerId, Time};
 
 use super::{Neighbour, Neighbours};
@@ -38,10 +38,16 @@ const DELAY_MIN: Duration = Duration::from_secs(2);
 /// New tips postpone the announcement by at most this many block times. Otherwise a neighbour that
 /// gossip does not reach would never hear of them.
 const POSTPONED_BLOCKS_MAX: u32 = 4;
+/// After that, the announcement waits at most this long for [`DELAY_MIN`] without a new tip. Where
+/// blocks come faster, a light peer would otherwise hear of none.
+const QUIET_WAIT_MAX: Duration = Duration::from_secs(6);
 /// An unchanged tip is announced again after this time or after [`REPEAT_BLOCKS`] block times,
 /// whichever is longer.
 const REPEAT_DELAY_MIN: Duration = Duration::from_secs(30);
 const REPEAT_BLOCKS: u32 = 2;
+/// The same where blocks are final at once. They come only with payments, so no later block may
+/// show a neighbour what it has missed.
+const REPEAT_DELAY_FINAL: Duration = Duration::from_secs(5);
 
 /// The last announcement and the next one.
 #[derive(Debug)]
@@ -85,9 +91,13 @@ impl Announcer<'_> {
             .any(|neighbour| neighbour.known_work(self.store.tree()) < tip_work)
         {
             let delay = if is_downloaded { DELAY_MIN } else { self.delay() };
-            let postponed_max = self.store.headers.chain.block_time() * POSTPONED_BLOCKS_MAX;
+            let postponed_max = self.block_time() * POSTPONED_BLOCKS_MAX;
             let latest = *self.state.postponed_since.get_or_insert(self.now) + postponed_max;
-            let at = (self.now + delay).min(latest.max(self.now + DELAY_MIN));
+            let mut at = (self.now + delay).min(latest.max(self.now + DELAY_MIN));
+            // Decided blocks have notices of their own.
+            if !self.store.headers.chain.rule().voters_decide() {
+                at = at.min(latest + QUIET_WAIT_MAX);
+            }
             self.state.due = Some(at);
             self.out.set(Timer::Announce, at);
         }
@@ -180,7 +190,7 @@ impl Announcer<'_> {
     /// The delay before a new tip is announced: once to twice the longer of [`DELAY_MIN`] and the
     /// block time.
     fn delay(&self) -> Duration {
-        let delay_min = DELAY_MIN.max(self.store.headers.chain.block_time());
+        let delay_min = DELAY_MIN.max(self.block_time());
         let mut bytes = [0; 8];
         bytes.copy_from_slice(&self.store.tip().id().0.0[24..]);
         // The factor is 2^64 divided by the golden ratio. It spreads the delays of peers with
@@ -192,12 +202,25 @@ impl Announcer<'_> {
     }
 
     fn repeat_delay(&self) -> Duration {
-        REPEAT_DELAY_MIN.max(self.store.headers.chain.block_time() * REPEAT_BLOCKS)
+        if self.store.headers.chain.about().is_final() {
+            return REPEAT_DELAY_FINAL;
+        }
+        REPEAT_DELAY_MIN.max(self.block_time() * REPEAT_BLOCKS)
+    }
+
+    /// The time from one block to the next, or zero if blocks come with payments.
+    fn block_time(&self) -> Duration {
+        let chain = &self.store.headers.chain;
+        if chain.about().is_final() { Duration::ZERO } else { chain.block_time() }
     }
 }
 
 /// The claim of this replica's own tip.
 pub(crate) fn claim(store: &ChainStore) -> ChainTip {
-    let tip = store.tip();
+    claim_of(store.tip())
+}
+
+/// The claim of a block that this replica has connected.
+pub(crate) fn claim_of(tip: &BlockNode) -> ChainTip {
     ChainTip { tip: tip.id(), height: tip.height(), work: Bytes(tip.weight().to_be_bytes()) }
 }

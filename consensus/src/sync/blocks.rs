@@ -72,6 +72,11 @@ impl Downloader {
         self.requests.queue.is_empty() && self.requests.in_flight.is_empty()
     }
 
+    /// Whether a request for this block to this peer is pending.
+    pub(crate) fn has_requested(&self, id: &BlockId, peer: PeerId) -> bool {
+        self.requests.in_flight.get(id).is_some_and(|(asked, _)| *asked == peer)
+    }
+
     /// Called when a block of `len` bytes arrives, from any peer.
     pub(crate) fn on_block(&mut self, id: &BlockId, len: usize) {
         // The estimate rises at once and falls slowly.

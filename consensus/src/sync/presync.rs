@@ -12,8 +12,8 @@ use alloc::collections::VecDeque;
 use synod_ledger::{BlockId, BlockNode, SharedHeader, U256};
 use synod_machine::Reject;
 
-use crate::Rule;
 use crate::engine::HeaderProof;
+use crate::{Chain, Rule};
 
 /// A branch may have less work than our chain by this many blocks at the difficulty of the tip. The
 /// value is that of Bitcoin Core (`GetAntiDoSWorkThreshold`).
@@ -26,9 +26,12 @@ const ANSWERS_MAX: usize = 1 << 14;
 ///
 /// With proof of stake, a wallet can make any number of headers for each second that it won. So
 /// only a branch that beats ours is stored.
-pub(super) fn weight_min(rule: &Rule, best: &BlockNode) -> U256 {
+/// Where blocks become final, even a light branch may prove a safety violation.
+pub(super) fn weight_min(chain: &Chain, best: &BlockNode) -> U256 {
+    let rule = chain.rule();
     match rule.proof() {
         HeaderProof::Finality => return U256::ZERO,
+        HeaderProof::Nothing if chain.has_finality() => return U256::ZERO,
         HeaderProof::Nothing => return best.weight().saturating_add(U256::from(1)),
         HeaderProof::Work => {}
     }

@@ -12,6 +12,7 @@ use synod_ledger::{Block, PublicKey, Tx};
 use synod_machine::{Bytes, Effect, Input, Key, Out, PeerId, Time};
 
 use super::{Branch, hash};
+use crate::engine::EngineEvent;
 use crate::headers::Headers;
 use crate::sync::Syncing;
 use crate::{
@@ -91,7 +92,7 @@ pub(crate) struct TestPeer<P: Tested> {
     pub(crate) effects_left: usize,
     out: Out<P>,
     names: Names,
-    /// The effects of the last step.
+    /// The effects of the last step, without its costs for the simulator.
     effects: Vec<String>,
 }
 
@@ -307,7 +308,12 @@ impl<P: Tested> TestPeer<P> {
     fn apply_effects(&mut self) {
         let effects: Vec<Effect<P>> = self.out.drain().take(self.effects_left).collect();
         self.effects_left -= effects.len();
-        self.effects = effects.iter().map(|effect| self.text(effect)).collect();
+        let is_cost = |effect: &&Effect<P>| {
+            use EngineEvent::{SignatureBatch, Signatures};
+            let Effect::Emit(event) = effect else { return false };
+            matches!(event.clone().into(), Event::Other(SignatureBatch(_) | Signatures { .. }))
+        };
+        self.effects = effects.iter().filter(|it| !is_cost(it)).map(|it| self.text(it)).collect();
         for effect in effects {
             match effect {
                 Effect::Persist { key, record } => {

@@ -1,4 +1,5 @@
-//! Leader election (section 5.2), with the restriction of section 5.4.1.
+//! Leader election (section 5.2), with the restriction of section 5.4.1, and the checks of Ongaro's
+//! thesis that keep a server with broken links from holding up the others.
 
 use core::time::Duration;
 
@@ -8,7 +9,7 @@ use crate::log::Position;
 use crate::members::ServerSet;
 use crate::oracle::Fact;
 use crate::replication::Progress;
-use crate::{Ballot, Message, Raft, Role, Timer};
+use crate::{Ballot, Message, PRE_VOTE_TERM, Raft, Role, Timer};
 
 impl Raft {
     pub(crate) fn reset_election_timer(&mut self, cx: &mut Context<'_>) {
@@ -31,12 +32,46 @@ impl Raft {
             || self.log.entry(&self.log.base).members.contains(server)
     }
 
-    pub(crate) fn start_election(&mut self, me: ValidatorId, cx: &mut Context<'_>) {
-        self.leader = None;
+    pub(crate) fn on_election_timeout(&mut self, me: ValidatorId, cx: &mut Context<'_>) {
         self.reset_election_timer(cx);
-        if !self.is_member(me) {
+        if let Role::Leader(progress) = &mut self.role {
+            // Its heartbeats would keep the followers from electing a leader that can hear them.
+            if !self.log.members().is_quorum(progress.take_heard().with(me)) {
+                self.step_down(cx);
+            }
             return;
         }
+        self.leader = None;
+        if self.is_member(me) {
+            self.role = Role::PreCandidate { votes: ServerSet::default() };
+            let last = self.log.position(self.log.last());
+            cx.broadcast(Message::RequestVote { term: PRE_VOTE_TERM, last });
+            self.on_pre_vote(me, me, cx);
+        }
+    }
+
+    /// A pre-vote binds nobody, so it is not saved.
+    pub(crate) fn on_request_pre_vote(
+        &self,
+        from: ValidatorId,
+        last: Position,
+        cx: &mut Context<'_>,
+    ) {
+        if last >= self.log.position(self.log.last()) {
+            cx.send(from, Message::Vote { term: PRE_VOTE_TERM, is_granted: true });
+        }
+    }
+
+    pub(crate) fn on_pre_vote(&mut self, me: ValidatorId, from: ValidatorId, cx: &mut Context<'_>) {
+        let Role::PreCandidate { votes } = &mut self.role else { return };
+        *votes = votes.with(from);
+        if self.log.members().is_quorum(*votes) {
+            self.start_election(me, cx);
+        }
+    }
+
+    fn start_election(&mut self, me: ValidatorId, cx: &mut Context<'_>) {
+        self.reset_election_timer(cx);
         let term = self.ballot.term.saturating_add(1);
         self.set_ballot(Ballot { term, voted_for: Some(me) }, cx);
         self.role = Role::Candidate { votes: ServerSet::default() };
@@ -71,7 +106,7 @@ impl Raft {
         }
         self.role = Role::Leader(Progress::new(self.config.validators.len()));
         self.leader = Some((me, cx.now));
-        cx.cancel_timer(Timer::Election);
+        self.reset_election_timer(cx);
         let entries = self.log.entries.iter().map(Block::id).collect();
         cx.report(Fact::Elected { term: self.ballot.term, base: self.log.base.height, entries });
         self.send_heartbeats(me, cx);

@@ -5,6 +5,10 @@
 //! An entry of the log is a block, and its index is the block's height. The state machine is the
 //! replica's chain. The leader has one block with payments under way at a time, because the next
 //! one needs the coins after it.
+//!
+//! Two additions are from Ongaro's thesis ("Consensus: Bridging Theory and Practice", 2014): a
+//! leader that hears no majority steps down (section 6.2), and a candidate first asks whether it
+//! could win (section 9.6).
 
 #![no_std]
 
@@ -16,6 +20,7 @@ mod election;
 mod log;
 mod members;
 mod oracle;
+mod pace;
 mod replication;
 #[cfg(test)]
 mod tests;
@@ -28,9 +33,9 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::{
-    About, Block, BlockTree, ChainEvent, Config, Context, Engine, EventOf, Faults, HeaderError,
-    HeaderProof, Height, Key, Oracle, Parameters, Params, Rng, SharedHeader, SwarmSetting, Time,
-    ValidatorId, seal_of,
+    self, About, Block, BlockTree, ChainEvent, Config, Context, Engine, EngineState, EventOf,
+    Faults, HeaderError, HeaderProof, Height, Key, Oracle, Parameters, Params, Rng, SharedHeader,
+    SwarmSetting, Time, ValidatorId, seal_of,
 };
 
 use self::log::{Entry, Log, Position};
@@ -76,6 +81,7 @@ impl Parameters for RaftParams {
 #[derive(Debug)]
 pub struct Raft {
     config: Config<RaftParams>,
+    me: Option<ValidatorId>,
     rng: Rng,
     ballot: Ballot,
     log: Log,
@@ -97,9 +103,15 @@ pub struct Ballot {
 
 #[derive(Debug)]
 enum Role {
-    Candidate { votes: ServerSet },
+    Candidate {
+        votes: ServerSet,
+    },
     Follower,
     Leader(Progress),
+    /// It has asked the others whether they would vote for it.
+    PreCandidate {
+        votes: ServerSet,
+    },
 }
 
 /// The calls of figures 2 and 13, and their results.
@@ -118,7 +130,8 @@ pub enum Message {
     /// The leader has discarded entries that the receiver lacks. The snapshot is the chain, which
     /// replicas fetch from each other.
     InstallSnapshot { term: u64 },
-    /// A candidate asks for a vote, and names the last entry of its log.
+    /// A candidate asks for a vote, and names the last entry of its log. With the term 0, which has
+    /// no election, it only asks whether it would get one.
     RequestVote { term: u64, last: Position },
     /// Its result.
     Vote { term: u64, is_granted: bool },
@@ -127,7 +140,7 @@ pub enum Message {
 /// A server's timers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
-    /// No leader was heard.
+    /// No leader was heard. A leader checks that it has heard a majority.
     Election,
     /// The leader has sent nothing for a while.
     Heartbeat,
@@ -144,6 +157,8 @@ pub enum Record {
 
 /// A follower may miss four heartbeats in a row.
 const HEARTBEATS_PER_TIMEOUT: u32 = 5;
+/// The term of a pre-vote. It is below all others, so it makes no server change its own.
+const PRE_VOTE_TERM: u64 = 0;
 
 impl Engine for Raft {
     const ABOUT: About = About {
@@ -157,6 +172,7 @@ impl Engine for Raft {
         // To the leader, to the followers, back, and the news of the commit.
         message_delays: Some(4),
     };
+    const VOTERS_DECIDE: bool = true;
 
     type Rule = Config<RaftParams>;
     type Message = Message;
@@ -202,6 +218,7 @@ impl Engine for Raft {
             role: Role::Follower,
             leader: None,
             unfit: None,
+            me: params.signer.as_ref().and_then(|signer| params.chain.validator(&signer.public())),
         }
     }
 
@@ -220,7 +237,7 @@ impl Engine for Raft {
                 self.lead(me, cx);
                 self.apply(cx);
             }
-            ChainEvent::Timer(Timer::Election) => self.start_election(me, cx),
+            ChainEvent::Timer(Timer::Election) => self.on_election_timeout(me, cx),
             ChainEvent::Timer(Timer::Heartbeat) => self.send_heartbeats(me, cx),
             ChainEvent::Tip => self.on_tip(cx),
             _ => {}
@@ -237,8 +254,23 @@ impl Engine for Raft {
         Some(2.0 * (config.validators.len() as f64 - 1.0))
     }
 
+    /// A server that is no member gets no entries, and follows the chain.
+    fn state(&self, tip: &SharedHeader) -> EngineState {
+        let term = self.ballot.term.max(self.log.entry(tip).term);
+        let state = EngineState::in_round("term", term, self.leader.map(|(leader, _)| leader));
+        match self.role {
+            _ if !self.me.is_some_and(|me| self.is_member(me)) => {
+                state.with_role(engine::Role::Follower)
+            }
+            Role::Candidate { .. } | Role::PreCandidate { .. } => {
+                state.with_role(engine::Role::Candidate)
+            }
+            Role::Follower | Role::Leader(_) => state,
+        }
+    }
+
     fn status(&self) -> Option<String> {
-        matches!(self.role, Role::Candidate { .. })
+        matches!(self.role, Role::Candidate { .. } | Role::PreCandidate { .. })
             .then(|| format!("term {}: no leader has been elected", self.ballot.term))
     }
 
@@ -269,7 +301,13 @@ impl Raft {
                 self.on_append_reply(from, reply, cx);
             }
             Message::InstallSnapshot { .. } if is_current => cx.request_headers(),
+            Message::RequestVote { term: PRE_VOTE_TERM, last } => {
+                self.on_request_pre_vote(from, last, cx);
+            }
             Message::RequestVote { term, last } => self.on_request_vote(from, term, last, cx),
+            Message::Vote { term: PRE_VOTE_TERM, is_granted: true } => {
+                self.on_pre_vote(me, from, cx);
+            }
             Message::Vote { is_granted: true, .. } if is_current => self.on_vote(me, from, cx),
             Message::Appended(_)
             | Message::HeartbeatReply(_)

@@ -9,6 +9,7 @@ use synod_consensus::engine::{Block, Context, Height, ValidatorId};
 use crate::log::{Entry, Position};
 use crate::members::ServerSet;
 use crate::oracle::Fact;
+use crate::pace::Pace;
 use crate::{HEARTBEATS_PER_TIMEOUT, Message, Raft, Role, Timer};
 
 /// The arguments of `AppendEntries`. Blocks are large, so each has a call of its own.
@@ -36,18 +37,37 @@ pub(crate) struct Progress {
     matched: Vec<Height>,
     /// The commit index of the last call that went to all.
     announced: Height,
+    /// The servers that have answered since the last check.
+    heard: ServerSet,
+    pace: Pace,
 }
 
 impl Progress {
     pub(crate) fn new(servers: usize) -> Self {
-        Self { matched: vec![Height::GENESIS; servers], announced: Height::GENESIS }
+        Self {
+            matched: vec![Height::GENESIS; servers],
+            announced: Height::GENESIS,
+            heard: ServerSet::default(),
+            pace: Pace::default(),
+        }
+    }
+
+    /// The servers that have answered since the last call.
+    pub(crate) fn take_heard(&mut self) -> ServerSet {
+        core::mem::take(&mut self.heard)
     }
 }
 
 impl Raft {
     /// Appends the next entry if it is time to.
     pub(crate) fn lead(&mut self, me: ValidatorId, cx: &mut Context<'_>) {
-        let Role::Leader(Progress { announced, .. }) = self.role else { return };
+        let timeout = self.election_timeout();
+        let Role::Leader(Progress { announced, pace, .. }) = &mut self.role else { return };
+        if self.log.entries.is_empty() {
+            pace.on_applied(cx.now, timeout);
+        }
+        let announced = *announced;
+        let bytes_max = pace.bytes_max();
         let last = self.log.entry(self.log.last());
         let term = self.ballot.term;
         if !self.log.entries.is_empty() {
@@ -63,8 +83,8 @@ impl Raft {
         }
         let members = last.members.next(&self.config.params.changes, self.log.base.height);
         let is_change = members != last.members;
-        let block =
-            (is_change || !cx.mempool().is_empty()).then(|| cx.propose(&Entry { term, members }));
+        let block = (is_change || !cx.mempool().is_empty())
+            .then(|| cx.propose_within(bytes_max, &Entry { term, members }));
         match block.filter(|block| is_change || !block.payments().is_empty()) {
             Some(block) => self.append(me, block, cx),
             None if announced < self.commit => self.send_heartbeats(me, cx),
@@ -77,6 +97,9 @@ impl Raft {
 
     fn append(&mut self, me: ValidatorId, block: Block, cx: &mut Context<'_>) {
         let call = self.call(self.log.position(self.log.last()), Some(block.clone()));
+        if let Role::Leader(progress) = &mut self.role {
+            progress.pace.on_appended(cx.now, block.len());
+        }
         self.log.put(block, cx);
         self.call_all(me, &Message::AppendEntries(call), cx);
         self.on_append_reply(
@@ -101,8 +124,12 @@ impl Raft {
     fn call_all(&mut self, me: ValidatorId, message: &Message, cx: &mut Context<'_>) {
         let Role::Leader(progress) = &mut self.role else { return };
         progress.announced = self.commit;
-        for to in self.config.validator_ids().filter(|to| *to != me && self.is_member(*to)) {
-            cx.send(to, message.clone());
+        if self.config.validator_ids().all(|server| self.is_member(server)) {
+            cx.broadcast(message.clone());
+        } else {
+            for to in self.config.validator_ids().filter(|to| *to != me && self.is_member(*to)) {
+                cx.send(to, message.clone());
+            }
         }
         cx.set_timer(Timer::Heartbeat, cx.now + self.election_timeout() / HEARTBEATS_PER_TIMEOUT);
     }
@@ -152,7 +179,8 @@ impl Raft {
         reply: AppendReply,
         cx: &mut Context<'_>,
     ) {
-        let Role::Leader(Progress { matched, .. }) = &mut self.role else { return };
+        let Role::Leader(Progress { matched, heard, .. }) = &mut self.role else { return };
+        *heard = heard.with(from);
         let index = match reply.matched {
             Ok(index) => index,
             Err(base) => return self.send_entries_after(base, from, cx),

@@ -1,8 +1,8 @@
 //! Checkpoints, and the links that justify and finalize them (Buterin and Griffith, "Casper the
 //! Friendly Finality Gadget", 2017, section 2). A header has the votes, so that every peer can
-//! follow the rule.
+//! follow the rule. If they do not fit into one, several headers share them.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 
@@ -12,6 +12,9 @@ use synod_consensus::engine::{
 };
 
 use crate::{Rule, slot_at, stake_of, total_stake};
+
+/// The votes that fit into a seal.
+const VOTES_MAX: usize = 90;
 
 /// An epoch, and the last block up to its first slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,9 +42,12 @@ impl Link {
 pub(crate) struct Seal {
     pub(crate) justified: Checkpoint,
     pub(crate) finalized: Checkpoint,
-    /// The supermajority link that this block adds, with its votes in the order of the validators.
-    link: Option<(Link, Vec<(ValidatorId, Signature)>)>,
+    /// Votes for a link, in the order of the validators. With those of earlier blocks they are a
+    /// supermajority, or else they fill the seal.
+    link: Option<(Link, Votes)>,
 }
+
+type Votes = Vec<(ValidatorId, Signature)>;
 
 impl Seal {
     /// The seal of a header in the tree. The genesis is justified and final.
@@ -51,9 +57,12 @@ impl Seal {
     }
 
     pub(crate) fn epochs_justified(&self) -> u64 {
-        self.link
-            .as_ref()
-            .map_or(0, |(link, _)| link.target.epoch.saturating_sub(link.source.epoch))
+        let link = self.link.as_ref().filter(|(link, _)| link.target == self.justified);
+        link.map_or(0, |(link, _)| link.target.epoch.saturating_sub(link.source.epoch))
+    }
+
+    pub(crate) fn vote_count(&self) -> usize {
+        self.link.as_ref().map_or(0, |(_, votes)| votes.len())
     }
 
     /// Whether a child of `parent` in this slot may have this seal.
@@ -64,29 +73,35 @@ impl Seal {
         parent: &SharedHeader,
         slot: u64,
     ) -> bool {
-        let is_proved = |(link, votes): &(Link, Vec<(ValidatorId, Signature)>)| {
-            let message = link.digest(parent);
-            let is_signed = |(by, signature): &(ValidatorId, Signature)| {
-                config
-                    .validators
-                    .get(usize::from(by.0))
-                    .is_some_and(|key| key.verify(message.as_slice(), signature))
-            };
-            open_links(config, tree, parent, slot).any(|open| open == *link)
-                && votes.is_sorted_by(|one, next| one.0 < next.0)
-                && is_supermajority(config, votes)
-                && votes.iter().all(is_signed)
+        let before = Self::of(parent, tree);
+        let Some((link, votes)) = &self.link else { return *self == Self { link: None, ..before } };
+        if !open_links(config, tree, parent, slot).any(|open| open == *link) {
+            return false;
+        }
+        let message = link.digest(parent);
+        let is_signed = |(by, signature): &(ValidatorId, Signature)| {
+            let key = config.validators.get(usize::from(by.0));
+            key.is_some_and(|key| key.verify(message.as_slice(), signature))
         };
-        *self == Self::of(parent, tree).child(self.link.clone())
-            && self.link.as_ref().is_none_or(is_proved)
+        let mut voters = earlier_voters(config, tree, parent, *link);
+        voters.extend(votes.iter().map(|(by, _)| *by));
+        let is_complete = is_supermajority(config, &voters);
+        *self == before.child(*link, votes.clone(), is_complete)
+            && (is_complete || votes.len() == VOTES_MAX)
+            && votes.is_sorted_by(|one, next| one.0 < next.0)
+            && votes.iter().all(is_signed)
     }
 
-    /// A link justifies its target. If that is in the very next epoch, it also finalizes its
-    /// source.
-    fn child(self, link: Option<(Link, Vec<(ValidatorId, Signature)>)>) -> Self {
-        let Some((Link { source, target }, _)) = link else { return Self { link, ..self } };
+    /// A complete link justifies its target. If that is in the very next epoch, it also finalizes
+    /// its source.
+    fn child(self, link: Link, votes: Votes, is_complete: bool) -> Self {
+        let Link { source, target } = link;
         let is_direct = target.epoch.checked_sub(source.epoch) == Some(1);
-        Self { justified: target, finalized: if is_direct { source } else { self.finalized }, link }
+        Self {
+            justified: if is_complete { target } else { self.justified },
+            finalized: if is_complete && is_direct { source } else { self.finalized },
+            link: Some((link, votes)),
+        }
     }
 }
 
@@ -98,20 +113,41 @@ pub(crate) fn seal_after(
     slot: u64,
     votes: &BTreeMap<ValidatorId, (Link, Signature)>,
 ) -> Seal {
+    let before = Seal::of(parent, tree);
     let with_votes = |link: Link| {
-        let mut votes: Vec<_> = votes
-            .iter()
-            .filter(|(_, vote)| vote.0 == link)
-            .map(|(by, vote)| (*by, vote.1))
-            .collect();
-        // The largest stakes first, because a header has room for two thirds of the validators
-        // only.
-        votes.sort_by_key(|(by, _)| Reverse(stake_of(config, *by)));
-        votes.truncate((1..=votes.len()).find(|count| is_supermajority(config, &votes[..*count]))?);
-        votes.sort_by_key(|(by, _)| *by);
-        Some((link, votes))
+        let mut voters = earlier_voters(config, tree, parent, link);
+        let new = votes.iter().filter(|(by, vote)| vote.0 == link && !voters.contains(by));
+        let mut new: Votes = new.map(|(by, vote)| (*by, vote.1)).collect();
+        // The largest stakes first, because they need the least room.
+        new.sort_by_key(|(by, _)| Reverse(stake_of(config, *by)));
+        let needed = 1 + new.iter().position(|(by, _)| {
+            voters.insert(*by);
+            is_supermajority(config, &voters)
+        })?;
+        new.truncate(needed.min(VOTES_MAX));
+        new.sort_by_key(|(by, _)| *by);
+        Some(before.clone().child(link, new, needed <= VOTES_MAX))
     };
-    Seal::of(parent, tree).child(open_links(config, tree, parent, slot).find_map(with_votes))
+    let seal = open_links(config, tree, parent, slot).find_map(with_votes);
+    seal.unwrap_or(Seal { link: None, ..before })
+}
+
+/// The validators whose votes for a link are in the chain that ends with `tip`.
+fn earlier_voters(
+    config: &Rule,
+    tree: &BlockTree,
+    tip: &SharedHeader,
+    link: Link,
+) -> BTreeSet<ValidatorId> {
+    let first_slot = link.target.epoch * config.params.epoch_slots;
+    let headers = tree.ancestry(&tip.id());
+    let since_target = headers.take_while(|header| slot_at(config, header.time) > first_slot);
+    let links = since_target.filter_map(|header| Seal::of(header, tree).link);
+    links
+        .filter(|(other, _)| *other == link)
+        .flat_map(|(_, votes)| votes)
+        .map(|(by, _)| by)
+        .collect()
 }
 
 /// The checkpoint of an epoch on the chain that ends with `tip`.
@@ -140,6 +176,6 @@ fn open_links(
     epochs.map(move |epoch| Link { source, target: checkpoint(config, tree, parent, epoch) })
 }
 
-fn is_supermajority(config: &Rule, votes: &[(ValidatorId, Signature)]) -> bool {
-    3 * votes.iter().map(|(by, _)| stake_of(config, *by)).sum::<u64>() > 2 * total_stake(config)
+fn is_supermajority(config: &Rule, voters: &BTreeSet<ValidatorId>) -> bool {
+    3 * voters.iter().map(|by| stake_of(config, *by)).sum::<u64>() > 2 * total_stake(config)
 }

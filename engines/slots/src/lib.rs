@@ -25,16 +25,16 @@ use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::{
-    About, BlockTree, ChainEvent, Config, Context, Engine, EventOf, Faults, Header, HeaderError,
-    Key, Oracle, Parameters, Params, Rng, SharedHeader, Signature, SwarmSetting, Time, U256,
-    ValidatorId, digest, seal_of,
+    About, BlockId, BlockTree, ChainEvent, Config, Context, Engine, EngineState, EventOf, Faults,
+    Header, HeaderError, Key, Oracle, Parameters, Params, Rng, SharedHeader, Signature,
+    SwarmSetting, Time, U256, ValidatorId, digest, seal_of,
 };
 
 use self::checkpoints::{Link, Seal, checkpoint, seal_after};
-use self::oracle::Fact;
 
 /// The parameters of a chain of slots.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -89,7 +89,12 @@ pub struct Slots {
     votes: BTreeMap<ValidatorId, (Link, Signature)>,
     /// The last final block.
     finalized: SharedHeader,
+    /// The current slot and its leader. `None` until the engine has started.
+    slot: Option<(u64, ValidatorId)>,
 }
+
+/// Without faults, the last final block is at most this many epochs old.
+const EPOCHS_TO_FINALITY_MAX: u64 = 3;
 
 /// What a validator has signed last. It must not contradict that, also after a restart.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
@@ -134,7 +139,8 @@ impl Engine for Slots {
         if slot <= slot_at(config, parent.time) {
             return Err(HeaderError::Past { expected: parent.time, got: header.time });
         }
-        // A block that comes early would take the slots before it from their owners.
+        // A block that comes early would take the slots before it from their owners. The replica
+        // has checked a closer limit, unless an earlier release has made the genesis.
         if header.time > now + config.block_time {
             return Err(HeaderError::Future {
                 expected: now + config.block_time,
@@ -155,15 +161,23 @@ impl Engine for Slots {
             + U256::from(1)
     }
 
+    fn finalized(_: &Rule, tree: &BlockTree, header: &SharedHeader) -> Option<BlockId> {
+        Some(Seal::of(header, tree).finalized.id)
+    }
+
+    /// The leader's, and the votes.
+    fn signatures_in(_: &Rule, header: &SharedHeader) -> usize {
+        1 + seal_of(header).map_or(0, |seal: Seal| seal.vote_count())
+    }
+
     fn restore(config: &Rule, _: &Params, tree: &BlockTree, disk: Vec<(Key, LastSigned)>) -> Self {
         let signed = disk.first().map(|(_, signed)| *signed).unwrap_or_default();
         let finalized = tree.genesis().shared_header().clone();
-        Self { config: config.clone(), signed, votes: BTreeMap::new(), finalized }
+        Self { config: config.clone(), signed, votes: BTreeMap::new(), finalized, slot: None }
     }
 
     fn on_event(&mut self, event: EventOf<'_, Self>, cx: &mut Context<'_>) {
         let slot = slot_at(&self.config, cx.now);
-        let next_slot = Time((slot + 1) * self.config.block_time.as_nanos() as u64);
         match (event, cx.me()) {
             (ChainEvent::Message(peer, Message::CheckpointVote(link, signature)), _) => {
                 let Some(from) = cx.validator_at(peer) else { return };
@@ -177,12 +191,14 @@ impl Engine for Slots {
             }
             (ChainEvent::Start, _) => {
                 self.finalize(cx);
-                cx.set_timer((), next_slot);
+                self.enter(slot, cx);
             }
-            (ChainEvent::Timer(()), Some(me)) => {
-                self.vote(me, slot, cx);
-                self.propose(me, slot, cx);
-                cx.set_timer((), next_slot);
+            (ChainEvent::Timer(()), me) => {
+                if let Some(me) = me {
+                    self.vote(me, slot, cx);
+                    self.propose(me, slot, cx);
+                }
+                self.enter(slot, cx);
             }
             (ChainEvent::Tip, _) => self.finalize(cx),
             _ => {}
@@ -194,8 +210,29 @@ impl Engine for Slots {
         Some(validators * (validators - 1.0) / config.params.epoch_slots as f64)
     }
 
+    /// A payment that misses its slot goes to the leader of the next one anyway.
+    fn leader_timeout(config: &Rule) -> Option<Duration> {
+        Some(config.block_time * 2)
+    }
+
+    /// Half an epoch until the next checkpoint, one until the checkpoint after it, a slot until the
+    /// votes, and one until a block has them.
+    fn time_to_finality(config: &Rule) -> Option<Duration> {
+        Some(config.block_time * (3 * config.params.epoch_slots as u32 + 4) / 2)
+    }
+
+    fn state(&self, _: &SharedHeader) -> EngineState {
+        let in_slot = |(slot, leader)| EngineState::in_round("slot", slot, Some(leader));
+        self.slot.map(in_slot).unwrap_or_default()
+    }
+
     fn status(&self) -> Option<String> {
-        Some(format!("the blocks up to height {} are final", self.finalized.height))
+        let slots = self.slot?.0.saturating_sub(slot_at(&self.config, self.finalized.time));
+        let epochs = slots / self.config.params.epoch_slots;
+        (epochs > EPOCHS_TO_FINALITY_MAX).then(|| {
+            let height = self.finalized.height;
+            format!("no block after height {height} is final: that takes two thirds of the stake")
+        })
     }
 
     fn oracle() -> Option<Box<dyn Oracle>> {
@@ -204,6 +241,14 @@ impl Engine for Slots {
 }
 
 impl Slots {
+    /// Notes the current slot, and waits for the next one.
+    fn enter(&mut self, slot: u64, cx: &mut Context<'_>) {
+        let tip = cx.tip().header();
+        self.slot = Some((slot, leader(&self.config, tip, slot)));
+        cx.set_leader(Some(leader(&self.config, tip, slot + 1)));
+        cx.set_timer((), Time((slot + 1) * self.config.block_time.as_nanos() as u64));
+    }
+
     /// Votes once in an epoch, after its checkpoint has had a slot to arrive.
     fn vote(&mut self, me: ValidatorId, slot: u64, cx: &mut Context<'_>) {
         let epoch = slot / self.config.params.epoch_slots;
@@ -224,7 +269,7 @@ impl Slots {
         self.votes.insert(me, (link, signature));
         cx.save(0, &self.signed);
         cx.broadcast(Message::CheckpointVote(link, signature));
-        cx.report(Fact::Voted(link));
+        cx.report(link);
     }
 
     fn propose(&mut self, me: ValidatorId, slot: u64, cx: &mut Context<'_>) {
@@ -241,21 +286,11 @@ impl Slots {
         cx.add_block(block);
     }
 
-    /// Notes the blocks that the new tip makes final.
+    /// Notes the last block that the new tip makes final.
     fn finalize(&mut self, cx: &mut Context<'_>) {
-        let tree = cx.tree();
-        let tip = cx.tip().shared_header();
-        if !tree.is_on_chain(&self.finalized.id(), &tip.id()) {
-            return cx.report(Fact::Reverted(self.finalized.height));
-        }
-        let newly_final = tree.ancestry(&Seal::of(tip, tree).finalized.id);
-        let newly_final: Vec<_> =
-            newly_final.take_while(|header| header.height > self.finalized.height).collect();
-        newly_final
-            .iter()
-            .for_each(|header| cx.report(Fact::Finalized(header.height, header.id())));
-        if let Some(&last) = newly_final.first() {
-            self.finalized = last.clone();
+        let last = cx.tree().get(&Seal::of(cx.tip().header(), cx.tree()).finalized.id);
+        if let Some(last) = last.filter(|last| last.height() > self.finalized.height) {
+            self.finalized = last.shared_header().clone();
             cx.count("final checkpoints");
         }
     }

@@ -53,3 +53,15 @@ fn a_validator_with_a_fast_clock_takes_no_slots_from_others() {
     ));
     assert!(outcome.chain.height > 55, "{}", outcome.chain.height);
 }
+
+/// The others have little stake each, so that two thirds are more votes than a header holds.
+#[test]
+fn votes_that_fit_into_no_single_header_still_make_blocks_final() {
+    register::<Slots>();
+    let stakes: Vec<u64> = [42].into_iter().chain([1; 94]).collect();
+    let outcome = run(&format!(
+        "peers = 95\nchain = {{ block-time = '4 s', engine = {{ kind = 'slots', epoch-slots = 4, \
+         stakes = {stakes:?} }} }}\nabsent = [0]"
+    ));
+    assert!(outcome.engine_events.contains_key("final checkpoints"), "{outcome:?}");
+}

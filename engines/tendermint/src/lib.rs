@@ -2,7 +2,7 @@
 //! `rounds.rs` has its Algorithm 1.
 //!
 //! The paper assumes that gossip brings every message to everybody in the end. Here validators send
-//! their messages directly. One that waits passes on all votes of its last two rounds, and a
+//! their messages directly. One that waits passes on the votes of its last two rounds, and a
 //! proposal carries the prevotes that it refers to. A height begins only when a payment waits.
 
 #![no_std]
@@ -26,9 +26,9 @@ use core::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::{
-    About, Adversary, Block, BlockId, BlockTree, ChainEvent, Config, Context, Engine, EventOf,
-    Faults, HeaderError, HeaderProof, Height, Key, Oracle, Parameters, Params, Rng, SharedHeader,
-    SwarmSetting, Time, ValidatorId, quorum,
+    About, Adversary, Block, BlockId, BlockTree, ChainEvent, Config, Context, Engine, EngineState,
+    EventOf, Faults, HeaderError, HeaderProof, Height, Key, Oracle, Parameters, Params, Rng,
+    SharedHeader, SwarmSetting, Time, ValidatorId, quorum,
 };
 
 use self::votes::{Polka, Vote, Votes};
@@ -85,8 +85,13 @@ pub struct Tendermint {
     /// Whether another validator has shown a greater height since the last [`Timer::Resend`].
     is_behind: bool,
     is_resend_set: bool,
-    /// Whether this height has taken longer than a timeout.
-    is_late: bool,
+    /// How often votes were sent again at this height.
+    resends: u32,
+    /// The validator that gets all known votes first at the next time.
+    next_informed: usize,
+    /// How many bytes of payments a proposal may have. Proposals that outlast a round's timeout on
+    /// slow lines would fail in one round after the other.
+    bytes_max: usize,
 }
 
 #[derive(Debug)]
@@ -164,6 +169,13 @@ pub enum Record {
 
 /// Messages of rounds that are further ahead only count for line 55. They come again.
 const ROUNDS_AHEAD_MAX: u64 = 2;
+/// How many votes of others a waiting validator passes on at a time, to all receivers together.
+/// With 128 validators, all votes to all would fill its line for seconds.
+const PASSED_ON_MAX: usize = 512;
+/// The maximum number of doublings of the time between [`Timer::Resend`]s.
+const RESEND_DOUBLINGS_MAX: u32 = 2;
+/// The least limit of a proposal.
+const PROPOSAL_BYTES_MIN: usize = 8 << 10;
 
 impl Engine for Tendermint {
     const ABOUT: About = About {
@@ -178,6 +190,7 @@ impl Engine for Tendermint {
         // The payment, the proposal, prevotes and precommits.
         message_delays: Some(4),
     };
+    const VOTERS_DECIDE: bool = true;
 
     type Rule = Config<TendermintParams>;
     type Message = Message;
@@ -222,7 +235,9 @@ impl Engine for Tendermint {
             done,
             is_behind: false,
             is_resend_set: false,
-            is_late: false,
+            resends: 0,
+            next_informed: 0,
+            bytes_max: usize::MAX,
         }
     }
 
@@ -239,8 +254,10 @@ impl Engine for Tendermint {
                 if (self.state.step > Step::Idle || self.is_behind)
                     && !core::mem::replace(&mut self.is_resend_set, true)
                 {
-                    cx.set_timer(Timer::Resend, cx.now + self.timeout());
+                    let wait = self.timeout() * (1 << self.resends.min(RESEND_DOUBLINGS_MAX));
+                    cx.set_timer(Timer::Resend, cx.now + wait);
                 }
+                cx.set_leader(Some(self.next_proposer()));
             }
             ChainEvent::Timer(Timer::Resend) => self.resend(me, cx),
             ChainEvent::Timer(timer) => self.on_timeout(me, timer, cx),
@@ -253,9 +270,19 @@ impl Engine for Tendermint {
         Some((validators - 1.0) * (2.0 * validators + 1.0))
     }
 
+    fn leader_timeout(config: &Self::Rule) -> Option<Duration> {
+        Some(Duration::from_millis(config.params.timeout_ms))
+    }
+
+    fn state(&self, tip: &SharedHeader) -> EngineState {
+        let height = tip.height.next();
+        let round = if self.state.height == height { self.state.round } else { 0 };
+        EngineState::in_round("round", round, Some(self.proposer(height, round)))
+    }
+
     fn status(&self) -> Option<String> {
-        let State { height, round, .. } = self.state;
-        self.is_late
+        let State { height, round, step, .. } = self.state;
+        (self.resends > 0 && step > Step::Idle)
             .then(|| format!("height {height} waits for the votes of two thirds, in round {round}"))
     }
 
@@ -274,12 +301,15 @@ impl Tendermint {
     fn on_tip(&mut self, cx: &mut Context<'_>) {
         let height = cx.tip().height().next();
         if self.state.height != height {
+            if self.state.round == 0 {
+                self.bytes_max = self.bytes_max.saturating_add(self.bytes_max / 4);
+            }
             self.state = State::idle(height);
         }
         self.valid.take_if(|(block, _)| block.height() != height);
         self.is_behind = false;
         self.is_resend_set = false;
-        self.is_late = false;
+        self.resends = 0;
         cx.cancel_timer(Timer::Resend);
         self.reset_round(cx);
     }
@@ -323,6 +353,7 @@ impl Tendermint {
         // Line 28.
         let is_proved = |polka: &Polka| polka.round < round && polka.proves(&proposal.block, cx);
         if is_wanted && proposal.polka.as_ref().is_none_or(is_proved) {
+            self.learn_from(&proposal, cx);
             self.proposals.insert((height, round), KnownProposal { proposal, is_valid: None });
         }
     }
@@ -339,18 +370,36 @@ impl Tendermint {
     fn resend(&mut self, me: ValidatorId, cx: &mut Context<'_>) {
         let State { height, round, .. } = self.state;
         self.is_resend_set = false;
-        self.is_late = self.state.step > Step::Idle;
+        self.resends += 1;
         if core::mem::take(&mut self.is_behind) {
             cx.request_headers();
         }
-        if let Some(KnownProposal { proposal, .. }) =
-            self.proposals.get(&(height, round)).filter(|_| self.proposer(height, round) == me)
-        {
-            cx.broadcast(Message::Proposal(proposal.clone()));
-        }
         let votes = self.votes.recent(height, round);
-        if !votes.is_empty() {
-            cx.broadcast(Message::Votes(votes));
+        if votes.is_empty() {
+            return;
+        }
+        let own: Vec<Vote> = votes.iter().copied().filter(|vote| vote.by == me).collect();
+        let mut others: Vec<ValidatorId> = cx.connected().into_iter().collect();
+        let informed = (PASSED_ON_MAX / votes.len()).max(1);
+        if informed >= others.len() {
+            return cx.broadcast(Message::Votes(votes));
+        }
+        let first = (usize::from(me.0) + self.next_informed) % others.len();
+        self.next_informed += informed;
+        others.rotate_left(first);
+        others[..informed].iter().for_each(|to| cx.send(*to, Message::Votes(votes.clone())));
+        if !own.is_empty() {
+            cx.broadcast(Message::Votes(own));
+        }
+    }
+
+    /// The first proposer that has not proposed yet.
+    fn next_proposer(&self) -> ValidatorId {
+        let State { height, round, .. } = self.state;
+        if self.proposals.contains_key(&(height, round)) {
+            self.proposer(height.next(), 0)
+        } else {
+            self.proposer(height, round)
         }
     }
 

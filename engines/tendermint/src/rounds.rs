@@ -7,7 +7,8 @@ use synod_consensus::engine::{
 use crate::oracle::Voted;
 use crate::votes::{Kind, Polka, Vote};
 use crate::{
-    KnownProposal, Message, Proposal, ROUNDS_AHEAD_MAX, Record, State, Step, Tendermint, Timer,
+    KnownProposal, Message, PROPOSAL_BYTES_MIN, Proposal, ROUNDS_AHEAD_MAX, Record, State, Step,
+    Tendermint, Timer,
 };
 
 /// The rules that say "for the first time".
@@ -64,11 +65,24 @@ impl Tendermint {
         if self.proposer(self.state.height, round) == me {
             let proposal = match self.valid.clone() {
                 Some((block, polka)) => Proposal { round, block, polka: Some(polka) },
-                None => Proposal { round, block: cx.propose(&()), polka: None },
+                None => {
+                    Proposal { round, block: cx.propose_within(self.bytes_max, &()), polka: None }
+                }
             };
             cx.broadcast(Message::Proposal(proposal.clone()));
             self.proposals
                 .insert((self.state.height, round), KnownProposal { proposal, is_valid: None });
+        }
+    }
+
+    /// Halves the limit of proposals if this one has come after its timeout, and is about as long
+    /// as this validator's would be.
+    pub(crate) fn learn_from(&mut self, proposal: &Proposal, cx: &Context<'_>) {
+        let State { height, round, step, .. } = self.state;
+        let is_late = (proposal.round, Step::Propose) < (round, step);
+        let own_bytes = self.bytes_max.min(cx.mempool().bytes());
+        if proposal.block.height() == height && is_late && 2 * proposal.block.len() > own_bytes {
+            self.bytes_max = (own_bytes.min(proposal.block.len()) / 2).max(PROPOSAL_BYTES_MIN);
         }
     }
 

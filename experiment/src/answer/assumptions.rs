@@ -3,15 +3,16 @@
 use std::fmt;
 
 use serde_json::Value;
-use synod_consensus::engine::Faults;
+use synod_consensus::PaymentRoute;
+use synod_consensus::engine::{Faults, Makers};
 use synod_scenario::Scenario;
-use synod_scenario::config::{Arrivals, EngineConfig, GossipConfig, Relay};
+use synod_scenario::config::{Arrivals, GossipConfig, Relay};
 use synod_sim::model::{Distribution, Links, Processor, Rate, Span, Topology};
 
 use super::conditions;
 use crate::Experiment;
 use crate::attack::{AttackConfig, AttackKind};
-use crate::grid::{GridCell, Window, Workload, engine_of};
+use crate::grid::{GridCell, Window, Workload};
 use crate::search::SearchConfig;
 use crate::summary::{Platform, Summary};
 use crate::words::{self, Group, amount, capitalised, number, percent};
@@ -181,7 +182,7 @@ fn of_chain(
             scenario.places.iter().map(describe).collect::<Vec<_>>().join("; "),
         ));
     }
-    topics.push((Topic::Load, load(scenario, experiment)));
+    topics.push((Topic::Load, load(scenario, experiment) + route(scenario)));
     topics.push((Topic::Faults, faults(scenario)));
     topics.push((
         Topic::Measured,
@@ -191,51 +192,52 @@ fn of_chain(
 }
 
 fn consensus(scenario: &Scenario) -> String {
-    let interval = time(scenario.chain.block_time);
-    let depth = scenario.confirmations;
-    let lottery = format!(
-        "a block every {interval} on average, and a payment counts when it is {depth} deep"
-    );
-    let formula = Some(engine_of(scenario).votes_formula).filter(|formula| !formula.is_empty());
-    let formula = formula.map_or(String::new(), |formula| {
-        format!("; in theory, the votes of n validators are {formula}")
-    });
-    let described = match &scenario.chain.engine {
-        EngineConfig::Other(other) => {
-            let about = other.engine.about();
-            let faults = match about.faults {
-                Faults::Byzantine => "fewer than a third may be faulty",
-                Faults::Crashes => {
-                    "fewer than half may crash, but none may lie (crash faults only)"
-                }
-                Faults::Minority => "most of them must be honest",
-            };
-            let params = other.params.iter().filter_map(|(name, value)| parameter(name, value));
-            let params = params.map(|text| format!("; {text}"));
-            let blocks = if about.is_final() { "blocks are final" } else { &lottery };
-            format!(
-                "known validators take part, and {faults}; {blocks}{}",
-                params.collect::<String>()
-            )
+    let about = scenario.chain.engine.about();
+    let makers = match (about.makers(), about.faults) {
+        (Makers::Miners, _) => "anybody may mine, and most of the hash rate must be honest",
+        (Makers::Stakers, _) => "owners of stake take part, and most of the stake must be honest",
+        (_, Faults::Byzantine) => "known validators vote, and fewer than a third may be faulty",
+        (_, Faults::Crashes) => {
+            "known validators take part, and fewer than half may crash, but none may lie (crash \
+             faults only)"
         }
-        EngineConfig::Pow => {
-            format!("anybody may mine, and most of the hash rate must be honest; {lottery}")
-        }
-        EngineConfig::Pos { .. } => {
-            format!("owners of stake take part, and most of the stake must be honest; {lottery}")
-        }
-        EngineConfig::Pbft { batch_delay, view_timeout, .. } => format!(
-            "known validators vote, and fewer than a third may be faulty; blocks are final, and \
-             are proposed at most {} after a payment if the pipeline has room; the view timeout \
-             is {}",
-            time(*batch_delay),
-            time(*view_timeout)
-        ),
+        (_, Faults::Minority) => "known validators take part, and most of them must be honest",
     };
-    described + &formula
+    let mut parts = vec![makers.to_owned(), when_payments_count(scenario)];
+    if about.makers() == Makers::Validators {
+        parts.extend(parameters(scenario));
+    }
+    if !about.votes_formula.is_empty() {
+        parts.push(format!("in theory, the votes of n validators are {}", about.votes_formula));
+    }
+    parts.join("; ")
 }
 
-/// A parameter of an added engine in words. `None` if it is empty.
+/// When blocks come, and when their payments count.
+pub(super) fn when_payments_count(scenario: &Scenario) -> String {
+    if scenario.chain.engine.about().is_final() {
+        return "blocks are final at once".to_owned();
+    }
+    let interval = time(scenario.chain.block_time);
+    let has_validators = scenario.chain.engine.about().makers() == Makers::Validators;
+    if has_validators && scenario.chain().is_ok_and(|chain| chain.has_finality()) {
+        return format!("a block every {interval}, and a payment counts when it is final");
+    }
+    let depth = scenario.confirmations;
+    format!("a block every {interval}, and a payment counts when it is {depth} deep")
+}
+
+/// The parameters of the engine in words.
+fn parameters(scenario: &Scenario) -> Vec<String> {
+    let Ok(Value::Object(fields)) = serde_json::to_value(&scenario.chain.engine) else {
+        return Vec::new();
+    };
+    let is_told_elsewhere = |name: &str| matches!(name, "kind" | "validators");
+    let fields = fields.iter().filter(|(name, _)| !is_told_elsewhere(name));
+    fields.filter_map(|(name, value)| parameter(name, value)).collect()
+}
+
+/// A parameter of an engine in words. `None` if it is empty.
 fn parameter(name: &str, value: &Value) -> Option<String> {
     let words = |name: &str| name.replace(['_', '-'], " ");
     if let Some((name, millis)) = name.strip_suffix("_ms").zip(value.as_f64()) {
@@ -262,6 +264,18 @@ fn parameter_value(value: &Value) -> Option<String> {
     (!text.is_empty()).then_some(text)
 }
 
+/// How payments travel, as the end of a sentence.
+fn route(scenario: &Scenario) -> &'static str {
+    // To build a chain derives a key for each stake, and only validators can have a leader.
+    let has_validators = scenario.chain.engine.about().makers() == Makers::Validators;
+    let chain = has_validators.then(|| scenario.chain().ok()).flatten();
+    match chain.map(|chain| chain.payment_route()) {
+        _ if scenario.load.is_none() => "",
+        Some(PaymentRoute::Leader) => "; they are sent to the leader",
+        _ => "; they are gossiped",
+    }
+}
+
 fn blocks(scenario: &Scenario) -> String {
     let size = |bytes: u32| amount(bytes.into(), "B");
     let sizes = match scenario.chain.block_bytes_min {
@@ -269,10 +283,10 @@ fn blocks(scenario: &Scenario) -> String {
         padded => format!("padded to {}", size(padded)),
     };
     if scenario.chain.engine.validator_count(scenario.peers) >= scenario.peers
-        && engine_of(scenario).is_final()
+        && scenario.chain.engine.about().is_final()
     {
         return format!(
-            "at most {}, sent by the primary to all validators",
+            "at most {}, sent by the leader to all validators",
             size(scenario.chain.block_bytes_max)
         );
     }

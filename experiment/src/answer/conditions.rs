@@ -7,7 +7,7 @@ use synod_sim::model::Distribution;
 
 use super::assumptions::{bandwidth, time};
 use crate::Experiment;
-use crate::grid::{GridCell, Workload, engine_of};
+use crate::grid::{GridCell, Workload};
 use crate::summary::{Platform, Summary};
 use crate::words::{self, amount, capitalised, number, percent};
 
@@ -140,20 +140,12 @@ fn chain_facts(scenario: &Scenario) -> Vec<String> {
     });
     let is_faultless =
         scenario.actions.is_empty() && scenario.churn.is_none() && scenario.adversaries.is_empty();
-    let blocks = match engine_of(scenario).is_final() {
-        true => "blocks are final at once".to_owned(),
-        false => format!(
-            "a block every {}, and a payment counts when it is {} deep",
-            time(scenario.chain.block_time),
-            scenario.confirmations
-        ),
-    };
     let facts = [
         delay,
         links.regions.as_ref().map(|name| format!("the links of the regions `{name}`")),
         links.upload.map(|rate| format!("{} up", bandwidth(rate))),
         is_faultless.then(|| "no faults".to_owned()),
-        Some(blocks),
+        Some(super::assumptions::when_payments_count(scenario)),
     ];
     facts.into_iter().flatten().collect()
 }

@@ -1,6 +1,5 @@
 //! Parsing experiments, and making the cells of their grids.
 
-use synod_scenario::FaultAction;
 use synod_scenario::config::EngineConfig;
 use synod_sim::model::Span;
 
@@ -225,7 +224,7 @@ fn every_preset_has_a_valid_full_and_reduced_grid() {
 }
 
 #[test]
-fn faults_happen_within_the_measurement_window_and_only_the_leader_case_crashes_the_leader() {
+fn faults_happen_within_the_measurement_window_and_name_the_leader_by_its_role() {
     let cells = cells(FAULTS.text).expect("the experiment is valid");
     let experiment = Experiment::parse(FAULTS.text).expect("the experiment is valid");
     let window = experiment.warm_up
@@ -241,11 +240,10 @@ fn faults_happen_within_the_measurement_window_and_only_the_leader_case_crashes_
         );
         let fault = cell.values[1].as_str();
         assert_eq!(plan.deeds.is_empty(), fault == "none", "{:?}", cell.values);
-        let Some((_, FaultAction::Crash { peers, .. })) = plan.deeds.first() else { continue };
-        let leader = plan.power.iter().position(|power| Some(power) == plan.power.iter().max());
+        let actions = toml::Value::try_from(&scenario(cell).actions).expect("they are TOML");
         assert_eq!(
-            peers.iter().any(|peer| Some(peer.0 as usize) == leader),
-            fault == "leader",
+            actions.to_string().contains("\"leader\""),
+            ["leader", "partition"].contains(&fault),
             "{:?}",
             cell.values
         );

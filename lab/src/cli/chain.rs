@@ -179,7 +179,8 @@ fn chain_table(context: &Context, blocks: &[BlockSummary]) -> String {
             .get(index + 1)
             .map(|parent| block.time_unix_ms as f64 - parent.time_unix_ms as f64);
         let seconds = interval.map_or("-".to_owned(), |millis| format!("{:.1}", millis / 1_000.0));
-        let miner = block.miner.map_or("-".to_owned(), |miner| miner.to_string());
+        let miner = block.maker.clone().or_else(|| Some(block.miner?.to_string()));
+        let miner = miner.unwrap_or_else(|| "-".to_owned());
         let height = block.height.to_string();
         let payments = block.payments.to_string();
         let bytes = block.bytes.to_string();
@@ -187,8 +188,9 @@ fn chain_table(context: &Context, blocks: &[BlockSummary]) -> String {
             [height, short(block.id), payments, bytes, seconds, miner].map(Cell::new).to_vec(),
         );
     }
-    let header = ["#HEIGHT", "ID", "#PAYMENTS", "#BYTES", "#SECONDS", "MINER"];
-    layout::table(context.shell, &header, &rows, &["MINER"])
+    let maker = if blocks.iter().any(|block| block.maker.is_some()) { "MAKER" } else { "MINER" };
+    let header = ["#HEIGHT", "ID", "#PAYMENTS", "#BYTES", "#SECONDS", maker];
+    layout::table(context.shell, &header, &rows, &[maker])
 }
 
 fn block_text(context: &Context, info: &BlockInfo) -> String {

@@ -1,7 +1,7 @@
 //! Value parsers for options that accept a fixed set of names.
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use synod_consensus::engine;
+use synod_consensus::{PaymentRoute, engine};
 use synod_dht::added;
 use synod_ledger::Lottery;
 use synod_localnet::attack::FloodKind;
@@ -67,6 +67,17 @@ pub(super) fn gossip() -> impl TypedValueParser<Value = Gossip> {
             value: Gossip::Mesh,
             name: "mesh",
             help: "The simulator's mesh protocol, modelled on gossipsub",
+        },
+    ])
+}
+
+pub(super) fn payments() -> impl TypedValueParser<Value = PaymentRoute> {
+    choice(&[
+        Choice { value: PaymentRoute::Gossip, name: "gossip", help: "To all peers" },
+        Choice {
+            value: PaymentRoute::Leader,
+            name: "leader",
+            help: "To the leader alone, if the engine has one",
         },
     ])
 }

@@ -76,6 +76,7 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
         amount: args.amount,
         fee,
         settle: args.settle,
+        waits_for_finality: false,
     };
     let mut file = args.out.as_deref().map(create).transpose()?;
     let out = file.as_mut().map(|file| file as &mut (dyn Write + Send));

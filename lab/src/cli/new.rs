@@ -44,6 +44,8 @@ struct Template {
     readme: &'static str,
     lib: &'static str,
     main: &'static str,
+    /// A test of the program on real nodes.
+    test: Option<&'static str>,
     /// The arguments of a first command to try.
     first_command: &'static str,
 }
@@ -53,6 +55,7 @@ const ENGINE: Template = Template {
     readme: include_str!("../../templates/engine/README.md"),
     lib: include_str!("../../templates/engine/lib.rs"),
     main: include_str!("../../templates/engine/main.rs"),
+    test: Some(include_str!("../../templates/engine/conformance.rs")),
     first_command: "up --consensus raffle --nodes 5",
 };
 
@@ -61,6 +64,7 @@ const OVERLAY: Template = Template {
     readme: include_str!("../../templates/overlay/README.md"),
     lib: include_str!("../../templates/overlay/lib.rs"),
     main: include_str!("../../templates/overlay/main.rs"),
+    test: None,
     first_command: "up --search whisper --nodes 10",
 };
 
@@ -87,6 +91,7 @@ pub(super) fn run(context: &Context, command: &NewCommand) -> Result<(), Command
         ("src/lib.rs", fill(template.lib)),
         ("src/main.rs", fill(template.main)),
     ];
+    files.extend(template.test.map(|text| ("tests/conformance.rs", fill(text))));
     // The versions of libraries with which synod is tested.
     files.extend(source.lock_file().map(|text| ("Cargo.lock", text)));
     fs::create_dir(folder).map_err(|error| match error.kind() {
@@ -95,8 +100,10 @@ pub(super) fn run(context: &Context, command: &NewCommand) -> Result<(), Command
         }
         _ => CommandError::io(folder, error),
     })?;
-    let written = fs::create_dir(folder.join("src")).and_then(|()| {
-        files.iter().try_for_each(|(path, text)| fs::write(folder.join(path), text))
+    let written = files.iter().try_for_each(|(path, text)| {
+        let path = folder.join(path);
+        fs::create_dir_all(path.parent().unwrap_or(folder))?;
+        fs::write(path, text)
     });
     if let Err(error) = written {
         // The folder is new, so nothing of the user's is in it.

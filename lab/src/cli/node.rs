@@ -90,6 +90,8 @@ shown with their defaults:
   discover = true                      # whether it searches for peers that are not in `bootstrap`
   gossip = \"gossipsub\"                 # gossip protocol, the same for all peers: gossipsub, \
                          mesh or flood
+  # payments = \"gossip\"                # or leader, the same for all peers; default: the \
+                         engine's own route
   gossip_signed = true                 # whether it signs its gossip messages
   kad_public = true                    # whether it answers the public Kademlia protocol \
                          /ipfs/kad/1.0.0
@@ -152,6 +154,10 @@ struct InitArgs {
     /// unknown]
     #[arg(long, value_parser = choices::gossip())]
     gossip: Option<Gossip>,
+    /// How payments reach those who make blocks [default: the network's, or the engine's own route
+    /// if it is unknown]
+    #[arg(long, value_name = "ROUTE", value_parser = choices::payments())]
+    payments: Option<synod_consensus::PaymentRoute>,
 }
 
 pub(super) fn run(context: &Context, args: NodeArgs) -> Result<(), CommandError> {
@@ -225,10 +231,12 @@ fn init(context: &Context, args: &InitArgs) -> Result<(), CommandError> {
             genesis: genesis.clone(),
             bootstrap: args.bootstrap.clone(),
             gossip: Gossip::default(),
+            payments: None,
             overlays: OverlaysConfig::default(),
             reserved_ports: BTreeSet::new(),
         },
     };
+    target.payments = args.payments.or(target.payments);
     target.gossip = args.gossip.unwrap_or(target.gossip);
     let mining = match (&args.miner, args.hash_rate) {
         (Some(miner), Some(hash_rate)) => Some(MiningConfig {

@@ -69,8 +69,32 @@ pub(super) fn table(shell: Shell, network: &NetworkStatus) -> String {
         }
         (_, None) => "no peer answers".to_owned(),
     };
-    let lines: Vec<String> = std::iter::once(agreement).chain(waiting::reasons(network)).collect();
+    let lines: Vec<String> = std::iter::once(agreement)
+        .chain(consensus_line(network))
+        .chain(waiting::reasons(network))
+        .collect();
     violation::append(format!("{table}\n\n{}", lines.join("\n")), network.violation().as_ref())
+}
+
+/// The latest round with its leader, and how far the chain is final. `None` if the engine has
+/// neither.
+fn consensus_line(network: &NetworkStatus) -> Option<String> {
+    let statuses = || network.peers.iter().filter_map(|peer| peer.status.as_ref());
+    // The peers with the longest chain know best.
+    let ahead = statuses().filter(|status| Some(status.height) == network.height_max);
+    let rounds = ahead.filter_map(|status| {
+        let engine = status.engine.as_ref()?;
+        Some((engine.round.as_ref()?, engine.leader.as_ref()))
+    });
+    let round = rounds.max_by_key(|(round, leader)| (leader.is_some(), round.number));
+    let round = round.map(|(round, leader)| match leader {
+        Some(leader) => format!("{} {}, led by {leader}", round.name, round.number),
+        None => format!("{} {}, without a leader", round.name, round.number),
+    });
+    let last_final = statuses().filter_map(|status| Some(status.last_final?.height)).max();
+    let last_final = last_final.map(|height| format!("blocks up to height {height} are final"));
+    let parts: Vec<String> = round.into_iter().chain(last_final).collect();
+    (!parts.is_empty()).then(|| parts.join("; "))
 }
 
 const HEADER: [&str; 10] =
@@ -86,7 +110,10 @@ fn row(shell: Shell, peer: &PeerStatus, network: &NetworkStatus) -> Vec<Cell> {
     };
     let role = peer.status.as_ref().and_then(|status| match status.light {
         true => Some("light"),
-        false => status.adversary.as_deref(),
+        false => status.adversary.as_deref().or_else(|| {
+            let role = status.engine.as_ref()?.role.as_str();
+            ["recovering", "retired"].contains(&role).then_some(role)
+        }),
     });
     let state =
         role.map_or_else(|| peer.state.to_owned(), |role| format!("{}, {role}", peer.state));

@@ -7,7 +7,9 @@ use std::time::Duration;
 use clap::Args;
 use futures::future::OptionFuture;
 use serde::Serialize;
+use synod_consensus::PaymentRoute;
 use synod_consensus::adversary::Behaviour;
+use synod_consensus::engine::Makers;
 use synod_experiment::escape;
 use synod_ledger::{Amount, BlockId, Height, Lottery};
 use synod_localnet::LocalnetError;
@@ -116,6 +118,9 @@ pub(super) struct UpArgs {
     /// The gossip protocol for blocks and payments [default: gossipsub]
     #[arg(long, value_parser = choices::gossip())]
     gossip: Option<Gossip>,
+    /// How payments reach those who make blocks [default: the engine's own route]
+    #[arg(long, value_name = "ROUTE", value_parser = choices::payments())]
+    payments: Option<PaymentRoute>,
     /// The distributed hash tables: a list of chord, kademlia (libp2p's) and kademlia-lab
     /// (synod's), or all, or none [default: none]
     #[arg(long, value_name = "LIST", value_parser = dht)]
@@ -301,6 +306,7 @@ impl UpArgs {
             play.api_port = self.api_port.or(play.api_port);
         }
         settings.transport = self.transport.unwrap_or(settings.transport);
+        settings.payments = self.payments.or(settings.payments);
         settings.gossip = self.gossip.unwrap_or(settings.gossip);
         settings.dht = self.dht.clone().map_or(settings.dht, |kinds| kinds.0);
         settings.search = self.search.clone().map_or(settings.search, |kinds| kinds.0);
@@ -465,7 +471,7 @@ fn describe_consensus(settings: &Settings) -> String {
     let block_time = units::format_duration(settings.block_time);
     let makers = if settings.consensus.has_validators() {
         format!("{} validators", settings.validator_count())
-    } else if settings.consensus == Consensus::Pos {
+    } else if settings.consensus.makers() == Makers::Stakers {
         "equal stakes".to_owned()
     } else {
         format!("{} hashes/s per peer", format_hash_rate(settings.hash_rate))

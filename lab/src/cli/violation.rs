@@ -23,6 +23,10 @@ pub(super) fn text(proof: &ViolationInfo) -> String {
     let mut text =
         format!("The chain has forked: two blocks were decided at height {}.", proof.height);
     for block in &proof.blocks {
+        if let Some(later) = block.final_by {
+            let _ = write!(text, "\n  block {}: final by block {}", short(block.id), short(later));
+            continue;
+        }
         let _ = write!(
             text,
             "\n  block {} in view {}: votes of {}",
@@ -71,6 +75,7 @@ mod tests {
             signature: Signature(Bytes([3; 64])),
         };
         let block = |number: u8, view, voters: &[&str]| CertifiedBlock {
+            final_by: None,
             id: BlockId(Bytes([number; 32])),
             parent: BlockId::default(),
             view,

@@ -286,6 +286,13 @@ impl PowParams {
 }
 
 impl PosParams {
+    /// Returns [`future_max_ms`](Self::future_max_ms) for a new chain, real or simulated: half a
+    /// second, which is less than the time between two draws, and at most a quarter of the block
+    /// time.
+    pub fn future_max_ms_for(block_time_ms: u64) -> u64 {
+        future_max_ms().min(block_time_ms / 4)
+    }
+
     fn check(&self) -> Result<(), GenesisError> {
         if self.difficulty == 0 {
             return Err(GenesisError::Difficulty);

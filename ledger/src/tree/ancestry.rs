@@ -114,7 +114,7 @@ impl BlockTree {
         if equal { second } else { parent }
     }
 
-    fn ancestor_index(&self, mut index: NodeIndex, height: Height) -> Option<NodeIndex> {
+    pub(super) fn ancestor_index(&self, mut index: NodeIndex, height: Height) -> Option<NodeIndex> {
         if self.at(index).height() < height {
             return None;
         }

@@ -129,6 +129,22 @@ fn descendants_of_an_invalid_block_are_invalid_and_the_next_best_chain_takes_ove
 }
 
 #[test]
+fn no_chain_without_the_final_block_is_the_best_however_heavy_it_is() {
+    let (mut tree, genesis) = tree();
+    let kept = chain(&mut tree, genesis, 2, 1);
+    let rival = chain(&mut tree, genesis, 3, 2);
+    assert_eq!(tree.best().id(), rival[2]);
+    tree.finalize(&kept[0]);
+    assert_eq!((tree.best().id(), tree.best_header().id()), (kept[1], kept[1]));
+    insert_block(&mut tree, rival[2], 3, 100);
+    assert_eq!((tree.best().id(), tree.best_header().id()), (kept[1], kept[1]));
+    for earlier_or_conflicting in [genesis, rival[2]] {
+        tree.finalize(&earlier_or_conflicting);
+        assert_eq!(tree.last_final().id(), kept[0]);
+    }
+}
+
+#[test]
 fn a_restored_tree_keeps_the_order_of_arrival() {
     let (mut tree, genesis) = tree();
     let one = insert_block(&mut tree, genesis, 1, 1);

@@ -5,7 +5,7 @@ use alloc::vec::Vec;
 use core::cmp::Reverse;
 
 use super::{BlockNode, BlockStatus, BlockTree, INCOMPLETE, NodeIndex, ROOT};
-use crate::U256;
+use crate::{BlockId, U256};
 
 /// What decides between chains of equal weight.
 #[derive(Clone, Copy, Debug)]
@@ -87,6 +87,34 @@ impl Tips {
 }
 
 impl BlockTree {
+    /// Makes a block final. Chains without it stay in the tree, but are no tips any more, however
+    /// heavy they are. Has no effect unless the block descends from the last final one. Panics if
+    /// the tree does not contain it.
+    pub fn finalize(&mut self, id: &BlockId) {
+        let index = self.known_index(id);
+        if index == self.last_final || !self.follows_final(index) {
+            return;
+        }
+        self.last_final = index;
+        let tips = self.header_tips.iter().chain(self.body_tips.iter());
+        let abandoned: Vec<NodeIndex> = tips.filter(|tip| !self.follows_final(*tip)).collect();
+        for tip in abandoned {
+            self.header_tips.remove(&self.nodes, tip);
+            self.body_tips.remove(&self.nodes, tip);
+        }
+    }
+
+    /// Returns the last block that was [made final](Self::finalize), at first the genesis.
+    pub fn last_final(&self) -> &BlockNode {
+        self.at(self.last_final)
+    }
+
+    /// Returns whether a block is the last final one, or descends from it.
+    pub(super) fn follows_final(&self, index: NodeIndex) -> bool {
+        self.last_final == ROOT
+            || self.ancestor_index(index, self.last_final().height()) == Some(self.last_final)
+    }
+
     /// Marks a block as complete if its body is stored and its parent is complete. Then does the
     /// same for its children, and so on.
     pub(super) fn mark_complete_from(&mut self, first: NodeIndex) {
@@ -109,7 +137,9 @@ impl BlockTree {
             stack.extend(self.children_of(index));
             stack[start..].reverse();
             self.body_tips.remove(&self.nodes, parent);
-            self.body_tips.add(&self.nodes, index);
+            if self.follows_final(index) {
+                self.body_tips.add(&self.nodes, index);
+            }
         }
     }
 
@@ -117,7 +147,7 @@ impl BlockTree {
     /// the block must be complete, and incomplete children do not count.
     pub(super) fn restore_tips(&mut self, index: NodeIndex) {
         let node = self.at(index);
-        if node.status == BlockStatus::Invalid {
+        if node.status == BlockStatus::Invalid || !self.follows_final(index) {
             return;
         }
         let is_complete = node.completed != INCOMPLETE;

@@ -166,8 +166,11 @@ async fn go_on(
     let elapsed = || earlier + start.elapsed();
     let nodes = journal.plan.nodes;
     // Of four validators one may fail, and of five miners two leave a majority.
-    let away_max =
-        if journal.plan.consensus == Consensus::Pow { (nodes - 1) / 2 } else { (nodes - 1) / 3 };
+    let away_max = if journal.plan.consensus.makers() == synod_consensus::engine::Makers::Miners {
+        (nodes - 1) / 2
+    } else {
+        (nodes - 1) / 3
+    };
     let schedule = Schedule { seed: journal.plan.seed, peers: nodes, away_max };
     network.start(&journal.plan, duration.saturating_sub(earlier) + LATE_MAX).await?;
     network.settle().await?;

@@ -7,7 +7,6 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use synod_ledger::Height;
 use synod_localnet::network::Network;
-use synod_localnet::settings::Consensus;
 use synod_localnet::status::NetworkStatus;
 use synod_node::api::client::Client;
 use synod_node::api::types::ChainQuery;
@@ -38,7 +37,7 @@ impl<'a> LoadedNetwork<'a> {
         plan: &Plan,
     ) -> Self {
         // Blocks that validators have certified are final.
-        let open_blocks = if plan.consensus == Consensus::Pbft { 0 } else { OPEN_BLOCKS };
+        let open_blocks = if plan.consensus.about().is_final() { 0 } else { OPEN_BLOCKS };
         Self {
             program,
             acknowledgements,

@@ -6,6 +6,7 @@ mod strategies;
 use std::path::Path;
 use std::time::Instant;
 
+use synod_consensus::engine::Makers;
 use synod_ledger::Amount;
 use synod_peer::observation::short_id;
 
@@ -19,7 +20,7 @@ use super::report::{
 };
 use crate::error::LocalnetError;
 use crate::merchant::{Merchant, MerchantEvent};
-use crate::settings::{Consensus, Transport, peer_name};
+use crate::settings::{Transport, peer_name};
 
 /// An attack in progress.
 struct Attack<'a> {
@@ -56,20 +57,17 @@ pub async fn double_spend(
     mut on_run: impl FnMut(&DoubleSpendRun),
 ) -> Result<DoubleSpendReport, LocalnetError> {
     let settings = &target.network.manifest().settings;
-    let consensus = settings.consensus;
-    let refusal = match consensus {
-        Consensus::Other(_) => {
-            Some("a double spend needs proof of work or proof of stake; try `synod up --adversary`")
-        }
-        Consensus::Pbft => Some(
-            "a double spend needs proof of work or proof of stake; on a pbft chain, use `synod \
-             attack equivocation`",
-        ),
-        Consensus::Pos if strategy != Strategy::Majority => Some(
+    let makers = settings.consensus.makers();
+    let refusal = match makers {
+        Makers::Stakers if strategy != Strategy::Majority => Some(
             "proof of stake supports only `--strategy majority`; for other strategies, use `synod \
              up --consensus pow`",
         ),
-        Consensus::Pos | Consensus::Pow => None,
+        Makers::Miners | Makers::Stakers => None,
+        _ => Some(
+            "a double spend needs proof of work or proof of stake; with validators, use `synod \
+             attack equivocation` or `synod up --adversary`",
+        ),
     };
     if let Some(message) = refusal {
         return Err(LocalnetError::InvalidRequest { message: message.to_owned() });
@@ -88,7 +86,7 @@ pub async fn double_spend(
     // As with the steps, an error only concerns the page.
     let _ = std::fs::write(journal_path(target.network.dir()), "");
     let mut corrupted_peers = Vec::new();
-    if consensus == Consensus::Pos {
+    if makers == Makers::Stakers {
         (corrupted_peers, params.share) = target.peers_with_stake(params.share).await?;
         target.exclude(&corrupted_peers);
         target.check_connected(&corrupted_peers).await?;

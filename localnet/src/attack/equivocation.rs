@@ -13,7 +13,7 @@ use synod_node::api::types::ViolationInfo;
 use super::attacked_network::{AttackedNetwork, POLL};
 use super::report::{PairStatus, Timeline, TimelineEntry};
 use crate::error::LocalnetError;
-use crate::settings::{Consensus, peer_name};
+use crate::settings::peer_name;
 use crate::status::SafetyViolation;
 
 /// The result of an equivocation attack.
@@ -60,8 +60,8 @@ pub async fn equivocate(
 ) -> Result<EquivocationReport, LocalnetError> {
     let settings = target.network.manifest().settings.clone();
     let validators = settings.validator_count();
-    if settings.consensus != Consensus::Pbft {
-        let message = "equivocation needs a chain with validators; create one with `synod up \
+    if !settings.consensus.about().adversaries().contains(&Behaviour::Colluder.name()) {
+        let message = "equivocation needs validators that can collude; create them with `synod up \
                        --consensus pbft`"
             .to_owned();
         return Err(LocalnetError::InvalidRequest { message });

@@ -207,6 +207,7 @@ async fn pay(
         amount: Amount(Amount::COIN / 100),
         fee,
         settle: CONFIRMATION_TIMEOUT,
+        waits_for_finality: false,
     };
     let peer = Target::of(&target.network, target.merchant_peer);
     let reservations = Reservations::of(target.network.dir());
@@ -229,6 +230,7 @@ async fn spend(
         amount: Amount(Amount::COIN / 100),
         fee,
         settle: Duration::ZERO,
+        waits_for_finality: false,
     };
     let own_node = Target { name: "the attacker's node".to_owned(), client: node.client().clone() };
     let wallet = target.attacker_wallet().clone();

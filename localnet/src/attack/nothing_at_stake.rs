@@ -6,6 +6,7 @@ use std::pin::Pin;
 use std::time::{Duration, Instant};
 
 use serde::Serialize;
+use synod_consensus::engine::Makers;
 use synod_ledger::{Amount, Height};
 use synod_node::api::types::{BlockRef, ChainQuery, EvidenceInfo};
 use synod_node::config::MULTI_MINTER;
@@ -13,7 +14,6 @@ use synod_node::config::MULTI_MINTER;
 use super::attacked_network::AttackedNetwork;
 use super::report::{Timeline, TimelineEntry};
 use crate::error::LocalnetError;
-use crate::settings::Consensus;
 
 /// The pause between two polls.
 const POLL: Duration = Duration::from_millis(200);
@@ -120,7 +120,7 @@ async fn evidence(
 
 /// Checks that the chain uses proof of stake and that the peer does not observe the attack.
 pub(super) fn check_minter(target: &AttackedNetwork, index: usize) -> Result<(), LocalnetError> {
-    if target.network.manifest().settings.consensus != Consensus::Pos {
+    if target.network.manifest().settings.consensus.makers() != Makers::Stakers {
         let message = "this attack needs proof of stake; create a chain with `synod up \
                        --consensus pos`"
             .to_owned();

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use futures::future::try_join_all;
 use serde::Serialize;
+use synod_consensus::engine::Makers;
 use synod_ledger::{BlockId, Height};
 use synod_machine::MessageCount;
 use synod_node::api::types::{BlockRef, ChainQuery, NodeStatus, TreeQuery};
@@ -22,7 +23,6 @@ use super::attacked_network::{AttackedNetwork, POLL, wait_until};
 use super::attacker_node::AttackerNode;
 use super::report::{Timeline, TimelineEntry};
 use crate::error::LocalnetError;
-use crate::settings::Consensus;
 
 /// The parameters of selfish mining.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -104,7 +104,7 @@ pub async fn mine_selfishly(
     mut on_grown: impl FnMut(u64),
 ) -> Result<SelfishMiningReport, LocalnetError> {
     let settings = &target.network.manifest().settings;
-    if settings.consensus != Consensus::Pow {
+    if settings.consensus.makers() != Makers::Miners {
         let message = "selfish mining needs a proof-of-work chain; create one with `synod up \
                        --consensus pow`"
             .to_owned();

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use synod_ledger::{BlockId, TxId};
 use synod_node::api::client::{Client, Events};
-use synod_node::api::types::{ApiEvent, BlockInfo, BlockRef};
+use synod_node::api::types::{ApiEvent, BlockInfo, BlockRef, Status};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-use super::LoadContext;
+use super::{LoadContext, LoadPlan};
 
 /// A change of the active chain by one block.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,6 +38,11 @@ struct FollowedChain {
     blocks: Vec<(BlockId, Vec<TxId>)>,
 }
 
+/// The last block of a peer whose payments count as confirmed.
+pub(super) fn followed_tip(plan: &LoadPlan, status: &Status) -> BlockId {
+    status.last_final.filter(|_| plan.waits_for_finality).map_or(status.tip, |last| last.id)
+}
+
 /// Sends every step to `listeners` until the task is aborted. Switches to the next peer when one
 /// does not answer.
 pub(super) async fn run(
@@ -55,7 +60,7 @@ pub(super) async fn run(
                 tokio::time::timeout(SUBSCRIBE_TIMEOUT, common.targets[peer].client.events()).await;
             events = subscription.ok().and_then(Result::ok);
         }
-        match followed.catch_up(&common.targets[peer].client).await {
+        match followed.catch_up(&common.plan, &common.targets[peer].client).await {
             Some(steps) => {
                 for step in steps.into_iter().map(Arc::new) {
                     for listener in &listeners {
@@ -113,14 +118,14 @@ impl FollowedChain {
 
     /// Updates the chain to the peer's tip. Returns the steps that lead there, or `None` if the
     /// peer does not answer or is still connecting the blocks that it has stored.
-    async fn catch_up(&mut self, client: &Client) -> Option<Vec<ChainStep>> {
+    async fn catch_up(&mut self, plan: &LoadPlan, client: &Client) -> Option<Vec<ChainStep>> {
         let status = client.status().await.ok().filter(|status| status.settled)?;
-        if status.tip == self.tip() {
+        let mut next = followed_tip(plan, &status);
+        if next == self.tip() {
             return Some(Vec::new());
         }
         // Read blocks from the new tip down to a known one.
         let mut new_blocks: Vec<BlockInfo> = Vec::new();
-        let mut next = status.tip;
         let kept = loop {
             if let Some(kept) = self.height_above_base(&next) {
                 break kept;

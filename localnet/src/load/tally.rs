@@ -188,7 +188,15 @@ mod tests {
     fn plan() -> LoadPlan {
         let duration = Duration::from_secs(2);
         let settle = Duration::ZERO;
-        LoadPlan { rate: 2.0, duration, clients: 1, amount: Amount(5), fee: Amount(1), settle }
+        LoadPlan {
+            rate: 2.0,
+            duration,
+            clients: 1,
+            amount: Amount(5),
+            fee: Amount(1),
+            settle,
+            waits_for_finality: false,
+        }
     }
 
     fn count(tally: &mut LoadTally, due: Instant, result: SubmissionResult) {

@@ -22,6 +22,7 @@ use crate::create::LOG;
 use crate::error::LocalnetError;
 use crate::measure::Options;
 use crate::network::Network;
+use synod_scenario::measure::TRAFFIC_METRICS;
 
 /// Runs cells with real processes, one at a time.
 #[derive(Clone, Debug)]
@@ -45,7 +46,10 @@ impl Runner for RealPeers {
     fn metrics(&self, experiment: &Experiment) -> Vec<Metric> {
         if experiment.search.is_empty() {
             let knee = experiment.knee.map(|_| KNEE_METRIC);
-            return knee.into_iter().chain(METRICS).map(Metric::from).collect();
+            let own = knee.into_iter().chain(METRICS).map(Metric::from);
+            return own
+                .chain(TRAFFIC_METRICS.iter().map(synod_experiment::record::metric))
+                .collect();
         }
         // The figures of the simulator, without the distribution of load and the messages for
         // publishing, which nodes do not report.

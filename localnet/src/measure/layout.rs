@@ -36,6 +36,8 @@ pub(super) struct Layout {
     pub(super) rate: f64,
     /// The length of the measured span in blocks.
     pub(super) blocks: u64,
+    /// Whether payments count when they are final, as in simulated experiments.
+    pub(super) waits_for_finality: bool,
 }
 
 impl Layout {
@@ -57,8 +59,9 @@ impl Layout {
         Self::from_plan(scenario, plan, gossip)
     }
 
-    /// Like [`Self::new`], for a run that is measured over a span of time. Payments must count as
-    /// committed with one confirmation, because the load generator observes only the first.
+    /// Like [`Self::new`], for a run that is measured over a span of time. Payments that do not
+    /// become final must count as committed with one confirmation, because the load generator
+    /// observes only the first.
     pub(super) fn windowed(
         scenario: &Scenario,
         plan: &Plan,
@@ -70,7 +73,7 @@ impl Layout {
         if plan.load.rate > 0.0 && plan.load.arrivals != Arrivals::Constant {
             return refuse("load.arrivals", "constant");
         }
-        Self::from_plan(scenario, plan, gossip)
+        Ok(Self { waits_for_finality: true, ..Self::from_plan(scenario, plan, gossip)? })
     }
 
     fn from_plan(scenario: &Scenario, plan: &Plan, gossip: Gossip) -> Result<Self, LocalnetError> {
@@ -100,6 +103,7 @@ impl Layout {
             delay_ms: delay_ms(&scenario.links)?,
             rate: plan.load.rate,
             blocks: plan.stop.blocks,
+            waits_for_finality: false,
         })
     }
 
@@ -160,6 +164,7 @@ fn settings(scenario: &Scenario, gossip: Gossip) -> Settings {
             Retarget::Off => 0,
         },
         gossip,
+        payments: chain.payments.map(Into::into),
         ledger: LedgerSettings {
             subsidy: chain.subsidy.0,
             halving_interval: chain.halving_interval,

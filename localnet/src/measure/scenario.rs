@@ -183,6 +183,7 @@ pub(super) async fn load(
         amount: Amount(PAYMENT_UNITS),
         fee: ledger.fee_min,
         settle,
+        waits_for_finality: layout.waits_for_finality,
     };
     load::run(
         plan,

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use synod_consensus::engine::About;
+use synod_consensus::engine::{About, Makers};
 use synod_experiment::grid::Window;
 use synod_experiment::knee::carried_per_second;
 use synod_experiment::summary::{Better, MetricSpec};
 use synod_node::api::client::Client;
 use synod_scenario::config::Scenario;
 use synod_scenario::energy::{EnergyModel, Usage};
+use synod_scenario::measure::traffic_figures;
 use tokio::sync::{Notify, watch};
 
 use super::Options;
@@ -46,33 +47,33 @@ pub(super) const METRICS: [MetricSpec; 29] = [
         name: "latency_mean",
         unit: "s",
         better: Better::Less,
-        about: "mean time from when a payment was due until the client saw it in a block",
+        about: "mean time from when a payment was due until the client saw it committed",
     },
     MetricSpec {
         name: "latency_p50",
         unit: "s",
         better: Better::Less,
-        about: "median time from when a payment was due until the client saw it in a block",
+        about: "median time from when a payment was due until the client saw it committed",
     },
     MetricSpec {
         name: "latency_p95",
         unit: "s",
         better: Better::Less,
         about: "95th percentile of the time from when a payment was due until the client saw it \
-                in a block",
+                committed",
     },
     MetricSpec {
         name: "latency_p99",
         unit: "s",
         better: Better::Less,
         about: "99th percentile of the time from when a payment was due until the client saw it \
-                in a block",
+                committed",
     },
     MetricSpec {
         name: "latency_max",
         unit: "s",
         better: Better::Less,
-        about: "longest time from when a payment was due until the client saw it in a block",
+        about: "longest time from when a payment was due until the client saw it committed",
     },
     MetricSpec {
         name: "messages_per_payment",
@@ -162,20 +163,20 @@ pub(super) const METRICS: [MetricSpec; 29] = [
         name: "client_latency_mean",
         unit: "s",
         better: Better::Less,
-        about: "mean time from when a payment was due until the client saw it in a block",
+        about: "mean time from when a payment was due until the client saw it committed",
     },
     MetricSpec {
         name: "client_latency_p50",
         unit: "s",
         better: Better::Less,
-        about: "median time from when a payment was due until the client saw it in a block",
+        about: "median time from when a payment was due until the client saw it committed",
     },
     MetricSpec {
         name: "client_latency_p99",
         unit: "s",
         better: Better::Less,
         about: "99th percentile of the time from when a payment was due until the client saw it \
-                in a block",
+                committed",
     },
     MetricSpec {
         name: "blocks_found",
@@ -226,7 +227,8 @@ pub(super) async fn measure(
         start(network, &layout, &mut |_| {}).await?;
         observe(network, &layout, window).await
     });
-    let mining_rate = plan.chain.pow().map_or(0.0, |_| plan.hash_rate);
+    let mining_rate =
+        if plan.chain.about().makers() == Makers::Miners { plan.hash_rate } else { 0.0 };
     Ok(observed.await?.measured(f64::from(scenario.peers), plan.chain.about(), mining_rate, energy))
 }
 
@@ -383,6 +385,8 @@ impl Observed {
                 .filter(|(_, _, whole)| *whole > 0.0)
                 .map(|(name, part, whole)| (name, part / whole)),
         );
+        let by_kind = sent.iter().map(|(kind, count)| (kind.as_str(), *count));
+        figures.extend(traffic_figures(engine, by_kind, paid));
         Measured { figures, sent, cpu_seconds }
     }
 }

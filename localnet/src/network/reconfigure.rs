@@ -9,11 +9,11 @@ use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use synod_node::config::Config;
+use synod_node::config::{Config, load_genesis};
 use synod_node::net::Multiaddr;
 
 use super::{Network, POLL};
-use crate::create::{node_config, save_config};
+use crate::create::{check_route, node_config, save_config};
 use crate::error::LocalnetError;
 use crate::manifest::{MANIFEST, Manifest};
 use crate::settings::{Settings, Transport};
@@ -30,6 +30,9 @@ impl Network {
     /// settings after a restart. The settings that determine the chain must stay the same; see
     /// [`Settings::check_change`].
     pub fn reconfigure(&mut self, settings: Settings) -> Result<(), LocalnetError> {
+        if settings.payments != self.manifest.settings.payments {
+            check_route(&load_genesis(&self.genesis_path())?, settings.payments)?;
+        }
         self.change(Manifest { settings, ..self.manifest.clone() })
     }
 
@@ -218,6 +221,7 @@ fn update(config: &mut Config, old: &Config, new: Config) {
         new.network.connections_max,
     );
     set(&mut config.network.gossip, &old.network.gossip, new.network.gossip);
+    set(&mut config.network.payments, &old.network.payments, new.network.payments);
     set(&mut config.overlays.dht, &old.overlays.dht, new.overlays.dht);
     set(&mut config.overlays.index, &old.overlays.index, new.overlays.index);
     set(&mut config.overlays.round_ms, &old.overlays.round_ms, new.overlays.round_ms);

@@ -8,7 +8,6 @@ use synod_node::api::types::{BlockRef, IdBeginning, MineRequest, MinedBlock, Tra
 use super::{Side, wait_followed};
 use crate::error::LocalnetError;
 use crate::reach::ReachablePeer;
-use crate::settings::Consensus;
 use crate::wallets::Wallets;
 
 /// The result of [`reorganise`].
@@ -33,9 +32,10 @@ pub async fn reorganise(
     replaced: Option<&IdBeginning>,
 ) -> Result<Reorganised, LocalnetError> {
     let first = side.first();
-    if Consensus::of(&first.status.chain) == Some(Consensus::Pbft) {
+    if first.status.last_final.is_some() {
+        let engine = &first.status.chain.engine;
         let what =
-            "the blocks of pBFT are final; use `synod snapshot revert` to go back".to_owned();
+            format!("the blocks of {engine} are final; use `synod snapshot revert` to go back");
         return Err(LocalnetError::Check { what });
     }
     if replaced.is_some() {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use futures::future::{join_all, try_join_all};
-use synod_ledger::{BlockId, Tx, TxId, quorum};
+use synod_ledger::{BlockId, Tx, TxId};
 use synod_node::api::client::{ClientError, ErrorCode};
 use synod_node::api::types::{
     BlockRef, Faults, MempoolInfo, MempoolQuery, Shape, Status, TransactionStatus,
@@ -97,14 +97,14 @@ impl Side {
     /// Checks that the side has enough validators to decide a block, if the engine has any.
     pub(super) fn check_quorum(&self, network: &Network) -> Result<(), LocalnetError> {
         let all = network.manifest().settings.validator_count();
-        if all == 0 || self.validators >= quorum(all) {
+        let needed = network.manifest().settings.consensus.about().faults.quorum(all);
+        if all == 0 || self.validators >= needed {
             return Ok(());
         }
         let reasons: Vec<&str> = self.left_out.iter().map(|peer| peer.error.as_str()).collect();
         let what = format!(
-            "no quorum: a block needs {} of the {all} validators, but {}; repair that with `synod \
-             fault heal`, `resume` or `restart`",
-            quorum(all),
+            "no quorum: a block needs {needed} of the {all} validators, but {}; repair that with \
+             `synod fault heal`, `resume` or `restart`",
             reasons.join(", ")
         );
         Err(LocalnetError::Check { what })

@@ -1,8 +1,12 @@
-//! The consensus engine of a local network.
+//! The consensus engine of a local network, and what it requires of the genesis.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
-use synod_consensus::engine::{self, About, EngineError, EngineType};
+use synod_consensus::engine::{self, About, EngineError, EngineType, Makers};
+use synod_ledger::{EngineFields, STAKE_BLOCK_TIME_MIN_MS, VALIDATORS_MAX, VALIDATORS_MIN};
 use synod_node::api::types::ChainInfo;
+
+use super::Settings;
+use crate::error::LocalnetError;
 
 /// The consensus engine. Files have its name.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -44,9 +48,69 @@ impl Consensus {
         engine::find(name).expect("the engine is built in")
     }
 
+    /// Who makes the blocks.
+    pub fn makers(self) -> Makers {
+        self.about().makers()
+    }
+
     /// Whether the genesis names validators.
-    pub const fn has_validators(self) -> bool {
-        matches!(self, Self::Other(_) | Self::Pbft)
+    pub fn has_validators(self) -> bool {
+        self.makers() == Makers::Validators
+    }
+
+    /// The given parameters, and the engine's defaults for the others.
+    pub(super) fn complete(self, given: &EngineFields) -> EngineFields {
+        match self {
+            Self::Other(engine) => engine.complete(given).unwrap_or_else(|_| given.clone()),
+            Self::Pbft | Self::Pos | Self::Pow => given.clone(),
+        }
+    }
+}
+
+impl Settings {
+    /// Checks that the engine can run a network with these settings.
+    pub(super) fn check_engine(&self) -> Result<(), LocalnetError> {
+        let setting = |name, expected| Err(LocalnetError::Setting { name, expected });
+        let validators = self.validator_count();
+        let has_room = validators <= self.full_count().min(VALIDATORS_MAX);
+        match self.consensus {
+            Consensus::Other(_) if !has_room => setting(
+                "validators",
+                "there can be at most 128 validators, and each must be a full peer; change \
+                 `--validators` or `--nodes`",
+            ),
+            Consensus::Other(engine) if self.play.is_some() && !engine.about().is_final() => {
+                setting(
+                    "consensus",
+                    "this engine's validators make blocks by the clock, so a network to play with \
+                 (`--mine`, `--seed` or `--api-port`) cannot ask for them; use pow, pos, or an \
+                 engine whose blocks are final at once",
+                )
+            }
+            Consensus::Other(engine) => engine
+                .check(&self.params, validators)
+                .map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() }),
+            Consensus::Pbft if !has_room || validators < VALIDATORS_MIN => setting(
+                "validators",
+                "pbft needs from 4 to 128 validators, and each must be a full peer; change \
+                 `--validators` or `--nodes`",
+            ),
+            Consensus::Pos if self.light > 0 => setting(
+                "light",
+                "light peers do not work with proof of stake, because they cannot verify a header \
+                 without the stakes; use another engine",
+            ),
+            Consensus::Pos if self.block_time.as_millis() < u128::from(STAKE_BLOCK_TIME_MIN_MS) => {
+                setting(
+                    "block_time",
+                    "proof of stake needs 2s or more, because stakers have one attempt per second",
+                )
+            }
+            _ if !self.params.is_empty() => {
+                setting("params", "pow, pos and pbft take no engine parameters; remove them")
+            }
+            Consensus::Pbft | Consensus::Pos | Consensus::Pow => Ok(()),
+        }
     }
 }
 

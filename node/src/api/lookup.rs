@@ -23,8 +23,7 @@ pub(super) struct BlockPosition {
     pub(super) height: Height,
     /// Zero if it is not on the main chain.
     pub(super) confirmations: u64,
-    /// Whether the chain's blocks are final.
-    is_chain_final: bool,
+    pub(super) is_final: bool,
     /// The block itself, if it is still in memory.
     recent: Option<Block>,
 }
@@ -40,7 +39,7 @@ impl BlockPosition {
             id,
             height,
             confirmations,
-            is_chain_final: view.chain.about().is_final(),
+            is_final: on_main_chain && view.is_final(height),
             recent: view.recent_block(&id),
         })
     }
@@ -76,11 +75,16 @@ impl BlockPosition {
                 id,
                 height,
                 confirmations: tip_height.0 - height.0 + 1,
-                is_chain_final: view.chain.about().is_final(),
+                is_final: view.is_final(height),
                 recent,
             })
         });
         positions.collect()
+    }
+
+    /// The same block at a later time.
+    pub(super) fn with_confirmations(self, confirmations: u64) -> Self {
+        Self { confirmations, ..self }
     }
 
     /// The block itself, from memory or disk.
@@ -337,7 +341,7 @@ fn in_block(
     }
     info.status = TransactionStatus::Confirmed;
     info.confirmations = position.confirmations;
-    info.is_final = position.is_chain_final && position.height > Height::GENESIS;
+    info.is_final = position.is_final;
     info.block = Some(position.id);
     info.height = Some(position.height);
     info.index = Some(index);

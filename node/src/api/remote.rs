@@ -50,10 +50,7 @@ pub(super) async fn transaction(api: &Api, id: TxId) -> Result<TransactionInfo, 
     };
     let (shared, inclusion) =
         fetch_from_peers(api, &format!("transaction {id}"), &id.0, check).await?;
-    let block = shared.block;
-    let read_finality =
-        move |view: &View<'_>| view.chain.about().is_final() && view.tree.contains(&block);
-    let is_final = api.handle.query(read_finality).await?;
+    let is_final = api.handle.query(move |view| view.is_final(inclusion.height)).await?;
     Ok(info(shared, inclusion, is_final))
 }
 

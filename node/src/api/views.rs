@@ -7,20 +7,22 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use synod_consensus::engine::{EngineState, ValidatorId};
 use synod_consensus::{AcceptedReply, Chain, SafetyViolation};
 use synod_ledger::{
-    Address, Amount, Block, BlockId, BlockNode, Coin, Coinbase, Conflict, Evidence, Genesis,
-    Header, Height, Mempool, OutPoint, Output, OutputKind, Rules, Seal, SharedHeader, Signature,
-    State, Tx, TxInput, Undo, merkle,
+    Address, Amount, Block, BlockId, BlockNode, BlockTree, Coin, Coinbase, Conflict, Evidence,
+    Genesis, Header, Height, Mempool, OutPoint, Output, OutputKind, Rules, Seal, SharedHeader,
+    Signature, State, Tx, TxInput, Undo, merkle,
 };
 
 pub(super) use self::overlays::{item, overlays};
+use super::lookup::BlockPosition;
 use super::types::{
     AddressInfo, BlockInfo, BlockSummary, BlockTransaction, CertifiedBlock, ChainInfo, CoinInfo,
-    CoinRef, CoinbaseInfo, ConflictInfo, ConnectedPeer, Direction, EvidenceInfo, InputInfo,
-    MempoolEntry, MempoolInfo, MempoolSize, NodeStatus, OutputInfo, PaymentInfo, ProofInfo,
-    RepliesInfo, SealInfo, SealKind, StakeHeader, StakeInfo, Status, TreeNode, ViolationInfo,
-    VoteInfo,
+    CoinRef, CoinbaseInfo, ConflictInfo, ConnectedPeer, Direction, EngineInfo, EvidenceInfo,
+    FinalBlock, InputInfo, MempoolEntry, MempoolInfo, MempoolSize, NodeStatus, OutputInfo,
+    PaymentInfo, ProofInfo, RepliesInfo, RoundInfo, SealInfo, SealKind, StakeHeader, StakeInfo,
+    Status, TreeNode, ViolationInfo, VoteInfo,
 };
 use crate::handle::{ChainView, FullChainView, PeerInfo, View};
 
@@ -45,6 +47,10 @@ pub(super) fn status(view: &View<'_>) -> Status {
         height,
         tip,
         work: view.tree.get(&tip).map_or_else(String::new, |node| format!("{:x}", node.weight())),
+        last_final: view
+            .last_final()
+            .map(|last| FinalBlock { id: last.id(), height: last.height() }),
+        engine: view.engine.map(|state| engine_info(view.chain, state)),
         settled: view.settled,
         syncing: view.best_header_height(),
         peers: node.peers.len() as u64,
@@ -61,9 +67,24 @@ pub(super) fn status(view: &View<'_>) -> Status {
         adversary: node.adversary.clone(),
         light: matches!(view.chain_view, ChainView::Light(_)),
         clock_wait: node.clock_wait,
-        violation: view.violation.map(|found| violation(view.chain, found)),
+        violation: view.violation.map(|found| violation(view.chain, view.tree, found)),
         waiting: view.waiting.and_then(|waiting| waiting()),
     }
+}
+
+fn engine_info(chain: &Chain, state: EngineState) -> EngineInfo {
+    EngineInfo {
+        role: state.role.name().to_owned(),
+        round: state.round.map(|round| RoundInfo { name: round.name.into(), number: round.number }),
+        leader: state.leader.map(|leader| validator_name(chain, leader)),
+        payments: chain.payment_route().name().to_owned(),
+    }
+}
+
+/// A validator's name in the genesis.
+fn validator_name(chain: &Chain, validator: ValidatorId) -> String {
+    let validators = chain.genesis().engine.validators();
+    validators.get(usize::from(validator.0)).map(|it| it.name.clone()).unwrap_or_default()
 }
 
 fn mempool_size(mempool: &Mempool) -> MempoolSize {
@@ -141,7 +162,12 @@ pub(super) fn ancestors_from<'a>(
     })
 }
 
-pub(super) fn block_summary(genesis: &Genesis, block: &Block) -> BlockSummary {
+pub(super) fn block_summary(
+    chain: &Chain,
+    block: &Block,
+    position: &BlockPosition,
+) -> BlockSummary {
+    let genesis = chain.genesis();
     let header = block.header();
     BlockSummary {
         id: block.id(),
@@ -157,6 +183,11 @@ pub(super) fn block_summary(genesis: &Genesis, block: &Block) -> BlockSummary {
             .first()
             .filter(|_| header.height > Height::GENESIS)
             .map(|output| output.to),
+        maker: chain
+            .maker(block)
+            .filter(|_| header.height > Height::GENESIS)
+            .map(|maker| validator_name(chain, maker)),
+        is_final: position.is_final,
         seal: seal(header),
     }
 }
@@ -175,13 +206,15 @@ fn seal(header: &Header) -> SealInfo {
     SealInfo { kind, target: target.map(|target| format!("{target:064x}")), nonce, nonce_text }
 }
 
-/// Describes a block. `confirmations` is zero if it is not on the main chain.
+/// Describes a block.
 pub(super) fn block_info(
-    genesis: &Genesis,
+    chain: &Chain,
     block: &Block,
     undo: Option<&Undo>,
-    confirmations: u64,
+    position: &BlockPosition,
 ) -> BlockInfo {
+    let genesis = chain.genesis();
+    let confirmations = position.confirmations;
     let mut amounts =
         undo.into_iter().flat_map(|undo| undo.spent.iter().map(|(_, coin)| coin.output.amount));
     let transactions = (1..).zip(block.payments()).map(|(index, tx)| BlockTransaction {
@@ -191,7 +224,7 @@ pub(super) fn block_info(
         payment: payment(tx, amounts.by_ref()),
     });
     BlockInfo {
-        summary: block_summary(genesis, block),
+        summary: block_summary(chain, block, position),
         root: block.header().root,
         confirmations,
         active: confirmations > 0,
@@ -391,25 +424,29 @@ pub(super) fn replies(chain: &Chain, answer: &AcceptedReply) -> RepliesInfo {
     }
 }
 
-/// Describes two certified blocks of one height.
-pub(crate) fn violation(chain: &Chain, violation: &SafetyViolation) -> ViolationInfo {
-    let validators = chain.genesis().engine.validators();
+/// Describes two final blocks of one height.
+pub(crate) fn violation(
+    chain: &Chain,
+    tree: &BlockTree,
+    violation: &SafetyViolation,
+) -> ViolationInfo {
     let vote = |(index, signature): &(u8, Signature)| VoteInfo {
-        validator: validators
-            .get(usize::from(*index))
-            .map(|validator| validator.name.clone())
-            .unwrap_or_default(),
+        validator: validator_name(chain, ValidatorId(*index)),
         signature: *signature,
     };
-    let block = |header: &SharedHeader| {
+    let block = |(header, proof): (&SharedHeader, Option<&SharedHeader>)| {
         let certificate = header.seal.certificate().cloned().unwrap_or_default();
-        let view = certificate.view();
-        let votes = certificate.votes().iter().map(vote).collect();
-        CertifiedBlock { id: header.id(), parent: header.parent, view, votes }
+        CertifiedBlock {
+            id: header.id(),
+            parent: header.parent,
+            view: certificate.view(),
+            votes: certificate.votes().iter().map(vote).collect(),
+            final_by: proof.map(|proof| proof.id()).filter(|id| *id != header.id()),
+        }
     };
     ViolationInfo {
         height: violation.height,
-        blocks: violation.headers.iter().map(block).collect(),
+        blocks: violation.headers.iter().zip(violation.proofs(chain, tree)).map(block).collect(),
     }
 }
 

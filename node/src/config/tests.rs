@@ -93,6 +93,7 @@ fn all_values_are_read_and_paths_are_relative_to_the_file() {
             gossip: GossipKind::Mesh,
             gossip_signed: false,
             kad_public: false,
+            payments: None,
         },
         overlays: OverlaysConfig {
             capacity: 50,
@@ -132,6 +133,7 @@ fn only_name_and_genesis_are_required() {
             gossip: GossipKind::Gossipsub,
             gossip_signed: true,
             kad_public: true,
+            payments: None,
         },
         overlays: OverlaysConfig {
             capacity: 1_000,

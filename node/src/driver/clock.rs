@@ -7,7 +7,7 @@
 
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use synod_consensus::{Chain, Rule};
+use synod_consensus::Chain;
 use synod_ledger::{BlockId, BlockTree};
 use synod_machine::Time;
 
@@ -95,8 +95,6 @@ impl Clock {
 
 /// Whether the chain must wait for the clock, which shows `now`, because the block `tip` has a
 /// later time.
-///
-/// With pBFT it never waits: a block's time may be just after its parent's.
 pub(super) fn clock_wait(
     chain: &Chain,
     tree: &BlockTree,
@@ -106,18 +104,7 @@ pub(super) fn clock_wait(
     if chain.genesis().is_play() {
         return None; // The chain's time does not follow this clock.
     }
-    let earliest = chain.rule().earliest_time(tree, tip);
-    let next_from = match chain.rule() {
-        Rule::Other(_) | Rule::Pbft(_) => return None,
-        // The clock of an honest peer may be ahead by this much.
-        Rule::Pos(rule) if earliest.since(now) <= rule.future_max() => return None,
-        Rule::Pos(_) => earliest, // A wallet makes a block when its second has come.
-        Rule::Pow(rule) => earliest - rule.future_max(),
-    };
-    let wait = next_from.since(now);
-    if wait.is_zero() {
-        return None;
-    }
+    let wait = chain.rule().blocked_until(tree, tip, now)?.since(now);
     let ahead = tree.get(tip)?.header().time.since(now);
     let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     Some(ClockWait { ahead_ms: millis(ahead), until_unix_ms: millis(wall + wait) })

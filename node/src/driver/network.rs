@@ -8,7 +8,7 @@ use synod_dht::neighbours::Command as NeighboursCommand;
 use synod_ledger::{Block, PublicKey};
 use synod_machine::{Input, Reject};
 use synod_peer::observation::Observation;
-use synod_peer::{Command, codec};
+use synod_peer::{ChainNode, Command, codec};
 
 use super::peer_table::Verdict;
 use super::{Engine, FAULTS_LOGGED_MAX, FAULTS_MAX, REFUSED_MAX, peer_table, reject_reason};
@@ -181,6 +181,10 @@ impl Engine {
         };
         if let GossipItem::Block(block) = &item {
             self.measure_delay(block);
+            if self.is_for_strangers(block) {
+                let acceptance = MessageAcceptance::Accept;
+                return self.peer_table.verdicts.push(Verdict { id, source, acceptance });
+            }
         }
         let Some(gossip_id) = peer_table::gossip_id(&id) else { return };
         self.observe_gossip(gossip_id, source, &item, bytes.len());
@@ -190,7 +194,14 @@ impl Engine {
         self.command(Command::Replica(ReplicaCommand::Gossip { id: gossip_id, from, item }));
     }
 
-    /// Records how long a gossiped block has taken, if it is new and extends a known one.
+    /// Whether this peer has already decided a gossiped block. A peer has then published it for
+    /// another libp2p program. It is passed on, because gossipsub lets nobody publish it again.
+    fn is_for_strangers(&self, block: &Block) -> bool {
+        let ChainNode::Full(replica) = self.host.protocol().chain_node() else { return false };
+        replica.chain().rule().voters_decide() && replica.block(&block.id()).as_ref() == Some(block)
+    }
+
+    /// Records how long a gossiped or fed block has taken, if it is new and extends a known one.
     pub(super) fn measure_delay(&mut self, block: &Block) {
         let chain_node = self.host.protocol().chain_node();
         let is_new = !chain_node.tree().contains(&block.id())

@@ -124,7 +124,7 @@ impl Engine {
     pub(super) fn on_play_request(&mut self, request: PlayRequest) {
         match request {
             PlayRequest::Mine { order, reply }
-                if self.replica().is_ok_and(|replica| replica.chain().pbft().is_some()) =>
+                if self.replica().is_ok_and(|replica| replica.chain().about().is_final()) =>
             {
                 match self.release_payments(&order) {
                     Ok(payments) => self.parts.play.released.push((payments, reply)),
@@ -178,7 +178,7 @@ impl Engine {
             return false;
         }
         let is_waiting = |id: &TxId| replica.mempool().contains(id) && !play.restored.contains(id);
-        play.arrived.retain(|id| replica.chain().pbft().is_none() && is_waiting(id));
+        play.arrived.retain(|id| !replica.chain().about().is_final() && is_waiting(id));
         if play.arrived.is_empty() {
             play.wants_block = false;
             play.waiting_since = None;

@@ -19,6 +19,9 @@ use crate::miner::Job;
 use crate::net::{MessageAcceptance, NetCommand, Topic};
 use crate::store::Write;
 
+/// The number of blocks that validators can decide while one is written to disk.
+const NEW_BLOCKS: u64 = 16;
+
 /// Whether an effect changes records on disk.
 pub(super) const fn is_write(effect: &Effect<Peer>) -> bool {
     matches!(effect, Effect::Forget(_) | Effect::Persist { .. })
@@ -68,7 +71,12 @@ impl Engine {
             Effect::Persist { record: Record::Replica(ReplicaRecord::PlayTime(_)), .. } => {
                 self.parts.play.on_time_stored();
             }
-            Effect::Persist { key, .. } => self.early_reads.on_durable(&key),
+            Effect::Persist { key, record } => {
+                self.early_reads.on_durable(&key);
+                if let Record::Replica(ReplicaRecord::Body(block)) = record {
+                    self.show_to_strangers(&block).await?;
+                }
+            }
             Effect::Forget(_) | Effect::Cancel(_) | Effect::Set { .. } => {}
         }
         Ok(())
@@ -159,6 +167,18 @@ impl Engine {
         self.send(NetCommand::Publish { topic, bytes }).await
     }
 
+    /// Blocks that voters decide are not gossiped, but other libp2p programs still read them on the
+    /// topic. They need none of those with which this peer catches up.
+    async fn show_to_strangers(&self, block: &Block) -> Result<(), EngineError> {
+        let chain_node = self.host.protocol().chain_node();
+        let best = chain_node.tree().best_header().height();
+        if !chain_node.chain().rule().voters_decide() || block.height().0 + NEW_BLOCKS < best.0 {
+            return Ok(());
+        }
+        let bytes = wire::encode(block);
+        self.send(NetCommand::PublishForStrangers { topic: Topic::Blocks, bytes }).await
+    }
+
     fn on_stuck(&self, height: Height, reason: Reject) {
         let height = height.0;
         let genesis = self.host.protocol().chain_node().chain().genesis();
@@ -190,11 +210,11 @@ impl Engine {
     }
 
     fn on_violation(&self, violation: &SafetyViolation) {
-        let info =
-            crate::api::views::violation(self.host.protocol().chain_node().chain(), violation);
+        let chain_node = self.host.protocol().chain_node();
+        let info = crate::api::views::violation(chain_node.chain(), chain_node.tree(), violation);
         let height = violation.height.0;
         let blocks = &info.blocks;
-        tracing::error!(height, ?blocks, "two blocks of one height are certified");
+        tracing::error!(height, ?blocks, "two blocks of one height are final");
         self.parts.handle.publish(ApiEvent::Violation(info));
     }
 

@@ -292,8 +292,9 @@ fn score(topics: [TopicHash; 2]) -> PeerScoreParams {
 
 /// The version of the messages between peers. Raise it when older programs would misunderstand or
 /// punish newer ones. Version 1, of release 157a69d, had validators that introduced themselves by a
-/// message. Version 2 had provider records without signatures.
-pub(super) const MESSAGES_VERSION: &str = "3";
+/// message. Version 2 had provider records without signatures. Version 3, of release e1e7bd6,
+/// gossiped decided blocks and relayed no votes.
+pub(super) const MESSAGES_VERSION: &str = "4";
 /// The beginning of every node's identify version. The genesis's digest, the gossip protocol and
 /// [`MESSAGES_VERSION`] follow, separated by slashes.
 pub(super) const VERSION_PREFIX: &str = "/synod/";

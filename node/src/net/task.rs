@@ -116,6 +116,11 @@ impl Task {
             NetCommand::Dial { peer, addresses } => self.on_dial(peer, addresses),
             NetCommand::Disconnect { peer } => self.disconnect(&peer),
             NetCommand::Publish { topic, bytes } => self.on_publish(topic, bytes),
+            NetCommand::PublishForStrangers { topic, bytes } => {
+                if self.has_stranger_on(topic) {
+                    self.on_publish(topic, bytes);
+                }
+            }
             NetCommand::Send { to, frame } => self.on_send(&to, &frame),
             NetCommand::Shape(faults) => self.on_shape(faults),
             NetCommand::Unban { peer } => {
@@ -207,6 +212,15 @@ impl Task {
                 self.metrics.gossip_unpublished.inc();
             }
         }
+    }
+
+    /// Whether a program that is no peer of this chain has subscribed to a topic.
+    fn has_stranger_on(&self, topic: Topic) -> bool {
+        let topic_hash = self.names.topic(topic).hash();
+        let is_peer = |id| self.peers.peers.get(id).is_some_and(|peer| peer.kind == Kind::Peer);
+        let gossipsub = self.swarm.behaviour().gossipsub.as_ref();
+        let mut listeners = gossipsub.into_iter().flat_map(|gossipsub| gossipsub.all_peers());
+        listeners.any(|(id, topics)| topics.contains(&&topic_hash) && !is_peer(id))
     }
 
     /// Publishes the waiting messages of a topic, because a peer has subscribed to it. Drops all

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
 
 use synod_consensus::adversary::Behaviour;
+use synod_consensus::engine::Makers;
 use synod_consensus::{Chain, Limits, light};
 use synod_dht::{Identity as PublicIdentity, flood, mesh, neighbours};
-use synod_ledger::{BLOCK_BYTES_MAX, Engine, SecretKey};
+use synod_ledger::{BLOCK_BYTES_MAX, SecretKey};
 use synod_machine::{Bytes, Rng};
 use synod_peer::{ChainNodeParams, GossipParams};
 
@@ -101,26 +101,20 @@ fn validators(chain: &Chain) -> BTreeSet<PublicIdentity> {
 /// adversary needs.
 pub(super) fn check_adversary(config: &Config, chain: &Chain) -> Result<Behaviour, StartError> {
     let Some(name) = config.adversary.as_deref() else { return Ok(Behaviour::Honest) };
-    let engine = &chain.genesis().engine;
+    let makers = chain.about().makers();
     // The role that an adversary needs if it is not a validator, and whether the chain has that
     // role.
     let miner_role = match name {
-        GRINDER | MULTI_MINTER => Some(("stakers", matches!(engine, Engine::Pos(_)))),
+        GRINDER | MULTI_MINTER => Some(("stakers", makers == Makers::Stakers)),
         SABOTEUR => Some(("overlays", config.overlays.is_on())),
-        SELFISH_MINER => Some(("miners", matches!(engine, Engine::Pow(_)))),
+        SELFISH_MINER => Some(("miners", makers == Makers::Miners)),
         _ => None,
     };
     if let Some((role, has_role)) = miner_role {
         let missing = || StartError::Adversary { name: name.to_owned(), role };
         return has_role.then_some(Behaviour::Honest).ok_or_else(missing);
     }
-    let timeout = chain.pbft().map(|rule| Duration::from_millis(rule.params().view_timeout_ms));
-    let added = chain
-        .other()
-        .and_then(|rule| rule.engine().adversaries().iter().find(|known| **known == name));
-    let behaviour = timeout
-        .and_then(|timeout| Behaviour::named(name, timeout))
-        .or(added.map(|it| Behaviour::Other(it)));
+    let behaviour = chain.adversary(name);
     behaviour.ok_or_else(|| StartError::Adversary { name: name.to_owned(), role: "validators" })
 }
 

@@ -21,7 +21,7 @@
 //! From then on, the process does not depend on its past (a renewal point). By Wald's equation, the
 //! expected number of the pool's blocks divided by the expected length of the main chain is
 //! therefore exactly the pool's long-term share. The confidence interval is that of a ratio of
-//! means over independent runs ([`ratio`]).
+//! means over independent runs.
 
 mod pool;
 

@@ -1,10 +1,9 @@
 //! A closed loop of clients: each submits a payment, waits until it is committed, thinks, and pays
 //! again.
 //!
-//! A payment is committed when half of the peers have the block that gives it the plan's number of
-//! confirmations, as in [`measure`](crate::measure::measure). A later, deeper reorganisation does
-//! not change that for the client. A client whose payment every peer has lost waits until the end
-//! of the run.
+//! A payment is committed as in [`measure`](crate::measure::MeasuredPayment::took). A later, deeper
+//! reorganisation does not change that for the client. A client whose payment every peer has lost
+//! waits until the end of the run.
 
 use std::time::Duration;
 
@@ -64,7 +63,7 @@ impl Trial {
     /// Schedules the next payments of the clients whose payments were committed when `peer`
     /// received a block.
     pub(super) fn on_committed_blocks(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
-        let committed = self.observed.take_committed(self.plan.confirmations.max(1) - 1);
+        let committed = self.observed.take_committed(self.plan.blocks_above());
         let Some(clients) = self.plan.load.clients else { return };
         for id in committed {
             let Some(block) = body(net, peer, id) else { continue };

@@ -1,4 +1,4 @@
-//! What an added engine counts and reports during a run.
+//! What an engine counts and reports during a run.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;

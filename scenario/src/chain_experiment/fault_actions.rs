@@ -1,5 +1,6 @@
 //! Executes a plan's fault actions.
 
+use synod_consensus::engine::Makers;
 use synod_consensus::{Command as ReplicaCommand, GossipId, GossipItem};
 use synod_ledger::Tx;
 use synod_machine::PeerId;
@@ -65,9 +66,10 @@ impl Trial {
 
     /// Erases a peer's disk. The new disk of a validator or staker has a marker, so that the peer
     /// does not vote or make blocks as if it had never done so.
-    fn wipe(&self, net: &mut NetOf<Self>, peer: PeerId) {
+    fn wipe(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
+        self.observed.finality.wiped(peer);
         net.wipe(peer);
-        if self.plan.chain.pow().is_none() {
+        if self.plan.chain.about().makers() != Makers::Miners {
             let (key, record) = synod_consensus::Record::disk_loss_marker();
             net.put(peer, key, Record::Replica(record));
         }
@@ -98,7 +100,7 @@ impl Trial {
         if matches!(what, Forgery::Greeting | Forgery::Headers) {
             return self.forge_as_neighbour(net, peer, what, draw);
         }
-        if self.plan.chain.pow().is_none() {
+        if self.plan.chain.about().makers() != Makers::Miners {
             let flood = flood(replica, net.len() as u32, net.clock(peer), what, draw);
             if let Some(signer) = flood.double_signer {
                 self.dishonest.entry(signer).or_default();
@@ -170,6 +172,7 @@ impl Trial {
     /// Ends all faults and churn, and starts all offline peers.
     fn heal(&mut self, net: &mut NetOf<Self>) {
         self.churn.clear();
+        self.twins.stop();
         for peer in self.dishonest.keys().copied().collect::<Vec<_>>() {
             self.turn(net, peer, Behaviour::Honest);
         }

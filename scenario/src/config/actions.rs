@@ -245,7 +245,7 @@ impl Action {
         seed: u64,
     ) -> Result<(Time, FaultAction), ScenarioError> {
         let draw = |selection: &PeerSelection| -> Result<Vec<PeerId>, ScenarioError> {
-            selection.draw(peers, seed, "peers")
+            selection.draw_with_roles(peers, seed, "peers")
         };
         let action = match self {
             Self::Clock { peers, ahead, behind, drift_ppm, .. } => {

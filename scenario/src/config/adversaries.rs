@@ -10,6 +10,7 @@ use synod_consensus::engine;
 use synod_machine::PeerId;
 
 use super::{EngineConfig, PeerSelection, ScenarioError};
+use crate::twins::TWINS;
 
 /// Validators that are dishonest during the whole run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
@@ -17,8 +18,9 @@ use super::{EngineConfig, PeerSelection, ScenarioError};
 pub struct AdversaryConfig {
     /// The peers, which must be validators.
     pub peers: PeerSelection,
-    /// Their behaviour. An added engine has `replayer`, `silent`, `slow`, `twins`, and those that
-    /// it brings.
+    /// Their behaviour. With `twins`, each of them runs twice with one key, under partitions that
+    /// change with the rounds. An added engine also has `replayer`, `silent`, `slow`, and those
+    /// that it brings.
     #[serde(serialize_with = "write_behaviour", deserialize_with = "read_behaviour")]
     #[schemars(with = "ValidatorBehaviour")]
     pub behaviour: ValidatorBehaviour,
@@ -47,7 +49,7 @@ pub enum ValidatorBehaviour {
     LyingChanger,
     /// Sends corrupt blocks to validators that are catching up.
     LyingDonor,
-    /// A behaviour that only added engines have.
+    /// `twins`, or a behaviour that only added engines have.
     #[serde(skip)]
     Other(&'static str),
     /// Repeats old messages.
@@ -63,8 +65,10 @@ pub enum ValidatorBehaviour {
 impl ValidatorBehaviour {
     /// The behaviour with this name, if pBFT or an added engine has it.
     pub(crate) fn named(name: &str) -> Result<Self, de::value::Error> {
-        let added =
-            engine::added().flat_map(|engine| engine.adversaries()).find(|known| **known == name);
+        let added = engine::added()
+            .flat_map(|engine| engine.adversaries())
+            .chain([&TWINS])
+            .find(|known| **known == name);
         Self::deserialize(name.into_deserializer())
             .or_else(|error| added.map(|name| Self::Other(name)).ok_or(error))
     }
@@ -89,9 +93,10 @@ impl ValidatorBehaviour {
                     .map(|name| Behaviour::Other(name))
                     .ok_or_else(|| format!("one of {}", known.join(", ")))
             }
+            EngineConfig::Pbft { .. } if self == Self::Other(TWINS) => Ok(Behaviour::Other(TWINS)),
             EngineConfig::Pbft { view_timeout, .. } => {
                 Behaviour::named(&self.name(), view_timeout.duration())
-                    .ok_or_else(|| format!("one of {}", Behaviour::NAMES.join(", ")))
+                    .ok_or_else(|| format!("one of {}, {TWINS}", Behaviour::NAMES.join(", ")))
             }
             EngineConfig::Pos { .. } | EngineConfig::Pow => {
                 Err("a chain with validators, such as a PBFT chain".to_owned())

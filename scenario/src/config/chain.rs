@@ -7,9 +7,10 @@ use std::time::Duration;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use synod_consensus::engine::{self, About};
 use synod_consensus::{BlockRelay, Chain, ChainError, RelayMode, pow};
 use synod_ledger::{
-    Amount, Balance, Engine, Genesis, LedgerParams, OtherParams, PbftParams, PosParams, PowParams,
+    Amount, Balance, Engine, Genesis, LedgerParams, PbftParams, PosParams, PowParams,
     VALIDATORS_MAX, Validator, VersionedGenesis,
 };
 use synod_machine::PeerId;
@@ -43,6 +44,9 @@ pub struct ChainConfig {
     /// How blocks travel from peer to peer.
     #[serde(default, skip_serializing_if = "is_default")]
     pub relay: Relay,
+    /// How payments reach those who make blocks. Each engine has a default: pBFT's is the leader.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub payments: Option<PaymentRoute>,
     /// How the proof-of-work target adapts to the hash rate, or the proof-of-stake difficulty to
     /// the online stake.
     pub retarget: Retarget,
@@ -227,6 +231,26 @@ pub enum Relay {
     Push,
 }
 
+/// How payments reach those who make blocks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum PaymentRoute {
+    /// They are gossiped to all peers.
+    Gossip,
+    /// They are sent to the leader. Proof of work and proof of stake have none.
+    Leader,
+}
+
+impl From<PaymentRoute> for synod_consensus::PaymentRoute {
+    fn from(route: PaymentRoute) -> Self {
+        match route {
+            PaymentRoute::Gossip => Self::Gossip,
+            PaymentRoute::Leader => Self::Leader,
+        }
+    }
+}
+
 /// Whether to leave a field out of a scenario file.
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
@@ -240,6 +264,7 @@ impl Default for ChainConfig {
             block_bytes_max: 1_000_000,
             block_bytes_min: 0,
             relay: Relay::Push,
+            payments: None,
             retarget: Retarget::Off,
             lottery: Lottery::Epoch,
             subsidy: Coins(Amount::from_coins(50)),
@@ -292,7 +317,8 @@ impl ChainConfig {
             balances: [balances(self.coins, self.balance.0), self.engine.stakes()].concat(),
         };
         let genesis = VersionedGenesis::newest(genesis).with_lottery(self.lottery.into());
-        Chain::simulated_with_relay(genesis, self.block_relay()?).map_err(|error| match error {
+        let chain = Chain::simulated_with_relay(genesis, self.block_relay()?);
+        let chain = chain.map_err(|error| match error {
             ChainError::Engine(error) => {
                 ScenarioError::field("engine", "parameters that the engine accepts", error)
             }
@@ -300,6 +326,10 @@ impl ChainConfig {
             ChainError::Declared => {
                 unreachable!("`Chain::simulated` must accept simulated proofs of work")
             }
+        })?;
+        chain.with_payment_route(self.payments.map(Into::into)).map_err(|error| {
+            let expected = format!("`gossip`, because {} has no leader", error.engine);
+            ScenarioError::field("payments", expected, "`leader`")
         })
     }
 
@@ -318,10 +348,6 @@ impl ChainConfig {
     }
 }
 
-/// How far the time of a block may be ahead of the receiver's clock with proof of stake: the same
-/// as the lowest such limit with proof of work, [`pow::FUTURE_MIN`]. Clocks that use NTP differ far
-/// less.
-const POS_FUTURE_MS: u64 = 10_000;
 /// The maximum number of stakes. Each has a key to derive, and draws in every second of a run.
 const MINTERS_MAX: u32 = 100_000;
 
@@ -368,12 +394,9 @@ impl EngineConfig {
             |peer| Validator { name: format!("peer{peer}"), key: signer(PeerId(peer)).public() };
         let validators = (0..self.validator_count(peers)).map(validator).collect();
         match *self {
-            Self::Other(OtherEngine { engine, ref params, .. }) => Engine::Other(OtherParams {
-                name: engine.about().name.to_owned(),
-                block_time_ms: pow_params.block_time_ms,
-                validators,
-                params: params.clone(),
-            }),
+            Self::Other(OtherEngine { engine, ref params, .. }) => {
+                Engine::Other(engine.genesis(params.clone(), validators, pow_params.block_time_ms))
+            }
             Self::Pbft {
                 view_timeout,
                 batch_delay,
@@ -401,13 +424,24 @@ impl EngineConfig {
                     retarget: pow_params.retarget,
                     stake_depth,
                     unbonding,
-                    future_max_ms: POS_FUTURE_MS,
+                    future_max_ms: PosParams::future_max_ms_for(pow_params.block_time_ms),
                     slasher,
                     finder_share,
                 })
             }
             Self::Pow => Engine::Pow(pow_params),
         }
+    }
+
+    /// The engine's description.
+    pub fn about(&self) -> &'static About {
+        let name = match self {
+            Self::Other(other) => return other.engine.about(),
+            Self::Pbft { .. } => "pbft",
+            Self::Pos { .. } => "pos",
+            Self::Pow => "pow",
+        };
+        engine::find(name).expect("the engine is built in")
     }
 
     /// The number of validators in a network of this many peers. They are the first peers.

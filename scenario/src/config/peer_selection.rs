@@ -10,6 +10,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use synod_machine::{PeerId, Rng};
 
 use super::ScenarioError;
+use crate::by_role::{self, FOLLOWER_FIRST, FOLLOWERS_MAX, LEADER};
 
 /// A selection of peers: `"all"`; a list of peer numbers and ranges, as in `[3, "10-19"]`; or a
 /// random selection, as in `{ share = 0.3 }` or `{ count = 5 }`.
@@ -18,6 +19,9 @@ use super::ScenarioError;
 /// name. Within a group, the same selection always means the same peers, and a larger share
 /// includes the peers of a smaller one. Another group, as in `{ share = 0.3, group = "b" }`, has
 /// its own order.
+///
+/// An action can also name peers by their role at its time: `"leader"`, or a list such as
+/// `["leader", "3 followers"]`.
 #[derive(Clone, Debug, PartialEq)]
 pub enum PeerSelection {
     /// All peers.
@@ -76,8 +80,10 @@ impl PeerSelection {
     /// The number of selected peers in a network with `peers` peers. A peer counts as often as it
     /// is listed.
     pub(super) fn count(&self, peers: u32) -> u64 {
-        let existing =
-            |range: &PeerRange| range.last.saturating_add(1).min(peers).saturating_sub(range.first);
+        let existing = |range: &PeerRange| match range.is_role() {
+            true => range.last - range.first + 1,
+            false => range.last.saturating_add(1).min(peers).saturating_sub(range.first),
+        };
         match self {
             Self::All => peers.into(),
             Self::Count { count, .. } => (*count).into(),
@@ -101,6 +107,22 @@ impl PeerSelection {
         seed: u64,
         field: &str,
     ) -> Result<Vec<PeerId>, ScenarioError> {
+        if let Self::Listed(ranges) = self
+            && let Some(role) = ranges.iter().find(|range| range.is_role())
+        {
+            let expected = "peer numbers, because only actions can name a role";
+            return Err(ScenarioError::field(field, expected, role));
+        }
+        self.draw_with_roles(peers, seed, field)
+    }
+
+    /// Like [`Self::draw`]. Roles become the ids that [stand for them](by_role).
+    pub(super) fn draw_with_roles(
+        &self,
+        peers: u32,
+        seed: u64,
+        field: &str,
+    ) -> Result<Vec<PeerId>, ScenarioError> {
         match self {
             Self::All => Ok((0..peers).map(PeerId).collect()),
             Self::Count { count, group } => {
@@ -114,9 +136,13 @@ impl PeerSelection {
                 Ok(first_of(peers, *count, seed, group))
             }
             Self::Listed(ranges) => {
-                if let Some(wrong) = ranges.iter().find(|range| range.last >= peers) {
+                if let Some(wrong) = ranges.iter().find(|it| it.last >= peers && !it.is_role()) {
                     let expected = format!("peer numbers from 0 to {}", peers.saturating_sub(1));
                     return Err(ScenarioError::field(field, expected, wrong));
+                }
+                let mut followers = ranges.iter().filter(|it| it.first == FOLLOWER_FIRST.0);
+                if let Some(second) = followers.nth(1) {
+                    return Err(ScenarioError::field(field, "one number of followers", second));
                 }
                 let all: BTreeSet<u32> =
                     ranges.iter().flat_map(|range| range.first..=range.last).collect();
@@ -142,9 +168,31 @@ fn first_of(peers: u32, count: u32, seed: u64, group: &str) -> Vec<PeerId> {
     order
 }
 
+impl PeerRange {
+    /// The peers that a text such as `leader` or `3 followers` stands for.
+    fn of_role(text: &str) -> Option<Self> {
+        if text == "leader" {
+            return Some(Self { first: LEADER.0, last: LEADER.0 });
+        }
+        let (count, noun) = text.split_once(' ')?;
+        let count = count.parse().ok().filter(|count| (1..=FOLLOWERS_MAX).contains(count))?;
+        let first = FOLLOWER_FIRST.0;
+        matches!(noun, "follower" | "followers").then(|| Self { first, last: first + count - 1 })
+    }
+
+    fn is_role(self) -> bool {
+        let is_small = self.last.checked_sub(self.first).is_some_and(|rest| rest < FOLLOWERS_MAX);
+        is_small && [self.first, self.last].into_iter().all(|end| by_role::is_role(PeerId(end)))
+    }
+}
+
 impl fmt::Display for PeerRange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.first == self.last {
+        if self.is_role() && self.first == LEADER.0 {
+            f.write_str("leader")
+        } else if self.is_role() {
+            write!(f, "{} followers", self.last - self.first + 1)
+        } else if self.first == self.last {
             write!(f, "{}", self.first)
         } else {
             write!(f, "{}-{}", self.first, self.last)
@@ -170,8 +218,8 @@ struct RandomSelection {
 
 struct SelectionVisitor;
 
-const SELECTION_FORMS: &str =
-    "\"all\", a list such as [3, \"10-19\"], or a random selection such as { share = 0.3 }";
+const SELECTION_FORMS: &str = "\"all\", \"leader\", a list such as [3, \"10-19\"], or a random \
+                               selection such as { share = 0.3 }";
 
 impl<'de> de::Visitor<'de> for SelectionVisitor {
     type Value = PeerSelection;
@@ -181,10 +229,10 @@ impl<'de> de::Visitor<'de> for SelectionVisitor {
     }
 
     fn visit_str<E: de::Error>(self, text: &str) -> Result<PeerSelection, E> {
-        if text == "all" {
-            Ok(PeerSelection::All)
-        } else {
-            Err(E::invalid_value(de::Unexpected::Str(text), &self))
+        match PeerRange::of_role(text) {
+            Some(role) => Ok(PeerSelection::Listed(vec![role])),
+            None if text == "all" => Ok(PeerSelection::All),
+            None => Err(E::invalid_value(de::Unexpected::Str(text), &self)),
         }
     }
 
@@ -238,7 +286,9 @@ impl de::Visitor<'_> for PeerRangeVisitor {
     type Value = PeerRange;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a peer number such as 3, or a range such as \"10-19\"")
+        f.write_str(
+            "a peer number such as 3, a range such as \"10-19\", \"leader\", or \"3 followers\"",
+        )
     }
 
     fn visit_i64<E: de::Error>(self, number: i64) -> Result<PeerRange, E> {
@@ -257,7 +307,8 @@ impl de::Visitor<'_> for PeerRangeVisitor {
         let range = text.split_once('-').and_then(|(first, last)| {
             Some(PeerRange { first: first.trim().parse().ok()?, last: last.trim().parse().ok()? })
         });
-        let valid_range = range.filter(|range| range.first <= range.last);
+        let valid_range =
+            range.filter(|range| range.first <= range.last).or(PeerRange::of_role(text));
         valid_range.ok_or_else(|| E::invalid_value(de::Unexpected::Str(text), &self))
     }
 }
@@ -270,7 +321,7 @@ impl<'de> Deserialize<'de> for PeerRange {
 
 impl Serialize for PeerRange {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        if self.first == self.last {
+        if self.first == self.last && !self.is_role() {
             serializer.serialize_u32(self.first)
         } else {
             serializer.collect_str(self)
@@ -291,12 +342,14 @@ impl JsonSchema for PeerSelection {
                 same selection means the same peers in all actions.",
             "oneOf": [
                 { "const": "all", "description": "All peers." },
+                { "const": "leader", "description": "In an action: the leader at its time." },
                 {
                     "type": "array",
-                    "description": "Numbers from 0, and ranges.",
+                    "description": "Numbers from 0, and ranges. In an action also `leader`, and other \
+                        peers that make blocks, as in `3 followers`.",
                     "items": { "oneOf": [
                         { "type": "integer", "minimum": 0 },
-                        { "type": "string", "pattern": "^\\d+-\\d+$" }
+                        { "type": "string", "pattern": "^(\\d+-\\d+|leader|\\d+ followers?)$" }
                     ] },
                 },
                 random_selection,

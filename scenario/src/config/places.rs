@@ -75,7 +75,7 @@ impl Scenario {
         links: LinkModel,
     ) -> Result<(Graph, LinkModel), ScenarioError> {
         let all = |processor| Place {
-            peers: (0..self.peers).collect(),
+            peers: (0..graph.peer_count()).collect(),
             processor: Some(processor),
             ..Place::default()
         };

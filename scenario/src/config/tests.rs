@@ -250,8 +250,8 @@ fn syntax_errors_name_the_line() {
     let range = error_message("absent = ['5-2']\n");
     assert_eq!(
         range,
-        "line 6, column 11: invalid value: string \"5-2\", expected a peer number such as 3, or a \
-         range such as \"10-19\""
+        "line 6, column 11: invalid value: string \"5-2\", expected a peer number such as 3, a \
+         range such as \"10-19\", \"leader\", or \"3 followers\""
     );
     let coins = error_message("[chain]\nsubsidy = '1,5'\n");
     assert!(coins.starts_with("line 7, column 11: expected an amount in coins"), "{coins}");

@@ -1,7 +1,7 @@
 //! Latency as a client has it, and the phases that it consists of.
 //!
-//! A client submits its payment to one peer, and waits until that peer has the block that confirms
-//! it.
+//! A client submits its payment to one peer, and waits until it is final there. If the engine makes
+//! no block final, it waits for the block that confirms the payment.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -56,7 +56,7 @@ pub const CLIENT_METRICS: [MetricInfo; 7] = [
         "confirm_share",
         "",
         None,
-        "the share of the client's mean latency from then until the last confirmation",
+        "the share of the client's mean latency from then until the last confirmation, or finality",
     ),
 ];
 
@@ -68,15 +68,17 @@ pub(super) fn set_figures(
     payments: &[TxId],
     (main, heights): (&[&Found], &BTreeMap<TxId, usize>),
 ) {
-    let blocks_above = trial.plan().confirmations.max(1) as usize - 1;
     let is_proposed = trial.chain().about().is_final();
     let phases_of = |id: &TxId| {
         let payment = trial.acknowledged().get(id)?;
         let height = *heights.get(id)?;
         let block = main.get(height)?;
-        let confirming = main.get(height + blocks_above)?;
+        let confirmed = match trial.plan().blocks_above() {
+            Some(blocks_above) => main.get(height + blocks_above)?.arrival(payment.by)?,
+            None => trial.observed().finality.at_peer(block, payment.by)?,
+        };
         let made = if is_proposed { block.stamp.min(block.at) } else { block.at };
-        let ends = [payment.at, made, block.arrival(payment.by)?, confirming.arrival(payment.by)?];
+        let ends = [payment.at, made, block.arrival(payment.by)?, confirmed];
         // Clocks, and the rounding of a header's time, can put the end of a phase before its
         // beginning.
         let mut begin: Time = *trial.submitted_at.get(id)?;

@@ -60,10 +60,14 @@ pub(super) fn set_figures(
             "messages_to_decide_theory",
             gossip_messages(plan).map(|it| it + votes_theory.unwrap_or(0.0)),
         );
-        figures.set(
-            "latency_theory",
-            Some(plan.confirmations as f64 * plan.chain.block_time().as_secs_f64()),
-        );
+        let latency = match plan.blocks_above() {
+            Some(blocks_above) => plan
+                .chain
+                .block_time()
+                .checked_mul(u32::try_from(blocks_above + 1).unwrap_or(u32::MAX)),
+            None => plan.chain.rule().time_to_finality(),
+        };
+        figures.set("latency_theory", latency.map(|latency| latency.as_secs_f64()));
     }
 }
 

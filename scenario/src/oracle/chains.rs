@@ -129,7 +129,10 @@ impl Oracles {
             return Ok(());
         }
         let ahead_max = match &chain.genesis().engine {
-            Engine::Other(_) | Engine::Pbft(_) => FUTURE_MIN,
+            Engine::Other(params) => (params.params.get("early_max_ms"))
+                .and_then(|millis| millis.as_u64().filter(|_| !chain.about().is_final()))
+                .map_or(FUTURE_MIN, Duration::from_millis),
+            Engine::Pbft(_) => FUTURE_MIN,
             Engine::Pos(params) => Duration::from_millis(params.future_max_ms),
             Engine::Pow(_) => FUTURE_MIN.max(chain.block_time() * FUTURE_BLOCKS),
         };
@@ -165,7 +168,8 @@ impl Oracles {
         let tip_work = self.work_of(tree, tip);
         for node in self.blocks_in_scope(peer, host).filter(|node| has_body(node.status())) {
             let work = self.work_of(tree, node.id());
-            if work > tip_work && is_complete(tree, node) {
+            let keeps_final = || tree.is_on_chain(&tree.last_final().id(), &node.id());
+            if work > tip_work && is_complete(tree, node) && keeps_final() {
                 let id = node.id().0;
                 let peer = peer.0;
                 let reason = format!(

@@ -102,6 +102,9 @@ impl Oracles {
         if self.plan.deeds.iter().any(|(_, action)| matches!(action, FaultAction::Wipe { .. })) {
             return Ok(()); // The peers that had the payment may have lost their disks.
         }
+        if !world.experiment().twins.is_empty() {
+            return Ok(()); // The peer that took the payment may be a twin, which promises nothing.
+        }
         let abandoned = self
             .confirmed
             .difference(&main_chain)

@@ -2,9 +2,9 @@
 //! progress and agree.
 //!
 //! If the last action of a plan heals the network, its run has two phases, as in TigerBeetle's
-//! simulator. In the first, only safety is checked. In the second, the chain must grow within a
-//! bounded time, and all peers must reach one tip when mining ends. Any other plan has only the
-//! first phase.
+//! simulator. In the first, safety is checked, and progress only while the engine claims to
+//! tolerate the faults. In the second, the chain must grow within a bounded time, and all peers
+//! must reach one tip when mining ends. Any other plan has only the first phase.
 //!
 //! At the height [`Stop::blocks`](crate::Stop::blocks), mining and payments stop. In the first
 //! phase, the run then ends as soon as the peers agree. In the second, they must agree and settle.
@@ -14,6 +14,7 @@
 //! number of views.
 
 mod network;
+mod tolerance;
 
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -30,6 +31,7 @@ use self::network::{
     clocks_agree_at, has_no_minter, has_planned_height, highest_view, honest, is_agreed, is_tied,
     last_common_block, pending_payments, validators,
 };
+pub(crate) use self::tolerance::{STRETCH_FACTOR, STRETCH_TIMEOUT_MIN, STRETCH_TIMEOUTS};
 use super::votes::faulty_max;
 use super::{CheckResult, Oracle, Oracles, Verdict, is_idle, never_rests};
 use crate::payer::signer;
@@ -272,6 +274,9 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
             .last()
             .filter(|(_, action)| *action == FaultAction::Heal)
             .map(|(at, _)| *at);
+        if let Some(healed_at) = healed_at {
+            self.check_progress_under_faults(healed_at)?;
+        }
         if self.check_safety(healed_at.unwrap_or(self.plan.stop.time))? == RunStatus::Stopped {
             return Ok(());
         }
@@ -309,6 +314,9 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
         loop {
             for number in 1..=u128::from(CHECKS) {
                 let at = from + (until - from) * number / u128::from(CHECKS);
+                if Time(at as u64) < self.now() {
+                    continue;
+                }
                 let status = self.run_to(Time(at as u64))?;
                 self.check_all()?;
                 if status == RunStatus::Stopped {

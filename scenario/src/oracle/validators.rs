@@ -19,8 +19,9 @@ pub(super) fn check_identities(world: &World<Trial>, peer: PeerId, host: &Peer) 
     let Some(agreement) = host.replica().agreement() else { return Ok(()) };
     for neighbour in world.net().neighbours(peer) {
         // A validator has the same number as its peer.
+        let number = world.experiment().twins.original(neighbour).0;
         if let Some(validator) =
-            agreement.validator_at(neighbour).filter(|id| u32::from(id.0) != neighbour.0)
+            agreement.validator_at(neighbour).filter(|id| u32::from(id.0) != number)
         {
             let reason =
                 format!("peer {} takes peer {} for validator {}", peer.0, neighbour.0, validator.0);

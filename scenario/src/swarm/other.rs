@@ -21,7 +21,8 @@ use crate::forge::Forgery;
 /// Generates the scenario of a seed.
 pub(super) fn draw(name: &str, seed: u64) -> Scenario {
     let engine = EngineType::named(name).expect("the program has added the engine");
-    let mut scenario = if engine.about().is_final() { pbft::draw(seed) } else { pos::draw(seed) };
+    let mut scenario =
+        if engine.about().is_final() { pbft::draw_plain(seed).0 } else { pos::draw(seed) };
     let sampler = &mut Sampler::new(seed, "swarm, added");
     let peers = scenario.peers;
     let time_unit = scenario.chain.block_time;
@@ -33,6 +34,7 @@ pub(super) fn draw(name: &str, seed: u64) -> Scenario {
         engine.about().faults.faulty_max(validators as usize)
     });
     let setting = SwarmSetting::new(validators as usize, faulty.len(), time_unit.duration());
+    let all_faulty = faulty.clone();
     let mut wipeable = faulty.split_off(sampler.within(0..=faulty.len() as u64) as usize);
     wipeable.extend((validators..peers).map(PeerId));
     let heal_after = sampler.within(15..=35);
@@ -59,9 +61,8 @@ pub(super) fn draw(name: &str, seed: u64) -> Scenario {
     let params = engine.params_for_swarm(&setting, &mut Rng::new(seed, 0, "parameters"));
     scenario.chain.engine =
         EngineConfig::Other(OtherEngine { engine, validators: Some(validators), params });
-    Scenario {
+    let scenario = Scenario {
         name: format!("swarm-{seed}"),
-        // Validators send their messages directly.
         topology: Topology::Complete {},
         adversaries: faulty.into_iter().map(adversary).collect(),
         absent: PeerSelection::of(absent),
@@ -69,5 +70,6 @@ pub(super) fn draw(name: &str, seed: u64) -> Scenario {
         actions,
         stop: StopConfig { blocks: None, time: units(heal_after + 10) },
         ..scenario
-    }
+    };
+    super::validators::vary(scenario, &all_faulty)
 }

@@ -19,10 +19,17 @@ use crate::oracle::faulty_max;
 
 /// Generates the scenario of a seed.
 pub(super) fn draw(seed: u64) -> Scenario {
+    let (scenario, faulty) = draw_plain(seed);
+    super::validators::vary(scenario, &faulty)
+}
+
+/// The scenario before it is [varied](super::validators), and the validators that are faulty in it.
+pub(super) fn draw_plain(seed: u64) -> (Scenario, Vec<PeerId>) {
     let mut sampler = Sampler::new(seed, "swarm pbft");
     let sampler = &mut sampler;
     let validators =
         (if sampler.one_in(4) { sampler.within(8..=13) } else { sampler.within(4..=7) }) as u32;
+    let validators = super::validators::large_committee(seed).unwrap_or(validators);
     let peers = validators + sampler.one_of(&[0, 0, 1, 2, 4]);
     let time_unit = Span::from_millis(sampler.one_of(&[500, 1_000, 2_000, 4_000]));
     let units = |count: u64| Span::from_nanos(time_unit.nanos() * count);
@@ -33,6 +40,7 @@ pub(super) fn draw(seed: u64) -> Scenario {
         true => beyond_f(&mut severe_sampler, validators),
         false => faulty_validators(sampler, validators),
     };
+    let faulty = super::validators::peers_of(&adversaries).chain(wipeable.clone()).collect();
     let wipeable = Some(wipeable.into_iter().chain((validators..peers).map(PeerId)).collect());
     let config = FaultConfig { wipeable, ..fault_config(peers, time_unit, heal_after) };
     let mut byzantine_sampler = Sampler::new(seed, "swarm pbft, lies");
@@ -51,7 +59,6 @@ pub(super) fn draw(seed: u64) -> Scenario {
         codec: sampler.one_in(20),
         confirmations: 1,
         absent: PeerSelection::of(absent),
-        // Validators send their votes directly to all others. Votes are not forwarded.
         topology: Topology::Complete {},
         links: Links { upload: upload(sampler), ..links(sampler, time_unit) },
         gossip: gossip(sampler),
@@ -78,7 +85,7 @@ pub(super) fn draw(seed: u64) -> Scenario {
         ..bare()
     };
     lengthen_payments(&mut severe_sampler, &mut scenario);
-    scenario
+    (scenario, faulty)
 }
 
 pub(super) fn fault_config(peers: u32, time_unit: Span, heal_after: u64) -> FaultConfig {

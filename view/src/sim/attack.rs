@@ -4,6 +4,7 @@
 
 use std::time::Duration;
 
+use synod_consensus::engine::Makers;
 use synod_consensus::{Command as ReplicaCommand, Replica, TxStatus};
 use synod_ledger::TxId;
 use synod_localnet::attack::AttackStep;
@@ -57,10 +58,14 @@ impl Attack {
         confirmations: u64,
         tries: u64,
     ) -> Result<Self, String> {
-        if plan.chain.pbft().is_some() {
-            return Err("blocks of pBFT are final, so no branch can take a payment back".to_owned());
+        let about = plan.chain.about();
+        if about.is_final() {
+            let name = about.name;
+            return Err(format!(
+                "blocks of {name} are final, so no branch can take a payment back"
+            ));
         }
-        if plan.chain.other().is_some() {
+        if about.makers() == Makers::Validators {
             return Err("this attack needs proof of work or proof of stake".to_owned());
         }
         if strategy != "majority" {

@@ -150,9 +150,8 @@ fn unsolicited_messages_are_rejected() {
             "block_evidence_off",
         ),
         (headers(&blocks), "unsolicited"),
-        (Message::Payments(vec![tx.clone()]), "unsolicited"),
+        (Message::Payments(vec![tx]), "unsolicited"),
         (Message::Reply(reply), "unsolicited"),
-        (Message::Request(tx), "unsolicited"),
     ];
     for (message, reason) in table {
         assert_eq!(node.receive(P1, message), [format!("reject p1 {reason}")]);

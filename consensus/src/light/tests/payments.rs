@@ -129,8 +129,9 @@ fn with_pbft_payments_are_sent_to_f_plus_one_validators() {
     let chain = validators::chain();
     let limits = Limits { helpers: 1, ..Limits::default() };
     let (mut node, payments) = light_and_payments(&chain, &[P1, P2, P3], limits);
-    // Nothing must be sent before a neighbour is known to be a validator.
-    assert_eq!(node.submit(&payments[0]), ["set Offer +15000 ms", "accepted tx1"]);
+    // Until a neighbour is known to be a validator, other full peers pass it on.
+    let expected = ["to [p1, p2]: request tx1", "set Offer +15000 ms", "accepted tx1"];
+    assert_eq!(node.submit(&payments[0]), expected);
     node.authenticate(P1, validators::validator_key(0).public());
     node.authenticate(P2, crate::testing::key(1).public());
     node.authenticate(P3, validators::validator_key(2).public());

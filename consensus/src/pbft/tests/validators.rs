@@ -260,6 +260,9 @@ pub(crate) fn voter(chain: &Arc<Chain>, id: u8) -> (TestReplica, Tx) {
     (node, tx)
 }
 
+/// An overdue payment of a [`client`] goes to the other validators, and to the primary again.
+const TO_ALL: [&str; 2] = ["to [p2, p3]: request tx", "to [p1]: request tx"];
+
 #[test]
 fn a_client_asks_the_primary_then_all_validators_and_accepts_f_plus_one_equal_replies() {
     let chain = chain();
@@ -272,11 +275,11 @@ fn a_client_asks_the_primary_then_all_validators_and_accepts_f_plus_one_equal_re
         "to p3: client",
         "to [p1]: request tx",
         "accepted tx",
-        "set Offer +500 ms",
+        "set Refresh +500 ms",
     ];
     assert_eq!(node.submit(&tx), expected);
     node.wait(Duration::from_millis(500));
-    assert_eq!(node.fire(Timer::Offer), ["to [p1, p2, p3]: request tx", "set Offer +500 ms"]);
+    assert_eq!(node.fire(Timer::Refresh)[..2], TO_ALL);
     assert!(
         node.receive(P1, reply(&chain, 0, 7, &tx)).is_empty(),
         "the reply of one validator must not suffice"
@@ -317,7 +320,7 @@ fn a_stranger_that_repeats_a_validators_hello_gets_no_payments() {
     );
     node.submit(&tx);
     node.wait(Duration::from_millis(500));
-    assert_eq!(node.fire(Timer::Offer), ["to [p1, p2, p3]: request tx", "set Offer +500 ms"]);
+    assert_eq!(node.fire(Timer::Refresh)[..2], TO_ALL);
 }
 
 #[test]
@@ -328,7 +331,7 @@ fn a_pending_payment_is_sent_to_all_validators_at_growing_intervals() {
     let mut sent_at = Vec::new();
     for offer in 1..=100 {
         node.wait(Duration::from_millis(500));
-        if node.fire(Timer::Offer).contains(&String::from("to [p1, p2, p3]: request tx")) {
+        if node.fire(Timer::Refresh).contains(&String::from(TO_ALL[0])) {
             sent_at.push(offer);
         }
     }
@@ -336,7 +339,7 @@ fn a_pending_payment_is_sent_to_all_validators_at_growing_intervals() {
 }
 
 #[test]
-fn the_primary_sends_its_own_payment_to_the_others_only_after_a_whole_interval() {
+fn a_primary_that_waits_for_votes_sends_no_payments_again() {
     let chain = chain();
     let (mut node, _) = voter(&chain, 0);
     // Four proposals may be in flight, so the fifth payment waits.
@@ -345,9 +348,12 @@ fn the_primary_sends_its_own_payment_to_the_others_only_after_a_whole_interval()
         node.wait(Duration::from_millis(10));
         node.fire_due();
     }
-    let mut requests =
-        || node.fire(Timer::Offer).iter().filter(|text| text.contains(": request ")).count();
-    assert_eq!([requests(), requests()], [0, 1]);
+    let mut requests_after = |millis| {
+        node.wait(Duration::from_millis(millis));
+        node.fire(Timer::Refresh).iter().filter(|text| text.contains(": request ")).count()
+    };
+    // The oldest payments are in proposals, and only wait for votes.
+    assert_eq!([requests_after(400), requests_after(100)], [0, 0]);
 }
 
 /// The client may be offline, and the request to the primary may have been lost.
@@ -357,9 +363,7 @@ fn a_validator_sends_an_overdue_request_to_all_others() {
     let (mut node, tx) = voter(&chain, 1);
     assert_eq!(node.receive(P3, Message::Request(tx))[..2], ["pooled tx", "to [p1]: request tx"]);
     node.wait(Duration::from_millis(500));
-    let effects =
-        node.fire(Timer::Agreement(crate::ValidatorTimer::Agreement(pbft::Timer::Resend)));
-    assert!(effects.contains(&String::from("to [p1, p2]: request tx")), "{effects:?}");
+    assert_eq!(node.fire(Timer::Refresh)[..2], ["to [p2]: request tx", "to [p1]: request tx"]);
 }
 
 /// The new view does not contain the old proposal, because no validator has prepared it.

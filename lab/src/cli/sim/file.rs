@@ -97,6 +97,8 @@ impl ScenarioFile {
     }
 
     fn apply_overrides(mut self) -> Result<Self, CommandError> {
+        // The other fields are checked against the number of peers, and it may be among them.
+        self.scenario.peers = self.overrides.peers.unwrap_or(self.scenario.peers);
         if !self.overrides.set.is_empty() {
             let changed = with_fields(&self.scenario, &self.overrides.set)?;
             self.scenario = changed

@@ -28,6 +28,9 @@ pub(super) struct RunReport {
     pub(super) failed: Option<RunFailure>,
     /// The measurements. `None` if the run failed or was interrupted before it began.
     pub(super) outcome: Option<Outcome>,
+    /// Why the validators made no blocks at the end, if they were kept from it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) stalled: Option<String>,
 }
 
 /// A failed check or broken invariant.
@@ -53,20 +56,44 @@ impl RunReport {
         let seed = outcome.seed;
         let failed = broken.map(|broken| RunFailure::of(file, seed, &broken));
         let file = file.path.display().to_string();
-        Self { file, seed, commit: COMMIT, interrupted, failed, outcome: Some(outcome) }
+        Self {
+            file,
+            seed,
+            commit: COMMIT,
+            interrupted,
+            failed,
+            outcome: Some(outcome),
+            stalled: None,
+        }
     }
 
     /// The report of a run that failed before it began.
     pub(super) fn before_start(file: &ScenarioFile, seed: u64, broken: Broken) -> Self {
         let failed = Some(RunFailure::of(file, seed, &broken));
         let file = file.path.display().to_string();
-        Self { file, seed, commit: COMMIT, interrupted: false, failed, outcome: None }
+        Self {
+            file,
+            seed,
+            commit: COMMIT,
+            interrupted: false,
+            failed,
+            outcome: None,
+            stalled: None,
+        }
     }
 
     /// The report of a run that a signal left without measurements.
     pub(super) fn unfinished(file: &ScenarioFile, seed: u64) -> Self {
         let file = file.path.display().to_string();
-        Self { file, seed, commit: COMMIT, interrupted: true, failed: None, outcome: None }
+        Self {
+            file,
+            seed,
+            commit: COMMIT,
+            interrupted: true,
+            failed: None,
+            outcome: None,
+            stalled: None,
+        }
     }
 
     pub(super) fn json(&self) -> String {
@@ -114,6 +141,11 @@ pub(super) fn print(shell: Shell, runs: &[RunReport], is_single: bool) {
             shell.print(&run_text(shell, outcome))
         }
         runs => shell.print(&runs_table(shell, runs)),
+    }
+    for run in runs {
+        if let Some(reason) = &run.stalled {
+            shell.print(&format!("at the end of seed {}, the chain waited: {reason}", run.seed));
+        }
     }
     for failure in runs.iter().filter_map(RunReport::failure) {
         shell.print(&failure);

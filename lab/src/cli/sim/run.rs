@@ -213,7 +213,11 @@ fn run_one(
         let failure = run.broken.as_ref().map(|broken| format!("A check has failed: {broken}"));
         recorder.finish(run.world.net().now(), failure.as_deref().unwrap_or("The run has ended"));
     }
-    let report = RunReport::of(file, run.outcome, run.broken, run.is_interrupted);
+    let mut report = RunReport::of(file, run.outcome, run.broken, run.is_interrupted);
+    // A broken invariant may have left a peer in the middle of a step.
+    if report.failed.is_none() {
+        report.stalled = run.world.experiment().stall(run.world.net());
+    }
     let written = write_files(file, args, &report, &run.world);
     FinishedRun { report, written }
 }

@@ -50,7 +50,7 @@ pub(in crate::api) async fn chain(
         let summary = |position: &BlockPosition| -> Result<BlockSummary, Failure> {
             let block =
                 position.body(&*archive)?.ok_or_else(|| position.missing(Failure::unsettled))?;
-            Ok(views::block_summary(chain.genesis(), &block))
+            Ok(views::block_summary(&chain, &block, position))
         };
         let mut summaries = Vec::with_capacity(blocks.len());
         let mut headers = HeaderMap::new();
@@ -133,13 +133,14 @@ pub(in crate::api) async fn block(
     let position = position.ok_or_else(unknown)?;
     if is_light && position.height > Height::GENESIS {
         let (block, inclusion) = remote::block(&api, position.id).await?;
-        return Ok(Json(views::block_info(chain.genesis(), &block, None, inclusion.confirmations)));
+        let position = position.with_confirmations(inclusion.confirmations);
+        return Ok(Json(views::block_info(&chain, &block, None, &position)));
     }
     let archive = api.handle.archive();
     let info = api.read(move || {
         let block = position.body(&*archive)?.ok_or_else(|| position.missing(unknown))?;
         let undo = archive.undo(&position.id)?;
-        Ok(views::block_info(chain.genesis(), &block, undo.as_deref(), position.confirmations))
+        Ok(views::block_info(&chain, &block, undo.as_deref(), &position))
     });
     Ok(Json(info.await?))
 }

@@ -263,6 +263,7 @@ fn unsettled_until(first_settled: usize) -> (NodeHandle, Arc<AtomicUsize>) {
         let EngineRequest::Query(question) = request else { panic!("only queries are sent") };
         question(&View {
             chain: &chain,
+            engine: None,
             counters: &Counters::default(),
             chain_view: ChainView::Full(FullChainView {
                 mempool: &mempool,

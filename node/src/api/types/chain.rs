@@ -45,6 +45,12 @@ pub struct BlockSummary {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub miner: Option<Address>,
+    /// The name of the validator that has made it. Left out if the chain has no validators.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub maker: Option<String>,
+    /// Whether it can never leave the main chain.
+    #[serde(default)]
+    pub is_final: bool,
     /// Its seal.
     pub seal: SealInfo,
 }

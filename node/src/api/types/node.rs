@@ -35,6 +35,12 @@ pub struct Status {
     pub tip: BlockId,
     /// The tip's cumulative weight, in hexadecimal without leading zeros.
     pub work: String,
+    /// The main chain's last final block. Left out if the engine makes no block final.
+    #[serde(rename = "final", default, skip_serializing_if = "Option::is_none")]
+    pub last_final: Option<FinalBlock>,
+    /// What its consensus engine is doing. Left out by light peers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub engine: Option<EngineInfo>,
     /// False while the node loads its chain or reorganises.
     pub settled: bool,
     /// The height of the best known header, which is above `height` while the node catches up.
@@ -76,12 +82,51 @@ pub struct Status {
     /// follow it yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_wait: Option<ClockWait>,
-    /// Two certified blocks of one height, if the node has stopped because of them.
+    /// Two final blocks of one height, if the node has stopped because of them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub violation: Option<ViolationInfo>,
     /// What the next block waits for, as far as the node knows.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waiting: Option<WaitingInfo>,
+}
+
+/// A block that can never leave the main chain, nor can those below it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct FinalBlock {
+    /// The block.
+    #[schema(value_type = String)]
+    pub id: BlockId,
+    /// Its height.
+    #[schema(value_type = u64)]
+    pub height: Height,
+}
+
+/// What a peer's consensus engine is doing.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct EngineInfo {
+    /// The peer's part: `leader`, `voter`, `candidate`, `miner`, `staker` or `follower`. A
+    /// validator that has lost its disk is `recovering`, or `retired` for good.
+    pub role: String,
+    /// The round. Left out if the engine has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub round: Option<RoundInfo>,
+    /// The name of the validator that makes the round's blocks. Left out while none is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leader: Option<String>,
+    /// How payments reach those who make blocks: `gossip` or `leader`.
+    pub payments: String,
+}
+
+/// A period with one leader.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct RoundInfo {
+    /// What the engine calls it, such as `view`, `term` or `slot`.
+    pub name: String,
+    /// Its number.
+    pub number: u64,
 }
 
 /// What a peer's next block waits for.
@@ -114,7 +159,9 @@ impl WaitingInfo {
 pub enum WaitingFor {
     /// The newest block lies ahead of this machine's clock.
     Clock,
-    /// The leader of the current view is silent.
+    /// This validator has lost its disk, and does not vote.
+    Disk,
+    /// The leader is silent, or there is none.
     Leader,
     /// This peer makes no blocks.
     Others,
@@ -124,7 +171,7 @@ pub enum WaitingFor {
     Quorum,
     /// Somebody has to ask for a block, on a network to play with.
     Request,
-    /// This peer's stake has not won yet.
+    /// This peer's stake has not won yet, or it is another validator's turn.
     Stake,
     /// The miner has not found a block yet.
     Work,
@@ -143,7 +190,7 @@ pub struct ClockWait {
     pub until_unix_ms: u64,
 }
 
-/// Two certified blocks of one height, which prove that too many validators are faulty.
+/// Two final blocks of one height, which prove that too many validators are faulty.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ViolationInfo {
     /// The height.
@@ -166,6 +213,10 @@ pub struct CertifiedBlock {
     pub view: u64,
     /// The votes.
     pub votes: Vec<VoteInfo>,
+    /// The later block whose header makes it final. Left out if its own does.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub final_by: Option<BlockId>,
 }
 
 /// A validator's vote for a block.
@@ -192,7 +243,7 @@ pub struct ChainInfo {
     /// The block at height zero.
     #[schema(value_type = String)]
     pub genesis_block: BlockId,
-    /// The consensus engine: `pow`, `pos` or `pbft`.
+    /// The consensus engine, such as `pow`, `pos` or `pbft`.
     pub engine: String,
     /// The lowest fee of a payment, in base units.
     #[schema(value_type = u64)]

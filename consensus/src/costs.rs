@@ -1,0 +1,58 @@
+//! The signatures that a replica makes and checks for votes, headers and blocks, under any engine.
+//!
+//! Simulated replicas share their verdicts, so most signatures are not really checked. They are
+//! counted where a real node would check them, and the simulator's processors pay for the count.
+
+use core::ops::AddAssign;
+
+use synod_ledger::{Block, Mempool};
+use synod_machine::Out;
+
+use crate::engine::EngineEvent;
+use crate::{Event, Replica};
+
+/// The signatures of a step.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Costs {
+    pub(crate) made: u32,
+    /// Those that are checked one by one.
+    pub(crate) checked: u32,
+    /// Those that are checked together: the votes of a certificate, and the payments of a block.
+    pub(crate) batched: u32,
+}
+
+impl Costs {
+    /// Counts the check of a header, or of a certificate, that has this many signatures.
+    pub(crate) const fn add_certificate(&mut self, signatures: usize) {
+        if signatures == 1 {
+            self.checked += 1;
+        } else {
+            self.batched += signatures as u32;
+        }
+    }
+
+    /// Counts the check of a block or proposal. The payments in the mempool were checked before.
+    pub(crate) fn add_payments(&mut self, block: &Block, mempool: &Mempool) {
+        let unchecked = block.payments().iter().filter(|tx| !mempool.contains(&tx.id()));
+        self.batched += unchecked.map(|tx| tx.inputs.len() as u32).sum::<u32>();
+    }
+
+    /// Tells the host.
+    pub(crate) fn report(self, out: &mut Out<Replica>) {
+        let Self { made, checked, batched } = self;
+        if made + checked > 0 {
+            out.emit(Event::Other(EngineEvent::Signatures { made, checked }));
+        }
+        if batched > 0 {
+            out.emit(Event::Other(EngineEvent::SignatureBatch(batched)));
+        }
+    }
+}
+
+impl AddAssign for Costs {
+    fn add_assign(&mut self, other: Self) {
+        self.made += other.made;
+        self.checked += other.checked;
+        self.batched += other.batched;
+    }
+}

@@ -1,0 +1,169 @@
+//! What the next block waits for, as far as a replica knows. Without it, a halted network looks
+//! like an idle one.
+
+use alloc::format;
+use alloc::string::String;
+use core::time::Duration;
+
+use synod_ledger::U256;
+use synod_machine::Time;
+
+use super::any_engine::AnyEngine;
+use super::{Replica, Timer, ValidatorTimer};
+use crate::engine::{Faults, Role};
+use crate::pbft::{self, PbftEngine};
+
+/// What the next block waits for.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Waiting {
+    /// The reason.
+    pub reason: WaitingFor,
+    /// The reason, as text for users. If there is a timer, the text ends with what happens then.
+    pub message: String,
+    /// The timer at which that changes by itself.
+    pub timer: Option<Timer>,
+    /// With [`WaitingFor::Work`]: the average number of hashes until a block is found.
+    pub hashes: Option<f64>,
+}
+
+/// The reason why there is no new block, or no final one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum WaitingFor {
+    /// This validator has lost its disk, and does not vote.
+    Disk,
+    /// The leader is silent, or there is none.
+    Leader,
+    /// This peer makes no blocks.
+    Others,
+    /// Validators make blocks for payments only, and none is pending.
+    Payments,
+    /// Too few validators are connected, or vote.
+    Quorum,
+    /// Somebody has to ask for a block, on a chain to play with.
+    Request,
+    /// It is not this peer's turn.
+    Turn,
+    /// The miner has not found a block yet.
+    Work,
+}
+
+impl Waiting {
+    fn new(reason: WaitingFor, message: impl Into<String>) -> Self {
+        Self { reason, message: message.into(), timer: None, hashes: None }
+    }
+}
+
+/// A decision takes some milliseconds. Only after this time is the leader the reason.
+const DECISION_TIME: Duration = Duration::from_secs(1);
+
+impl Replica {
+    /// What the next block waits for. `None` if nothing is in its way, or if the replica has halted
+    /// or is reading its blocks.
+    pub fn waiting(&self, now: Time) -> Option<Waiting> {
+        if self.violation().is_some() || !self.is_settled() {
+            return None;
+        }
+        let role = self.engine_state().role;
+        match (&self.engine, role) {
+            (_, Role::Retired) => Some(Waiting::new(
+                WaitingFor::Disk,
+                "this validator has lost its disk and signs nothing, because it could contradict \
+                 its earlier votes; put back the store that it had last, or go on without it. If \
+                 too few validators are left, create a new network",
+            )),
+            (_, Role::Recovering) => Some(Waiting::new(
+                WaitingFor::Disk,
+                "this validator has lost its disk, and does not vote until the others have decided \
+                 all that it may have voted for; keep them running and send payments. If too few \
+                 validators are left, create a new network",
+            )),
+            (AnyEngine::Other(_), _) if !self.chain().about().is_final() => {
+                // Blocks come anyway, so what can fail is that they become final.
+                let has_finality = self.chain().has_finality();
+                let reason = if has_finality { WaitingFor::Quorum } else { WaitingFor::Turn };
+                self.engine_status().map(|status| Waiting::new(reason, status))
+            }
+            (AnyEngine::Other(_), _) => {
+                let status = self.engine_status();
+                self.waiting_for_quorum(role, status.is_some())
+                    .or_else(|| status.map(|status| Waiting::new(WaitingFor::Leader, status)))
+                    .or_else(|| self.waiting_for_payments())
+            }
+            (AnyEngine::Pbft(engine), _) => self
+                .waiting_for_quorum(role, true)
+                .or_else(|| self.waiting_for_payments())
+                .or_else(|| self.waiting_for_primary(engine, role, now)),
+            _ if self.chain().genesis().is_play() => Some(Waiting::new(
+                WaitingFor::Request,
+                "blocks are made on demand; run `synod mine`",
+            )),
+            (AnyEngine::Pos(_), Role::Staker) => Some(Waiting {
+                timer: Some(Timer::Mint),
+                ..Waiting::new(WaitingFor::Turn, "this peer's stake wins its next block")
+            }),
+            (AnyEngine::Pos(_), _) => Some(Waiting::new(
+                WaitingFor::Others,
+                "this peer has no stake, so it waits for blocks from other peers",
+            )),
+            (AnyEngine::Pow(_), _) => Some(self.waiting_for_work()),
+        }
+    }
+
+    /// An engine that tolerates only crashes may change its members, and then needs fewer of the
+    /// validators. So their number is the reason only if it `has_trouble`.
+    fn waiting_for_quorum(&self, role: Role, has_trouble: bool) -> Option<Waiting> {
+        let all = self.chain().genesis().engine.validators().len();
+        let faults = self.chain().about().faults;
+        let needed =
+            if faults == Faults::Byzantine || has_trouble { faults.quorum(all) } else { 0 };
+        let connected = self.connected_validators().len() + 1;
+        (connected < needed && !role.is_passive()).then(|| {
+            let message =
+                format!("no quorum: {connected} of {all} validators connected, {needed} needed");
+            Waiting::new(WaitingFor::Quorum, message)
+        })
+    }
+
+    fn waiting_for_payments(&self) -> Option<Waiting> {
+        let message = "no payment is pending; validators make a block when one arrives";
+        self.mempool().is_empty().then(|| Waiting::new(WaitingFor::Payments, message))
+    }
+
+    fn waiting_for_primary(&self, engine: &PbftEngine, role: Role, now: Time) -> Option<Waiting> {
+        let agreement = &engine.agreement;
+        if role.is_passive() || now.since(self.store.tip().header().time) < DECISION_TIME {
+            return None;
+        }
+        let view = agreement.view();
+        if agreement.is_view_timer_set() {
+            let primary = agreement.rules().validators.primary(view);
+            let name = &self.chain().genesis().engine.validators()[usize::from(primary.0)].name;
+            let message = format!("view {view}: no block from its leader {name} yet; next leader");
+            let timer = Timer::Agreement(ValidatorTimer::Agreement(pbft::Timer::View));
+            return Some(Waiting {
+                timer: Some(timer),
+                ..Waiting::new(WaitingFor::Leader, message)
+            });
+        }
+        // In an active view, the validator does not wait for payments that are held back.
+        let message = format!("view {view}: waiting for more validators to join the view change");
+        (!agreement.is_active()).then(|| Waiting::new(WaitingFor::Leader, message))
+    }
+
+    fn waiting_for_work(&self) -> Waiting {
+        let Some(target) = self.job().and_then(|job| job.target.to_target()) else {
+            let message = "this peer does not mine, so it waits for blocks from other peers";
+            return Waiting::new(WaitingFor::Others, message);
+        };
+        let hashes = to_f64(U256::MAX / target.saturating_add(U256::from(1)));
+        let message = format!("a block takes {hashes:.0} hashes on average");
+        Waiting { hashes: Some(hashes), ..Waiting::new(WaitingFor::Work, message) }
+    }
+}
+
+fn to_f64(number: U256) -> f64 {
+    let limb_size = u64::MAX as f64;
+    number.as_limbs().iter().rev().fold(0.0, |sum, limb| sum * limb_size + *limb as f64)
+}

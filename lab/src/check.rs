@@ -1,0 +1,9 @@
+//! Helpers for the tests of an added engine or overlay. They panic if something is wrong, as
+//! assertions do.
+
+mod conformance;
+mod network;
+
+pub use synod_scenario::check::*;
+
+pub use self::conformance::{Conformance, Feature, conformance};

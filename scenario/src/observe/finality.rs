@@ -1,0 +1,133 @@
+//! When blocks become final at each peer, and whether two peers disagree about that.
+
+use std::collections::{BTreeSet, HashMap};
+
+use synod_consensus::Replica;
+use synod_ledger::{BlockId, Height, SharedHeader};
+use synod_machine::{PeerId, Time};
+
+use super::Found;
+use crate::Plan;
+
+/// How the reason of a violation begins if two conflicting blocks are final.
+pub(crate) const FORK: &str = "two blocks are final";
+
+/// The final blocks of all peers. Empty if the engine makes none.
+#[derive(Debug)]
+pub(crate) struct Finality {
+    peers: Vec<PeerFinality>,
+    faulty: BTreeSet<PeerId>,
+    /// By height from 1 on: the block that is final at honest peers, and the first of them.
+    chain: Vec<(SharedHeader, PeerId)>,
+    /// When blocks became final. `None` if that is when they arrive.
+    times: Option<HashMap<BlockId, Times>>,
+    /// The blocks that half of the peers have as final since the last [`Self::take_committed`].
+    committed: Vec<BlockId>,
+    /// The first case of two conflicting final blocks, or of a peer that has left one.
+    pub(crate) violation: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct PeerFinality {
+    /// Its last final block, unless it has lost its disk since.
+    last: Option<BlockId>,
+    /// The highest height that was ever final there.
+    height: Height,
+}
+
+#[derive(Debug, Default)]
+struct Times {
+    count: usize,
+    at_half: Option<Time>,
+    /// Empty unless arrivals are kept.
+    by_peer: HashMap<PeerId, Time>,
+}
+
+impl Finality {
+    pub(super) fn new(plan: &Plan) -> Self {
+        let count = if plan.chain.has_finality() { plan.graph.peer_count() } else { 0 };
+        Self {
+            peers: vec![PeerFinality::default(); count as usize],
+            faulty: plan.adversaries.keys().copied().collect(),
+            chain: Vec::new(),
+            times: plan.blocks_above().is_none().then(HashMap::new),
+            committed: Vec::new(),
+            violation: None,
+        }
+    }
+
+    /// When a block was final at half of the peers.
+    pub(crate) fn at_half(&self, block: &Found) -> Option<Time> {
+        self.times.as_ref()?.get(&block.id)?.at_half
+    }
+
+    /// When a block was final at a peer, if arrivals are kept.
+    pub(crate) fn at_peer(&self, block: &Found, peer: PeerId) -> Option<Time> {
+        self.times.as_ref()?.get(&block.id)?.by_peer.get(&peer).copied()
+    }
+
+    pub(super) fn take_committed(&mut self) -> Vec<BlockId> {
+        std::mem::take(&mut self.committed)
+    }
+
+    pub(crate) fn wiped(&mut self, peer: PeerId) {
+        if let Some(state) = self.peers.get_mut(peer.0 as usize) {
+            state.last = None;
+        }
+    }
+
+    /// Notes the blocks that are final at a peer with this new tip.
+    pub(super) fn on_tip(
+        &mut self,
+        now: Time,
+        peer: PeerId,
+        replica: &Replica,
+        tip: BlockId,
+        keeps_arrivals: bool,
+    ) {
+        let tree = replica.tree();
+        let Some(last) = replica.chain().last_final(tree, &tip) else { return };
+        let is_honest = !self.faulty.contains(&peer);
+        let before = self.peers[peer.0 as usize];
+        let height = before.height.max(last.height());
+        self.peers[peer.0 as usize] = PeerFinality { last: Some(last.id()), height };
+        if is_honest && before.last.is_some_and(|before| !tree.is_on_chain(&before, &tip)) {
+            self.violation.get_or_insert(format!("peer {} has left a final block", peer.0));
+        }
+        let new = tree.ancestry(&last.id()).take_while(|header| header.height > before.height);
+        for header in new.collect::<Vec<_>>().into_iter().rev() {
+            if is_honest {
+                self.check(header, peer);
+            }
+            let Some(times) = &mut self.times else { continue };
+            let times = times.entry(header.id()).or_default();
+            times.count += 1;
+            times.by_peer.extend(keeps_arrivals.then_some((peer, now)));
+            if times.at_half.is_none() && 2 * times.count >= self.peers.len() {
+                times.at_half = Some(now);
+                self.committed.push(header.id());
+            }
+        }
+    }
+
+    fn check(&mut self, header: &SharedHeader, peer: PeerId) {
+        let height = header.height;
+        match self.chain.get(height.0 as usize - 1) {
+            None => self.chain.push((header.clone(), peer)),
+            Some((first, by)) if first.id() != header.id() => {
+                let (first, second) = (describe(first, *by), describe(header, peer));
+                self.violation
+                    .get_or_insert(format!("{FORK} at height {height}: {first}; {second}"));
+            }
+            Some(_) => {}
+        }
+    }
+}
+
+/// A block, a peer at which it is final, and who has signed it.
+fn describe(header: &SharedHeader, peer: PeerId) -> String {
+    let certificate = header.seal.certificate().cloned().unwrap_or_default();
+    let signers: Vec<u8> = certificate.votes().iter().map(|(signer, _)| *signer).collect();
+    let view = certificate.view();
+    format!("{} at peer {}, certificate of view {view} by {signers:?}", header.id(), peer.0)
+}

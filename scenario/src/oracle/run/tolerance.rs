@@ -1,0 +1,122 @@
+//! Checks that validators make progress while the faults last, if the engine claims to tolerate
+//! them. After healing, even an engine that tolerates nothing would pass.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use synod_consensus::Replica;
+use synod_consensus::engine::{Faults, Role};
+use synod_ledger::TxId;
+use synod_machine::{PeerId, Time};
+use synod_peer::Behaviour;
+use synod_sim::{RunStatus, World};
+
+use super::OracleRun;
+use crate::oracle::{CheckResult, Verdict};
+use crate::{Broken, FaultAction, Plan, Trial};
+
+/// The last faults must stay for this many of the engine's timeouts, and for this many times as
+/// long as all earlier ones took, because timeouts may have doubled meanwhile.
+pub(crate) const STRETCH_TIMEOUTS: u32 = 80;
+pub(crate) const STRETCH_FACTOR: u32 = 4;
+/// A shorter timeout counts as this one, because a lost request for a block costs ten seconds.
+pub(crate) const STRETCH_TIMEOUT_MIN: Duration = Duration::from_secs(1);
+
+impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> OracleRun<'_, G> {
+    /// If the same faults last long enough before the network heals, runs until then. In the second
+    /// half of that stretch, the chain of each healthy validator must grow unless it has no reason
+    /// to.
+    pub(super) fn check_progress_under_faults(&mut self, healed_at: Time) -> CheckResult {
+        let Some(start) = stretch_start(&self.plan, healed_at) else { return Ok(()) };
+        let middle = start + healed_at.since(start) / 2;
+        if self.check_safety(middle)? == RunStatus::Stopped {
+            return Ok(());
+        }
+        let Some(healthy) = healthy_validators(self.world) else { return Ok(()) };
+        let note = |peer: &PeerId| {
+            let replica = replica_of(self.world, *peer).expect("a healthy peer is up");
+            (*peer, replica.state().height(), replica.mempool().ids().collect::<Vec<TxId>>())
+        };
+        let before: Vec<_> = healthy.iter().map(note).collect();
+        if self.check_safety(healed_at - Duration::from_nanos(1))? == RunStatus::Stopped {
+            return Ok(());
+        }
+        for (peer, height, pending) in before {
+            let replica = replica_of(self.world, peer).expect("a healthy peer is up");
+            let has_reason = !self.plan.chain.about().is_final()
+                || pending.iter().any(|id| replica.mempool().contains(id));
+            if has_reason && replica.state().height() <= height {
+                return Err(Verdict::NoProgress(format!(
+                    "peer {} stays at height {height} from {middle} to {healed_at}, although the \
+                     engine tolerates the faults of that time",
+                    peer.0
+                )));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn replica_of(world: &World<Trial>, peer: PeerId) -> Option<&Replica> {
+    world.net().protocol(peer).map(|peer| peer.replica())
+}
+
+/// When the last faults before the healing begin, if they stay long enough to demand progress.
+fn stretch_start(plan: &Plan, healed_at: Time) -> Option<Time> {
+    let chain = &plan.chain;
+    let pace = (!chain.about().is_final()).then(|| chain.block_time());
+    let timeout = chain.rule().leader_timeout().max(pace)?.max(STRETCH_TIMEOUT_MIN);
+    let start = plan.deeds.iter().rev().nth(1).map_or(Time::ZERO, |(at, _)| *at);
+    let length_min = timeout * STRETCH_TIMEOUTS + start.since(Time::ZERO) * STRETCH_FACTOR;
+    (healed_at.since(start) >= length_min && plan.stop.blocks == u64::MAX).then_some(start)
+}
+
+/// The validators that vote and have no fault. `None` unless they are all linked, and the engine
+/// claims to do without the others.
+fn healthy_validators(world: &World<Trial>) -> Option<Vec<PeerId>> {
+    let trial = world.experiment();
+    let plan = trial.plan();
+    let faulty = faulty_peers(plan);
+    let validators = world.net().peers().take(plan.chain.genesis().engine.validators().len());
+    let (faulty, mut healthy): (Vec<PeerId>, Vec<PeerId>) =
+        validators.partition(|peer| faulty.contains(peer));
+    // An engine may have fewer members than the chain has validators.
+    let votes = |replica: &Replica| replica.engine_state().role != Role::Follower;
+    healthy.retain(|peer| replica_of(world, *peer).is_some_and(votes));
+    let faults = plan.chain.about().faults;
+    let are_linked = |one: &PeerId| {
+        healthy.iter().all(|other| one == other || plan.graph.has_link(one.0, other.0))
+    };
+    let is_tolerated = faulty.len() <= faults.faulty_max(faulty.len() + healthy.len())
+        && (faults != Faults::Crashes || plan.adversaries.is_empty())
+        && trial.twins.is_empty()
+        && healthy.iter().all(are_linked);
+    is_tolerated.then_some(healthy)
+}
+
+/// The peers that have any fault after all actions but the last.
+fn faulty_peers(plan: &Plan) -> BTreeSet<PeerId> {
+    let mut lasting: BTreeSet<PeerId> = plan.adversaries.keys().copied().collect();
+    lasting.extend(plan.churn.iter().map(|(peer, _)| *peer));
+    let mut down: BTreeSet<PeerId> = plan.absent.iter().copied().collect();
+    let mut paused = BTreeSet::new();
+    let mut cut = BTreeSet::new();
+    for (_, action) in &plan.deeds[..plan.deeds.len() - 1] {
+        match action {
+            FaultAction::Crash { peers, .. } => down.extend(peers),
+            FaultAction::Start { peers } => down.retain(|peer| !peers.contains(peer)),
+            FaultAction::Pause { peers } => paused.extend(peers),
+            FaultAction::Resume { peers } => paused.retain(|peer| !peers.contains(peer)),
+            FaultAction::Cut { peers, .. } => cut.extend(peers),
+            FaultAction::Heal | FaultAction::Reconnect => cut.clear(),
+            FaultAction::Forge { .. }
+            | FaultAction::Reap { .. }
+            | FaultAction::Turn { behaviour: Behaviour::Honest, .. } => {}
+            FaultAction::Clock { peers, .. }
+            | FaultAction::Omit { peers, .. }
+            | FaultAction::Turn { peers, .. }
+            | FaultAction::Wipe { peers } => lasting.extend(peers),
+        }
+    }
+    [lasting, down, paused, cut].into_iter().flatten().collect()
+}

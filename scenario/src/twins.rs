@@ -1,0 +1,163 @@
+//! Twins (Bano et al., "Twins: BFT Systems Made Robust", OPODIS 2021): a faulty validator is two
+//! whole, honest peers with one key. On different sides of a partition they propose and vote for
+//! different blocks, under any engine.
+//!
+//! The partitions change with the rounds of the honest validators, because a fork needs each side
+//! to stay together for whole rounds. One that allows no round to end changes after a while, too.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use synod_consensus::adversary::Behaviour;
+use synod_machine::{PeerId, Rng};
+use synod_sim::model::{Graph, ModelError};
+use synod_sim::{CutId, Direction, NetOf};
+
+use crate::{Alarm, Plan, Trial};
+
+/// The name of the behaviour.
+pub(crate) const TWINS: &str = "twins";
+/// For how many rounds a partition may last. A lock is broken within a few, and checkpoints take
+/// dozens to become final.
+const ROUNDS: [u64; 8] = [1, 1, 2, 3, 5, 8, 24, 48];
+/// A partition ends after this many of the engine's timeouts without a new round.
+const TIMEOUTS_MAX: u32 = 6;
+/// One pair in this many is on one side.
+const TOGETHER_ONE_IN: u64 = 8;
+
+/// Adds a peer for each twin among the `adversaries`, after all others. It has the links of the
+/// original, and none to it.
+pub(crate) fn add_copies(
+    graph: Graph,
+    adversaries: &mut BTreeMap<PeerId, Behaviour>,
+) -> Result<Graph, ModelError> {
+    let count = graph.peer_count();
+    let copies: BTreeMap<u32, u32> = twins_in(adversaries).map(|it| it.0).zip(count..).collect();
+    if copies.is_empty() {
+        return Ok(graph);
+    }
+    adversaries.extend(copies.values().map(|copy| (PeerId(*copy), Behaviour::Other(TWINS))));
+    let with_copy = |peer: u32| [peer].into_iter().chain(copies.get(&peer).copied());
+    let links = (0..count).flat_map(|one| graph.neighbours(one).iter().map(move |it| (one, *it)));
+    let links = links.filter(|(one, other)| one < other).flat_map(|(one, other)| {
+        with_copy(one).flat_map(move |one| with_copy(other).map(move |other| (one, other)))
+    });
+    Graph::empty(count + copies.len() as u32).with_links(links)
+}
+
+/// Lets what happens to a twin happen to its copy, too. The copies follow `count` other peers.
+pub(crate) fn include_copies(
+    peers: &mut Vec<PeerId>,
+    count: u32,
+    adversaries: &BTreeMap<PeerId, Behaviour>,
+) {
+    let pairs = twins_in(adversaries).filter(|peer| peer.0 < count).zip((count..).map(PeerId));
+    let copies = pairs.filter(|(original, _)| peers.contains(original)).map(|(_, copy)| copy);
+    let copies: Vec<PeerId> = copies.collect();
+    peers.extend(copies);
+}
+
+fn twins_in(adversaries: &BTreeMap<PeerId, Behaviour>) -> impl Iterator<Item = PeerId> + '_ {
+    adversaries.iter().filter(|(_, it)| **it == Behaviour::Other(TWINS)).map(|(peer, _)| *peer)
+}
+
+/// The twins of a run, and their partitions.
+#[derive(Debug)]
+pub(crate) struct Twins {
+    /// The original of each copy.
+    originals: BTreeMap<PeerId, PeerId>,
+    rng: Rng,
+    patience: Duration,
+    cut: Option<CutId>,
+    /// The highest height and round of an honest validator under this partition.
+    progress: (u64, u64),
+    rounds_left: u64,
+    /// The number of the timer that counts. Earlier ones are ignored.
+    timer: u64,
+    is_stopped: bool,
+}
+
+impl Twins {
+    pub(crate) fn new(plan: &Plan) -> Self {
+        let validators = plan.chain.genesis().engine.validators().len();
+        let (originals, copies): (Vec<PeerId>, Vec<PeerId>) =
+            twins_in(&plan.adversaries).partition(|peer| (peer.0 as usize) < validators);
+        let timeout = plan.chain.rule().leader_timeout().unwrap_or(plan.chain.block_time());
+        Self {
+            originals: copies.into_iter().zip(originals).collect(),
+            rng: Rng::new(plan.seed, 0, "twins"),
+            patience: timeout * TIMEOUTS_MAX,
+            cut: None,
+            progress: (0, 0),
+            rounds_left: 0,
+            timer: 0,
+            is_stopped: false,
+        }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.originals.is_empty()
+    }
+
+    /// Whether a peer is one of a pair.
+    pub(crate) fn contains(&self, peer: PeerId) -> bool {
+        self.originals.iter().any(|(copy, original)| [*copy, *original].contains(&peer))
+    }
+
+    /// The peer whose key a peer has: its own, unless it is a copy.
+    pub(crate) fn original(&self, peer: PeerId) -> PeerId {
+        self.originals.get(&peer).copied().unwrap_or(peer)
+    }
+
+    /// Makes no more partitions, because the network has healed.
+    pub(crate) const fn stop(&mut self) {
+        self.is_stopped = true;
+    }
+
+    /// An honest peer has a new tip or round.
+    pub(crate) fn on_progress(&mut self, net: &mut NetOf<Trial>, peer: PeerId) {
+        if self.is_empty() || self.is_stopped {
+            return;
+        }
+        let Some(replica) = net.protocol(peer).map(|peer| peer.replica()) else { return };
+        let round = replica.engine_state().round.map_or(0, |round| round.number);
+        let progress = (replica.state().height().0, round);
+        if progress <= self.progress {
+            return;
+        }
+        self.progress = progress;
+        self.rounds_left -= 1;
+        if self.rounds_left == 0 { self.partition(net) } else { self.restart_timer(net) }
+    }
+
+    pub(crate) fn on_timer(&mut self, net: &mut NetOf<Trial>, number: u64) {
+        if number == self.timer {
+            self.partition(net);
+        }
+    }
+
+    /// Replaces the partition by a new one.
+    pub(crate) fn partition(&mut self, net: &mut NetOf<Trial>) {
+        if self.is_empty() || self.is_stopped {
+            return;
+        }
+        let mut side: Vec<PeerId> = Vec::new();
+        for peer in net.peers() {
+            let is_inside = match self.originals.get(&peer) {
+                Some(original) => side.contains(original) == (self.rng.below(TOGETHER_ONE_IN) == 0),
+                None => self.rng.below(2) == 0,
+            };
+            side.extend(is_inside.then_some(peer));
+        }
+        if let Some(last) = self.cut.replace(net.cut(&side, Direction::Both, None)) {
+            net.heal(last);
+        }
+        self.rounds_left = *self.rng.pick(&ROUNDS).expect("the list is not empty");
+        self.restart_timer(net);
+    }
+
+    fn restart_timer(&mut self, net: &mut NetOf<Trial>) {
+        self.timer += 1;
+        net.alarm(net.now() + self.patience, Alarm::Seal(self.timer));
+    }
+}

@@ -1,0 +1,196 @@
+//! What the replica does for every engine with validators, in the simulator.
+
+use std::process::Command;
+
+use serde_json::Value;
+use synod_lab::check::{measured, twins};
+use synod_lab::engine::register;
+
+use crate::support::{json, program};
+
+const FINAL_AT_ONCE: [&str; 3] = ["pbft", "raft", "tendermint"];
+const WITH_VALIDATORS: [&str; 4] = ["pbft", "raft", "tendermint", "slots"];
+const BYZANTINE: [&str; 3] = ["pbft", "tendermint", "slots"];
+
+fn add_engines() {
+    register::<synod_raft::Raft>();
+    register::<synod_slots::Slots>();
+    register::<synod_tendermint::Tendermint>();
+}
+
+/// Runs a scenario on links of 50 ms, and returns the report. `fields` has the rest.
+fn run(engine: &str, validators: u32, fields: &str) -> Value {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let path = folder.path().join("scenario.toml");
+    let text = format!(
+        "name = 'test'\nconfirmations = 1\nlinks.delay = '50 ms'\nchain.engine = {{ kind = \
+         '{engine}', validators = {validators} }}\n{fields}"
+    );
+    std::fs::write(&path, text).expect("the folder is writable");
+    let output = Command::new(program()).args(["sim", "run", "--json"]).arg(path).output();
+    json(&[engine], &output.expect("the program runs"))
+}
+
+fn assert_all_confirmed(engine: &str, report: &Value) {
+    let payments = &report["outcome"]["payments"];
+    assert!(payments["acknowledged"].as_u64() > Some(5), "{engine}: {payments}");
+    assert_eq!(payments["confirmed"], payments["acknowledged"], "{engine}: {}", report["stalled"]);
+}
+
+/// The number of messages of these kinds.
+fn sent(report: &Value, kinds: &[&str]) -> u64 {
+    let all = report["outcome"]["messages"].as_array().expect("a list").iter();
+    let chosen = all.filter(|it| kinds.iter().any(|kind| it["kind"] == *kind));
+    chosen.filter_map(|it| it["messages"].as_u64()).sum()
+}
+
+#[test]
+fn votes_are_relayed_where_validators_are_not_linked() {
+    for engine in WITH_VALIDATORS {
+        let fields = "peers = 9\ntopology = { kind = 'ring', neighbours = 1 }\nchecks = \
+                      ['oracles']\nchain.block-time = '1 s'\nload = { rate = 1.0, until = '15 s' \
+                      }\nstop.time = '40 s'";
+        assert_all_confirmed(engine, &run(engine, 6, fields));
+    }
+}
+
+#[test]
+fn a_follower_gets_each_decided_block_once_and_a_voter_never() {
+    for engine in FINAL_AT_ONCE {
+        let fields = "peers = 7\ntopology.kind = 'complete'\nload = { rate = 1.0, from = '5 s', \
+                      until = '25 s' }\nstop.time = '30 s'";
+        let report = run(engine, 4, fields);
+        let height = report["outcome"]["chain"]["height"].as_u64().expect("a height");
+        let copies = sent(&report, &["block", "push_block"]);
+        assert!((3 * height..=3 * height + 6).contains(&copies), "{engine}: {copies}, {height}");
+    }
+}
+
+/// The block time of ten minutes means nothing to these engines.
+#[test]
+fn a_follower_that_missed_blocks_gets_them_soon() {
+    for engine in FINAL_AT_ONCE {
+        let fields = "peers = 5\ntopology.kind = 'complete'\nload = { rate = 2.0, until = '10 s' \
+                      }\nactions = [{ do = 'cut', at = '5 s', peers = [4], direction = 'in' }, { \
+                      do = 'reconnect', at = '15 s' }]\nstop.time = '300 s'";
+        let delay = &run(engine, 4, fields)["outcome"]["spread"]["delay_percentiles"]["100"];
+        assert!(delay.as_f64().is_some_and(|seconds| seconds < 30.0), "{engine}: {delay}");
+    }
+}
+
+#[test]
+fn a_leader_that_hears_nothing_is_replaced() {
+    for engine in FINAL_AT_ONCE {
+        let fields = "peers = 4\ntopology.kind = 'complete'\nload = { rate = 2.0, until = '20 s' \
+                      }\nactions = [{ do = 'cut', at = '5 s', peers = ['leader'], direction = \
+                      'in' }]\nstop.time = '60 s'";
+        assert_all_confirmed(engine, &run(engine, 4, fields));
+    }
+}
+
+#[test]
+fn a_backlog_on_slow_lines_is_worked_off_on_either_route() {
+    for engine in FINAL_AT_ONCE {
+        for route in ["gossip", "leader"] {
+            let fields = format!(
+                "peers = 4\ntopology.kind = 'complete'\nlinks.upload = '500 \
+                 kbit/s'\nchain.payments = '{route}'\nload = {{ rate = 15.0, until = '35 s' \
+                 }}\nactions = [{{ do = 'cut', at = '5 s', peers = [0, 1] }}, {{ do = \
+                 'reconnect', at = '35 s' }}]\nstop.time = '100 s'"
+            );
+            assert_all_confirmed(&format!("{engine} by {route}"), &run(engine, 4, &fields));
+        }
+    }
+}
+
+#[test]
+fn a_validator_whose_clock_was_ahead_is_relayed_again_after_a_restart() {
+    let fields = "peers = 4\ntopology = { kind = 'ring', neighbours = 1 }\nload = { rate = 10.0, \
+                  until = '50 s' }\nactions = [{ do = 'clock', at = '3 s', peers = [2], ahead = \
+                  '1 h' }, { do = 'crash', at = '25 s', peers = [2] }, { do = 'heal', at = '26 s' \
+                  }, { do = 'crash', at = '35 s', peers = [1] }]\nstop.time = '80 s'";
+    let report = run("pbft", 4, fields);
+    assert!(report["outcome"]["payments"]["confirmed"].as_u64() > Some(400), "{report}");
+}
+
+#[test]
+fn a_validator_with_a_fast_clock_does_not_slow_the_others_down() {
+    for engine in FINAL_AT_ONCE {
+        let fields = "peers = 4\ntopology.kind = 'complete'\nload = { rate = 300.0, until = '8 s' \
+                      }\nactions = [{ do = 'clock', at = '1 s', peers = [3], ahead = '1 min' \
+                      }]\nstop.time = '11 s'";
+        assert_all_confirmed(engine, &run(engine, 4, fields));
+    }
+}
+
+#[test]
+fn a_run_without_a_quorum_says_so() {
+    for engine in FINAL_AT_ONCE {
+        let fields = "peers = 4\ntopology.kind = 'complete'\nload.rate = 1.0\nactions = [{ do = \
+                      'crash', at = '5 s', peers = ['leader', '1 followers'] }]\nstop.time = '20 \
+                      s'";
+        let reason = "no quorum: 2 of 4 validators connected, 3 needed";
+        assert_eq!(run(engine, 4, fields)["stalled"], reason, "{engine}");
+    }
+}
+
+#[test]
+fn the_traffic_is_split_by_purpose_and_the_votes_follow_the_papers() {
+    add_engines();
+    for engine in FINAL_AT_ONCE {
+        let figures = measured(&format!(
+            "peers = 7\nchain = {{ payments = 'gossip', engine = {{ kind = '{engine}', validators \
+             = 7 }} }}"
+        ));
+        let part = |purpose: &str| figures[format!("{purpose}_messages").as_str()];
+        let sum: f64 = ["consensus", "payment", "block", "upkeep"].map(part).iter().sum();
+        assert!((sum - figures["messages_per_payment"]).abs() < 1e-9, "{engine}: {figures:?}");
+        // Each payment has a block of its own, and is flooded over the 21 links.
+        assert_eq!(part("consensus"), figures["messages_to_decide_theory"], "{engine}");
+        assert_eq!((part("payment"), part("block")), (36.0, 0.0), "{engine}");
+    }
+}
+
+#[test]
+fn one_twin_too_many_makes_conflicting_blocks_final() {
+    add_engines();
+    for engine in BYZANTINE {
+        for (validators, tolerated) in [(4, 1), (7, 2)] {
+            let fork = twins(engine, validators, tolerated + 1, 0..200);
+            assert!(fork.is_some(), "{engine} with {validators} validators");
+        }
+    }
+}
+
+#[test]
+fn tolerated_twins_make_no_conflicting_blocks_final() {
+    tolerated_twins_never_fork(4);
+}
+
+#[test]
+fn tolerated_twins_fork_nothing_in_two_thousand_seeds() {
+    tolerated_twins_never_fork(2_000);
+}
+
+fn tolerated_twins_never_fork(seeds: u64) {
+    add_engines();
+    std::thread::scope(|scope| {
+        for engine in BYZANTINE {
+            scope.spawn(move || {
+                assert_eq!(twins(engine, 4, 1, 0..seeds), None, "{engine}");
+                assert_eq!(twins(engine, 7, 2, 0..seeds), None, "{engine}");
+            });
+        }
+    });
+}
+
+#[test]
+fn the_largest_committees_confirm_their_whole_load() {
+    for engine in ["pbft", "tendermint"] {
+        let kind = format!("chain.engine.kind={engine}");
+        let size = ["--peers", "128", "--set", "chain.engine.validators=128"];
+        let args = [&["sim", "run", "pbft-64", "--json", "--set", &kind], &size[..]].concat();
+        let output = Command::new(program()).args(&args).output().expect("the program runs");
+        assert_all_confirmed(engine, &json(&args, &output));
+    }
+}
