@@ -70,6 +70,8 @@ impl Tendermint {
                 }
             };
             cx.broadcast(Message::Proposal(proposal.clone()));
+            // Its own timeout is not needed, so it serves to repeat the proposal in time.
+            cx.set_timer(Timer::Propose, cx.now + self.timeout() / 2);
             self.proposals
                 .insert((self.state.height, round), KnownProposal { proposal, is_valid: None });
         }
@@ -168,9 +170,25 @@ impl Tendermint {
     pub(crate) fn on_timeout(&mut self, me: ValidatorId, timer: Timer, cx: &mut Context<'_>) {
         match (timer, self.state.step) {
             (Timer::Propose, Step::Propose) => self.vote(me, Kind::Prevote, None, cx),
+            (Timer::Propose, Step::Prevote) => self.repeat_proposal(me, cx),
             (Timer::Prevote, Step::Prevote) => self.vote(me, Kind::Precommit, None, cx),
             (Timer::Precommit, _) => self.start_round(me, self.state.round + 1, cx),
             (Timer::Propose | Timer::Prevote | Timer::Resend, _) => {}
+        }
+    }
+
+    /// Sends this validator's proposal again to those whose prevotes are missing. If these are
+    /// most, the line is slow, and more copies would only fill it.
+    fn repeat_proposal(&self, me: ValidatorId, cx: &mut Context<'_>) {
+        let State { height, round, .. } = self.state;
+        let own = self.proposals.get(&(height, round));
+        let Some(own) = own.filter(|_| self.proposer(height, round) == me) else { return };
+        let mut missing = cx.connected();
+        for vote in self.votes.recent(height, round).iter().filter(|vote| vote.round == round) {
+            missing.remove(&vote.by);
+        }
+        if 2 * missing.len() < self.config.validators.len() {
+            missing.into_iter().for_each(|to| cx.send(to, Message::Proposal(own.proposal.clone())));
         }
     }
 

@@ -42,3 +42,10 @@ fn two_silent_validators_of_seven_cost_rounds_and_three_stop_the_chain() {
     );
     assert_eq!(with_silent("0-2").payments.confirmed, 0);
 }
+
+/// In this run, 8 of 28 validators are cut off or down, and the links lose 7 % of all messages.
+#[test]
+fn a_proposal_that_was_lost_comes_again_before_the_round_fails() {
+    let swarm = synod_scenario::swarm::Swarm::Other(register::<Tendermint>().about().name);
+    assert!(swarm.run_seed(812_271_711).report.verdict.is_pass());
+}
