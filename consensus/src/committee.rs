@@ -1,4 +1,4 @@
-//! What a replica does on a chain with validators, whatever their engine is.
+//! What a replica does for every engine with validators.
 //!
 //! - [`links`] knows which validators it reaches, and [`relay`] carries votes to those that are no
 //!   neighbours.

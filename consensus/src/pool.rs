@@ -51,7 +51,7 @@ pub(crate) struct PaymentPool {
     /// Whether the mempool is known to contain all open payments of `local`. Then a new tip need
     /// not look at them.
     has_all_open: bool,
-    /// Empty unless the chain has validators, because nobody else needs the order of payments.
+    /// Empty unless the chain has validators, because only they propose in order of arrival.
     arrivals: Arrivals,
     /// The payments of disconnected blocks, the last of the chain first. They return to the
     /// mempool.

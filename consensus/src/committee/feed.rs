@@ -107,7 +107,7 @@ impl Feed {
         step: &Step<'_>,
         out: &mut Out<Replica>,
     ) {
-        // Whoever is as far behind as this replica gets the blocks faster by downloading them.
+        // While this replica catches up, its followers download the blocks themselves.
         if step.store.tree().best_header().id() == block.id() {
             let wants_block = |peer: &PeerId| self.followers.get(peer) == Some(&true);
             let to = self.lacking(step.store.tip_index(), step).filter(wants_block);
@@ -134,7 +134,7 @@ impl Feed {
         }
         let may_choose = self.feeder.is_none() || self.is_feeder_untried;
         if core::mem::take(&mut self.has_new_links) && is_following && may_choose {
-            // Followers spread over the validators, in whatever order these connect.
+            // Each follower has its own ranking, so that not all choose the first validator.
             let rank = |(_, validator): &(PeerId, ValidatorId)| {
                 (self.extra ^ u64::from(validator.0) << 32).wrapping_mul(0x9e37_79b9_7f4a_7c15)
             };

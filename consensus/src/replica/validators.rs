@@ -139,7 +139,7 @@ impl Replica {
         else {
             return;
         };
-        // Gossip may have missed the leader, and nobody else would make a block for the payment.
+        // Gossip may have missed the leader, which alone can put the payment into a block.
         let is_responsible =
             self.chain().about().is_final() || self.chain().payment_route() == PaymentRoute::Leader;
         if !is_responsible || self.store.headers.is_halted() {

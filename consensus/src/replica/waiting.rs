@@ -41,7 +41,7 @@ pub enum WaitingFor {
     Payments,
     /// Too few validators are connected, or vote.
     Quorum,
-    /// Somebody has to ask for a block, on a chain to play with.
+    /// Blocks are made on demand, on a chain to play with.
     Request,
     /// It is not this peer's turn.
     Turn,
