@@ -10,7 +10,8 @@
 //!
 //! A replica that sees no progress sends a status message. How long it waits first follows from how
 //! long progress has taken lately, as TCP's timeout follows from round trips (RFC 6298), so that
-//! long links cause no needless messages.
+//! long links cause no needless messages. Further status messages come at doubling intervals, until
+//! the replica reaches another phase: then it needs other messages, which may be lost as well.
 
 use core::time::Duration;
 
@@ -44,6 +45,15 @@ enum Awaited {
     Request(RequestId),
 }
 
+/// How far a replica has come with the next height.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Phase {
+    view: u64,
+    is_active: bool,
+    is_ordered: bool,
+    is_prepared: bool,
+}
+
 /// The state of the view timer and of the timer for status messages.
 #[derive(Clone, Debug)]
 pub(super) struct Timeouts {
@@ -69,6 +79,8 @@ pub(super) struct Timeouts {
     wait_max: Duration,
     /// The current number of doublings of the interval between status messages.
     resend_doublings: u32,
+    /// The phase when the timers were last updated.
+    phase: Option<Phase>,
     /// The number of attempts to fetch missing proposals. Each attempt asks the next validator.
     pub(super) fetch_attempts: usize,
     /// The last decided height when this replica last asked for more decisions.
@@ -89,6 +101,7 @@ impl Timeouts {
             waiting_since: None,
             wait_max: Duration::ZERO,
             resend_doublings: 0,
+            phase: None,
             fetch_attempts: 0,
             more_requested_above: Height::GENESIS,
         }
@@ -98,7 +111,6 @@ impl Timeouts {
     pub(super) const fn leave_view(&mut self) {
         self.is_new_view_timer_set = false;
         self.has_progress = false;
-        self.resend_doublings = 0;
     }
 
     /// Starts a new wait in a new view.
@@ -111,7 +123,6 @@ impl Timeouts {
         self.completed_in_view = 0;
         self.is_new_view_timer_set = false;
         self.has_progress = false;
-        self.resend_doublings = 0;
     }
 
     /// Counts a completed wait, and undoes doublings of the view timeout.
@@ -183,10 +194,15 @@ impl<P: Proposal> Agreement<P> {
     fn update_resend_timer(&mut self, now: Time, has_progress: bool, out: &mut Out<Self>) {
         let is_waiting = self.timeouts.awaited.is_some();
         let view_timeout = self.view_timeout();
+        let phase = Some(self.phase());
         let timeouts = &mut self.timeouts;
         let was_waiting = timeouts.waiting_since.is_some();
-        if has_progress {
+        let is_new_phase = core::mem::replace(&mut timeouts.phase, phase) != phase;
+        let was_backing_off = timeouts.resend_doublings > 0;
+        if has_progress || is_new_phase {
             timeouts.resend_doublings = 0;
+        }
+        if has_progress {
             // A wait that outlasts the view timeout shows a fault, and not how long the links are.
             let wait = timeouts
                 .waiting_since
@@ -198,9 +214,22 @@ impl<P: Proposal> Agreement<P> {
         if is_waiting && (has_progress || !was_waiting) {
             timeouts.waiting_since = Some(now);
             out.set(Timer::Resend, now + self.first_resend_interval());
+        } else if is_waiting && is_new_phase && was_backing_off {
+            out.set(Timer::Resend, now + self.first_resend_interval());
         } else if !is_waiting && was_waiting {
             timeouts.waiting_since = None;
             out.cancel(Timer::Resend);
+        }
+    }
+
+    fn phase(&self) -> Phase {
+        let slot = self.log.get(self.decided.height.next());
+        let prepared = slot.and_then(|slot| slot.prepared.as_ref());
+        Phase {
+            view: self.view.0,
+            is_active: self.stage == Stage::Active,
+            is_ordered: slot.is_some_and(|slot| slot.pre_prepare.is_some()),
+            is_prepared: prepared.is_some_and(|it| it.order().view == self.view),
         }
     }
 

@@ -46,6 +46,19 @@ fn a_backup_writes_each_vote_to_disk_before_sending_it() {
     assert_eq!(replica.deadline(), None, "no timer may run while nothing is awaited");
 }
 
+/// Otherwise a replica that has waited long is slow to ask for the lost commits, too.
+#[test]
+fn status_messages_back_off_until_the_replica_reaches_another_phase() {
+    let (mut replica, [a]) = TestReplica::with_chain(1, ['A']);
+    replica.pre_prepare(0, &a);
+    replica.validate(&a);
+    assert_eq!(replica.deadline(), Some(100));
+    replica.fire_next_timer();
+    assert_eq!(replica.deadline(), Some(300));
+    replica.prepare(2, 0, &a);
+    assert_eq!(replica.deadline(), Some(200));
+}
+
 #[test]
 fn a_primary_proposes_at_once_when_idle_and_otherwise_in_batches() {
     let (mut replica, proposals) = TestReplica::with_chain(0, ['A', 'B', 'C']);
