@@ -12,6 +12,7 @@ mod delayed_payments;
 mod interface;
 mod params;
 pub mod play;
+mod tree_gossip;
 mod validators;
 mod waiting;
 
@@ -65,6 +66,8 @@ pub struct Replica {
     signer: Option<Box<SecretKey>>,
     /// See [`Params::extra`].
     extra: u64,
+    /// See [`gossip_by_tree`](Self::gossip_by_tree).
+    is_tree_gossip: bool,
     /// Whether a header was invalidated since blocks were last requested after a read from disk.
     has_invalidated_header: bool,
     /// Inputs whose payments spend coins that are being read from disk.
@@ -346,6 +349,9 @@ impl Replica {
             }
             Command::Gossip { id, from, item } => {
                 let verdict = match item {
+                    item if self.is_tree_gossip && self.holds(now, from, &item) => {
+                        GossipVerdict::Accept
+                    }
                     GossipItem::Block(block) => self.on_gossiped_block(now, from, block, out),
                     GossipItem::Payment(tx) => self.pool.on_gossiped(&self.store, from, tx, out),
                 };
@@ -504,6 +510,7 @@ impl Replica {
         self.pool.clear_offer_timer();
         if !self.pool.is_holding() {
             self.pool.offer(self.peers(), out);
+            self.publish_open_payments(out);
         }
         self.pool.set_offer_timer(now, &self.store, out);
     }
@@ -593,6 +600,7 @@ impl Protocol for Replica {
             miner: params.miner,
             signer: params.signer.map(Box::new),
             extra: params.extra,
+            is_tree_gossip: false,
             has_invalidated_header: false,
             delayed: VecDeque::new(),
             added: VecDeque::new(),

@@ -40,6 +40,11 @@ pub trait Overlay: Debug + Default + Send + Sync + 'static {
 
     /// Handles an event.
     fn on_event(&mut self, event: Event<Self>, cx: &mut Context<'_, Self>);
+
+    /// The nodes in its routing table, for `synod overlay` and `synod peers --table`.
+    fn neighbours(&self) -> Vec<Id> {
+        Vec::new()
+    }
 }
 
 /// The description of an overlay. Build it with `..About::named("name")`.

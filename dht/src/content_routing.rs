@@ -9,7 +9,10 @@
 //!   its name and each of its keywords. A search reads the records under one of these keys, and
 //!   then asks the providers for matching items. Records are signed and expire; see
 //!   [`PROVIDER_LIFETIME`](crate::overlay::PROVIDER_LIFETIME).
-//! - The other searches (by flooding, superpeers or a central index) find the items directly.
+//! - The other searches name the holders of matching items.
+//!
+//! Every search ends with holders that have just said so themselves. A record, a server or a
+//! superpeer may name a peer that has left, so such holders are asked.
 
 mod added;
 mod api;
@@ -18,20 +21,23 @@ mod join;
 mod message;
 mod parents;
 mod publish;
+mod wiring;
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::ops::Range;
 use core::time::Duration;
 
 use synod_machine::registry::Tag;
-use synod_machine::{Input, Key, Out, Parent, PeerId, Protocol, Reject, Time};
+use synod_machine::{Input, Key, Out, Parent, PeerId, PrefetchHint, Protocol, Reject, Time};
 
 pub use self::api::{Command, Event};
-use self::find::Searches;
+use self::find::{Searches, Witness};
 use self::join::Joining;
 pub use self::message::{Message, Record};
 use self::publish::Publisher;
 pub use self::publish::{OPEN_PUTS_MAX, provider_keys, search_key};
+pub use self::wiring::{Member, Setup, Wiring};
 use crate::added::AddedSearch;
 pub use crate::compat::content_routing::*;
 pub use crate::content::Source;
@@ -124,17 +130,19 @@ pub enum Timer {
     Tell,
 }
 
-/// The state machine of content routing.
+/// The state machine of content routing. Its components are boxed, because most peers have few of
+/// them.
 #[derive(Debug)]
+#[repr(C)] // The components that messages go to share a cache line.
 pub struct ContentRouting {
-    own: Node,
-    chord: Option<Chord>,
-    content: ContentExchange,
-    flood: Option<FloodSearch>,
-    index: Option<Index>,
-    kademlia: Option<Kademlia>,
-    superpeer: Option<Superpeer>,
+    chord: Option<Box<Chord>>,
+    flood: Option<Box<FloodSearch>>,
+    kademlia: Option<Box<Kademlia>>,
+    superpeer: Option<Box<Superpeer>>,
+    index: Option<Box<Index>>,
     added: Vec<AddedSearch>,
+    own: Node,
+    content: ContentExchange,
     searches: Searches,
     joining: Joining,
     publisher: Publisher,
@@ -144,9 +152,47 @@ pub struct ContentRouting {
 }
 
 impl ContentRouting {
+    /// Like [`restore`](Protocol::restore), with all that a [`Setup`] has.
+    pub fn new(setup: Setup, disk: impl Iterator<Item = (Key, Record)>) -> Self {
+        let mut items = Vec::new();
+        let mut obsolete = Vec::new();
+        for (key, record) in disk {
+            match record {
+                Record::Content(record) => items.push((
+                    Key::new(key.shelf - <Self as Parent<ContentExchange>>::KEYSPACE, key.name),
+                    record,
+                )),
+                Record::Chord(_) | Record::Kademlia(_) => obsolete.push(key),
+            }
+        }
+        let Setup { parts, added, key, round, strategy, timeout } = setup;
+        let mut routing = Self {
+            chord: parts.chord.map(without_disk),
+            flood: parts.flood.map(without_disk),
+            kademlia: parts.kademlia.map(without_disk),
+            superpeer: parts.superpeer.map(without_disk),
+            index: parts.index.map(without_disk),
+            added: added.into_iter().map(|params| *without_disk(params)).collect(),
+            own: parts.own,
+            content: ContentExchange::restore(parts.own, items.into_iter()),
+            searches: Searches::new(strategy),
+            joining: Joining::new(parts.begin_after, round),
+            publisher: Publisher::new(parts.contact, parts.records),
+            obsolete,
+        };
+        routing.content.ask_timeout = timeout;
+        routing.set_provider_rules(ProviderRules(key.map(Box::new)));
+        routing
+    }
+
+    /// Returns this peer.
+    pub const fn node(&self) -> Node {
+        self.own
+    }
+
     /// Returns the Chord node, if it is enabled.
     pub const fn chord(&self) -> Option<&Chord> {
-        self.chord.as_ref()
+        unboxed(self.chord.as_ref())
     }
 
     /// Returns the exchange of content, with the shared items.
@@ -156,22 +202,22 @@ impl ContentRouting {
 
     /// Returns the flooding search, if it is enabled.
     pub const fn flood(&self) -> Option<&FloodSearch> {
-        self.flood.as_ref()
+        unboxed(self.flood.as_ref())
     }
 
     /// Returns the index, if it is enabled.
     pub const fn index(&self) -> Option<&Index> {
-        self.index.as_ref()
+        unboxed(self.index.as_ref())
     }
 
     /// Returns the Kademlia node, if it is enabled.
     pub const fn kademlia(&self) -> Option<&Kademlia> {
-        self.kademlia.as_ref()
+        unboxed(self.kademlia.as_ref())
     }
 
     /// Returns the superpeer search, if it is enabled.
     pub const fn superpeer(&self) -> Option<&Superpeer> {
-        self.superpeer.as_ref()
+        unboxed(self.superpeer.as_ref())
     }
 
     /// Returns the number of provider records that must still be published.
@@ -221,9 +267,22 @@ impl ContentRouting {
             Command::Providers { query, nodes } => self.on_providers(now, query, nodes, out),
             Command::Remove(hash) => self.on_remove(now, hash, out),
             Command::SetTimeouts { hop, request } => self.set_timeouts(hop, request),
-            Command::SignWith(key) => self.set_provider_rules(ProviderRules(Some(*key))),
+            Command::SignWith(key) => self.set_provider_rules(ProviderRules(Some(key))),
             Command::Unreachable(peer) => self.on_unreachable(now, peer, out),
         }
+    }
+
+    /// The addresses of the first overlay, for a host that prefetches. They never change.
+    pub fn hot_memory(&self) -> Range<usize> {
+        fn of<P>(component: Option<&P>) -> Option<Range<usize>> {
+            let start = core::ptr::from_ref(component?).addr();
+            Some(start..start + size_of::<P>())
+        }
+        of(self.chord())
+            .or(of(self.flood()))
+            .or(of(self.kademlia()))
+            .or(of(self.superpeer()))
+            .unwrap_or_default()
     }
 
     fn set_timeouts(&mut self, hop: Duration, request: Duration) {
@@ -237,12 +296,10 @@ impl ContentRouting {
     }
 
     fn set_provider_rules(&mut self, rules: ProviderRules) {
-        self.chord
-            .iter_mut()
-            .for_each(|chord| chord.store.providers = Some(Box::new(rules.clone())));
+        self.chord.iter_mut().for_each(|chord| chord.store.providers = Some(rules.clone()));
         self.kademlia
             .iter_mut()
-            .for_each(|kademlia| kademlia.store.providers = Some(Box::new(rules.clone())));
+            .for_each(|kademlia| kademlia.store.providers = Some(rules.clone()));
         self.publisher.rules = rules;
     }
 
@@ -281,7 +338,7 @@ impl ContentRouting {
         self.step_content(now, Input::PeerDown(peer), out);
         self.step_flood(now, Input::PeerDown(peer), out);
         self.step_index(now, Input::PeerDown(peer), out);
-        self.step_kademlia(now, Input::PeerDown(peer), out);
+        self.with_kademlia(now, out, |kademlia, out| kademlia.on_unreachable(now, peer, out));
         self.step_superpeer(now, Input::PeerDown(peer), out);
         self.step_all_added(now, || Input::PeerDown(peer), out);
     }
@@ -316,7 +373,7 @@ impl ContentRouting {
         out: &mut Out<Self>,
         act: impl FnOnce(&mut Chord, &mut Out<Chord>),
     ) {
-        for event in step(self.chord.as_mut(), out, act) {
+        for event in step(self.chord.as_deref_mut(), out, act) {
             match event {
                 chord::Event::Got { query, result, cost } => {
                     self.on_got(now, query, result, cost, out)
@@ -367,15 +424,13 @@ impl ContentRouting {
     }
 
     fn step_flood(&mut self, now: Time, input: Input<FloodSearch>, out: &mut Out<Self>) {
-        for event in step(self.flood.as_mut(), out, |flood, out| flood.handle(now, input, out)) {
-            self.on_search(event, out);
-        }
+        let events = step(self.flood.as_deref_mut(), out, |it, out| it.handle(now, input, out));
+        self.on_search_events(now, events, Witness::Holder, out);
     }
 
     fn step_index(&mut self, now: Time, input: Input<Index>, out: &mut Out<Self>) {
-        for event in step(self.index.as_mut(), out, |index, out| index.handle(now, input, out)) {
-            self.on_search(event, out);
-        }
+        let events = step(self.index.as_deref_mut(), out, |it, out| it.handle(now, input, out));
+        self.on_search_events(now, events, Witness::ThirdParty, out);
     }
 
     fn step_kademlia(&mut self, now: Time, input: Input<Kademlia>, out: &mut Out<Self>) {
@@ -388,7 +443,7 @@ impl ContentRouting {
         out: &mut Out<Self>,
         act: impl FnOnce(&mut Kademlia, &mut Out<Kademlia>),
     ) {
-        for event in step(self.kademlia.as_mut(), out, act) {
+        for event in step(self.kademlia.as_deref_mut(), out, act) {
             match event {
                 kademlia::Event::Found { query, result, cost } => {
                     out.emit(Event::LookedUp { query, result, cost })
@@ -407,15 +462,23 @@ impl ContentRouting {
     }
 
     fn step_superpeer(&mut self, now: Time, input: Input<Superpeer>, out: &mut Out<Self>) {
-        for event in
-            step(self.superpeer.as_mut(), out, |superpeer, out| superpeer.handle(now, input, out))
-        {
-            self.on_search(event, out);
-        }
+        let events = step(self.superpeer.as_deref_mut(), out, |it, out| it.handle(now, input, out));
+        self.on_search_events(now, events, Witness::ThirdParty, out);
     }
 }
 
-/// Lets a component act, if it is enabled. Returns its events.
+/// Creates a component that has soft state only.
+fn without_disk<P: Protocol>(params: P::Params) -> Box<P> {
+    Box::new(P::restore(params, core::iter::empty()))
+}
+
+/// `Option::as_deref` for constant functions.
+#[expect(clippy::borrowed_box, reason = "this function removes the box")]
+const fn unboxed<P>(component: Option<&Box<P>>) -> Option<&P> {
+    if let Some(component) = component { Some(component) } else { None }
+}
+
+/// Lets a component act, if it is enabled, and checks its invariants. Returns its events.
 fn step<P: Protocol>(
     component: Option<&mut P>,
     out: &mut Out<ContentRouting>,
@@ -428,6 +491,7 @@ where
     if let Some(component) = component {
         let mut effects = Out::new();
         act(component, &mut effects);
+        component.check();
         out.adopt(&mut effects, |event, _| events.push(event));
     }
     events
@@ -451,45 +515,18 @@ impl Protocol for ContentRouting {
     type Record = Record;
 
     fn restore(params: Params, disk: impl Iterator<Item = (Key, Record)>) -> Self {
-        let mut items = Vec::new();
-        let mut obsolete = Vec::new();
-        for (key, record) in disk {
-            match record {
-                Record::Content(record) => items.push((
-                    Key::new(key.shelf - <Self as Parent<ContentExchange>>::KEYSPACE, key.name),
-                    record,
-                )),
-                Record::Chord(_) | Record::Kademlia(_) => obsolete.push(key),
-            }
-        }
-        let mut routing = Self {
-            own: params.own,
-            chord: params.chord.map(|params| Chord::restore(params, core::iter::empty())),
-            content: ContentExchange::restore(params.own, items.into_iter()),
-            flood: params.flood.map(|params| FloodSearch::restore(params, core::iter::empty())),
-            index: params.index.map(|params| Index::restore(params, core::iter::empty())),
-            kademlia: params.kademlia.map(|params| Kademlia::restore(params, core::iter::empty())),
-            superpeer: params
-                .superpeer
-                .map(|params| Superpeer::restore(params, core::iter::empty())),
-            added: Vec::new(),
-            searches: Searches::default(),
-            joining: Joining::new(params.begin_after),
-            publisher: Publisher::new(params.contact, params.records),
-            obsolete,
-        };
-        routing.set_provider_rules(ProviderRules::default());
-        routing
+        Self::new(params.into(), disk)
     }
 
     fn start(&mut self, now: Time, out: &mut Out<Self>) {
         core::mem::take(&mut self.obsolete).into_iter().for_each(|key| out.forget(key));
-        start(self.chord.as_mut(), now, out);
+        start(self.chord.as_deref_mut(), now, out);
         start(Some(&mut self.content), now, out);
-        start(self.flood.as_mut(), now, out);
-        start(self.index.as_mut(), now, out);
-        start(self.kademlia.as_mut(), now, out);
-        start(self.superpeer.as_mut(), now, out);
+        start(self.flood.as_deref_mut(), now, out);
+        start(self.index.as_deref_mut(), now, out);
+        start(self.kademlia.as_deref_mut(), now, out);
+        start(self.superpeer.as_deref_mut(), now, out);
+        self.added.iter_mut().for_each(|added| start(Some(added), now, out));
         let stored: Vec<Item> = self.content.stored().cloned().collect();
         for item in stored {
             self.share(now, item, out);
@@ -507,17 +544,14 @@ impl Protocol for ContentRouting {
         }
     }
 
-    /// Asserts the invariants of each component, and that the numbers of searches and of pending
-    /// writes are bounded.
-    fn check(&self) {
-        self.chord.iter().for_each(Chord::check);
-        self.content.check();
-        self.flood.iter().for_each(FloodSearch::check);
-        self.index.iter().for_each(Index::check);
-        self.kademlia.iter().for_each(Kademlia::check);
-        self.superpeer.iter().for_each(Superpeer::check);
-        self.searches.check();
-        self.publisher.check();
+    /// The component itself is in [`hot_memory`](Self::hot_memory).
+    fn prefetch(&self, message: &Message, hint: PrefetchHint, fetch: impl FnMut(*const u8)) {
+        match (message, self.chord(), self.flood(), self.kademlia()) {
+            (Message::Chord(message), Some(chord), ..) => chord.prefetch(message, hint, fetch),
+            (Message::Flood(message), _, Some(flood), _) => flood.prefetch(message, hint, fetch),
+            (Message::Kademlia(message), .., Some(table)) => table.prefetch(message, hint, fetch),
+            _ => {}
+        }
     }
 }
 

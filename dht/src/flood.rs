@@ -59,7 +59,8 @@ impl<T: GossipItem> Flood<T> {
                     out.emit(arrived);
                 }
             }
-            Message::Graft
+            Message::Cast { .. }
+            | Message::Graft
             | Message::IHave(_)
             | Message::IWant(_)
             | Message::Known(_)

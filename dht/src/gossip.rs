@@ -1,11 +1,13 @@
 //! The types that all gossip protocols share: items, commands, events, timers and messages.
 //!
-//! Three protocols disseminate items: [`Mesh`](crate::Mesh), [`Flood`](crate::Flood) and
-//! [`Rumour`](crate::Rumour). They share these types so that a host can choose one of them at run
+//! [`Mesh`](crate::Mesh), [`Flood`](crate::Flood), [`Rumour`](crate::Rumour),
+//! [`Plumtree`](crate::Plumtree) and [`Broadcast`](crate::broadcast::Broadcast) disseminate items.
+//! They share these types so that a host can choose one of them at run
 //! time. A protocol hands each new item to the host and forwards it only if the host accepts it, as
 //! in gossipsub v1.1 (libp2p/specs, `pubsub/gossipsub/gossipsub-v1.1.md`, "Extended Validators"):
 //! invalid items do not spread.
 
+mod message_cache;
 mod neighbour_list;
 mod seen_cache;
 mod ticks;
@@ -16,11 +18,13 @@ use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use synod_machine::{Bytes, PeerId, Rng, Wire, wire};
 
+pub(crate) use self::message_cache::{CacheAnswer, MessageCache};
 pub(crate) use self::neighbour_list::NeighbourList;
 pub use self::seen_cache::{SEEN_MAX, SEEN_TIME_MIN};
 pub(crate) use self::seen_cache::{SeenCache, SeenTag};
 pub(crate) use self::ticks::TickSchedule;
-pub(crate) use self::validation::{ACCEPTED, ValidationQueue};
+pub(crate) use self::validation::{ACCEPTED, PENDING_MAX, ValidationQueue};
+use crate::broadcast::Span;
 pub use crate::compat::gossip::*;
 
 /// The id of an item: the hash of its whole content.
@@ -92,24 +96,34 @@ impl<P> Descriptor<P> {
 /// A gossip message. Each protocol uses some of the variants and rejects the others.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Message<T> {
-    /// Mesh: the sender has added the receiver to its mesh, and asks it to do the same.
+    /// Mesh, Plumtree: the sender pushes items to the receiver from now on, and asks it to do the
+    /// same.
     Graft,
-    /// Mesh, rumour: the sender has these items.
+    /// Mesh, Plumtree, rumour: the sender has these items.
     IHave(Vec<ItemId>),
-    /// Mesh, rumour: a request for these items.
+    /// Mesh, Plumtree, rumour: a request for these items.
     IWant(Vec<ItemId>),
     /// Rumour: the sender already had these items (feedback; Demers et al. 1987, section 1.4).
     Known(Vec<ItemId>),
-    /// Mesh: the sender has removed the receiver from its mesh.
+    /// Mesh, Plumtree: the sender no longer pushes items to the receiver, and wants none.
     Prune,
     /// Rumour: a request for the receiver's hot rumours.
     Pull,
-    /// All protocols: an item.
+    /// All but a broadcast: an item.
     Push(T),
     /// Rumour: part of the sender's view, in exchange for part of the receiver's.
     Shuffle(Vec<Descriptor>),
     /// Rumour: the answer to `Shuffle`.
     Shuffled(Vec<Descriptor>),
+    /// Broadcast: an item, which the receiver must pass on.
+    Cast {
+        /// The item.
+        item: T,
+        /// The nodes for which the receiver is responsible.
+        span: Span,
+        /// Whether the sender could not validate the item, and so is not to blame for it.
+        is_unchecked: bool,
+    },
 }
 
 /// The maximum number of ids in one list. gossipsub v1.1 allows 5,000 per heartbeat and peer
@@ -121,6 +135,7 @@ pub const DESCRIPTORS_MAX: usize = 64;
 pub const NEIGHBOURS_MAX: usize = 4_096;
 
 const ID_BYTES: usize = 1 + 32; // The length of the hash, and the hash.
+const CAST_BYTES: usize = 1 + ID_BYTES + 1; // The longest span, and a flag.
 const DESCRIPTOR_BYTES_MAX: usize = 5 + 3; // The longest encodings of a `u32` and a `u16`.
 const LIST_BYTES_MAX: usize = 3 + IDS_MAX * ID_BYTES; // The number of ids, and the ids.
 
@@ -131,11 +146,11 @@ const _: () = assert!(
 
 impl<T: Wire> Wire for Message<T> {
     // One byte for the variant.
-    const BYTES_MAX: usize =
-        1 + if T::BYTES_MAX > LIST_BYTES_MAX { T::BYTES_MAX } else { LIST_BYTES_MAX };
+    const BYTES_MAX: usize = 1 + crate::search::larger(T::BYTES_MAX + CAST_BYTES, LIST_BYTES_MAX);
 
     fn kind(&self) -> &'static str {
         match self {
+            Self::Cast { .. } => "cast",
             Self::Graft => "graft",
             Self::IHave(_) => "ihave",
             Self::IWant(_) => "iwant",
@@ -150,7 +165,13 @@ impl<T: Wire> Wire for Message<T> {
 
     fn encoded_len(&self) -> usize {
         // An item may know its length.
-        if let Self::Push(item) = self { 1 + item.encoded_len() } else { wire::encoded_len(self) }
+        if let Self::Push(item) = self {
+            1 + item.encoded_len()
+        } else if let Self::Cast { item, span, .. } = self {
+            1 + item.encoded_len() + wire::encoded_len(span) + 1
+        } else {
+            wire::encoded_len(self)
+        }
     }
 }
 
@@ -187,6 +208,7 @@ mod tests {
         let ids = vec![Bytes([7; 32])];
         let descriptors = vec![Descriptor { peer: 300, age: 2 }];
         let listed = |tag: u8| [vec![tag, 1], hash_bytes(7)].concat();
+        let cast = |span| Message::Cast { item: Note(9), span, is_unchecked: true };
         assert_encodings([
             (Message::Graft, "graft", vec![0]),
             (Message::IHave(ids.clone()), "ihave", listed(1)),
@@ -197,8 +219,14 @@ mod tests {
             (Message::Push(Note(9)), "push", vec![6, 9]),
             (Message::Shuffle(descriptors.clone()), "shuffle", vec![7, 1, 251, 44, 1, 2]),
             (Message::Shuffled(descriptors), "shuffled", vec![8, 1, 251, 44, 1, 2]),
+            (cast(Span::Subtree(3)), "cast", vec![9, 9, 1, 3, 1]),
+            (
+                cast(Span::Before(Bytes([7; 32]).into())),
+                "cast",
+                [vec![9, 9, 0], hash_bytes(7), vec![1]].concat(),
+            ),
         ]);
-        assert!(wire::decode::<Message<Note>>(&[9]).is_err());
+        assert!(wire::decode::<Message<Note>>(&[10]).is_err());
         let longest: Message<Note> = Message::IHave(vec![Bytes::ZERO; IDS_MAX]);
         assert_eq!(longest.encoded_len(), Message::<Note>::BYTES_MAX);
     }

@@ -301,6 +301,17 @@ impl Kademlia {
         }
     }
 
+    /// The host has failed to reach a peer, perhaps for another protocol. If it is a contact, a
+    /// ping finds out whether it has failed.
+    pub(crate) fn on_unreachable(&mut self, now: Time, peer: PeerId, out: &mut Out<Self>) {
+        self.on_peer_down(now, peer, out);
+        let is_suspect = |contact: &&BucketContact| contact.peer == peer && contact.failures == 0;
+        let suspect = self.buckets().flat_map(Bucket::contacts).find(is_suspect).copied();
+        if let Some(contact) = suspect {
+            self.ping(now, contact.node(), out);
+        }
+    }
+
     /// Adds the sender of a request to the routing table, or rejects the request if `node` cannot
     /// be the sender. Returns whether the request must be answered.
     fn accept_sender(&mut self, now: Time, from: PeerId, node: Node, out: &mut Out<Self>) -> bool {

@@ -1,8 +1,9 @@
 //! Overlay networks: how peers find each other, spread data to all peers, and look up content.
 //!
-//! [`neighbours`] keeps a minimum number of connections open. Over these connections, [`mesh`] and
-//! [`flood`] gossip items to all peers. [`rumour`] gossips over a partial view of the network: a
-//! few peers, which change as peers exchange parts of their views. [`averaging`] computes the mean
+//! [`neighbours`] keeps a minimum number of connections open. Over these connections, [`mesh`],
+//! [`flood`] and [`plumtree`] gossip items to all peers. [`rumour`] gossips over a partial view of
+//! the network: a few peers, which change as peers exchange parts of their views. [`broadcast`]
+//! sends items down the routing table of a distributed hash table. [`averaging`] computes the mean
 //! of one number per peer.
 //!
 //! [`chord`] and [`kademlia`] are distributed hash tables, which find nodes and values by
@@ -16,6 +17,7 @@ extern crate alloc;
 
 pub mod added;
 pub mod averaging;
+pub mod broadcast;
 pub mod chord;
 mod compat;
 pub mod content;
@@ -27,6 +29,7 @@ pub mod mesh;
 pub mod neighbours;
 pub mod overlay;
 mod partial_view;
+pub mod plumtree;
 pub mod rumour;
 pub mod search;
 #[cfg(test)]
@@ -43,4 +46,5 @@ pub use kademlia::Kademlia;
 pub use mesh::Mesh;
 pub use neighbours::{Contact, Identity, Neighbours};
 pub use overlay::{Id, Node};
+pub use plumtree::Plumtree;
 pub use rumour::Rumour;

@@ -13,7 +13,6 @@
 //! has items or a request is outstanding. Ten thousand idle peers in a simulation therefore cost
 //! nothing.
 
-mod message_cache;
 mod neighbours;
 
 use alloc::boxed::Box;
@@ -23,11 +22,10 @@ use core::time::Duration;
 
 use synod_machine::{Input, Key, Out, PeerId, Protocol, Reject, Rng, Time};
 
-use self::message_cache::{CacheAnswer, MessageCache};
 use self::neighbours::MeshNeighbours;
 use crate::gossip::{
-    Command, Event, GossipItem, GossipVerdict, IDS_MAX, ItemId, Message, Record, TickSchedule,
-    Timer, ValidationQueue, shuffle_front,
+    CacheAnswer, Command, Event, GossipItem, GossipVerdict, IDS_MAX, ItemId, Message, MessageCache,
+    Record, TickSchedule, Timer, ValidationQueue, shuffle_front,
 };
 
 /// The parameters of a mesh, checked by [`Mesh::restore`](Protocol::restore).
@@ -196,7 +194,11 @@ impl<T: GossipItem> Mesh<T> {
             Message::IWant(ids) => self.on_iwant(now, from, &ids, out),
             Message::Prune => self.on_prune(now, from, out),
             Message::Push(item) => self.on_push(now, from, item, out),
-            Message::Known(_) | Message::Pull | Message::Shuffle(_) | Message::Shuffled(_) => {
+            Message::Cast { .. }
+            | Message::Known(_)
+            | Message::Pull
+            | Message::Shuffle(_)
+            | Message::Shuffled(_) => {
                 out.reject(from, Reject::Unsolicited);
             }
         }

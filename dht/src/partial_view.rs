@@ -72,6 +72,12 @@ impl<P: Copy + Eq> PartialView<P> {
         }
     }
 
+    /// Gives the next new neighbours nearly the chances of the first ones, however many came
+    /// before. After a partition, they are the only way to the other side.
+    pub(crate) fn forget_neighbour_count(&mut self) {
+        self.neighbours_added = 0;
+    }
+
     /// Removes all peers for which `keep` returns `false`.
     pub(crate) fn retain(&mut self, mut keep: impl FnMut(P) -> bool) {
         self.entries.retain(|entry| keep(entry.peer));

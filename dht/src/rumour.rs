@@ -239,7 +239,9 @@ impl<T: GossipItem> Rumour<T> {
             Message::Push(item) => self.on_push(now, from, item, out),
             Message::Shuffle(descriptors) => self.on_shuffle(from, &descriptors, out),
             Message::Shuffled(descriptors) => self.on_shuffled(from, &descriptors, out),
-            Message::Graft | Message::Prune => out.reject(from, Reject::Unsolicited),
+            Message::Cast { .. } | Message::Graft | Message::Prune => {
+                out.reject(from, Reject::Unsolicited)
+            }
         }
     }
 

@@ -151,7 +151,8 @@ pub enum Event {
     /// - `result`: the number of hits, at least 1, or the reason for having none.
     Ended { query: QueryId, cost: Cost, result: Result<u16, Failure> },
     /// A search has found an item. Each hit is reported once.
-    /// - `hops`: the number of peers between this one and the holder.
+    /// - `hops`: the number of messages in a row that took the query to the peer that knew of the
+    ///   item. It is 1 for a neighbour, a server or a leaf's superpeer.
     Hit { query: QueryId, hit: Hit, hops: u16 },
 }
 

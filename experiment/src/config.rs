@@ -109,7 +109,7 @@ pub struct Experiment {
     pub axes: Vec<AxisConfig>,
     /// Rules for cells to leave out. A rule maps names of axes to values. It applies to the cells
     /// that have one of the listed values on every axis that the rule names. A value such as
-    /// `"> 128"` stands for all greater numbers.
+    /// `"> 128"` stands for all greater numbers, and `"< 128"` for all smaller ones.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skip: Vec<BTreeMap<String, Vec<Value>>>,
 }

@@ -103,9 +103,9 @@ fn modelled(experiment: &Experiment, cell: &GridCell, platform: Platform) -> Dur
         (Workload::Search(search), Platform::Simulated) => {
             // An hour of maintenance, or a message on several links of each peer for each search.
             let per_peer = match search.overlay() {
-                Some(Mode::Flood) => 4.0 * f64::from(search.queries),
+                Some(Mode::Flood) => 800.0 + 4.0 * f64::from(search.queries),
                 Some(Mode::Index) => 800.0,
-                Some(Mode::Superpeer) => 28.0 * f64::from(search.queries),
+                Some(Mode::Superpeer) => 1_500.0 + f64::from(search.queries),
                 Some(Mode::Chord | Mode::Kademlia | Mode::Other(_)) | None => 4_500.0,
             };
             f64::from(search.peers) * per_peer / MESSAGES_PER_SECOND

@@ -5,6 +5,8 @@
 
 mod bound;
 
+use std::collections::BTreeSet;
+
 use std::num::NonZero;
 
 use synod_consensus::engine::Makers;
@@ -63,8 +65,21 @@ impl MemoryNeed {
     /// The memory in which a scenario with this many links starts.
     pub fn of_network(scenario: &Scenario, links: u64) -> Self {
         let coins = f64::from(scenario.chain.coins) * f64::from(PEOPLE);
+        let named = scenario.overlays.iter().flat_map(|overlays| &overlays.kinds);
+        let modes = named.filter_map(|name| name.parse().ok()).chain(scenario.gossip.table());
+        let overlays: f64 = BTreeSet::from_iter(modes).into_iter().map(overlay_bytes).sum();
+        let peer_bytes = overlays + if scenario.chain.enabled { PEER_BYTES } else { 0.0 };
+        let searches = scenario.searches.as_ref();
+        let copies = searches.and_then(|it| it.copies.or(it.items)).unwrap_or(0);
         Self::default()
-            .with("peers", "peers", scenario.peers.into(), PEER_BYTES)
+            .with("peers", "peers", scenario.peers.into(), peer_bytes)
+            .with(
+                "searches.count",
+                "searches",
+                searches.map_or(0, |it| it.count).into(),
+                QUERY_BYTES,
+            )
+            .with("searches.copies", "copies", copies as f64, COPY_BYTES)
             .with("topology", "links", links as f64, LINK_BYTES)
             .with("chain.coins", "coins", coins, COIN_BYTES)
     }
@@ -122,11 +137,7 @@ impl MemoryNeed {
 
     fn of_search(search: &SearchConfig) -> Self {
         let peers = f64::from(search.peers);
-        let peer_bytes = match search.overlay() {
-            Some(Mode::Chord | Mode::Index | Mode::Superpeer) => 5_000.0,
-            Some(Mode::Kademlia) => 10_000.0,
-            Some(Mode::Flood | Mode::Other(_)) | None => 2_500.0,
-        };
+        let peer_bytes = overlay_bytes(search.overlay().unwrap_or(Mode::Flood));
         let cycles = search.churn.as_ref().map_or(0.0, |churn| {
             SPAN.as_secs_f64() / (churn.sessions.mean_secs() + churn.gaps.mean_secs())
         });
@@ -254,6 +265,17 @@ const BLOCK_BYTES: f64 = 1_500.0;
 const BLOCK_BYTES_PER_PEER: f64 = 150.0;
 /// An acknowledged payment without its outputs.
 const PAYMENT_BYTES: f64 = 1_500.0;
+/// A peer's part in an overlay.
+const fn overlay_bytes(mode: Mode) -> f64 {
+    match mode {
+        Mode::Chord | Mode::Index | Mode::Superpeer => 5_000.0,
+        Mode::Kademlia => 10_000.0,
+        Mode::Flood | Mode::Other(_) => 2_500.0,
+    }
+}
+
+/// A copy of an item at its holder.
+const COPY_BYTES: f64 = 1_000.0;
 /// A query of a search, and its result.
 const QUERY_BYTES: f64 = 500.0;
 /// The times at which a peer of a search leaves and returns.
@@ -331,7 +353,7 @@ mod tests {
 
     #[test]
     fn all_bundled_scenarios_fit_into_two_gigabytes() {
-        for (name, text) in synod_scenario::bundled::BUNDLED {
+        for (name, text) in synod_scenario::bundled::all() {
             let Ok(scenario) = Scenario::parse(text) else { continue };
             let need = MemoryNeed::of_scenario(&scenario, scenario.link_count());
             assert_eq!(MemoryBound::stated(2e9).check(&need), Ok(()), "{name}");

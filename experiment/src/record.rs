@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 use synod_machine::Time;
 use synod_scenario::config::Arrivals;
 use synod_scenario::measure::{
-    CLIENT_METRICS, COUNTS, METRICS, MeasureParams, MeasuredPayment, MetricInfo, RECOVERY,
-    THEORY_METRICS, TRAFFIC_METRICS, measure_with_energy,
+    CLIENT_METRICS, COUNTS, GOSSIP_REACH, METRICS, MeasureParams, MeasuredPayment, MetricInfo,
+    RECOVERY, THEORY_METRICS, TRAFFIC_METRICS, measure_with_energy,
 };
-use synod_scenario::{Plan, Scenario, Watch};
+use synod_scenario::{RunPlan, Scenario, Watch};
 
 use crate::config::Section;
 use crate::grid::{GridCell, Workload};
@@ -131,6 +131,7 @@ impl Runner for SimulationRunner {
                     .chain([&RECOVERY])
                     .chain(&CLIENT_METRICS)
                     .chain(&COUNTS)
+                    .chain([&GOSSIP_REACH])
                     .chain(&THEORY_METRICS)
                     .chain(&TRAFFIC_METRICS);
                 knee.into_iter().chain(measured.map(metric)).collect()
@@ -184,7 +185,7 @@ fn measure_scenario(
         risk: experiment.attacker.risk,
         joules_per_hash: experiment.energy.joules_per_hash,
     };
-    let measure = |plan: Plan| -> Result<_, String> {
+    let measure = |plan: RunPlan| -> Result<_, String> {
         let mut watch = |_| if stop.load(Ordering::Relaxed) { Watch::Stop } else { Watch::GoOn };
         let measured = measure_with_energy(plan, &params, &experiment.energy, &mut watch);
         Ok(measured.map_err(|broken| broken.to_string())?.map(|(measured, _)| measured))
@@ -240,13 +241,13 @@ fn carried(payments: &[MeasuredPayment], params: &MeasureParams) -> f64 {
 }
 
 /// The plan of a cell's scenario.
-pub(crate) fn plan_without_files(scenario: &Scenario, seed: u64) -> Result<Plan, String> {
+pub(crate) fn plan_without_files(scenario: &Scenario, seed: u64) -> Result<RunPlan, String> {
     let no_files = |name: &str| {
         Err(std::io::Error::other(format!(
             "scenarios of experiments cannot use files, such as `{name}`"
         )))
     };
-    scenario.plan(seed, no_files).map_err(|error| error.unplaced().to_string())
+    scenario.run_plan(seed, no_files).map_err(|error| error.unplaced().to_string())
 }
 
 /// The description of one of the simulator's metrics.

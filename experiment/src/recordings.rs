@@ -1,7 +1,7 @@
 //! The runs of an experiment that can be recorded for the live page: the first of each small,
 //! simulated cell with a chain.
 
-use synod_scenario::{Plan, Scenario};
+use synod_scenario::{RunPlan, Scenario};
 
 use crate::ExperimentError;
 use crate::folder::ExperimentFolder;
@@ -31,7 +31,7 @@ pub struct RecordableRun<'a> {
 
 impl RecordableRun<'_> {
     /// The plan that was measured.
-    pub fn plan(&self) -> Result<Plan, String> {
+    pub fn plan(&self) -> Result<RunPlan, String> {
         let mut plan = plan_without_files(self.scenario, self.seed)?;
         plan.load.rate = self.rate.unwrap_or(plan.load.rate);
         Ok(plan)

@@ -9,8 +9,8 @@ use synod_sim::model::{Churn, ModelError, Span};
 use crate::record::Figures;
 use crate::summary::{Better, MetricSpec};
 
-/// The section `[search]`. [`ComparisonSettings`] describes the last five fields and has their
-/// defaults.
+/// The section `[search]`. [`ComparisonSettings`] describes the fields from `timeout` on, and has
+/// their defaults.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct SearchConfig {
@@ -32,13 +32,19 @@ pub struct SearchConfig {
     pub churn: Option<Churn>,
     timeout: Option<Span>,
     replicas: Option<u8>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    redundancy: Option<u8>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    leaves: Option<u16>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    superpeer_degree: Option<u8>,
     ttl: Option<u8>,
     replace_neighbours: Option<bool>,
     stable_servers: Option<bool>,
 }
 
 /// The metrics of search workloads.
-pub(crate) const METRICS: [MetricSpec; 14] = [
+pub(crate) const METRICS: [MetricSpec; 22] = [
     MetricSpec {
         name: "asked",
         unit: "",
@@ -49,37 +55,37 @@ pub(crate) const METRICS: [MetricSpec; 14] = [
         name: "success",
         unit: "",
         better: Better::More,
-        about: "the share of searches that find an online peer with the item",
+        about: "the share of searches in which another peer says that it has the item",
     },
     MetricSpec {
         name: "hops",
         unit: "",
         better: Better::Less,
-        about: "the number of hops to the first correct hit",
+        about: "the messages in a row that take a question to the first peer that knows a holder",
     },
     MetricSpec {
         name: "latency_p50",
         unit: "s",
         better: Better::Less,
-        about: "the median time from a search to its first correct hit",
+        about: "the median time from a search until a holder has answered",
     },
     MetricSpec {
         name: "latency_p95",
         unit: "s",
         better: Better::Less,
-        about: "the time to the first correct hit, 95th percentile",
+        about: "the time until a holder has answered, 95th percentile",
     },
     MetricSpec {
         name: "latency_p99",
         unit: "s",
         better: Better::Less,
-        about: "the time to the first correct hit, 99th percentile",
+        about: "the time until a holder has answered, 99th percentile",
     },
     MetricSpec {
         name: "messages_per_question",
         unit: "",
         better: Better::Less,
-        about: "messages per search, including the answers",
+        about: "messages per search, including the answers and the questions to holders",
     },
     MetricSpec {
         name: "bytes_per_question",
@@ -123,6 +129,54 @@ pub(crate) const METRICS: [MetricSpec; 14] = [
         better: Better::Less,
         about: "messages to publish one provider record of an item",
     },
+    MetricSpec {
+        name: "busiest_per_question",
+        unit: "",
+        better: Better::Less,
+        about: "messages of searches that the busiest peer receives, per search",
+    },
+    MetricSpec {
+        name: "messages_per_question_theory",
+        unit: "",
+        better: Better::Neither,
+        about: "messages per search by the overlay's formula, without faults",
+    },
+    MetricSpec {
+        name: "hops_theory",
+        unit: "",
+        better: Better::Neither,
+        about: "hops by the overlay's formula, without faults",
+    },
+    MetricSpec {
+        name: "busiest_per_question_theory",
+        unit: "",
+        better: Better::Neither,
+        about: "the busiest peer's messages per search by the overlay's formula",
+    },
+    MetricSpec {
+        name: "superpeers",
+        unit: "",
+        better: Better::Neither,
+        about: "the number of superpeers at the end",
+    },
+    MetricSpec {
+        name: "superpeers_theory",
+        unit: "",
+        better: Better::Neither,
+        about: "the number of full superpeers that the online peers need",
+    },
+    MetricSpec {
+        name: "leaves_mean",
+        unit: "",
+        better: Better::Neither,
+        about: "the leaves of a superpeer, mean",
+    },
+    MetricSpec {
+        name: "leaves_max",
+        unit: "",
+        better: Better::Neither,
+        about: "the leaves of the fullest superpeer",
+    },
 ];
 
 impl SearchConfig {
@@ -146,6 +200,9 @@ impl SearchConfig {
         let mut settings = ComparisonSettings::default();
         settings.timeout = self.timeout.map_or(settings.timeout, Span::duration);
         settings.replicas = self.replicas.unwrap_or(settings.replicas);
+        settings.redundancy = self.redundancy;
+        settings.leaves = self.leaves.unwrap_or(settings.leaves);
+        settings.superpeer_degree = self.superpeer_degree.unwrap_or(settings.superpeer_degree);
         settings.ttl = self.ttl.unwrap_or(settings.ttl);
         settings.replace_neighbours =
             self.replace_neighbours.unwrap_or(settings.replace_neighbours);
@@ -173,8 +230,8 @@ impl SearchConfig {
     /// Runs the searches in the simulator. Returns `None` if `stop` became true.
     pub(crate) fn measure(&self, seed: u64, stop: &AtomicBool) -> Result<Option<Figures>, String> {
         let (config, settings) = self.comparison(seed).map_err(|error| error.to_string())?;
-        let Some(results) =
-            compare::measure_with(&config, settings, || stop.load(Ordering::Relaxed))
+        let Some(compare::Comparison { figures: results, searches, .. }) =
+            compare::run(&config, settings, &|| stop.load(Ordering::Relaxed))
         else {
             return Ok(None);
         };
@@ -197,6 +254,14 @@ impl SearchConfig {
             ("upkeep_messages_per_peer_second", Some(results.upkeep_messages_per_peer_s)),
             ("upkeep_bytes_per_peer_second", Some(results.upkeep_bytes_per_peer_s)),
             ("publish_messages_per_copy", results.publish_messages_per_copy),
+            ("busiest_per_question", Some(searches.busiest)),
+            ("messages_per_question_theory", searches.theory.map(|it| it.messages)),
+            ("hops_theory", searches.theory.map(|it| it.hops)),
+            ("busiest_per_question_theory", searches.theory.map(|it| it.busiest)),
+            ("superpeers", searches.superpeers.map(|it| it.count.into())),
+            ("superpeers_theory", searches.superpeers.map(|it| it.needed)),
+            ("leaves_mean", searches.superpeers.map(|it| it.leaves_mean)),
+            ("leaves_max", searches.superpeers.map(|it| it.leaves_max.into())),
         ];
         Ok(Some(
             figures

@@ -213,8 +213,12 @@ fn ratio(values: impl Iterator<Item = f64>) -> f64 {
 }
 
 /// The metrics whose plots have another one as their lines.
-const THEORIES: [(&str, &str); 2] = [
+const THEORIES: [(&str, &str); 6] = [
+    ("busiest_per_question", "busiest_per_question_theory"),
     ("client_latency_mean", "latency_theory"),
+    ("hops", "hops_theory"),
+    ("messages_per_question", "messages_per_question_theory"),
+    ("superpeers", "superpeers_theory"),
     ("messages_to_decide", "messages_to_decide_theory"),
 ];
 /// A plot has this many colours.

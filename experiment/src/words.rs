@@ -9,7 +9,7 @@ pub fn title(metric: &Metric) -> String {
 }
 
 /// The titles of the metrics whose names do not read well.
-const TITLES: [(&str, &str); 34] = [
+const TITLES: [(&str, &str); 40] = [
     ("accept_share", "latency spent on acceptance"),
     ("agree_share", "latency spent on gossip or votes"),
     ("asked", "searches"),
@@ -32,6 +32,12 @@ const TITLES: [(&str, &str); 34] = [
     ("load_max_over_mean", "busiest peer's load over the mean"),
     ("messages_to_decide", "messages that decide a block"),
     ("messages_per_question", "messages per search"),
+    ("messages_per_question_theory", "messages per search in theory"),
+    ("busiest_per_question", "busiest peer's messages per search"),
+    ("busiest_per_question_theory", "busiest peer's messages in theory"),
+    ("gossip_reach", "peers that gossip reaches"),
+    ("hops_theory", "hops in theory"),
+    ("superpeers_theory", "superpeers needed"),
     ("offered_per_second", "payments offered"),
     ("payments_per_second", "payments carried"),
     ("revenue_share", "attacker's revenue"),

@@ -61,6 +61,11 @@ pub fn gossip() -> Vec<gossip::Message<Carried>> {
         gossip::Message::Push(Carried::Payment(tx())),
         gossip::Message::Shuffle(descriptors()),
         gossip::Message::Shuffled(descriptors()),
+        gossip::Message::Cast {
+            item: Carried::Payment(tx()),
+            span: synod_dht::broadcast::Span::Before(HASH.into()),
+            is_unchecked: false,
+        },
     ]
 }
 
@@ -189,6 +194,9 @@ pub fn superpeer() -> Vec<superpeer::Message> {
         Message::Shuffle(node_descriptors()),
         Message::Shuffled(node_descriptors()),
         Message::Withdraw(vec![HASH]),
+        Message::Full(vec![node]),
+        Message::Invite(3),
+        Message::Move(node),
     ]
 }
 

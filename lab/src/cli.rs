@@ -137,7 +137,7 @@ enum Command {
     Find(discover::FindArgs),
     /// Show a peer's connections or its overlay routing tables
     Peers(overlay::PeersArgs),
-    /// Show the routing tables of chord, kademlia-lab, flood and superpeer as a graph
+    /// Show the routing tables of the overlays as a graph
     Overlay(overlay::OverlayArgs),
     /// Send payments at a steady rate and measure throughput and latency
     Load(load::LoadArgs),

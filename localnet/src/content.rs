@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use serde::Serialize;
+use synod_dht::search::{Item, Question};
 use synod_machine::Bytes;
 use synod_node::api::types::{
-    FetchRequest, FindAnswer, FindMode, FindRequest, HitInfo, ItemInfo, NewItem, OverlaysInfo,
-    TrafficInfo,
+    FetchRequest, FindAnswer, FindMode, FindQuestion, FindRequest, HitInfo, ItemInfo, NewItem,
+    OverlaysInfo, TrafficInfo,
 };
 
 use crate::error::LocalnetError;
@@ -119,6 +120,32 @@ pub async fn search(
         timeouts: cost.timeouts,
         hits,
     })
+}
+
+/// The first of `peers` that shares no item that answers the question. A search from there has a
+/// cost to show.
+pub async fn peer_without<'a>(
+    peers: &'a [ReachablePeer],
+    question: &FindQuestion,
+) -> Option<&'a ReachablePeer> {
+    let words = match question {
+        FindQuestion::Words(text) => Question::words(text).ok(),
+        FindQuestion::Hash(_) | FindQuestion::Name(_) => None,
+    };
+    let answers = |item: &ItemInfo| match question {
+        FindQuestion::Hash(hash) => item.hash == *hash,
+        FindQuestion::Name(name) => item.name == *name,
+        FindQuestion::Words(_) => {
+            let item = Item::new(item.hash, &item.name, &item.keywords, item.bytes).ok();
+            words.as_ref().zip(item).is_some_and(|(words, item)| words.is_answered_by(&item))
+        }
+    };
+    for peer in peers {
+        if peer.client.items().await.is_ok_and(|items| !items.iter().any(answers)) {
+            return Some(peer);
+        }
+    }
+    None
 }
 
 /// Fetches the first hit's content through `peer`, from any of its holders, and checks its hash.

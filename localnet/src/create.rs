@@ -158,10 +158,11 @@ pub fn node_config(manifest: &Manifest, index: usize) -> Config {
 /// The overlays of the network, which all peers join. The first peer is the server of the central
 /// index.
 pub fn overlays_config(manifest: &Manifest) -> OverlaysConfig {
-    let Settings { transport, dht, search, .. } = &manifest.settings;
+    let Settings { transport, dht, search, gossip, .. } = &manifest.settings;
     let index = manifest.peers[0].addresses(*transport).into_iter().take(1);
     let defaults = OverlaysConfig::default();
-    let members = if dht.is_empty() && search.is_empty() { 0 } else { manifest.peers.len() };
+    let has_overlays = !dht.is_empty() || !search.is_empty() || gossip.table().is_some();
+    let members = if has_overlays { manifest.peers.len() } else { 0 };
     OverlaysConfig {
         dht: dht.clone(),
         index: if search.contains(&SearchKind::Index) { index.collect() } else { Vec::new() },
@@ -181,14 +182,15 @@ const ROUND_MS_PER_PEER: u64 = 50;
 fn network_config(manifest: &Manifest, validators: usize) -> NetworkConfig {
     let defaults = NetworkConfig::default();
     // A node begins to close connections at five eighths of its limit.
-    let for_overlays = if overlays_config(manifest).is_on() {
+    let for_overlays = if overlays_config(manifest).with_table_of(manifest.settings.gossip).is_on()
+    {
         (2 * manifest.peers.len()).min(CONNECTIONS_MAX)
     } else {
         0
     };
     let connections_max = defaults.connections_max.max(for_overlays) + validators;
     NetworkConfig {
-        gossip: manifest.settings.gossip.kind(),
+        gossip: manifest.settings.gossip,
         payments: manifest.settings.payments,
         connections_max,
         ..defaults

@@ -133,7 +133,7 @@ pub fn create_peer(
         light: peer.light,
         prune: false,
         network: NetworkConfig {
-            gossip: target.gossip.kind(),
+            gossip: target.gossip,
             payments: target.payments,
             ..NetworkConfig::default()
         },

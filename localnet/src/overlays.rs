@@ -14,20 +14,22 @@ use crate::error::LocalnetError;
 
 /// The kinds of the messages that only searches send. Those of Chord also take steps, which their
 /// peers count as [`OverlaysInfo::chord_search_steps`].
-pub fn search_message_kinds(mode: FindMode) -> &'static [&'static str] {
-    match mode {
-        FindMode::Chord => &["chord_fetch", "chord_fetched", "content_ask", "content_have"],
+pub fn search_message_kinds(mode: FindMode) -> Vec<&'static str> {
+    let own: &[&str] = match mode {
+        FindMode::Chord => &["chord_fetch", "chord_fetched"],
         FindMode::Flood => {
-            &["flood_query", "flood_hit", "flood_walk", "flood_check", "flood_checked"]
+            return vec!["flood_query", "flood_hit", "flood_walk", "flood_check", "flood_checked"];
         }
         FindMode::Index => &["index_ask", "index_answer"],
-        FindMode::Kademlia => &["content_ask", "content_have"],
-        FindMode::KademliaLab => &["kad_find_value", "kad_values", "content_ask", "content_have"],
+        FindMode::Kademlia => &[],
+        FindMode::KademliaLab => &["kad_find_value", "kad_values"],
         FindMode::Other(name) => {
             synod_dht::added::find(name).map_or(&[], |overlay| overlay.about().search_messages)
         }
         FindMode::Superpeer => &["super_query", "super_hit"],
-    }
+    };
+    // All but a flood end by asking the holders.
+    [own, &["content_ask", "content_have"]].concat()
 }
 
 /// Waits until all peers have joined their overlays and all records are published.
@@ -112,6 +114,10 @@ pub fn table_entries<'a>(overlays: &'a OverlaysInfo) -> Vec<TableEntry<'a>> {
     if let Some(superpeer) = &overlays.superpeer {
         add(FindMode::Superpeer, "superpeer", &superpeer.superpeers);
         add(FindMode::Superpeer, "leaf", &superpeer.leaves);
+    }
+    for mode in FindMode::all() {
+        let table = overlays.added_tables.get(mode.name());
+        table.into_iter().for_each(|nodes| add(mode, "neighbour", nodes));
     }
     entries
 }

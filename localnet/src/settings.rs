@@ -13,9 +13,9 @@ use synod_consensus::engine::Makers;
 use synod_experiment::memory::{MemoryBound, MemoryNeed};
 use synod_ledger::{Amount, EngineFields, LedgerParams, Lottery, RulesVersion, VALIDATORS_MAX};
 use synod_machine::Bytes;
+pub use synod_node::config::GossipKind as Gossip;
 use synod_node::config::{
-    ConfigError, DhtKind, GRINDER, GossipKind, MULTI_MINTER, MineWhen, SABOTEUR, SELFISH_MINER,
-    SearchKind,
+    ConfigError, DhtKind, GRINDER, MULTI_MINTER, MineWhen, SABOTEUR, SELFISH_MINER, SearchKind,
 };
 use synod_scenario::input;
 
@@ -37,30 +37,6 @@ pub enum Transport {
     /// TCP only. It supports all faults.
     #[default]
     Tcp,
-}
-
-/// The gossip protocol for blocks and payments.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Gossip {
-    /// Flooding: each peer forwards new items to all its neighbours.
-    Flood,
-    /// libp2p's gossipsub.
-    #[default]
-    Gossipsub,
-    /// synod's own mesh protocol, which is similar to gossipsub and also runs in the simulator.
-    Mesh,
-}
-
-impl Gossip {
-    /// The corresponding value of a node's configuration.
-    pub const fn kind(self) -> GossipKind {
-        match self {
-            Self::Flood => GossipKind::Flood,
-            Self::Gossipsub => GossipKind::Gossipsub,
-            Self::Mesh => GossipKind::Mesh,
-        }
-    }
 }
 
 /// The settings of a network.

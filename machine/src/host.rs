@@ -146,6 +146,11 @@ impl<P: Protocol> Host<P> {
         self.counters.as_deref().unwrap_or(&counters::EMPTY)
     }
 
+    /// The cache lines of the timers, for a host that prefetches.
+    pub fn timer_memory(&self) -> impl Iterator<Item = *const u8> {
+        crate::cache_lines(&self.timers.later)
+    }
+
     /// Counts a mistake of a peer that the protocol does not see, such as bytes that do not decode
     /// to a message.
     pub fn count_reject(&mut self, reason: Reject) {

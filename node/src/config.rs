@@ -131,22 +131,40 @@ pub struct MiningConfig {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum GossipKind {
+    /// A broadcast along Chord's fingers.
+    Chord,
     /// The simulator's flooding.
     Flood,
     /// libp2p's gossipsub.
     #[default]
     Gossipsub,
+    /// A broadcast down the buckets of this project's Kademlia.
+    Kadcast,
     /// The simulator's mesh.
     Mesh,
+    /// A spanning tree of the connections.
+    Plumtree,
 }
 
 impl GossipKind {
     /// The name in configurations.
     pub const fn name(self) -> &'static str {
         match self {
+            Self::Chord => "chord",
             Self::Flood => "flood",
             Self::Gossipsub => "gossipsub",
+            Self::Kadcast => "kadcast",
             Self::Mesh => "mesh",
+            Self::Plumtree => "plumtree",
+        }
+    }
+
+    /// The table over which items travel, if any.
+    pub const fn table(self) -> Option<DhtKind> {
+        match self {
+            Self::Chord => Some(DhtKind::Chord),
+            Self::Kadcast => Some(DhtKind::KademliaLab),
+            Self::Flood | Self::Gossipsub | Self::Mesh | Self::Plumtree => None,
         }
     }
 }

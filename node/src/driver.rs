@@ -34,9 +34,8 @@ use synod_consensus::{
     Command as ReplicaCommand, Event as ReplicaEvent, GossipId, Message as ReplicaMessage, Solution,
 };
 use synod_dht::overlay::ProviderKey;
-use synod_dht::{content_routing, gossip};
 use synod_ledger::{State, Tx};
-use synod_machine::{Effect, Host, Input, Protocol, Reject, WireError};
+use synod_machine::{Effect, Host, Input, Reject, WireError};
 use synod_peer::observation::{MessageFacts, Observation};
 use synod_peer::{ChainNode, Command, Event, Message, Peer, Record, codec};
 use tokio::sync::{mpsc, oneshot, watch};
@@ -83,8 +82,8 @@ const SLEEP_MAX: Duration = Duration::from_secs(60);
 pub(crate) struct EngineParts {
     /// The genesis's time, in milliseconds since the Unix epoch.
     pub(crate) genesis_unix_ms: u64,
-    /// The peer's parameters.
-    pub(crate) params: synod_peer::Params,
+    /// The peer's parts. The engine adds the overlays.
+    pub(crate) params: synod_peer::Parts,
     /// The peer's disk.
     pub(crate) store: Arc<Store>,
     /// Sends commands to the network.
@@ -204,9 +203,6 @@ pub(crate) fn run(parts: EngineParts) -> Result<(), EngineError> {
     let runtime = runtime.expect("a runtime without I/O needs nothing from the system");
     runtime.block_on(async {
         let mut engine = Engine::start(parts)?;
-        let key = Box::new(engine.parts.provider_key.clone());
-        engine.command(Command::Discovery(content_routing::Command::SignWith(key)));
-        engine.enable_added_overlays();
         engine.start_play();
         engine.serve().await
     })
@@ -221,9 +217,8 @@ impl Engine {
             .hot::<Record>()?
             .map_while(|record| record.map_err(|error| failure = Some(error)).ok());
         let mut peer_table = PeerTable::new(parts.network.local(), parts.network.listen());
-        parts.params.discovery =
-            overlays::params(&parts.overlays, &mut peer_table, parts.seed, parts.is_first);
-        let peer = Peer::restore(parts.params.clone(), records);
+        parts.params.overlays = overlays::setup(&parts, &mut peer_table);
+        let peer = Peer::assemble(parts.params.clone(), records);
         if let Some(error) = failure {
             return Err(error.into());
         }
@@ -232,8 +227,8 @@ impl Engine {
         let mut early_reads = EarlyReads::default();
         let host =
             Host::start(peer, clock.now(), |effect| effects.extend(early_reads.take(effect)));
-        let validators =
-            parts.params.neighbours.kept.iter().filter_map(|key| net::peer_of(&key.0.0)).collect();
+        let kept = parts.params.chain.iter().flat_map(|chain| &chain.neighbours.kept);
+        let validators = kept.filter_map(|key| net::peer_of(&key.0.0)).collect();
         Ok(Self {
             dialler: Dialler::new(
                 Instant::now(),
@@ -413,8 +408,9 @@ impl Engine {
                     self.log_missing(&peer, missing);
                 }
                 // A block that was requested is not new, because its header came first.
-                if let Message::Gossip(gossip::Message::Push(synod_peer::Item::Block(block)))
-                | Message::Replica(ReplicaMessage::Block(block)) = &message
+                if let (Some(synod_peer::Item::Block(block)), _)
+                | (_, Message::Replica(ReplicaMessage::Block(block))) =
+                    (message.item(), &message)
                 {
                     self.measure_delay(block);
                 }

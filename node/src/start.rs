@@ -268,7 +268,7 @@ async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), St
         }),
         found_nonces: found,
         info: info(&config, &identity),
-        overlays: config.overlays.clone(),
+        overlays: config.overlays.clone().with_table_of(config.network.gossip),
         provider_key: synod_dht::overlay::ProviderKey::new(
             identity.secret(),
             chain.genesis().digest(),

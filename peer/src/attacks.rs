@@ -45,7 +45,7 @@ impl Peer {
     }
 
     fn send_false_evidence(&self, out: &mut Out<Self>) {
-        let ChainNode::Full(replica) = &self.chain_node else { return };
+        let Some(replica) = self.full_replica() else { return };
         for evidence in forge_evidence(replica) {
             let evidence = Message::Replica(ReplicaMessage::Evidence(Box::new(evidence)));
             out.broadcast(replica.peers(), evidence);
@@ -55,11 +55,12 @@ impl Peer {
     /// Passes each block to the peer's own replica first and then publishes it, as an honest peer
     /// does.
     fn mint(&mut self, now: Time, out: &mut Out<Self>) {
-        let ChainNode::Full(replica) = &self.chain_node else { return };
+        let Some(chain) = &mut self.chain else { return };
+        let ChainNode::Full(replica) = &chain.node else { return };
         let Some(secret) = replica.signer().cloned() else { return };
         let blocks = match self.behaviour {
-            Behaviour::Grind => self.grinder.block(now, replica, &secret).into_iter().collect(),
-            _ => self.minter.blocks(now, replica, &secret),
+            Behaviour::Grind => chain.grinder.block(now, replica, &secret).into_iter().collect(),
+            _ => chain.minter.blocks(now, replica, &secret),
         };
         for block in blocks {
             let command = ReplicaCommand::Gossip {
@@ -68,7 +69,7 @@ impl Peer {
                 item: GossipItem::Block(block.clone()),
             };
             self.step_chain(now, Input::Command(command), out);
-            self.gossip_router.route(now, ReplicaEvent::Publish(GossipItem::Block(block)), out);
+            self.router.route(now, ReplicaEvent::Publish(GossipItem::Block(block)), out);
         }
     }
 }

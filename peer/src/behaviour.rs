@@ -88,7 +88,7 @@ impl Behaviour {
             Self::Corrupt => alloc::vec![corrupt(message)],
             Self::Deny if is_answer(&message) => Vec::new(),
             Self::Exaggerate => alloc::vec![exaggerate(message)],
-            Self::Hoard if matches!(message, Message::Gossip(GossipMessage::Push(_))) => Vec::new(),
+            Self::Hoard if message.item().is_some() => Vec::new(),
             Self::MultiMint if matches!(message, Message::Replica(ReplicaMessage::Evidence(_))) => {
                 Vec::new()
             }
@@ -163,11 +163,14 @@ const fn is_answer(message: &Message) -> bool {
 
 fn corrupt(message: Message) -> Message {
     match message {
-        Message::Gossip(GossipMessage::Push(Item::Block(block))) => {
-            Message::Gossip(GossipMessage::Push(Item::Block(with_wrong_root(&block))))
-        }
-        Message::Gossip(GossipMessage::Push(Item::Payment(tx))) => {
-            Message::Gossip(GossipMessage::Push(Item::Payment(without_signatures(&tx))))
+        Message::Gossip(mut message) => {
+            if let GossipMessage::Cast { item, .. } | GossipMessage::Push(item) = &mut message {
+                *item = match &*item {
+                    Item::Block(block) => Item::Block(with_wrong_root(block)),
+                    Item::Payment(tx) => Item::Payment(without_signatures(tx)),
+                };
+            }
+            Message::Gossip(message)
         }
         Message::Replica(ReplicaMessage::Block(block)) => {
             Message::Replica(ReplicaMessage::Block(with_wrong_root(&block)))
@@ -175,9 +178,7 @@ fn corrupt(message: Message) -> Message {
         Message::Replica(ReplicaMessage::Payments(payments)) => Message::Replica(
             ReplicaMessage::Payments(payments.iter().map(without_signatures).collect()),
         ),
-        Message::Discovery(_) | Message::Gossip(_) | Message::Relay(_) | Message::Replica(_) => {
-            message
-        }
+        Message::Discovery(_) | Message::Relay(_) | Message::Replica(_) => message,
     }
 }
 

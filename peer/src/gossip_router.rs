@@ -1,5 +1,5 @@
-//! [`GossipRouter`]: the part of a peer that spreads blocks and payments. It runs one of the gossip
-//! protocols of `dht`, or leaves gossip to the host.
+//! [`GossipRouter`]: spreads blocks and payments by one of the unstructured gossip protocols of
+//! `dht`, or leaves gossip to the host.
 //!
 //! This makes no difference to the replica. An item that it publishes becomes a command to the
 //! gossip protocol, an item that arrives becomes a command to the replica, and the replica's
@@ -9,7 +9,7 @@
 use serde::{Deserialize, Serialize};
 use synod_consensus::Replica;
 use synod_dht::gossip::{self, GossipItem};
-use synod_dht::{Flood, Mesh, Rumour, flood, mesh, rumour};
+use synod_dht::{Flood, Mesh, Plumtree, Rumour, flood, mesh, rumour};
 use synod_ledger::{Block, Tx};
 use synod_machine::{Bytes, Input, Out, Parent, PeerId, Protocol, Reject, Time, Wire};
 
@@ -88,8 +88,10 @@ impl From<Item> for synod_consensus::GossipItem {
 /// counted separately.
 pub(crate) fn kind(message: &gossip::Message<Item>) -> &'static str {
     match message {
-        gossip::Message::Push(Item::Block(_)) => "push_block",
-        gossip::Message::Push(Item::Payment(_)) => "push_payment",
+        gossip::Message::Cast { item, .. } | gossip::Message::Push(item) => match item {
+            Item::Block(_) => "push_block",
+            Item::Payment(_) => "push_payment",
+        },
         gossip::Message::Graft
         | gossip::Message::IHave(_)
         | gossip::Message::IWant(_)
@@ -224,7 +226,7 @@ where
     out.adopt(&mut effects, |_, _| panic!("an item arrived before the first message"));
 }
 
-fn step<P: GossipProtocol>(
+pub(crate) fn step<P: GossipProtocol>(
     protocol: &mut P,
     now: Time,
     input: GossipInput,
@@ -248,7 +250,7 @@ where
 }
 
 /// A gossip protocol that spreads blocks and payments.
-trait GossipProtocol:
+pub(crate) trait GossipProtocol:
     Protocol<
         Message = gossip::Message<Item>,
         Timer = gossip::Timer,
@@ -259,61 +261,30 @@ trait GossipProtocol:
 {
 }
 
-impl GossipProtocol for Flood<Item> {}
-impl GossipProtocol for Mesh<Item> {}
-impl GossipProtocol for Rumour<Item> {}
+/// A peer runs only one of these protocols and none has records, so they can share a keyspace.
+macro_rules! gossip_protocols {
+    ($($protocol:ident),*) => {$(
+        impl GossipProtocol for $protocol<Item> {}
 
-/// The keyspace of all three protocols. They can share it, because a peer runs only one of them and
-/// none has records.
-const KEYSPACE: u8 = 0x20;
+        impl Parent<$protocol<Item>> for Peer {
+            const KEYSPACE: u8 = 0x20;
 
-impl Parent<Flood<Item>> for Peer {
-    const KEYSPACE: u8 = KEYSPACE;
+            fn message(message: gossip::Message<Item>) -> Message {
+                Message::Gossip(message)
+            }
 
-    fn message(message: gossip::Message<Item>) -> Message {
-        Message::Gossip(message)
-    }
+            fn timer(timer: gossip::Timer) -> Timer {
+                Timer::Gossip(timer)
+            }
 
-    fn timer(timer: gossip::Timer) -> Timer {
-        Timer::Gossip(timer)
-    }
-
-    fn record(record: gossip::Record) -> Record {
-        match record {}
-    }
+            fn record(record: gossip::Record) -> Record {
+                match record {}
+            }
+        }
+    )*};
 }
 
-impl Parent<Mesh<Item>> for Peer {
-    const KEYSPACE: u8 = KEYSPACE;
-
-    fn message(message: gossip::Message<Item>) -> Message {
-        Message::Gossip(message)
-    }
-
-    fn timer(timer: gossip::Timer) -> Timer {
-        Timer::Gossip(timer)
-    }
-
-    fn record(record: gossip::Record) -> Record {
-        match record {}
-    }
-}
-
-impl Parent<Rumour<Item>> for Peer {
-    const KEYSPACE: u8 = KEYSPACE;
-
-    fn message(message: gossip::Message<Item>) -> Message {
-        Message::Gossip(message)
-    }
-
-    fn timer(timer: gossip::Timer) -> Timer {
-        Timer::Gossip(timer)
-    }
-
-    fn record(record: gossip::Record) -> Record {
-        match record {}
-    }
-}
+gossip_protocols!(Flood, Mesh, Plumtree, Rumour);
 
 #[cfg(test)]
 mod tests;

@@ -79,6 +79,12 @@ pub enum Record {
 }
 
 impl<N> Message<N> {
+    /// The block or payment, if this message gossips one.
+    pub const fn item(&self) -> Option<&Item> {
+        use synod_dht::gossip::Message::{Cast, Push};
+        if let Self::Gossip(Cast { item, .. } | Push(item)) = self { Some(item) } else { None }
+    }
+
     /// Converts every overlay node in the message.
     pub fn map<M>(self, f: &mut impl FnMut(N) -> M) -> Message<M> {
         match self {

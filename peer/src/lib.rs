@@ -4,13 +4,13 @@
 //!
 //! - the [`ChainNode`] stores the chain, either all of it or its headers only,
 //! - [`Neighbours`] decides which peers to connect to,
-//! - the [`GossipRouter`] spreads blocks and payments,
+//! - a router spreads blocks and payments by some kind of [`Gossip`],
 //! - the [`relay`], which is optional, announces blocks instead of pushing them,
 //! - [`ContentRouting`], which is optional, takes part in overlays that find and serve content.
 //!
-//! The parts do not know each other. `Peer` passes inputs to them and wraps their effects in the
-//! enums of this crate. A new part needs a variant in each enum, an implementation of [`Parent`]
-//! and an arm in `Peer::route`.
+//! A peer without a chain has content routing only. The parts do not know each other. `Peer` passes
+//! inputs to them and wraps their effects in the enums of this crate. A new part needs a variant in
+//! each enum, an implementation of [`Parent`] and an arm in `Peer::route`.
 
 #![no_std]
 
@@ -24,19 +24,23 @@ mod compat;
 mod gossip_router;
 mod interface;
 pub mod observation;
+mod params;
 mod parents;
 pub mod relay;
+mod router;
 mod selfish_pool;
+mod tree_router;
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
+use core::ops::Range;
 
 use synod_consensus::Replica;
 use synod_consensus::adversary::{FaultyValidator, GrindingMinter, NothingAtStakeMinter};
 use synod_consensus::light::Light;
-use synod_dht::{ContentExchange, ContentRouting, Neighbours, content_routing, neighbours};
+use synod_dht::{ContentExchange, ContentRouting, Neighbours};
 use synod_machine::{
-    Input, Key, Out, Parent, PeerId, PrefetchHint, Protocol, Reject, Time, cache_lines,
+    Effect, Input, Key, Out, Parent, PeerId, PrefetchHint, Protocol, Reject, Time, cache_lines,
 };
 
 pub use self::behaviour::Behaviour;
@@ -47,26 +51,14 @@ pub use self::compat::{Carrier, Keeper, KeeperParams};
 use self::gossip_router::{GossipInput, to_replica_input};
 pub use self::gossip_router::{GossipParams, GossipRouter, Item};
 pub use self::interface::{Command, Event, Message, Record, Timer};
+pub use self::params::{ChainParts, Gossip, Params, Parts};
 use self::relay::Relay;
+use self::router::Router;
 use self::selfish_pool::SelfishPool;
+use self::tree_router::NOBODY;
 
-/// The parameters of a peer.
-#[derive(Clone, Debug)]
-pub struct Params {
-    /// Whether the peer is honest, or else how it misbehaves.
-    pub behaviour: Behaviour,
-    /// The parameters of content routing, or `None` for a peer without overlays.
-    pub discovery: Option<Box<content_routing::Params>>,
-    /// The parameters of the gossip router.
-    pub gossip: GossipParams,
-    /// The parameters of the chain node.
-    pub keeper: ChainNodeParams,
-    /// The parameters of the neighbour selection.
-    pub neighbours: neighbours::Params,
-}
-
-/// Converts the key of a piece of content, as [`content_routing::Event::Load`] gives it, to its key
-/// on the peer's disk.
+/// Converts the key of a piece of content, as a `Load` event of [`ContentRouting`] gives it, to its
+/// key on the peer's disk.
 pub fn content_key(key: Key) -> Key {
     let offset = <Peer as Parent<ContentRouting>>::KEYSPACE
         + <ContentRouting as Parent<ContentExchange>>::KEYSPACE;
@@ -85,56 +77,132 @@ pub struct Peer {
     relay: Option<Box<Relay>>,
     /// The secret blocks of a selfish miner.
     selfish_pool: Option<Box<SelfishPool>>,
-    gossip_router: GossipRouter,
+    chain: Option<Box<ChainSide>>,
+    content_routing: Option<Box<ContentRouting>>,
+    /// [`ContentRouting::hot_memory`], which is thus known without a further read.
+    overlay_memory: Range<usize>,
+    router: Router,
+}
+
+const CACHE_LINE_BYTES: usize = 64;
+
+/// The parts that only a peer with a chain has.
+#[repr(C)]
+struct ChainSide {
     /// Makes the replica of a faulty validator misbehave.
     faulty_validator: Option<Box<FaultyValidator>>,
-    chain_node: ChainNode,
+    node: ChainNode,
     neighbours: Neighbours,
     minter: NothingAtStakeMinter,
     grinder: GrindingMinter,
-    content_routing: Option<Box<ContentRouting>>,
 }
 
 /// The parts that took part in the last step. The others have not changed, so their invariants need
 /// no check.
 #[derive(Clone, Copy, Default)]
 struct Stepped {
-    content_routing: bool,
     chain_node: bool,
     neighbours: bool,
 }
 
 impl Peer {
+    /// Like [`restore`](Protocol::restore), with all that [`Parts`] can say.
+    pub fn assemble(parts: Parts, disk: impl Iterator<Item = (Key, Record)>) -> Self {
+        let mut contacts = Vec::new();
+        let mut chain = Vec::new();
+        let mut content = Vec::new();
+        for (key, record) in disk {
+            match record {
+                Record::Neighbours(contact) => contacts.push((own_key::<Neighbours>(key), contact)),
+                Record::Discovery(record) => content.push((own_key::<ContentRouting>(key), record)),
+                Record::Replica(record) => chain.push((key, record)),
+            }
+        }
+        let content_routing =
+            parts.overlays.map(|setup| Box::new(ContentRouting::new(setup, content.into_iter())));
+        let mut peer = Self {
+            stepped: Stepped { chain_node: true, neighbours: true },
+            behaviour: parts.behaviour,
+            relay: None,
+            selfish_pool: None,
+            chain: None,
+            overlay_memory: content_routing.as_ref().map_or(0..0, |it| it.hot_memory()),
+            content_routing,
+            router: Router::Plain(GossipRouter::Host),
+        };
+        let Some(ChainParts { gossip, keeper, neighbours }) = parts.chain else { return peer };
+        let mut faulty_validator = None;
+        if let ChainNodeParams::Full(params) = &keeper {
+            faulty_validator = FaultyValidator::new(params).map(Box::new);
+            peer.relay = Relay::new(params.chain.relay());
+        }
+        let mut node = ChainNode::restore(keeper, chain.into_iter());
+        peer.router = Router::new(gossip, &mut node);
+        peer.chain = Some(Box::new(ChainSide {
+            faulty_validator,
+            node,
+            neighbours: Neighbours::restore(neighbours, contacts.into_iter()),
+            minter: NothingAtStakeMinter::default(),
+            grinder: GrindingMinter::default(),
+        }));
+        peer
+    }
+
     /// The part that stores the chain.
+    ///
+    /// # Panics
+    ///
+    /// If the peer has no chain.
     pub const fn chain_node(&self) -> &ChainNode {
-        &self.chain_node
+        &self.chain_side().node
     }
 
     /// The replica of a full peer.
     ///
     /// # Panics
     ///
-    /// If the peer is light. Where that is possible, use [`chain_node`](Self::chain_node).
+    /// If the peer is light or has no chain. Where that is possible, use
+    /// [`full_replica`](Self::full_replica).
     pub const fn replica(&self) -> &Replica {
-        match &self.chain_node {
-            ChainNode::Full(replica) => replica,
-            ChainNode::Light(_) => panic!("a light peer has no replica"),
+        self.full_replica().expect("only a full peer has a replica")
+    }
+
+    /// The replica, if this is a full peer.
+    pub const fn full_replica(&self) -> Option<&Replica> {
+        let Some(chain) = &self.chain else { return None };
+        match &chain.node {
+            ChainNode::Full(replica) => Some(replica),
+            ChainNode::Light(_) => None,
         }
     }
 
     /// The part that selects neighbours.
+    ///
+    /// # Panics
+    ///
+    /// If the peer has no chain.
     pub const fn neighbours(&self) -> &Neighbours {
-        &self.neighbours
+        &self.chain_side().neighbours
     }
 
-    /// The part that spreads blocks and payments.
+    /// The protocol of [`Gossip::Plain`]. With other gossip this is [`GossipRouter::Host`].
     pub const fn gossip_router(&self) -> &GossipRouter {
-        &self.gossip_router
+        match &self.router {
+            Router::Plain(router) => router,
+            Router::Tree(_) => &GossipRouter::Host,
+        }
     }
 
     /// The part that takes part in overlays, if the peer has it.
     pub fn content_routing(&self) -> Option<&ContentRouting> {
         self.content_routing.as_deref()
+    }
+
+    const fn chain_side(&self) -> &ChainSide {
+        match &self.chain {
+            Some(chain) => chain,
+            None => panic!("the peer has no chain"),
+        }
     }
 
     /// A peer without overlays ignores the input: other peers cannot know that it has none, and may
@@ -146,16 +214,33 @@ impl Peer {
         out: &mut Out<Self>,
     ) {
         let Some(content_routing) = &mut self.content_routing else { return };
-        self.stepped.content_routing = true;
         let mut effects = Out::new();
         content_routing.handle(now, input, &mut effects);
         out.adopt(&mut effects, |event, out| out.emit(Event::Discovery(event)));
     }
 
+    /// The message and the overlays are behind pointers, so they are asked one turn later.
+    fn prefetch_overlay(
+        &self,
+        message: &synod_dht::content_routing::Message,
+        hint: PrefetchHint,
+        mut prefetch: impl FnMut(*const u8),
+    ) {
+        let Some(content_routing) = self.content_routing.as_deref() else { return };
+        if hint == PrefetchHint::Second {
+            return content_routing.prefetch(message, PrefetchHint::First, prefetch);
+        }
+        cache_lines(core::slice::from_ref(message)).for_each(&mut prefetch);
+        cache_lines(core::slice::from_ref(content_routing)).take(2).for_each(&mut prefetch);
+        let Range { start, end } = self.overlay_memory;
+        let lines = (start - start % CACHE_LINE_BYTES..end).step_by(CACHE_LINE_BYTES);
+        lines.map(core::ptr::without_provenance).for_each(prefetch);
+    }
+
     /// A step of the gossip router. If a new item arrives, the chain node validates it in the same
     /// step.
     fn step_gossip(&mut self, now: Time, input: GossipInput, out: &mut Out<Self>) {
-        if let Some(arrived) = self.gossip_router.step(now, input, out) {
+        if let Some(arrived) = self.router.step(now, input, out) {
             self.step_chain(now, to_replica_input(arrived), out);
         }
     }
@@ -169,7 +254,8 @@ impl Peer {
         message: relay::Message,
         out: &mut Out<Self>,
     ) {
-        let (Some(relay), ChainNode::Full(replica)) = (&mut self.relay, &self.chain_node) else {
+        let node = self.chain.as_ref().map(|chain| &chain.node);
+        let (Some(relay), Some(ChainNode::Full(replica))) = (&mut self.relay, node) else {
             return out.reject(from, Reject::Unsolicited);
         };
         if let Some(block) = relay.on_message(replica, from, message, out) {
@@ -179,24 +265,26 @@ impl Peer {
     }
 
     fn step_neighbours(&mut self, now: Time, input: Input<Neighbours>, out: &mut Out<Self>) {
+        let Some(chain) = &mut self.chain else { return };
         self.stepped.neighbours = true;
         let mut effects = Out::new();
-        self.neighbours.handle(now, input, &mut effects);
+        chain.neighbours.handle(now, input, &mut effects);
         out.adopt(&mut effects, |event, out| out.emit(Event::Neighbours(event)));
     }
 
     /// A step of the chain node. The items that it publishes go to the gossip router, in order with
     /// its other effects.
     fn step_chain(&mut self, now: Time, input: Input<Replica>, out: &mut Out<Self>) {
+        let Some(chain) = &mut self.chain else { return };
         self.stepped.chain_node = true;
-        match &mut self.chain_node {
+        match &mut chain.node {
             ChainNode::Full(replica) => {
                 let mut effects = Out::new();
-                match &mut self.faulty_validator {
+                match &mut chain.faulty_validator {
                     Some(validator) => validator.handle(replica, now, input, &mut effects),
                     None => replica.handle(now, input, &mut effects),
                 }
-                let router = &mut self.gossip_router;
+                let router = &mut self.router;
                 let pool = &mut self.selfish_pool;
                 out.adopt(&mut effects, |event, out| {
                     selfish_pool::route(router, pool.as_deref_mut(), replica, now, event, out)
@@ -214,40 +302,44 @@ impl Peer {
     }
 
     fn step_light(&mut self, now: Time, input: Input<Light>, out: &mut Out<Self>) {
-        let ChainNode::Light(light) = &mut self.chain_node else { return };
+        let node = self.chain.as_mut().map(|chain| &mut chain.node);
+        let Some(ChainNode::Light(light)) = node else { return };
         self.stepped.chain_node = true;
         let mut effects = Out::new();
         light.handle(now, input, &mut effects);
-        out.adopt(&mut effects, |event, out| self.gossip_router.route(now, event.into(), out));
+        out.adopt(&mut effects, |event, out| self.router.route(now, event.into(), out));
     }
 
     /// Starts all parts, as an honest peer does.
     fn start_parts(&mut self, now: Time, out: &mut Out<Self>) {
-        self.gossip_router.start(now, out);
-        let mut effects = Out::new();
-        self.neighbours.start(now, &mut effects);
-        out.adopt(&mut effects, |event, out| out.emit(Event::Neighbours(event)));
-        match &mut self.chain_node {
-            ChainNode::Full(replica) => {
-                let mut effects = Out::new();
-                match &mut self.faulty_validator {
-                    Some(validator) => validator.start(replica, now, &mut effects),
-                    None => replica.start(now, &mut effects),
-                }
-                out.adopt(&mut effects, |event, out| self.gossip_router.route(now, event, out));
-            }
-            ChainNode::Light(light) => {
-                let mut effects = Out::new();
-                light.start(now, &mut effects);
-                out.adopt(&mut effects, |event, out| {
-                    self.gossip_router.route(now, event.into(), out)
-                });
-            }
-        }
+        self.start_chain(now, out);
         if let Some(content_routing) = &mut self.content_routing {
             let mut effects = Out::new();
             content_routing.start(now, &mut effects);
             out.adopt(&mut effects, |event, out| out.emit(Event::Discovery(event)));
+        }
+    }
+
+    fn start_chain(&mut self, now: Time, out: &mut Out<Self>) {
+        let Some(chain) = &mut self.chain else { return };
+        self.router.start(now, out);
+        let mut effects = Out::new();
+        chain.neighbours.start(now, &mut effects);
+        out.adopt(&mut effects, |event, out| out.emit(Event::Neighbours(event)));
+        match &mut chain.node {
+            ChainNode::Full(replica) => {
+                let mut effects = Out::new();
+                match &mut chain.faulty_validator {
+                    Some(validator) => validator.start(replica, now, &mut effects),
+                    None => replica.start(now, &mut effects),
+                }
+                out.adopt(&mut effects, |event, out| self.router.route(now, event, out));
+            }
+            ChainNode::Light(light) => {
+                let mut effects = Out::new();
+                light.start(now, &mut effects);
+                out.adopt(&mut effects, |event, out| self.router.route(now, event.into(), out));
+            }
         }
     }
 
@@ -274,12 +366,37 @@ impl Peer {
                 out.set(Timer::Replica(synod_consensus::Timer::Mint), now);
             }
             self.begin_behaviour(now, out);
+            self.finish_tree_step(now, out);
         } else if self.behaviour == Behaviour::Honest {
-            self.route(now, input, out);
+            self.step(now, input, out);
         } else {
             let mut honest_effects = Out::new();
-            self.route(now, input, &mut honest_effects);
+            self.step(now, input, &mut honest_effects);
             self.apply_behaviour(&mut honest_effects, out);
+        }
+    }
+
+    /// Handles an input as an honest peer does.
+    #[inline]
+    fn step(&mut self, now: Time, input: Input<Self>, out: &mut Out<Self>) {
+        if let Router::Plain(_) = self.router {
+            return self.route(now, input, out);
+        }
+        let mut effects = Out::new();
+        self.route(now, input, &mut effects);
+        self.finish_tree_step(now, &mut effects);
+        let is_blameless =
+            |effect: &Effect<Self>| matches!(effect, Effect::Reject { peer: NOBODY, .. });
+        effects.drain().filter(|effect| !is_blameless(effect)).for_each(|effect| out.add(effect));
+    }
+
+    /// Offers the replica the items that it may take by now, and passes on those that it took.
+    fn finish_tree_step(&mut self, now: Time, out: &mut Out<Self>) {
+        while let Router::Tree(tree) = &mut self.router {
+            let Some(arrived) = tree.next_retry() else {
+                return tree.pass_on(self.content_routing.as_deref(), out);
+            };
+            self.step_chain(now, to_replica_input(arrived), out);
         }
     }
 
@@ -329,6 +446,14 @@ impl Peer {
     }
 }
 
+/// Converts a key on the peer's disk to the one that a part knows.
+fn own_key<P: Protocol>(key: Key) -> Key
+where
+    Peer: Parent<P>,
+{
+    Key::new(key.shelf - <Peer as Parent<P>>::KEYSPACE, key.name)
+}
+
 impl Protocol for Peer {
     type Params = Params;
     type Message = Message;
@@ -338,47 +463,7 @@ impl Protocol for Peer {
     type Record = Record;
 
     fn restore(params: Params, disk: impl Iterator<Item = (Key, Record)>) -> Self {
-        let mut contacts = Vec::new();
-        let mut chain = Vec::new();
-        let mut content = Vec::new();
-        for (key, record) in disk {
-            match record {
-                Record::Neighbours(contact) => {
-                    contacts.push((
-                        Key::new(key.shelf - <Self as Parent<Neighbours>>::KEYSPACE, key.name),
-                        contact,
-                    ));
-                }
-                Record::Discovery(record) => {
-                    content.push((
-                        Key::new(key.shelf - <Self as Parent<ContentRouting>>::KEYSPACE, key.name),
-                        record,
-                    ));
-                }
-                Record::Replica(record) => chain.push((key, record)),
-            }
-        }
-        let content_routing =
-            |params| Box::new(ContentRouting::restore(params, content.into_iter()));
-        let (faulty_validator, relay) = match &params.keeper {
-            ChainNodeParams::Full(params) => {
-                (FaultyValidator::new(params).map(Box::new), Relay::new(params.chain.relay()))
-            }
-            ChainNodeParams::Light(_) => (None, None),
-        };
-        Self {
-            gossip_router: GossipRouter::new(params.gossip),
-            neighbours: Neighbours::restore(params.neighbours, contacts.into_iter()),
-            chain_node: ChainNode::restore(params.keeper, chain.into_iter()),
-            stepped: Stepped { content_routing: true, chain_node: true, neighbours: true },
-            behaviour: params.behaviour,
-            minter: NothingAtStakeMinter::default(),
-            grinder: GrindingMinter::default(),
-            selfish_pool: None,
-            content_routing: params.discovery.map(|params| content_routing(*params)),
-            faulty_validator,
-            relay,
-        }
+        Self::assemble(params.into(), disk)
     }
 
     fn start(&mut self, now: Time, out: &mut Out<Self>) {
@@ -401,39 +486,43 @@ impl Protocol for Peer {
         self.relay.iter_mut().for_each(|relay| relay.replace_pushes(&mut effects, out));
     }
 
-    /// Only messages that reach the replica need more than the beginning of the peer. Duplicates do
-    /// not.
+    /// A duplicate needs no more than the beginning of the peer.
     fn prefetch(&self, message: &Message, hint: PrefetchHint, prefetch: impl FnMut(*const u8)) {
         match message {
+            Message::Discovery(message) => return self.prefetch_overlay(message, hint, prefetch),
             Message::Gossip(synod_dht::gossip::Message::Push(item))
-                if !self.gossip_router.is_recent(item) => {}
+                if !self.gossip_router().is_recent(item) => {}
             Message::Relay(_) | Message::Replica(_) => {}
-            Message::Discovery(_) | Message::Gossip(_) => return,
+            Message::Gossip(_) => return,
         }
-        match (hint, &self.chain_node) {
-            (PrefetchHint::First, _) => cache_lines(core::slice::from_ref(self)).for_each(prefetch),
-            (PrefetchHint::Second, ChainNode::Full(replica)) => {
-                replica.hot_memory().for_each(prefetch)
+        let Some(chain) = self.chain.as_deref() else { return };
+        match hint {
+            PrefetchHint::First => {
+                let own = cache_lines(core::slice::from_ref(self));
+                own.chain(cache_lines(core::slice::from_ref(chain))).for_each(prefetch);
             }
-            (PrefetchHint::Second, ChainNode::Light(_)) => {}
+            PrefetchHint::Second => {
+                if let ChainNode::Full(replica) = &chain.node {
+                    replica.hot_memory().for_each(prefetch);
+                }
+            }
         }
     }
 
     /// 1. The invariants of the gossip router and of the selfish pool hold.
-    /// 2. The invariants of every other part that took part in the last step hold.
+    /// 2. The invariants of every other part that took part in the last step hold. The overlays
+    ///    check their own.
     fn check(&self) {
-        self.gossip_router.check();
+        self.router.check();
         if let Some(pool) = &self.selfish_pool {
             pool.check();
         }
-        if self.stepped.content_routing {
-            self.content_routing.iter().for_each(|content_routing| content_routing.check());
-        }
+        let Some(chain) = &self.chain else { return };
         if self.stepped.chain_node {
-            self.chain_node.check();
+            chain.node.check();
         }
         if self.stepped.neighbours {
-            self.neighbours.check();
+            chain.neighbours.check();
         }
     }
 }

@@ -255,7 +255,9 @@ impl MessageFacts {
     pub fn of(message: &Message) -> Self {
         let about = match message {
             Message::Discovery(message) => return Self::of_overlay(message),
-            Message::Gossip(gossip::Message::Push(item)) => return Self::of_item(item),
+            Message::Gossip(gossip::Message::Cast { item, .. } | gossip::Message::Push(item)) => {
+                return Self::of_item(item);
+            }
             Message::Replica(ReplicaMessage::Agreement(pbft::Message::Commit(vote))) => {
                 Some(vote.body().id.0)
             }

@@ -26,7 +26,8 @@ use synod_ledger::{Block, BlockId, BlockNode, BlockTree, Height};
 use synod_machine::{Bytes, Out, Time};
 
 use crate::behaviour::distort_effects;
-use crate::{Behaviour, ChainNode, GossipRouter, Message, Peer};
+use crate::router::Router;
+use crate::{Behaviour, ChainNode, Message, Peer};
 
 /// The maximum number of secret blocks. A full pool publishes its first block whenever it finds
 /// another.
@@ -219,7 +220,7 @@ fn last_complete<'a>(tree: &'a BlockTree, mut node: &'a BlockNode) -> &'a BlockN
 /// Handles an event of the replica. A block that a selfish peer has found goes to its pool, and
 /// everything else to the gossip router.
 pub(crate) fn route(
-    router: &mut GossipRouter,
+    router: &mut Router,
     pool: Option<&mut SelfishPool>,
     replica: &Replica,
     now: Time,
@@ -235,12 +236,7 @@ pub(crate) fn route(
 }
 
 /// Publishes blocks, as an honest peer does with those that it finds.
-pub(crate) fn publish(
-    router: &mut GossipRouter,
-    now: Time,
-    blocks: Vec<Block>,
-    out: &mut Out<Peer>,
-) {
+pub(crate) fn publish(router: &mut Router, now: Time, blocks: Vec<Block>, out: &mut Out<Peer>) {
     for block in blocks {
         router.route(now, ReplicaEvent::Publish(GossipItem::Block(block)), out);
     }
@@ -256,21 +252,22 @@ impl Peer {
     /// Creates a pool if the peer has become selfish. If it is no longer selfish, removes the pool
     /// and publishes all secret blocks.
     pub(crate) fn update_selfish_pool(&mut self, now: Time, out: &mut Out<Self>) {
-        let ChainNode::Full(replica) = &self.chain_node else { return };
+        let node = self.chain.as_ref().map(|chain| &chain.node);
+        let Some(ChainNode::Full(replica)) = node else { return };
         let is_selfish = self.behaviour == Behaviour::Selfish
             && replica.chain().about().makers() == Makers::Miners;
         if is_selfish && self.selfish_pool.is_none() {
             self.selfish_pool = Some(Box::new(SelfishPool::new(replica.tree())));
         } else if !is_selfish && let Some(pool) = self.selfish_pool.take() {
-            publish(&mut self.gossip_router, now, pool.close(replica.tree()), out);
+            publish(&mut self.router, now, pool.close(replica.tree()), out);
         }
     }
 
     /// Moves the `effects` of an honest step to `out`, with the messages changed according to the
     /// peer's behaviour.
     pub(crate) fn apply_behaviour(&self, effects: &mut Out<Self>, out: &mut Out<Self>) {
-        match (&self.selfish_pool, &self.chain_node) {
-            (Some(pool), ChainNode::Full(replica)) => {
+        match (&self.selfish_pool, self.full_replica()) {
+            (Some(pool), Some(replica)) => {
                 distort_effects(effects, out, |message| {
                     alloc::vec![pool.censor(replica.tree(), message)]
                 });

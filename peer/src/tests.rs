@@ -6,7 +6,7 @@ use alloc::sync::Arc;
 use alloc::vec;
 
 use synod_consensus::{Chain, Limits};
-use synod_dht::{Contact, Identity};
+use synod_dht::{Contact, Identity, content_routing, neighbours};
 use synod_ledger::{
     Amount, Balance, CompactTarget, Engine, Genesis, LedgerParams, PaymentBuilder, PowParams,
     Retarget, SecretKey, Tx,

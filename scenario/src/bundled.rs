@@ -1,7 +1,7 @@
 //! The files of the repository's `scenarios` folder, compiled in so that an installed program has
 //! them.
 
-/// The name and the text of every bundled scenario, sorted by name.
+/// The name and the text of each bundled scenario without overlays, sorted by name.
 pub const BUNDLED: [(&str, &str); 18] = [
     ("byzantine", include_str!("../scenarios/byzantine.toml")),
     ("churn", include_str!("../scenarios/churn.toml")),
@@ -23,9 +23,23 @@ pub const BUNDLED: [(&str, &str); 18] = [
     ("slasher", include_str!("../scenarios/slasher.toml")),
 ];
 
+const WITH_OVERLAYS: [(&str, &str); 4] = [
+    ("chord-100k", include_str!("../scenarios/chord-100k.toml")),
+    ("flood-10k", include_str!("../scenarios/flood-10k.toml")),
+    ("kademlia-10k", include_str!("../scenarios/kademlia-10k.toml")),
+    ("overlays", include_str!("../scenarios/overlays.toml")),
+];
+
+/// The name and the text of every bundled scenario, sorted by name.
+pub fn all() -> Vec<(&'static str, &'static str)> {
+    let mut all = [&BUNDLED[..], &WITH_OVERLAYS].concat();
+    all.sort_unstable();
+    all
+}
+
 /// The text of the bundled scenario with this name, such as `pow-small`.
 pub fn text(name: &str) -> Option<&'static str> {
-    BUNDLED.iter().find(|(bundled, _)| *bundled == name).map(|(_, text)| *text)
+    all().iter().find(|(bundled, _)| *bundled == name).map(|(_, text)| *text)
 }
 
 #[cfg(test)]
@@ -44,9 +58,9 @@ mod tests {
             let path = entry.expect("the folder is readable").path();
             path.file_stem().expect("a file has a name").to_string_lossy().into_owned()
         });
-        let names: BTreeSet<String> = BUNDLED.iter().map(|(name, _)| (*name).to_owned()).collect();
+        let names: BTreeSet<String> = all().iter().map(|(name, _)| (*name).to_owned()).collect();
         assert_eq!(files.collect::<BTreeSet<_>>(), names);
-        for (name, text) in BUNDLED {
+        for (name, text) in all() {
             assert_eq!(Scenario::parse(text).expect("a bundled scenario is valid").name, name);
         }
     }

@@ -8,6 +8,7 @@ use synod_consensus::engine::Makers;
 use synod_machine::PeerId;
 use synod_sim::NetOf;
 
+use crate::chain_experiment::FullPeers;
 use crate::payer::signer;
 use crate::{FaultAction, Plan, Trial};
 
@@ -82,7 +83,7 @@ impl Roles {
 /// The online peers that may make blocks, the leader first. That is the validator that most
 /// validators name, or else the peer with the most hash power or stake.
 fn by_rank(plan: &Plan, net: &NetOf<Trial>) -> Vec<PeerId> {
-    let online = || net.peers().filter_map(|peer| Some((peer, net.protocol(peer)?.replica())));
+    let online = || net.peers().filter_map(|peer| Some((peer, net.full_peer(peer)?.replica())));
     let mut weights: BTreeMap<PeerId, u64> = match plan.chain.about().makers() {
         Makers::Miners => online().map(|(peer, _)| (peer, plan.power[peer.0 as usize])).collect(),
         Makers::Stakers => online()

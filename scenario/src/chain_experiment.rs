@@ -1,9 +1,10 @@
-//! The simulator's experiment: complete peers on one chain, with the mining, payments, faults and
+//! The simulator's experiment: complete peers, with the mining, payments, searches, faults and
 //! churn of a plan.
 
 mod clients;
 mod engine_log;
 mod fault_actions;
+mod parts;
 mod payments;
 mod work;
 
@@ -11,13 +12,15 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
-use synod_consensus::engine::{EngineEvent, Makers};
+use synod_consensus::engine::EngineEvent;
 use synod_consensus::{
     Chain, Command as ReplicaCommand, Event as ReplicaEvent, SafetyViolation, Solution, WaitingFor,
 };
+use synod_dht::overlay::QueryId;
+use synod_dht::search::Question;
 use synod_ledger::{Block, BlockId, CompactTarget, Tx, TxId, Validator};
-use synod_machine::{Effect, Input, PeerId, Reject, Rng, Time};
-use synod_peer::{Behaviour, ChainNodeParams, Command, Event, GossipParams, Params, Peer, Record};
+use synod_machine::{Effect, Input, Key, PeerId, Reject, Rng, Time};
+use synod_peer::{Behaviour, Command, Event, Message, Params, Peer, Record};
 use synod_sim::model::ChurnEvent;
 use synod_sim::{Experiment, NetOf, Setup, UnsyncedWrites, Work, World};
 
@@ -26,14 +29,18 @@ use crate::by_role::Roles;
 use crate::mining_process::Race;
 use crate::observe::Observed;
 use crate::oracle::check_view_start;
-use crate::payer::{Payer, signer};
+use crate::overlay::{Overlay, OverlayHost, SearchResults};
+use crate::payer::Payer;
+use crate::reach::Reach;
 use crate::twins::Twins;
-use crate::{ChurnSchedule, Plan};
+use crate::{ChurnSchedule, Plan, RunPlan};
 
 /// The simulated time that a peer needs to read a record from its disk.
 const LOAD_TIME: Duration = Duration::from_micros(100);
 /// Peers start at random times within this span, so that their timers are not synchronised.
 const START_SPREAD: Duration = Duration::from_secs(1);
+/// The alarm for the next search. [`Alarm`] can get no new variant.
+const SEARCH: Alarm = Alarm::Deed(usize::MAX);
 
 /// A scheduled action of the trial.
 #[derive(Clone, Debug, PartialEq)]
@@ -42,7 +49,8 @@ pub enum Alarm {
     Churn(usize, ChurnEvent),
     /// The client with this number in the closed loop pays.
     Client(u32),
-    /// The fault action with this index in [`Plan::deeds`] is due.
+    /// The fault action with this index in [`Plan::deeds`] is due. The greatest index stands for
+    /// the next search.
     Deed(usize),
     /// The next payment of the open loop is due.
     Pay,
@@ -68,7 +76,12 @@ pub struct Acknowledged {
 
 /// The state of a run, apart from the simulated network itself.
 pub struct Trial {
-    pub(crate) plan: Arc<Plan>,
+    pub(crate) plan: Arc<RunPlan>,
+    pub(crate) overlays: Option<OverlayHost>,
+    /// `None` unless the run is measured.
+    pub(crate) reach: Option<Reach>,
+    /// Whether a partition has begun since the last one was healed.
+    is_cut: bool,
     pub(crate) observed: Observed,
     race: Race,
     /// The number of the current mining timer; ticks of earlier timers are ignored.
@@ -110,7 +123,12 @@ pub struct Trial {
 
 impl Trial {
     /// Creates a world at time 0 with the start of the plan scheduled.
-    pub fn world(plan: Plan) -> World<Self> {
+    pub fn world(plan: impl Into<RunPlan>) -> World<Self> {
+        Self::world_of(plan.into())
+    }
+
+    /// Like [`world`](Self::world), but compiled once, in this crate.
+    fn world_of(plan: RunPlan) -> World<Self> {
         let setup = Setup {
             seed: plan.seed,
             graph: plan.graph.clone(),
@@ -124,7 +142,7 @@ impl Trial {
         world
     }
 
-    fn new(plan: Plan) -> Self {
+    fn new(plan: RunPlan) -> Self {
         // This saves real time only: a peer's simulated processor pays for every signature.
         synod_ledger::remember_valid_signatures();
         // Only proof of work has a mining race.
@@ -156,6 +174,10 @@ impl Trial {
             dishonest: BTreeMap::new(),
             roles: Roles::default(),
             twins: Twins::new(&plan),
+            overlays: (plan.overlays.clone())
+                .map(|overlays| OverlayHost::new(overlays, plan.graph.peer_count(), plan.seed)),
+            reach: None,
+            is_cut: false,
             plan: Arc::new(plan),
         }
     }
@@ -163,6 +185,28 @@ impl Trial {
     /// The plan.
     pub fn plan(&self) -> &Plan {
         &self.plan
+    }
+
+    /// The whole plan.
+    pub fn run_plan(&self) -> &RunPlan {
+        &self.plan
+    }
+
+    /// What the plan's searches have found and cost so far, for each overlay.
+    pub fn search_results(&self, net: &NetOf<Self>) -> Vec<SearchResults> {
+        self.overlays.as_ref().map_or_else(Vec::new, |overlays| overlays.results(net))
+    }
+
+    /// Lets a peer search in an overlay. Returns `None` if it is down or lacks that overlay.
+    pub fn search(
+        &mut self,
+        net: &mut NetOf<Self>,
+        peer: PeerId,
+        overlay: Overlay,
+        question: Question,
+    ) -> Option<QueryId> {
+        let host = self.overlays.as_mut().filter(|host| host.plan.modes.contains(&overlay))?;
+        net.is_up(peer).then(|| QueryId(host.search(net, peer, overlay, question, 1) as u64))
     }
 
     /// The chain.
@@ -218,7 +262,7 @@ impl Trial {
         let mut reasons: BTreeMap<String, usize> = BTreeMap::new();
         let mut content = 0;
         for peer in net.peers().take(count) {
-            let Some(replica) = net.protocol(peer).map(Peer::replica) else { continue };
+            let Some(replica) = net.full_peer(peer).map(Peer::replica) else { continue };
             match replica.waiting(net.clock(peer)).filter(|it| it.reason != WaitingFor::Payments) {
                 Some(waiting) => {
                     let reason = waiting.message.split(';').next().unwrap_or_default();
@@ -247,8 +291,13 @@ impl Trial {
         let late: BTreeSet<PeerId> = offline.chain(absent).collect();
         for peer in net.peers().filter(|peer| !late.contains(peer)) {
             let start_ns = self.rng.below(START_SPREAD.as_nanos() as u64);
-            net.start(Time(start_ns), peer);
+            let start = match self.plan.overlays.as_ref().filter(|it| !it.doubling.is_zero()) {
+                Some(overlays) => Time::ZERO + overlays.start_delay(peer),
+                None => Time(start_ns),
+            };
+            net.start(start, peer);
         }
+        self.schedule_search(net);
         for (index, (at, _)) in self.plan.deeds.iter().enumerate() {
             net.alarm(*at, Alarm::Deed(index));
         }
@@ -263,6 +312,12 @@ impl Trial {
         self.restart_seal_timer(net);
     }
 
+    fn schedule_search(&self, net: &mut NetOf<Self>) {
+        if let Some(at) = self.overlays.as_ref().and_then(OverlayHost::next_search) {
+            net.alarm(at, SEARCH);
+        }
+    }
+
     fn restart_seal_timer(&mut self, net: &mut NetOf<Self>) {
         self.seal_timer += 1;
         if self.race.has_miners() && !self.is_over {
@@ -273,7 +328,7 @@ impl Trial {
     fn on_seal(&mut self, net: &mut NetOf<Self>) {
         let winner = self.race.winner();
         let job = net
-            .protocol(winner)
+            .full_peer(winner)
             .and_then(|peer| peer.replica().job())
             .map(|job| (job.id, job.target));
         if self.race.is_accepted(job.map(|(_, target)| target))
@@ -284,7 +339,7 @@ impl Trial {
         }
         if self.race.is_bound_loose() {
             let jobs =
-                net.peers().filter_map(|peer| Some(net.protocol(peer)?.replica().job()?.target));
+                net.peers().filter_map(|peer| Some(net.full_peer(peer)?.replica().job()?.target));
             self.race.tighten_bound(jobs.collect::<Vec<_>>().into_iter());
         }
         self.restart_seal_timer(net);
@@ -329,7 +384,7 @@ impl Trial {
                 self.on_submitted(net, peer, ticket, result)
             }
             ReplicaEvent::Tip { tip, height, depth } => {
-                let Some(replica) = net.protocol(peer).map(Peer::replica) else { return };
+                let Some(replica) = net.full_peer(peer).map(Peer::replica) else { return };
                 self.observed.tip(net.now(), peer, replica, tip, height, depth);
                 if !self.plan.adversaries.contains_key(&peer) {
                     self.twins.on_progress(net, peer);
@@ -375,7 +430,7 @@ impl Trial {
             self.set_mining(net, false);
         }
         let is_pending = |peer| {
-            let mempool = net.protocol(peer).map(|it| it.replica().mempool());
+            let mempool = net.full_peer(peer).map(|it| it.replica().mempool());
             !self.plan.adversaries.contains_key(&peer) && mempool.is_some_and(|it| !it.is_empty())
         };
         let has_work = || self.chain().about().is_final() && net.peers().any(is_pending);
@@ -389,39 +444,23 @@ impl Experiment for Trial {
     type Protocol = Peer;
     type Alarm = Alarm;
 
+    /// Those of a full peer with plain gossip. The simulator calls [`restore`](Self::restore).
     fn params(&mut self, _: &NetOf<Self>, peer: PeerId) -> Params {
-        let plan = &self.plan;
-        let own = synod_dht::Identity(synod_machine::Bytes([0; 32]));
-        let rng = |role| Rng::new(plan.seed, u64::from(peer.0), role);
-        Params {
-            behaviour: self.dishonest.get(&peer).copied().unwrap_or_default(),
-            discovery: None,
-            gossip: gossip_of(&plan.gossip, peer, rng("gossip")),
-            neighbours: synod_dht::neighbours::Params {
-                own,
-                kept: BTreeSet::new(),
-                neighbours_min: 0,
-                rng: rng("neighbours"),
-            },
-            keeper: ChainNodeParams::Full(synod_consensus::Params {
-                chain: plan.chain.clone(),
-                limits: plan.limits.clone(),
-                miner: (plan.power[peer.0 as usize] > 0).then(|| self.payer.reward_address(peer)),
-                signer: (plan.chain.about().makers() != Makers::Miners)
-                    .then(|| signer(self.twins.original(peer))),
-                // Each twin is honest.
-                behaviour: (plan.adversaries.get(&peer).copied())
-                    .filter(|_| !self.twins.contains(peer))
-                    .unwrap_or_default(),
-                extra: u64::from(peer.0),
-            }),
-        }
+        self.plain_params(peer)
+    }
+
+    fn restore(&mut self, net: &NetOf<Self>, peer: PeerId, disk: Vec<(Key, Record)>) -> Peer {
+        Peer::assemble(self.parts(net, peer), disk.into_iter())
     }
 
     fn on_alarm(&mut self, net: &mut NetOf<Self>, alarm: Alarm) {
         match alarm {
             Alarm::Churn(index, change) => self.on_churn(net, index, change),
             Alarm::Client(client) => self.on_client(net, client),
+            Alarm::Deed(_) if alarm == SEARCH => {
+                self.overlays.iter_mut().for_each(|overlays| overlays.on_search_due(net));
+                self.schedule_search(net);
+            }
             Alarm::Deed(index) => {
                 let mut action = self.plan.deeds[index].1.clone();
                 // The oracles and reports then read who was meant.
@@ -447,6 +486,7 @@ impl Experiment for Trial {
     /// Tells the peer that the other one is a validator, as the transport of a real peer would
     /// prove.
     fn on_connected(&mut self, net: &mut NetOf<Self>, peer: PeerId, other: PeerId) {
+        self.overlays.iter().for_each(|overlays| overlays.on_connected(net, peer, other));
         if let Some(&Validator { key, .. }) =
             self.plan.chain.genesis().engine.validators().get(self.twins.original(other).0 as usize)
         {
@@ -458,10 +498,19 @@ impl Experiment for Trial {
         }
     }
 
+    fn on_disconnected(&mut self, net: &mut NetOf<Self>, peer: PeerId, other: PeerId) {
+        if self.overlays.is_some() {
+            OverlayHost::on_disconnected(net, peer, other);
+        }
+    }
+
     fn on_event(&mut self, net: &mut NetOf<Self>, peer: PeerId, event: Event) {
         match event {
-            // The scenario sets the links, and overlays have their own experiments.
-            Event::Discovery(_) | Event::Neighbours(_) => {}
+            Event::Discovery(event) => {
+                let overlays = self.overlays.as_mut().expect("only overlays have these events");
+                overlays.on_event(net, peer, event);
+            }
+            Event::Neighbours(_) => {} // The scenario sets the links.
             Event::Replica(event) => self.on_replica(net, peer, event),
         }
     }
@@ -470,8 +519,20 @@ impl Experiment for Trial {
         *self.rejects.entry((sender, reason)).or_default() += 1;
     }
 
-    fn on_start(&mut self, _: &mut NetOf<Self>, peer: PeerId) {
-        self.observed.started(peer);
+    #[inline]
+    fn on_send(&mut self, peer: PeerId, to: &[PeerId], message: &Message) {
+        if let (Message::Discovery(message), Some(overlays)) = (message, &mut self.overlays) {
+            overlays.attribution.on_send(peer, to, message);
+        } else if let Some(reach) = &mut self.reach {
+            reach.on_send(peer, to, message);
+        }
+    }
+
+    fn on_start(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
+        if self.plan.is_full(peer) {
+            self.observed.started(peer);
+        }
+        self.overlays.iter_mut().for_each(|overlays| overlays.on_start(net, peer));
     }
 
     /// Equal blocks that are no clones of each other have different caches, which decide whether a
@@ -492,30 +553,27 @@ impl Experiment for Trial {
     }
 
     fn effect_work(peer: &Peer, effect: &Effect<Peer>) -> Work {
-        work::of_effect(peer.replica(), effect)
+        work::of_effect(peer.full_replica(), effect)
     }
 }
 
 /// Reads a block from a peer's memory or disk.
 pub(crate) fn body(net: &NetOf<Trial>, peer: PeerId, id: BlockId) -> Option<Block> {
-    let known = net.protocol(peer).and_then(|host| host.replica().block(&id));
+    let known = net.full_peer(peer).and_then(|host| host.replica().block(&id));
     known.or_else(|| match net.disk(peer).get(&synod_consensus::Record::body_key(id))? {
         Record::Replica(synod_consensus::Record::Body(block)) => Some(block.clone()),
         Record::Discovery(_) | Record::Replica(_) | Record::Neighbours(_) => None,
     })
 }
 
-/// The plan's gossip parameters with a peer's own number and random stream.
-fn gossip_of(params: &GossipParams, peer: PeerId, rng: Rng) -> GossipParams {
-    let mut params = params.clone();
-    match &mut params {
-        GossipParams::Flood(flood) => flood.rng = rng,
-        GossipParams::Host => {}
-        GossipParams::Mesh(mesh) => mesh.rng = rng,
-        GossipParams::Rumour(rumour) => {
-            rumour.rng = rng;
-            rumour.own = peer;
-        }
+/// The full peers of a network, which alone have replicas.
+pub(crate) trait FullPeers {
+    /// A peer, if it is up and full.
+    fn full_peer(&self, peer: PeerId) -> Option<&Peer>;
+}
+
+impl FullPeers for NetOf<Trial> {
+    fn full_peer(&self, peer: PeerId) -> Option<&Peer> {
+        self.protocol(peer).filter(|peer| peer.full_replica().is_some())
     }
-    params
 }

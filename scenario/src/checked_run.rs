@@ -14,7 +14,7 @@ use synod_sim::{RunStatus, TraceEvent, TraceFilter, World};
 use crate::config::Check;
 use crate::oracle;
 use crate::run::{EVENTS_PER_REPORT, progress};
-use crate::{Broken, Observed, Outcome, Plan, Progress, REACHES, Trial, Watch, advance};
+use crate::{Broken, Observed, Outcome, Progress, REACHES, RunPlan, Trial, Watch, advance};
 
 /// Options of a run.
 #[derive(Clone, Debug, Default)]
@@ -52,7 +52,7 @@ pub struct CheckedRun {
 /// Runs a plan to its end, to the first violated invariant, or to the maximum number of steps.
 /// `watch` is called periodically with the progress and can stop the run.
 pub fn examine(
-    plan: Plan,
+    plan: impl Into<RunPlan>,
     options: &RunOptions,
     mut watch: impl FnMut(Progress) -> Watch,
 ) -> CheckedRun {
@@ -62,7 +62,7 @@ pub fn examine(
 /// Like [`examine`]. `prepare` gets the world before the run, so that it can
 /// [observe](synod_sim::Net::observe) it.
 pub fn examine_observed(
-    plan: Plan,
+    plan: impl Into<RunPlan>,
     options: &RunOptions,
     prepare: &mut dyn FnMut(&mut World<Trial>),
     watch: &mut dyn FnMut(Progress) -> Watch,

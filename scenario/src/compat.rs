@@ -1,5 +1,8 @@
 //! Deprecated names of this crate's items, for programs written against an earlier release.
 
+#[expect(deprecated, reason = "the old hosts use each other")]
+pub(crate) mod hosts;
+#[expect(deprecated, reason = "these are names in the old hosts")]
 mod overlays;
 
 pub(crate) use overlays::{overlay_chord, overlay_compare, overlay_kademlia, overlay_search};
@@ -309,7 +312,6 @@ mod tests {
     use std::panic::{RefUnwindSafe, UnwindSafe};
 
     use crate::Trial;
-    use crate::overlay::{chord, kademlia};
 
     #[test]
     fn threads_can_share_a_trial() {
@@ -318,6 +320,7 @@ mod tests {
     }
 
     #[test]
+    #[expect(deprecated, reason = "the old hosts are promised to stay so")]
     fn rules_and_overlays_can_be_passed_to_catch_unwind() {
         fn can_be_moved<T: UnwindSafe>() {}
         fn can_be_borrowed<T: RefUnwindSafe>() {}
@@ -325,7 +328,7 @@ mod tests {
         can_be_borrowed::<synod_consensus::Rule>();
         can_be_moved::<synod_dht::ContentRouting>();
         can_be_borrowed::<synod_dht::ContentRouting>();
-        can_be_moved::<chord::Ring>();
-        can_be_moved::<kademlia::Network>();
+        can_be_moved::<crate::overlay::chord::Ring>();
+        can_be_moved::<crate::overlay::kademlia::Network>();
     }
 }

@@ -1,8 +1,8 @@
 //! The scenario file. Unknown fields are refused, and the documentation of each field has its unit,
 //! its default and the default's source.
 //!
-//! [`Scenario::parse`] reads and checks a text, [`Scenario::plan`] draws everything that depends on
-//! the seed, and [`Scenario::to_toml`] returns the text of a scenario file.
+//! [`Scenario::parse`] reads and checks a text, [`Scenario::run_plan`] draws everything that
+//! depends on the seed, and [`Scenario::to_toml`] returns the text of a scenario file.
 
 mod actions;
 mod adversaries;
@@ -11,6 +11,7 @@ mod error;
 mod gossip;
 mod mining;
 mod other_engine;
+mod overlays;
 mod peer_selection;
 mod places;
 mod reference;
@@ -23,20 +24,28 @@ use std::path::Path;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use synod_consensus::adversary;
+use synod_consensus::engine::Makers;
+use synod_consensus::{Chain, adversary};
 use synod_machine::{PeerId, Rng, Time, text};
+use synod_peer::{Gossip, GossipParams};
 use synod_sim::model::{Links, Processor, Span, Topology};
 
-use crate::{ChurnSchedule, Load, Plan, Stop, input, twins};
+use crate::overlay::OverlayPlan;
+use crate::{ChurnSchedule, Load, Plan, RunPlan, Stop, input, twins};
 
 pub use crate::compat::config::*;
 pub use actions::{Action, Direction, PeerBehaviour, Tail};
 pub use adversaries::{AdversaryConfig, ValidatorBehaviour};
 pub use chain::{ChainConfig, Coins, EngineConfig, Lottery, PaymentRoute, Relay, Retarget};
 pub use error::{ScenarioError, TextPosition};
-pub use gossip::{FloodConfig, GossipConfig, Interest, MeshConfig, Mode, Phase, RumourConfig};
+pub use gossip::{
+    FloodConfig, GossipConfig, Interest, KadcastConfig, MeshConfig, Mode, Phase, PlumtreeConfig,
+    RumourConfig,
+};
 pub use mining::{MiningConfig, Power};
 pub use other_engine::OtherEngine;
+pub(crate) use overlays::{COPIES_MAX, SEARCHES_MAX};
+pub use overlays::{FloodStrategy, OverlaysConfig, SearchTarget, SearchesConfig};
 pub use peer_selection::{PeerRange, PeerSelection};
 pub use places::PlaceConfig;
 pub use reference::{reference, schema};
@@ -72,6 +81,9 @@ pub struct Scenario {
     /// Peers that do not start at the beginning, but with a `start` or `heal` action.
     #[serde(default = "PeerSelection::no_peers")]
     pub absent: PeerSelection,
+    /// Peers that store headers only. They neither mine nor vote, and get no payments to submit.
+    #[serde(default = "PeerSelection::no_peers", skip_serializing_if = "is_nobody")]
+    pub light: PeerSelection,
     /// The chain.
     #[serde(default)]
     pub chain: ChainConfig,
@@ -81,6 +93,12 @@ pub struct Scenario {
     /// The gossip protocol for blocks and payments.
     #[serde(default)]
     pub gossip: GossipConfig,
+    /// The overlays. None by default, unless gossip needs a table.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub overlays: Option<OverlaysConfig>,
+    /// Searches in the overlays. None by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub searches: Option<SearchesConfig>,
     /// The links between peers at the beginning.
     pub topology: Topology,
     /// The delays, losses and bandwidths of links.
@@ -136,8 +154,8 @@ impl Scenario {
         toml::to_string(self).expect("a scenario is a table of values and tables")
     }
 
-    /// Checks everything that depends neither on the seed nor on other files. [`Scenario::plan`]
-    /// does so, too.
+    /// Checks everything that depends neither on the seed nor on other files.
+    /// [`Scenario::run_plan`] does so, too.
     pub fn check(&self) -> Result<(), ScenarioError> {
         let is_plain = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
         if self.name.is_empty()
@@ -159,6 +177,13 @@ impl Scenario {
                 format!("{:?}", self.chain.relay).to_lowercase(),
             ));
         }
+        let has_relay = self.chain.relay != Relay::Push || self.chain.block_bytes_min > 0;
+        if let Some(table) = self.gossip.table().filter(|_| has_relay) {
+            let expected = "gossip over links, because a table pushes whole blocks and neither \
+                            `chain.relay` nor `chain.block-bytes-min` would have an effect";
+            return Err(ScenarioError::field("gossip.kind", expected, format!("one over {table}")));
+        }
+        self.check_chainless()?;
         self.stop.check().map_err(|error| error.within("stop"))?;
         self.limits.limits().map_err(|error| error.within("limits"))?;
         // Groups of peers are drawn with a seed, but whether that succeeds does not depend on the
@@ -166,13 +191,22 @@ impl Scenario {
         self.draw(self.seed).map(|_| ())
     }
 
-    /// Checks the scenario and draws the run for a seed. `read` returns the text of a file that the
-    /// scenario names, by its path relative to the scenario's folder.
+    /// Like [`Scenario::run_plan`], for a scenario of full peers without overlays or trees.
     pub fn plan(
         &self,
         seed: u64,
         read: impl Fn(&str) -> io::Result<String>,
     ) -> Result<Plan, ScenarioError> {
+        base_of(self.run_plan(seed, read)?)
+    }
+
+    /// Checks the scenario and draws the run for a seed. `read` returns the text of a file that the
+    /// scenario names, by its path relative to the scenario's folder.
+    pub fn run_plan(
+        &self,
+        seed: u64,
+        read: impl Fn(&str) -> io::Result<String>,
+    ) -> Result<RunPlan, ScenarioError> {
         self.check()?;
         let mut drawn = self.draw(seed)?;
         let mut rng = Rng::new(seed, 0, "topology");
@@ -190,11 +224,18 @@ impl Scenario {
             .compile(seed, &read)
             .map_err(|error| ScenarioError::model("links", error))?;
         let (graph, links) = self.place_peers(seed, graph, links)?;
-        Ok(Plan {
+        let (gossip, tree) = match self.gossip.params(seed).map_err(|it| it.within("gossip"))? {
+            Gossip::Plain(params) => (params, None),
+            tree => (GossipParams::Host, Some(tree)),
+        };
+        if let Some((overlays, searches)) = drawn.overlays.as_mut().zip(self.searches.as_ref()) {
+            overlays.searches = Some(searches.plan(graph.peer_count(), &self.stop, seed));
+        }
+        let base = Plan {
             name: self.name.clone(),
             seed,
             chain: self.chain.chain(self.peers, seed).map_err(|error| error.within("chain"))?,
-            gossip: self.gossip.params(seed).map_err(|error| error.within("gossip"))?,
+            gossip,
             limits: self.limits.limits().map_err(|error| error.within("limits"))?,
             power: drawn.power,
             hash_rate: self.mining.hash_rate,
@@ -212,19 +253,26 @@ impl Scenario {
             absent: drawn.absent,
             confirmations: self.confirmations,
             adversaries: drawn.adversaries,
-        })
+        };
+        let has_chain = self.chain.enabled;
+        Ok(RunPlan { base, has_chain, light: drawn.light, tree, overlays: drawn.overlays })
     }
 
     /// The chain, for the scenario's own seed. Unlike a plan, it takes no time that grows with the
     /// peers.
-    pub fn chain(&self) -> Result<std::sync::Arc<synod_consensus::Chain>, ScenarioError> {
+    pub fn chain(&self) -> Result<std::sync::Arc<Chain>, ScenarioError> {
         self.chain.chain(self.peers, self.seed).map_err(|error| error.within("chain"))
     }
 
-    /// Like [`Scenario::plan`], with the files in `folder`, in any form that [`text::decode`]
-    /// reads.
+    /// Like [`Scenario::plan`], with the files in `folder`.
     pub fn plan_in(&self, seed: u64, folder: &Path) -> Result<Plan, ScenarioError> {
-        self.plan(seed, |name| {
+        base_of(self.run_plan_in(seed, folder)?)
+    }
+
+    /// Like [`Scenario::run_plan`], with the files in `folder`, in any form that [`text::decode`]
+    /// reads.
+    pub fn run_plan_in(&self, seed: u64, folder: &Path) -> Result<RunPlan, ScenarioError> {
+        self.run_plan(seed, |name| {
             let bytes = input::read(&folder.join(name), input::DATA_BYTES_MAX)?;
             text::decode(&bytes).map_err(io::Error::other)
         })
@@ -232,7 +280,7 @@ impl Scenario {
 
     /// Draws everything but the topology and the links.
     fn draw(&self, seed: u64) -> Result<Drawn, ScenarioError> {
-        self.chain.chain(self.peers, seed).map_err(|error| error.within("chain"))?;
+        let chain = self.chain.chain(self.peers, seed).map_err(|error| error.within("chain"))?;
         self.gossip.params(seed).map_err(|error| error.within("gossip"))?;
         let mut fault_actions = Vec::new();
         for (index, action) in self.actions.iter().enumerate() {
@@ -256,8 +304,24 @@ impl Scenario {
                 Span::from_nanos(clients.retry.as_nanos() as u64),
             ));
         }
+        let light = self.draw_light(&chain, seed)?;
+        let mut power = self.mining.power(self.peers, seed).map_err(|it| it.within("mining"))?;
+        light.iter().for_each(|peer| power[peer.0 as usize] = 0);
+        let is_mined = chain.about().makers() == Makers::Miners;
+        if is_mined && !light.is_empty() && power.iter().all(|power| *power == 0) {
+            return Err(ScenarioError::field(
+                "light",
+                "peers other than the miners",
+                "all of them",
+            ));
+        }
+        if !self.chain.enabled {
+            power.fill(0);
+        }
         Ok(Drawn {
-            power: self.mining.power(self.peers, seed).map_err(|error| error.within("mining"))?,
+            power,
+            light,
+            overlays: self.draw_overlays(seed)?,
             load,
             fault_actions,
             churn: churn.map_err(|error| error.within("churn"))?.unwrap_or_default(),
@@ -270,11 +334,77 @@ impl Scenario {
             )?,
         })
     }
+
+    fn draw_light(&self, chain: &Chain, seed: u64) -> Result<BTreeSet<PeerId>, ScenarioError> {
+        let light = BTreeSet::from_iter(self.light.draw(self.peers, seed, "light")?);
+        let Some(first) = light.first() else { return Ok(light) };
+        let validators = chain.genesis().engine.validators().len();
+        if chain.about().makers() == Makers::Stakers {
+            let expected = "no peers, because a header of this engine proves nothing by itself";
+            return Err(ScenarioError::field("light", expected, light.len()));
+        }
+        if (first.0 as usize) < validators {
+            let expected = format!("peers from {validators} on, because the first are validators");
+            return Err(ScenarioError::field("light", expected, first.0));
+        }
+        Ok(light)
+    }
+
+    /// The overlays, without their searches.
+    fn draw_overlays(&self, seed: u64) -> Result<Option<OverlayPlan>, ScenarioError> {
+        let needed = self.gossip.table();
+        let Some(config) = self.overlays.clone().or(needed.map(|_| OverlaysConfig::default()))
+        else {
+            let wrong = || ScenarioError::field("searches", "a section `overlays`, too", "none");
+            return self.searches.as_ref().map_or(Ok(None), |_| Err(wrong()));
+        };
+        let plan = config.plan(needed, self.peers, seed).map_err(|it| it.within("overlays"))?;
+        if let Some(searches) = &self.searches {
+            searches
+                .check(&plan.modes, self.peers, &self.stop)
+                .map_err(|it| it.within("searches"))?;
+        }
+        Ok(Some(plan))
+    }
+
+    /// Refuses what makes no sense without a chain.
+    fn check_chainless(&self) -> Result<(), ScenarioError> {
+        let needs_chain = [
+            (self.overlays.is_none(), "no `overlays`"),
+            (self.load.is_some(), "`load`"),
+            (!self.adversaries.is_empty(), "`adversaries`"),
+            (!is_nobody(&self.light), "`light`"),
+            (self.stop.blocks.is_some(), "`stop.blocks`"),
+        ];
+        match needs_chain.into_iter().find(|(is_so, _)| *is_so && !self.chain.enabled) {
+            Some((_, what)) => {
+                let expected = format!("true in a scenario with {what}");
+                Err(ScenarioError::field("chain.enabled", expected, false))
+            }
+            None => Ok(()),
+        }
+    }
+}
+
+fn base_of(plan: RunPlan) -> Result<Plan, ScenarioError> {
+    match plan.field_beyond_base() {
+        Some(field) => {
+            let expected = "its default, unless the program calls `Scenario::run_plan`";
+            Err(ScenarioError::field(field, expected, "another value"))
+        }
+        None => Ok(plan.base),
+    }
+}
+
+fn is_nobody(peers: &PeerSelection) -> bool {
+    *peers == PeerSelection::no_peers()
 }
 
 /// The result of [`Scenario::draw`].
 struct Drawn {
     power: Vec<u64>,
+    light: BTreeSet<PeerId>,
+    overlays: Option<OverlayPlan>,
     load: Load,
     fault_actions: Vec<(Time, crate::FaultAction)>,
     churn: Vec<(PeerId, ChurnSchedule)>,

@@ -27,7 +27,9 @@ pub mod overlay;
 pub mod payer;
 mod plan;
 pub mod private_mining;
+mod reach;
 mod run;
+mod run_plan;
 pub mod shrink;
 pub mod stats;
 pub mod swarm;
@@ -42,6 +44,7 @@ pub use observe::{Found, Observed, REACHES};
 pub use outcome::{ChainFigures, Cost, KindFigures, Outcome, Payments, Spread, StakeFigures};
 pub use plan::{Clients, FaultAction, Load, Plan, Stop};
 pub use run::{Broken, Ended, Progress, Watch, advance, drive, run};
+pub use run_plan::RunPlan;
 
 #[cfg(test)]
 mod testing;

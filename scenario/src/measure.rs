@@ -21,13 +21,14 @@ use synod_machine::{MessageCount, Time};
 use synod_sim::{RunStatus, World};
 
 pub use self::client::CLIENT_METRICS;
-pub use self::theory::{THEORY_METRICS, gossip_messages};
+pub use self::theory::{THEORY_METRICS, block_messages, gossip_messages};
 pub use self::traffic::{TRAFFIC_METRICS, traffic_figures};
 use crate::energy::{EnergyModel, Usage};
 use crate::outcome::{main_chain_blocks, stakes};
 use crate::private_mining::Wait;
+use crate::reach::Reach;
 use crate::run::EVENTS_PER_REPORT;
-use crate::{Broken, FaultAction, Found, Plan, Trial, Watch, advance};
+use crate::{Broken, FaultAction, Found, Plan, RunPlan, Trial, Watch, advance};
 
 /// The window of a measurement, and the assumptions about the attacker and about energy.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -72,8 +73,8 @@ pub struct Measured {
 /// neither direction is), and its meaning.
 pub type MetricInfo = (&'static str, &'static str, Option<bool>, &'static str);
 
-/// All figures except [`CLIENT_METRICS`], [`COUNTS`], [`RECOVERY`], [`THEORY_METRICS`] and
-/// [`TRAFFIC_METRICS`].
+/// All figures except [`CLIENT_METRICS`], [`COUNTS`], [`GOSSIP_REACH`], [`RECOVERY`],
+/// [`THEORY_METRICS`] and [`TRAFFIC_METRICS`].
 pub const METRICS: [MetricInfo; 26] = [
     (
         "payments_per_second",
@@ -217,13 +218,21 @@ pub const RECOVERY: MetricInfo = (
      a later payment",
 );
 
+/// The figure of a run whose blocks are gossiped whole.
+pub const GOSSIP_REACH: MetricInfo = (
+    "gossip_reach",
+    "",
+    Some(true),
+    "the share of the online honest peers to which gossip sends a block; the others download it",
+);
+
 /// Runs a plan and measures it. `watch` is called repeatedly with the completed share of the run,
 /// from 0 to 1. Returns `None` if `watch` stopped the run.
 ///
 /// # Errors
 /// [`Broken`] if an invariant is violated.
 pub fn measure(
-    plan: Plan,
+    plan: impl Into<RunPlan>,
     params: &MeasureParams,
     mut watch: impl FnMut(f64) -> Watch,
 ) -> Result<Option<(Measured, World<Trial>)>, Broken> {
@@ -236,14 +245,16 @@ pub fn measure(
 /// # Errors
 /// [`Broken`] if an invariant is violated.
 pub fn measure_with_energy(
-    plan: Plan,
+    plan: impl Into<RunPlan>,
     params: &MeasureParams,
     energy: &EnergyModel,
     watch: &mut dyn FnMut(f64) -> Watch,
 ) -> Result<Option<(Measured, World<Trial>)>, Broken> {
+    let plan = plan.into();
     let has_payments = plan.load.rate > 0.0 || plan.load.clients.is_some();
     let end = plan.stop.time;
     let mut world = Trial::world(plan);
+    world.parts_mut().0.reach = Some(Reach::default());
     if has_payments {
         let (trial, net) = world.parts_mut();
         trial.keep_arrivals();
@@ -339,6 +350,8 @@ fn measured(
     );
     figures.set_latencies(in_window.iter().filter_map(latency));
     client::set_figures(&mut figures, trial, &ids, (&main, &heights));
+    let blocks = main.iter().filter(|block| params.contains(block.at)).copied();
+    figures.set(GOSSIP_REACH.0, trial.reach.as_ref().and_then(|it| it.share(world, blocks)));
     let Totals { messages, bytes } = totals(&sent);
     figures.set("messages_per_payment", ratio(messages, paid));
     figures.set("bytes_per_payment", ratio(bytes, paid));
@@ -395,7 +408,7 @@ fn set_block_figures(
     figures.set("votes_per_block", ratio(votes as f64, count).filter(|_| votes > 0));
     theory::set_figures(
         figures,
-        trial.plan(),
+        trial.run_plan(),
         sent,
         theory::Window { votes: votes as f64, blocks: count },
     );
@@ -723,6 +736,7 @@ mod tests {
                 .iter()
                 .chain(&CLIENT_METRICS)
                 .chain(&COUNTS)
+                .chain([&GOSSIP_REACH])
                 .chain(&THEORY_METRICS)
                 .chain(&TRAFFIC_METRICS)
         };

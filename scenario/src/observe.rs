@@ -13,7 +13,7 @@ use synod_ledger::{Address, BlockId, Height};
 use synod_machine::{PeerId, Reject, Time};
 
 pub(crate) use self::finality::{FORK, Finality};
-use crate::Plan;
+use crate::RunPlan;
 use crate::forge::CheapBranch;
 use crate::payer::signer;
 
@@ -65,6 +65,8 @@ pub const REACHES: [u64; 4] = [50, 90, 99, 100];
 #[derive(Debug)]
 pub struct Observed {
     peers: u32,
+    /// The number of full peers. Only they are observed.
+    full: u32,
     pub(crate) keeps_arrivals: bool,
     /// The staker or validator that has each address. The first peer that has a block on its chain
     /// need not be its maker.
@@ -107,7 +109,7 @@ pub struct Observed {
 }
 
 impl Observed {
-    pub(crate) fn new(plan: &Plan) -> Self {
+    pub(crate) fn new(plan: &RunPlan) -> Self {
         let peers = plan.graph.peer_count();
         let genesis = Found {
             id: plan.chain.id(),
@@ -117,7 +119,7 @@ impl Observed {
             by: PeerId(u32::MAX),
             bytes: plan.chain.block().len(),
             payments: 0,
-            reached: peers,
+            reached: plan.full_count(),
             waited: Duration::ZERO,
             reached_at: [Some(Time::ZERO); 4],
             has_block: vec![u64::MAX; peers.div_ceil(64) as usize],
@@ -131,6 +133,7 @@ impl Observed {
         };
         Self {
             peers,
+            full: plan.full_count(),
             keeps_arrivals: false,
             makers: (0..signer_count).map(PeerId).map(|it| (signer(it).address(), it)).collect(),
             finality: Finality::new(plan),
@@ -289,7 +292,7 @@ impl Observed {
                 .expect("the histogram resizes automatically");
             let is_new = block.reached_at[0].is_none();
             for (at, share) in block.reached_at.iter_mut().zip(REACHES) {
-                if at.is_none() && u64::from(block.reached) * 100 >= u64::from(self.peers) * share {
+                if at.is_none() && u64::from(block.reached) * 100 >= u64::from(self.full) * share {
                     *at = Some(now);
                 }
             }

@@ -35,9 +35,10 @@ use self::scope::Scope;
 use self::validators::check_identities;
 pub(crate) use self::validators::check_view_start;
 pub(crate) use self::votes::faulty_max;
+use crate::chain_experiment::FullPeers;
 pub use crate::compat::oracle::*;
 use crate::payer::signer;
-use crate::{FaultAction, Plan, Trial};
+use crate::{FaultAction, Plan, RunPlan, Trial};
 
 /// The oracles, by the property that each of them checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -68,7 +69,7 @@ pub enum Oracle {
     /// Without faults, blocks have the configured interval.
     Pace,
     /// A peer keeps a payment that it acknowledged until the payment is confirmed or conflicts with
-    /// a confirmed one.
+    /// a confirmed one. A search ends once, and names only peers that have the item.
     Promise,
     /// A stake is not slashed if its owner was always honest, even if it lost the record of what it
     /// signed.
@@ -175,7 +176,7 @@ impl fmt::Display for Verdict {
 
 /// The oracles of a run, with everything that they have observed.
 pub struct Oracles {
-    plan: Arc<Plan>,
+    plan: Arc<RunPlan>,
     model: Model,
     /// Observations by peer.
     peers: Vec<PeerHistory>,
@@ -224,7 +225,7 @@ impl Oracles {
         let signers =
             (0..plan.graph.peer_count()).map(|peer| signer(PeerId(peer)).public()).collect();
         Self {
-            plan: plan.clone(),
+            plan: Arc::new(Plan::clone(plan).into()),
             model,
             peers,
             total_work,
@@ -257,9 +258,13 @@ impl Oracles {
         let now = world.net().now();
         self.note_wipes(now);
         check_rejects(world)?;
+        let overlays = world.experiment().overlays.as_ref();
+        if let Some(reason) = overlays.and_then(|it| it.searches.violation.clone()) {
+            return Err(Verdict::Unsafe(Oracle::Promise, reason));
+        }
         self.check_validators(world)?;
         for peer in world.net().peers() {
-            let Some(host) = world.net().protocol(peer) else { continue };
+            let Some(host) = world.net().full_peer(peer) else { continue };
             self.check_blocks(world, peer, host)?;
             self.check_clock(world, peer, host)?;
             self.check_tip(world, peer, host)?;
@@ -289,13 +294,13 @@ impl Oracles {
             let Some(host) = net.protocol(peer) else {
                 return Err(Verdict::NoProgress(format!("peer {} is down", peer.0)));
             };
-            if !host.replica().is_settled() {
+            if !host.chain_node().is_settled() {
                 return Err(Verdict::NoProgress(format!(
                     "peer {} has unfinished work at the end",
                     peer.0
                 )));
             }
-            tips.entry(host.replica().tip()).or_default().push(peer.0);
+            tips.entry(tip_of(host)).or_default().push(peer.0);
         }
         if tips.len() > 1 {
             let groups: Vec<String> =
@@ -308,7 +313,7 @@ impl Oracles {
         }
         self.check(world)?;
         for peer in net.peers() {
-            net.protocol(peer).map_or(Ok(()), |host| self.check_bodies(peer, host))?;
+            net.full_peer(peer).map_or(Ok(()), |host| self.check_bodies(peer, host))?;
         }
         self.check_finality(world)?;
         if !never_rests(&self.plan.chain) && !is_idle(world) {
@@ -516,6 +521,12 @@ fn check_rejects(world: &World<Trial>) -> CheckResult {
         Some(reason) => Err(Verdict::Unsafe(Oracle::Blame, reason)),
         None => Ok(()),
     }
+}
+
+/// The last connected block of a full peer, or the best header of a light one.
+fn tip_of(peer: &Peer) -> BlockId {
+    let best_header = || peer.chain_node().tree().best_header().id();
+    peer.full_replica().map_or_else(best_header, |replica| replica.tip())
 }
 
 /// Whether a peer has the body of a block with this status.

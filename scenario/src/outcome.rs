@@ -9,6 +9,7 @@ use synod_machine::PeerId;
 use synod_peer::Record;
 use synod_sim::{RunStatus, World};
 
+use crate::chain_experiment::FullPeers;
 use crate::payer::signer;
 use crate::{Found, REACHES, Trial};
 
@@ -238,7 +239,7 @@ pub(crate) fn stakes(world: &World<Trial>) -> Vec<StakeFigures> {
     let stakes = trial.chain().state().stakes();
     let tip = observed.common_tip().id;
     let host_at_tip =
-        net.peers().find_map(|peer| net.protocol(peer).filter(|host| host.replica().tip() == tip));
+        net.peers().find_map(|peer| net.full_peer(peer).filter(|host| host.replica().tip() == tip));
     let total = trial.chain().state().stake_total();
     let main = observed.main_chain();
     let of_peer = |peer: PeerId| {
@@ -315,7 +316,7 @@ pub(crate) fn main_chain_blocks(world: &World<Trial>) -> impl Iterator<Item = (u
     let tip = trial.observed().common_tip().id;
     let peer_at_tip = net
         .peers()
-        .find(|peer| net.protocol(*peer).is_some_and(|host| host.replica().tip() == tip));
+        .find(|peer| net.full_peer(*peer).is_some_and(|host| host.replica().tip() == tip));
     let records = peer_at_tip.into_iter().flat_map(|peer| net.disk(peer).records());
     let stored: HashMap<BlockId, &Block> = records
         .filter_map(|(_, record)| match record {
@@ -328,7 +329,7 @@ pub(crate) fn main_chain_blocks(world: &World<Trial>) -> impl Iterator<Item = (u
             .get(&id)
             .copied()
             .cloned()
-            .or_else(|| net.protocol(peer_at_tip?)?.replica().block(&id))
+            .or_else(|| net.full_peer(peer_at_tip?)?.replica().block(&id))
     };
     let main = trial.observed().main_chain().into_iter().enumerate().skip(1);
     main.filter_map(move |(height, block)| Some((height, body(block.id)?)))

@@ -1,14 +1,29 @@
-//! Simulated overlay networks: Chord, Kademlia, and searches in unstructured networks. They run the
-//! same protocol code as real nodes. Nodes join through the protocol, and oracles that see all
-//! peers check the result.
+//! The overlays of a scenario, and searches in them. They run in the same peers as the chain, wired
+//! as real nodes wire them.
+//!
+//! A scenario's [`OverlayPlan`] says what runs. Its host introduces the peers to each other, sends
+//! the searches, and tells their messages from those of upkeep. [`SearchResults`] has the figures,
+//! each beside its formula. [`compare`] is the scenario by which experiments compare overlays.
 
-pub mod chord;
-mod churn;
+mod attribution;
 pub mod compare;
-pub mod kademlia;
-mod purpose;
-pub mod search;
+pub(crate) mod content;
+mod host;
+mod plan;
+mod results;
+mod searches;
 mod swarm;
+mod theory;
+mod truth;
 
+pub(crate) use self::content::Catalogue;
+pub(crate) use self::host::{OverlayHost, routing};
+pub use self::plan::OverlayPlan;
+pub(crate) use self::plan::{SearchPlan, Tables, node_of};
+pub use self::results::{SearchResults, Superpeers};
+pub(crate) use self::searches::Search;
+pub use self::swarm::{Overlay, OverlayRun, OverlayVerdict, replay_command};
+pub use self::theory::SearchTheory;
+#[expect(deprecated, reason = "old names stay exported")]
+pub use crate::compat::hosts::{chord, kademlia, search};
 pub use crate::compat::overlay::*;
-pub use swarm::{Overlay, OverlayRun, OverlayVerdict, replay_command};

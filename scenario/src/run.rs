@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use synod_machine::Time;
 use synod_sim::{RunStatus, TraceFilter, World};
 
-use crate::{Outcome, Plan, Trial};
+use crate::{Outcome, RunPlan, Trial};
 
 /// The progress of a run.
 #[derive(Clone, Copy, Debug)]
@@ -63,16 +63,16 @@ pub struct Ended {
 /// # Errors
 /// [`Broken`] if an invariant is violated.
 pub fn run(
-    plan: Plan,
+    plan: impl Into<RunPlan>,
     record: Option<TraceFilter>,
     mut watch: impl FnMut(Progress) -> Watch,
 ) -> Result<Ended, Broken> {
-    run_watched(plan, record, &mut watch)
+    run_watched(plan.into(), record, &mut watch)
 }
 
 /// Like [`run`], but compiled once, in this crate.
 fn run_watched(
-    plan: Plan,
+    plan: RunPlan,
     record: Option<TraceFilter>,
     watch: &mut dyn FnMut(Progress) -> Watch,
 ) -> Result<Ended, Broken> {

@@ -6,9 +6,11 @@
 
 mod faults;
 mod other;
+pub(crate) mod overlay;
 mod pbft;
 mod pos;
 mod pow;
+mod trees;
 pub(crate) mod validators;
 
 use std::collections::BTreeMap;
@@ -20,7 +22,7 @@ use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 pub use crate::compat::swarm::*;
-use crate::config::Scenario;
+use crate::config::{GossipConfig, Scenario};
 use crate::oracle::{RunReport, Verdict, run_with_oracles};
 
 /// The consensus engine that a swarm test runs.
@@ -56,7 +58,13 @@ impl Swarm {
         }
     }
 
-    /// Generates the scenario of a seed.
+    /// Generates the scenario that the swarm runs for a seed: that of [`scenario`](Self::scenario),
+    /// for some seeds with a light peer, and with this kind of gossip or else a random one.
+    pub fn varied_scenario(self, seed: u64, gossip: Option<&GossipConfig>) -> Scenario {
+        trees::vary(self.scenario(seed), gossip)
+    }
+
+    /// Generates a scenario of full peers with plain gossip.
     pub fn scenario(self, seed: u64) -> Scenario {
         match self {
             Self::Other(name) => other::draw(name, seed),
@@ -68,9 +76,14 @@ impl Swarm {
 
     /// Runs the scenario of a seed and checks it with the oracles.
     pub fn run_seed(self, seed: u64) -> SwarmRun {
+        self.run(&self.varied_scenario(seed, None))
+    }
+
+    /// Runs a generated scenario and checks it with the oracles.
+    pub fn run(self, scenario: &Scenario) -> SwarmRun {
         let started_at = Instant::now();
-        let scenario = self.scenario(seed);
-        let report = run_scenario(&scenario, seed);
+        let seed = scenario.seed;
+        let report = run_scenario(scenario, seed);
         SwarmRun { swarm: self, seed, peers: scenario.peers, report, wall: started_at.elapsed() }
     }
 }
@@ -99,7 +112,7 @@ pub struct SwarmRun {
 /// Runs a scenario and checks it with the oracles. The scenario must not refer to files.
 pub fn run_scenario(scenario: &Scenario, seed: u64) -> RunReport {
     let no_files = |_: &str| Err(std::io::Error::other("a generated scenario refers to no files"));
-    let plan = scenario.plan(seed, no_files).expect("a generated scenario is valid");
+    let plan = scenario.run_plan(seed, no_files).expect("a generated scenario is valid");
     run_with_oracles(plan)
 }
 

@@ -13,6 +13,7 @@ use synod_machine::{PeerId, Rng};
 use synod_sim::model::{Graph, ModelError};
 use synod_sim::{CutId, Direction, NetOf};
 
+use crate::chain_experiment::FullPeers;
 use crate::{Alarm, Plan, Trial};
 
 /// The name of the behaviour.
@@ -119,7 +120,7 @@ impl Twins {
         if self.is_empty() || self.is_stopped {
             return;
         }
-        let Some(replica) = net.protocol(peer).map(|peer| peer.replica()) else { return };
+        let Some(replica) = net.full_peer(peer).map(|peer| peer.replica()) else { return };
         let round = replica.engine_state().round.map_or(0, |round| round.number);
         let progress = (replica.state().height().0, round);
         if progress <= self.progress {

@@ -10,7 +10,8 @@ use synod_scenario::Scenario;
 use synod_scenario::config::EngineConfig;
 
 /// Scenarios that are too large to run in a test. They are only parsed and planned.
-const LARGE: [&str; 3] = ["pbft-64", "pow-10k", "pow-speed"];
+const LARGE: [&str; 6] =
+    ["chord-100k", "flood-10k", "kademlia-10k", "pbft-64", "pow-10k", "pow-speed"];
 /// Scenarios that demonstrate a failure.
 const FAILING: [&str; 1] = ["pbft-colluders"];
 
@@ -42,7 +43,7 @@ fn outcome(name: &str) -> synod_scenario::Outcome {
     let (_, scenario) =
         passing().find(|(_, scenario)| scenario.name == name).expect("the scenario exists");
     let plan = scenario
-        .plan(scenario.seed, |_| panic!("the scenario refers to no files"))
+        .run_plan(scenario.seed, |_| panic!("the scenario refers to no files"))
         .expect("the scenario is valid");
     synod_scenario::run(plan, None, |_| synod_scenario::Watch::GoOn)
         .expect("no invariant is violated")
@@ -65,7 +66,7 @@ fn large_scenarios_can_be_planned() {
     for (path, scenario) in
         scenarios().into_iter().filter(|(_, scenario)| LARGE.contains(&scenario.name.as_str()))
     {
-        let plan = scenario.plan(scenario.seed, |_| panic!("the scenario refers to no files"));
+        let plan = scenario.run_plan(scenario.seed, |_| panic!("the scenario refers to no files"));
         let plan = plan.unwrap_or_else(|error| panic!("{}: {error}", path.display()));
         assert_eq!(plan.graph.peer_count(), scenario.peers);
         assert!(plan.graph.is_connected(), "{}", path.display());
@@ -207,7 +208,7 @@ fn many_validators_in_many_regions_agree() {
     scenario.peers = 16;
     scenario.stop.blocks = Some(5);
     let plan = scenario
-        .plan(scenario.seed, |_| panic!("the scenario refers to no files"))
+        .run_plan(scenario.seed, |_| panic!("the scenario refers to no files"))
         .expect("the scenario is valid");
     let outcome = synod_scenario::run(plan, None, |_| synod_scenario::Watch::GoOn)
         .expect("no invariant is violated")

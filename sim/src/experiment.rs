@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use synod_machine::{Effect, Input, PeerId, Protocol, Reject};
+use synod_machine::{Effect, Input, Key, PeerId, Protocol, Reject};
 
 use crate::{Net, Work};
 
@@ -22,12 +22,25 @@ pub trait Experiment: Sized {
     /// The parameters of a peer. Called at each start of the peer.
     fn params(&mut self, net: &NetOf<Self>, peer: PeerId) -> <Self::Protocol as Protocol>::Params;
 
+    /// Makes the protocol of a peer that starts, by default from its [`params`](Self::params).
+    fn restore(
+        &mut self,
+        net: &NetOf<Self>,
+        peer: PeerId,
+        disk: Vec<(Key, <Self::Protocol as Protocol>::Record)>,
+    ) -> Self::Protocol {
+        Self::Protocol::restore(self.params(net, peer), disk.into_iter())
+    }
+
     /// Called when an alarm is due.
     fn on_alarm(&mut self, net: &mut NetOf<Self>, alarm: Self::Alarm);
 
     /// Called after each [`Input::PeerUp`] of `peer`. A real host knows by then who the
     /// other peer is.
     fn on_connected(&mut self, _net: &mut NetOf<Self>, _peer: PeerId, _other: PeerId) {}
+
+    /// Called after each [`Input::PeerDown`] of `peer`.
+    fn on_disconnected(&mut self, _net: &mut NetOf<Self>, _peer: PeerId, _other: PeerId) {}
 
     /// Called for each event that a peer emits for its host.
     fn on_event(
@@ -44,6 +57,15 @@ pub trait Experiment: Sized {
         _peer: PeerId,
         _sender: PeerId,
         _reason: Reject,
+    ) {
+    }
+
+    /// Called for each message that `peer` sends, whether or not it will arrive.
+    fn on_send(
+        &mut self,
+        _peer: PeerId,
+        _to: &[PeerId],
+        _message: &<Self::Protocol as Protocol>::Message,
     ) {
     }
 

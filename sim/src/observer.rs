@@ -27,6 +27,8 @@ pub enum NetEvent<'a, P: Protocol> {
     Resumed(PeerId),
     /// The peer has started.
     Started(PeerId),
+    /// The state of the peer after one of its timers.
+    State(PeerId, &'a P),
 }
 
 impl<P: Protocol, A> Net<P, A> {

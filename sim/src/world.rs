@@ -345,6 +345,9 @@ impl<E: Experiment> World<E> {
         let now = clock.at(self.net.now);
         let Some(timer) = host.pop_due(now) else { return false };
         host.step_with_counters(now, Input::Timer(timer), &mut self.out, &mut self.net.counters);
+        if let Some(observer) = &mut self.net.observer {
+            observer.notify(self.net.now, NetEvent::State(PeerId(peer), host.protocol()));
+        }
         self.net.stats.steps += 1;
         self.net.digest.step(self.net.now, peer, name_word("timer"));
         if let Some(recorder) = &mut self.net.recorder {
@@ -359,9 +362,8 @@ impl<E: Experiment> World<E> {
         if self.net.is_up(id) {
             return;
         }
-        let params = self.experiment.params(&self.net, id);
         let records = self.net.peer_states[peer as usize].disk.hot();
-        let protocol = E::Protocol::restore(params, records.into_iter());
+        let protocol = self.experiment.restore(&self.net, id, records);
         self.net.digest.step(self.net.now, peer, name_word("start"));
         if let Some(recorder) = &mut self.net.recorder {
             recorder.started(self.net.now, peer);
@@ -404,6 +406,7 @@ impl<E: Experiment> World<E> {
         }
         if last_reported.is_some() {
             self.step(peer, Input::PeerDown(PeerId(other)), None);
+            self.experiment.on_disconnected(&mut self.net, PeerId(peer), PeerId(other));
         }
         if current.is_some() {
             self.step(peer, Input::PeerUp(PeerId(other)), None);
@@ -464,7 +467,10 @@ impl<E: Experiment> World<E> {
             observer.notify(self.net.now, NetEvent::Effect(PeerId(peer), &effect));
         }
         match effect {
-            Effect::Broadcast { to, message } => self.net.broadcast(peer, to, message),
+            Effect::Broadcast { to, message } => {
+                self.experiment.on_send(PeerId(peer), &to, &message);
+                self.net.broadcast(peer, to, message);
+            }
             Effect::Emit(event) => self.experiment.on_event(&mut self.net, PeerId(peer), event),
             Effect::Forget(_) => state.write(effect),
             Effect::Persist { key, record } => {
@@ -474,7 +480,10 @@ impl<E: Experiment> World<E> {
             Effect::Reject { peer: sender, reason } => {
                 self.experiment.on_reject(&mut self.net, PeerId(peer), sender, reason);
             }
-            Effect::Send { to, message } => self.net.transmit(peer, &[to], message),
+            Effect::Send { to, message } => {
+                self.experiment.on_send(PeerId(peer), &[to], &message);
+                self.net.transmit(peer, &[to], message);
+            }
             Effect::Cancel(_) | Effect::Set { .. } => unreachable!("`Host` keeps the timers"),
         }
     }

@@ -1,16 +1,12 @@
 //! Compares the simulator with real processes: the same scenario must cost about as many messages
 //! in both.
 
-use std::time::Duration;
-
 use synod_dht::Id;
-use synod_dht::overlay::Cost;
 use synod_localnet::measure::{self, MessageCosts, Options};
 use synod_machine::Rng;
 use synod_node::api::types::{FindMode, LookupRequest};
 use synod_node::config::DhtKind;
-use synod_scenario::Scenario;
-use synod_scenario::overlay::kademlia;
+use synod_scenario::{Scenario, Watch};
 
 use crate::support::{Net, program, wait};
 
@@ -24,7 +20,7 @@ async fn real_and_simulated_peers_send_equally_many_messages_per_block_and_payme
     let scenario =
         Scenario::parse(include_str!("../../scenarios/pow-small.toml")).expect("a scenario");
     let plan = scenario
-        .plan(scenario.seed, |_| unreachable!("the scenario refers to no other file"))
+        .run_plan(scenario.seed, |_| unreachable!("the scenario refers to no other file"))
         .expect("a plan");
     let folder = tempfile::tempdir().expect("a temporary folder");
     let options =
@@ -113,14 +109,22 @@ async fn kademlia_lookups_cost_the_same_on_sockets_and_in_the_simulator() {
         );
         means.push((mean(messages), mean(hops)));
     }
-    let mut simulated = kademlia::Network::build(kademlia::NetworkConfig::new(1, PEERS as u32));
-    let answers = simulated.run_lookups(LOOKUPS as u32, Duration::from_millis(100));
-    let mean = |of: fn(&Cost) -> u32| {
-        answers.iter().map(|(_, answer)| f64::from(of(&answer.cost))).sum::<f64>()
-            / answers.len() as f64
-    };
-    let messages = mean(|cost| cost.messages);
-    let hops = mean(|cost| cost.hops);
+    let scenario = Scenario::parse(&format!(
+        "name = 'lookups'
+        peers = {PEERS}
+        chain.enabled = false
+        topology = {{ kind = 'random-regular', degree = 4 }}
+        links.delay = '50 ms'
+        overlays.kinds = ['kademlia']
+        searches = {{ target = 'keys', count = {LOOKUPS} }}
+        stop.time = '2 min'"
+    ));
+    let plan = scenario.and_then(|it| it.run_plan_in(1, std::path::Path::new(".")));
+    let ended = synod_scenario::run(plan.expect("a valid scenario"), None, |_| Watch::GoOn);
+    let world = ended.expect("no invariant is violated").world;
+    let simulated = world.experiment().search_results(world.net()).remove(0);
+    let messages = simulated.messages / 2.0; // A node reports its requests only.
+    let hops = simulated.hops.expect("lookups succeed");
     eprintln!("simulated: {messages:.2} messages and {hops:.2} hops per lookup");
     let (real_messages, real_hops) = means[0];
     assert!(

@@ -284,10 +284,10 @@ fn real_and_simulated_peers_answer_the_same_queries() {
     let index_figure =
         |run: &Value, name: &str| run["summary"]["cells"][2]["figures"][name]["mean"].as_f64();
     for run in [&real, &simulated] {
-        assert_eq!(
-            (index_figure(run, "hops"), index_figure(run, "messages_per_question")),
-            (Some(1.0), Some(2.0))
-        );
+        assert_eq!(index_figure(run, "hops"), Some(1.0));
+        // The server is asked, and then one to three holders.
+        let messages = index_figure(run, "messages_per_question");
+        assert!(messages.is_some_and(|it| (4.0..=8.0).contains(&it)), "{messages:?}");
     }
     let logs =
         folder.path().join(real["folder"].as_str().expect("a folder's path")).join("logs/0000-1");

@@ -38,6 +38,64 @@ async fn a_network_with_flooding_confirms_payments() {
     check_gossip(Gossip::Flood).await;
 }
 
+/// Ten peers confirm payments, also after two are killed, and get the blocks without downloads.
+async fn check_tree(gossip: Gossip) {
+    let net = Net::up(10, |settings| settings.gossip = gossip).await;
+    pay_and_count(&net, 10).await;
+    net.synod_json(&["fault", "kill", "peer9"]);
+    net.synod_json(&["fault", "kill", "peer10"]);
+    pay_and_count(&net, 8).await;
+}
+
+/// Pays, and then waits until these first peers get five blocks in a row by gossip alone.
+async fn pay_and_count(net: &Net, peers: usize) {
+    let sent = net.synod_json(&["tx", "send", "--from", "alice", "--to", "bob", "--amount", "3"]);
+    let id = sent["id"].as_str().expect("an id").parse().expect("a transaction id");
+    let clients = &net.clients()[..peers];
+    for client in clients {
+        let is_confirmed =
+            async || client.transaction(id).await.is_ok_and(|it| it.confirmations > 0);
+        wait("the payment to be confirmed", is_confirmed).await;
+    }
+    let sample = async || {
+        let mut height = u64::MAX;
+        let mut downloads = 0.0;
+        for (index, client) in clients.iter().enumerate() {
+            height = height.min(net.status(index).await.height.0);
+            downloads += metric(client.base(), "synod_messages_received_total", "\"block\"").await;
+        }
+        (height, downloads)
+    };
+    let mut first = sample().await;
+    wait("five blocks that nobody downloads", async || {
+        let (height, downloads) = sample().await;
+        if downloads != first.1 {
+            first = (height, downloads);
+        }
+        height >= first.0 + 5
+    })
+    .await;
+    for client in clients {
+        let pushed = metric(client.base(), "synod_messages_received_total", "push_block").await;
+        assert!(pushed > 0.0, "{} has got no block by gossip", client.base());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_broadcast_on_chord_carries_the_ledger() {
+    check_tree(Gossip::Chord).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn kadcast_carries_the_ledger() {
+    check_tree(Gossip::Kadcast).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn plumtree_carries_the_ledger() {
+    check_tree(Gossip::Plumtree).await;
+}
+
 /// libp2p itself counts the messages of gossipsub.
 #[tokio::test(flavor = "multi_thread")]
 async fn gossipsub_messages_are_counted_by_topic() {

@@ -117,9 +117,11 @@ fn every_shipped_scenario_gives_the_same_bytes_on_one_two_and_four_threads() {
     for row in json(&sim(&["list", "--json"])).as_array().expect("a list") {
         let name = row["name"].as_str().expect("a name");
         let peers = row["peers"].as_u64().expect("a number").min(100).to_string();
+        let text = synod_scenario::bundled::text(name).expect("a shipped scenario");
+        let end = if text.contains("[searches]") { "searches.count=20" } else { "stop.blocks=3" };
         // Each call is a process of its own.
         let [one, two, four] = ["1", "2", "4"].map(|jobs| {
-            let size = ["--peers", &peers, "--set", "stop.blocks=3"];
+            let size = ["--peers", &peers, "--set", end];
             let mut runs = json(&sim(&[
                 &["run", name, "--seeds", "1..=4", "--jobs", jobs, "--json"],
                 &size[..],

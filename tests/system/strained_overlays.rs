@@ -1,4 +1,4 @@
-//! Overlays on real peers that have few connections or slow links.
+//! Overlays on real peers that have few connections or slow links, or were cut off.
 
 use std::fs;
 
@@ -86,4 +86,24 @@ async fn the_cost_of_a_slow_search_in_chord_leaves_out_the_upkeep_of_the_ring() 
         // for a second read.
         assert!(cost["messages"].as_u64().is_some_and(|messages| messages <= 26), "{cost}");
     }
+}
+
+/// The file is shared on one side of a partition, and `find` chooses a peer that lacks it.
+#[tokio::test]
+async fn every_overlay_finds_what_was_shared_during_a_partition() {
+    let net = NetDir::new();
+    let apis = net.up("--nodes 6 --hash-rate 0 --dht all --search all,can,pastry,tapestry");
+    net.run("fault partition peer2,peer3|rest");
+    share(&net);
+    net.run("fault heal");
+    for peer in 1..=apis.len() {
+        wait(&format!("peer{peer} to find the item"), async || {
+            let modes = find(&net, &format!("--peer peer{peer}"));
+            modes.len() == 9 && is_found(&modes)
+        })
+        .await;
+    }
+    let song = net.path.join("song.txt");
+    net.run(&format!("put {} --peer peer1", song.display()));
+    assert_eq!(net.run("find --name song.txt --no-fetch")["peer"], "peer3");
 }

@@ -79,14 +79,14 @@ function card(page, search, most) {
 /** @param {Page} page */
 export function search(page) {
   const { model } = page;
-  field("words").value = model.header.is_simulated ? "apple" : "block";
+  field("words").value = model.header.is_simulated ? "item0" : "block";
   part("search").hidden = model.header.modes.length === 0;
   onSubmit("search", () => {
     const node = page.choice.nodes[0] ?? Math.max(0, page.moment.states.lastIndexOf("running"));
     return page.command?.({ do: "search", node, words: field("words").value });
   });
   const without = model.header.is_simulated
-    ? "This run is too large for overlays."
+    ? "This scenario has no overlays. Try one that has: synod sim run overlays --view"
     : "This network has no overlays. Start one with: synod up --dht all --search all";
   return () => {
     const searches = shownSearches(page).sort((one, other) => one.messages - other.messages);

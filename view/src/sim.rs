@@ -3,7 +3,8 @@
 
 mod attack;
 mod live;
-mod overlays;
+mod searches;
+mod tables;
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,11 +14,13 @@ use synod_peer::observation::{
     MessageFacts, Observation, Observed, ShortId, short_id, stored_block,
 };
 use synod_peer::{Behaviour, Command, Peer};
-use synod_scenario::{Plan, Scenario, Trial};
+use synod_scenario::overlay::Overlay;
+use synod_scenario::{RunPlan, Scenario, Trial};
 use synod_sim::{CutId, NetEvent, NetOf};
 
 pub use self::live::LiveRun;
-use self::overlays::Overlays;
+use self::searches::SearchWatch;
+use self::tables::TableWatch;
 use crate::record::{FORMAT, Header, NodeFacts, Note, success_by_theory};
 use crate::{Feed, ViewError};
 
@@ -77,12 +80,13 @@ struct State {
     traced_up_to: u8,
     /// Other payments whose spread is recorded: those that were made on the page.
     traced: HashSet<ShortId>,
-    overlays: Option<Overlays>,
+    searches: SearchWatch,
+    tables: TableWatch,
 }
 
 impl Recorder {
     /// Prepares to record the run of a scenario's plan.
-    pub fn new(scenario: &Scenario, plan: &Plan) -> Result<Self, ViewError> {
+    pub fn new(scenario: &Scenario, plan: &RunPlan) -> Result<Self, ViewError> {
         let peers = scenario.peers as usize;
         if peers > PEERS_MAX {
             return Err(ViewError::TooManyPeers { expected: PEERS_MAX, got: peers });
@@ -96,7 +100,8 @@ impl Recorder {
         let rate = plan.load.clients.map_or(plan.load.rate, |clients| f64::from(clients.count));
         let arrivals = rate * speed(plan) * 2.0 * peers.min(WATCHED_PEERS_MAX) as f64;
         let state = State {
-            overlays: Overlays::start(plan, &feed),
+            searches: SearchWatch::default(),
+            tables: TableWatch::new(peers),
             feed: feed.clone(),
             peers,
             blocks: HashSet::new(),
@@ -113,12 +118,10 @@ impl Recorder {
         net.observe(move |at, event| recorder.lock().on_event(at, &event));
     }
 
-    /// Notes the end of the run. A run in which nobody has searched gets one search, so that its
-    /// page can show one.
+    /// Notes the end of the run.
     pub fn finish(&self, at: Time, text: &str) {
-        if let Some(overlays) = &mut self.lock().overlays {
-            overlays.search_once(at);
-        }
+        let ended = self.lock().searches.take_ended(Time::MAX);
+        ended.into_iter().for_each(|search| self.feed.note(millis(at), &Note::Search(search)));
         self.feed.note(millis(at), &Note::End { text: text.to_owned() });
     }
 
@@ -134,10 +137,9 @@ impl Recorder {
 
 impl State {
     fn on_event(&mut self, at: Time, event: &NetEvent<'_, Peer>) {
-        if let Some(overlays) = &mut self.overlays {
-            overlays.follow(at, event);
-        }
+        self.searches.on_event(at, event);
         let note = |note: Note| self.feed.note(millis(at), &note);
+        self.searches.take_ended(at).into_iter().for_each(|search| note(Note::Search(search)));
         let state = |peer: &PeerId, state| note(Note::State { node: index(*peer), state });
         match event {
             NetEvent::Crashed(peer) => state(peer, "stopped"),
@@ -161,6 +163,9 @@ impl State {
             }
             NetEvent::Paused(peer) => state(peer, "paused"),
             NetEvent::Resumed(peer) | NetEvent::Started(peer) => state(peer, "running"),
+            NetEvent::State(peer, state) => {
+                self.tables.look_at(at, *peer, state).into_iter().for_each(note);
+            }
             _ => {}
         }
     }
@@ -227,8 +232,9 @@ impl State {
     fn is_recorded(&self, message: &MessageFacts) -> bool {
         match message.about {
             Some(payment) if message.is_payment() => self.is_traced(payment),
-            Some(_) => true,
-            None => self.peers <= DETAILED_PEERS_MAX || message.is_vote(),
+            // The upkeep of tables has keys, too.
+            Some(_) if !message.kind.starts_with("chord_") => true,
+            Some(_) | None => self.peers <= DETAILED_PEERS_MAX || message.is_vote(),
         }
     }
 
@@ -255,12 +261,20 @@ fn millis(time: Time) -> f64 {
     (time.0 / 10_000) as f64 / 100.0
 }
 
+/// The overlays of a run.
+fn modes(plan: &RunPlan) -> &[Overlay] {
+    plan.overlays().map_or(&[], |overlays| overlays.modes())
+}
+
 /// The factor on time at which a block takes about two seconds.
-fn speed(plan: &Plan) -> f64 {
+fn speed(plan: &RunPlan) -> f64 {
+    if !plan.has_chain() {
+        return 1.0;
+    }
     if plan.chain.about().is_final() { 0.2 } else { plan.chain.block_time().as_secs_f64() / 2.0 }
 }
 
-fn header(scenario: &Scenario, plan: &Plan) -> Header {
+fn header(scenario: &Scenario, plan: &RunPlan) -> Header {
     let engine = plan.chain.about().name;
     let keys = plan.chain.genesis().engine.validators();
     let validators = keys.len();
@@ -289,7 +303,7 @@ fn header(scenario: &Scenario, plan: &Plan) -> Header {
         speed: speed(plan),
         nodes: plan.power.iter().enumerate().map(node).collect(),
         wallets: Vec::new(),
-        modes: overlays::modes(plan.power.len()).map(|mode| mode.name()).collect(),
+        modes: modes(plan).iter().map(|mode| searches::find_mode(*mode).name()).collect(),
         behaviours: BEHAVIOURS.iter().map(|choice| (choice.name, choice.about)).collect(),
         scenario: table.to_string(),
         theory: success_by_theory(),

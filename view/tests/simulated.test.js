@@ -15,6 +15,8 @@ topology = { kind = "random-regular", degree = 4 }
 chain = { block-time = "10 s" }
 links = { delay = "80 ms" }
 load = { rate = 0.2 }
+overlays = { kinds = ["chord", "flood", "index", "kademlia", "superpeer"] }
+searches = { count = 0 }
 stop = { time = "1000 h" }
 `;
 

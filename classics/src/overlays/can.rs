@@ -115,6 +115,10 @@ impl Routing for CanRouting {
         if self.zones.is_empty() { self.contacts.first().copied() } else { self.towards(top(key)) }
     }
 
+    fn neighbours(&self) -> Vec<Id> {
+        self.neighbours.keys().copied().collect()
+    }
+
     fn on_event(&mut self, event: Upkeep<Call>, cx: &mut Cx<'_, Self>) {
         match event {
             Upkeep::Lost(node) => self.on_failure(node, cx),
@@ -151,7 +155,13 @@ impl Routing for CanRouting {
                 send([from], Call::Update(self.update(), false), cx);
             }
             Upkeep::Message(_, Call::Welcome(..)) => {}
-            Upkeep::Met(node) => self.on_contact(node, node, cx),
+            Upkeep::Met(node) => {
+                self.on_contact(node, node, cx);
+                // After a partition, each side has taken over zones of the other.
+                if !self.zones.is_empty() {
+                    send([node], Call::Update(self.update(), true), cx);
+                }
+            }
             Upkeep::Tick => self.tick(cx),
         }
     }

@@ -1,8 +1,11 @@
 //! A distributed hash table on any [`Routing`]: the holder of an item publishes a record at the
 //! root of each of its keys, and a search goes to that root. Records have one copy, are not signed,
 //! and expire unless they are published again.
+//!
+//! A holder repeats a record until a root has confirmed it. A root that learns of a better one, as
+//! when two parts of a network merge, passes its records on.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::time::Duration;
 
@@ -25,6 +28,9 @@ pub trait Routing: Debug + Default + Send + Sync + 'static {
     /// `None` if this node is the root, as far as it knows.
     fn next_hop(&self, own: Id, key: Id) -> Option<Id>;
 
+    /// The nodes in the table.
+    fn neighbours(&self) -> Vec<Id>;
+
     fn on_event(&mut self, event: Upkeep<Self::Upkeep>, cx: &mut Cx<'_, Self>);
 }
 
@@ -44,6 +50,10 @@ pub struct HashTable<R> {
     pub(super) routing: R,
     records: BTreeMap<RecordId, Record>,
     interval: Duration,
+    /// The keys and hashes of this node's records that no root has confirmed.
+    unconfirmed: BTreeSet<(Id, Bytes<32>)>,
+    /// The time until they are repeated.
+    retry: Duration,
 }
 
 /// Ordered by key first, so that the records of a key are a range.
@@ -58,6 +68,8 @@ struct RecordId {
 struct Record {
     item: Item,
     expires: Time,
+    /// Whether this node was the root when it last looked.
+    is_at_root: bool,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -67,17 +79,21 @@ pub enum Message<M> {
     Found { search: SearchId, hits: Vec<(Id, Item)>, hops: u8 },
     Publish { key: Id, holder: Id, item: Item, hops: u8 },
     Upkeep(M),
+    Published { key: Id, hash: Bytes<32> },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
     Publish,
+    Retry,
     Upkeep,
 }
 
 /// A node publishes its items again after the first interval while tables may still be forming, and
 /// slows down to the second.
 const PUBLISH_INTERVALS: [Duration; 2] = [Duration::from_secs(30), Duration::from_secs(600)];
+/// An unconfirmed record is repeated after the first time, which doubles up to the second.
+const RETRY_DELAYS: [Duration; 2] = [Duration::from_secs(2), Duration::from_secs(8)];
 /// Further records are not stored.
 const RECORDS_MAX: usize = 100_000;
 /// The hits in an answer.
@@ -113,21 +129,57 @@ impl<R: Routing> Overlay for HashTable<R> {
                     (2 * self.interval).clamp(PUBLISH_INTERVALS[0], PUBLISH_INTERVALS[1]);
                 cx.set_timer(Timer::Publish, cx.now + self.interval);
             }
-            Event::Timer(Timer::Upkeep) => self.routing.on_event(Upkeep::Tick, cx),
+            Event::Timer(Timer::Retry) => self.repeat_unconfirmed(cx),
+            Event::Timer(Timer::Upkeep) => {
+                self.routing.on_event(Upkeep::Tick, cx);
+                self.hand_over(cx);
+            }
             _ => {}
         }
+    }
+
+    fn neighbours(&self) -> Vec<Id> {
+        self.routing.neighbours()
     }
 }
 
 impl<R: Routing> HashTable<R> {
     fn publish(&mut self, item: &Item, cx: &mut Cx<'_, R>) {
-        provider_keys(item).for_each(|key| {
-            self.on_message(
-                cx.own,
-                Message::Publish { key, holder: cx.own, item: item.clone(), hops: 0 },
-                cx,
-            )
-        });
+        if self.unconfirmed.is_empty() {
+            self.retry = RETRY_DELAYS[0];
+            cx.set_timer(Timer::Retry, cx.now + self.retry);
+        }
+        provider_keys(item).for_each(|key| self.publish_under(key, item, cx));
+    }
+
+    fn publish_under(&mut self, key: Id, item: &Item, cx: &mut Cx<'_, R>) {
+        self.unconfirmed.insert((key, item.hash));
+        let publish = Message::Publish { key, holder: cx.own, item: item.clone(), hops: 0 };
+        self.on_message(cx.own, publish, cx);
+    }
+
+    fn repeat_unconfirmed(&mut self, cx: &mut Cx<'_, R>) {
+        let unconfirmed = std::mem::take(&mut self.unconfirmed);
+        for item in cx.items().iter().filter(|_| !unconfirmed.is_empty()) {
+            for key in provider_keys(item).filter(|key| unconfirmed.contains(&(*key, item.hash))) {
+                self.publish_under(key, item, cx);
+            }
+        }
+        if !self.unconfirmed.is_empty() {
+            self.retry = RETRY_DELAYS[1].min(2 * self.retry);
+            cx.set_timer(Timer::Retry, cx.now + self.retry);
+        }
+    }
+
+    /// Passes on the records whose root this node is no longer.
+    fn hand_over(&mut self, cx: &mut Cx<'_, R>) {
+        for (id, record) in self.records.iter_mut().filter(|(_, record)| record.is_at_root) {
+            if let Some(next) = self.routing.next_hop(cx.own, id.key) {
+                record.is_at_root = false;
+                let item = record.item.clone();
+                cx.send([next], Message::Publish { key: id.key, holder: id.holder, item, hops: 1 });
+            }
+        }
     }
 
     fn on_message(&mut self, from: Id, message: Message<R::Upkeep>, cx: &mut Cx<'_, R>) {
@@ -164,16 +216,21 @@ impl<R: Routing> HashTable<R> {
                     let expires = cx.now + 3 * PUBLISH_INTERVALS[1];
                     self.records.insert(
                         RecordId { key, holder, hash: item.hash },
-                        Record { item: item.clone(), expires },
+                        Record { item: item.clone(), expires, is_at_root: next.is_none() },
                     );
                 }
-                next.into_iter().for_each(|next| {
-                    cx.send(
-                        [next],
-                        Message::Publish { key, holder, item: item.clone(), hops: hops + 1 },
-                    )
-                });
+                let hash = item.hash;
+                match next {
+                    // While tables form, two nodes can point at each other. The holder repeats it.
+                    Some(next) if next == from => {}
+                    Some(next) => {
+                        cx.send([next], Message::Publish { key, holder, item, hops: hops + 1 })
+                    }
+                    None if holder == cx.own => _ = self.unconfirmed.remove(&(key, hash)),
+                    None => cx.send([holder], Message::Published { key, hash }),
+                }
             }
+            Message::Published { key, hash } => _ = self.unconfirmed.remove(&(key, hash)),
             Message::Upkeep(message) => self.routing.on_event(Upkeep::Message(from, message), cx),
         }
     }

@@ -148,6 +148,7 @@ impl<R: Routing> Clone for Shown<R> {
 impl<R: Routing> std::fmt::Debug for Shown<R> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match &self.0 {
+            Message::Published { .. } => f.write_str("published"),
             Message::Find { hops, .. } => write!(f, "find(hop {hops})"),
             Message::Found { hits, .. } => write!(f, "found({})", count(hits.len(), "holder")),
             Message::Publish { hops, .. } => write!(f, "publish(hop {hops})"),

@@ -53,6 +53,10 @@ impl Routing for TapestryRouting {
         })
     }
 
+    fn neighbours(&self) -> Vec<Id> {
+        self.0.table.nodes().collect()
+    }
+
     fn on_event(&mut self, event: Upkeep<Gossip>, cx: &mut Cx<'_, Self>) {
         self.0.on_event(event, cx);
     }

@@ -4,6 +4,8 @@
 //! Its other neighbours name their tips shortly afterwards. If one of them has a block that did not
 //! come, the follower downloads it there, and that neighbour becomes its feeder. This is how
 //! Plumtree repairs its tree (Leitão, Pereira and Rodrigues 2007).
+//!
+//! Where gossip has a tree of its own, there are no feeders, and only the notices remain.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -22,9 +24,13 @@ use crate::{Message, Replica};
 /// The time from a new tip until followers hear of it. The feeder's copy should arrive first, also
 /// from another continent.
 const NOTICE_DELAY: Duration = Duration::from_millis(250);
+/// The same for a block that gossip brings, over several hops.
+const GOSSIP_NOTICE_DELAY: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(crate) struct Feed {
+    /// Whether gossip brings the blocks.
+    is_gossiped: bool,
     /// Whether this replica does not vote.
     is_following: bool,
     feeder: Option<PeerId>,
@@ -50,6 +56,7 @@ pub(crate) struct Step<'a> {
 impl Feed {
     pub(super) const fn new(extra: u64) -> Self {
         Self {
+            is_gossiped: false,
             is_following: false,
             feeder: None,
             is_feeder_untried: false,
@@ -58,6 +65,10 @@ impl Feed {
             notice: None,
             extra,
         }
+    }
+
+    pub(crate) const fn leave_blocks_to_gossip(&mut self) {
+        self.is_gossiped = true;
     }
 
     pub(super) fn deadline(&self) -> Option<Time> {
@@ -156,7 +167,8 @@ impl Feed {
     fn schedule_notice(&mut self, now: Time, step: &Step<'_>) {
         let tip = step.store.tip_index();
         if self.notice.is_none() && self.lacking(tip, step).next().is_some() {
-            self.notice = Some((tip, now + NOTICE_DELAY));
+            let delay = if self.is_gossiped { GOSSIP_NOTICE_DELAY } else { NOTICE_DELAY };
+            self.notice = Some((tip, now + delay));
         }
     }
 
@@ -171,6 +183,9 @@ impl Feed {
     }
 
     fn set_feeder(&mut self, feeder: Option<PeerId>, out: &mut Out<Replica>) {
+        if self.is_gossiped {
+            return;
+        }
         let last = core::mem::replace(&mut self.feeder, feeder);
         if let Some(last) = last.filter(|_| last != feeder) {
             out.send(last, follow(false));

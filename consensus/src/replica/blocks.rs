@@ -120,7 +120,7 @@ impl Replica {
     }
 
     /// Records that the peer `from` has a block, because that peer sent it.
-    fn note_sent_by(&mut self, from: Option<PeerId>, index: NodeIndex) {
+    pub(super) fn note_sent_by(&mut self, from: Option<PeerId>, index: NodeIndex) {
         let is_tip = index == self.store.tip_index() && self.downloader.is_idle();
         let Some(neighbour) = from.and_then(|peer| self.downloader.neighbours.get_mut(peer)) else {
             return;
@@ -174,6 +174,7 @@ impl Replica {
                     self.tell(now, ChainEvent::Connected(&block), out);
                     self.pool.on_connected(&block, out);
                     self.tell_committee_of_block(now, &block, out);
+                    self.publish_if_decided_here(&block, out);
                     if self.store.limit_coins(&self.pool, out) {
                         self.tell(now, ChainEvent::Snapshot, out);
                     }

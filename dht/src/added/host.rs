@@ -84,6 +84,7 @@ pub(super) trait ErasedOverlay: Debug + Send + Sync {
         out: &mut Out<AddedSearch>,
     );
     fn deadline(&self) -> Option<Time>;
+    fn neighbours(&self) -> Vec<Id>;
 }
 
 #[derive(Debug)]
@@ -144,6 +145,10 @@ impl<O: Overlay> ErasedOverlay for Typed<O> {
 
     fn deadline(&self) -> Option<Time> {
         self.timers.values().copied().min()
+    }
+
+    fn neighbours(&self) -> Vec<Id> {
+        self.overlay.neighbours()
     }
 }
 
@@ -211,8 +216,22 @@ impl AddedSearch {
         self.peer.params.overlay.about.name
     }
 
+    /// The nodes in the overlay's routing table, if it tells them.
+    pub fn neighbours(&self) -> Vec<Node> {
+        let ids = BTreeSet::from_iter(self.overlay.neighbours());
+        ids.iter().filter_map(|id| Some(self.peer.nodes.get(id)?.0)).collect()
+    }
+
     pub(crate) const fn tag(&self) -> Tag {
         self.peer.tag
+    }
+
+    /// Ends a search, because the host has enough hits.
+    pub(crate) fn stop(&mut self, query: QueryId, out: &mut Out<Self>) {
+        let search = self.peer.searches.iter().find(|(_, search)| search.query == query);
+        if let Some((&id, _)) = search {
+            self.peer.end(id, out);
+        }
     }
 
     /// Updates the peer by an input. Returns what the overlay has to know of it.

@@ -32,6 +32,13 @@ pub(super) const ENCODING_MAX: usize = u16::MAX as usize;
 /// An id is encoded as its length and its bytes.
 const ID_BYTES: usize = 32;
 
+impl<N> Message<N> {
+    /// The overlay that the message is for, if the program has added it.
+    pub fn overlay(&self) -> Option<&'static super::OverlayType> {
+        super::all().find(|it| synod_machine::registry::tag_of(it.about().name) == self.tag)
+    }
+}
+
 impl Message {
     pub(super) fn pack(
         tag: Tag,

@@ -2,8 +2,9 @@
 //! fail at once, and a ring splits when the network does.
 //!
 //! A node therefore remembers nodes that did not answer, the *lost* nodes, and regularly asks one
-//! of them for this node's successor. If the answer is a nearer successor than the current one,
-//! this node stabilises with it, and the two rings merge.
+//! of them for this node's successor. If the answer is another node than the current successor,
+//! this node stabilises with it. Either that is a nearer successor, or this node is a nearer
+//! predecessor for it, and so the two rings merge.
 
 use alloc::vec::Vec;
 
@@ -84,7 +85,8 @@ impl Chord {
         if let Some(lost) = lost {
             self.forget_lost(lost.id);
         }
-        if self.is_member() && self.ring.precedes_successor(&successor) {
+        let is_known = successor.id == self.ring.own.id || Some(successor) == self.ring.successor();
+        if self.is_member() && !is_known {
             self.stabilise(now, successor, 0, out);
         }
         self.check_next_reported(now, out);

@@ -1,11 +1,11 @@
-//! The overlays that the program has added. Unlike the built-in ones, a command enables them.
+//! The overlays that the program has added.
 
 use alloc::vec::Vec;
 
 use synod_machine::registry::Tag;
 use synod_machine::{Input, Out, Protocol, Rng, Time};
 
-use super::{ContentRouting, step};
+use super::{ContentRouting, Witness, step};
 use crate::added::{self, AddedSearch};
 use crate::search::{Command, Item};
 
@@ -13,6 +13,11 @@ impl ContentRouting {
     /// Returns the names of the added overlays that are enabled.
     pub fn added(&self) -> impl Iterator<Item = &'static str> + '_ {
         self.added.iter().map(AddedSearch::name)
+    }
+
+    /// Returns the added overlays that are enabled.
+    pub fn added_searches(&self) -> &[AddedSearch] {
+        &self.added
     }
 
     pub(super) fn enable(&mut self, now: Time, name: &str, seed: u64, out: &mut Out<Self>) {
@@ -40,9 +45,8 @@ impl ContentRouting {
         out: &mut Out<Self>,
     ) {
         let search = self.added.iter_mut().find(|search| search.tag() == tag);
-        for event in step(search, out, |search, out| search.handle(now, input, out)) {
-            self.on_search(event, out);
-        }
+        let events = step(search, out, |search, out| search.handle(now, input, out));
+        self.on_search_events(now, events, Witness::ThirdParty, out);
     }
 
     pub(super) fn step_all_added(

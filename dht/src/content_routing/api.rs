@@ -71,10 +71,10 @@ pub enum Event {
     /// - `result`: the content, and the peer that it came from.
     Fetched { query: QueryId, result: Result<(Vec<u8>, Node), Failure>, cost: Cost },
     /// A [`Command::Find`] or [`Command::Ask`] has ended.
-    /// - `result`: at least one matching item, with the peer that has it. This peer's own items are
-    ///   included.
-    /// - `cost`: the cost of the request. The hops are counted to the first item found or, in a
-    ///   distributed hash table, to the provider records.
+    /// - `result`: at least one matching item, with a peer that has just said that it has it. This
+    ///   peer's own items are included.
+    /// - `cost`: the cost of the request. The hops are the messages in a row that took the question
+    ///   to the first peer that knew a holder.
     Found { query: QueryId, result: Result<Vec<Hit>, Failure>, cost: Cost },
     /// The host must read some content, and answer with [`Command::Loaded`].
     /// - `ticket`: the id that the answer repeats.

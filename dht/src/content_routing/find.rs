@@ -1,18 +1,18 @@
 //! The host's searches. Each is passed to the component for its search mode.
 //!
-//! A search in a distributed hash table has two steps: it reads provider records, and then asks the
-//! providers for matching items. While it has too few hits, it repeats both with the next page of
-//! records.
+//! Only a flood hears from the holders themselves. Every other search first learns of holders, and
+//! then asks a few of them at a time for matching items, until it has enough hits. A search in a
+//! distributed hash table reads further pages of provider records meanwhile.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use synod_machine::registry::tag_of;
+use synod_machine::registry::{Tag, tag_of};
 use synod_machine::{Input, Out, Time};
 
 use super::publish::search_key;
-use super::{ContentRouting, Dht, Event, SearchMode};
+use super::{ContentRouting, Dht, Event, SearchMode, step};
 use crate::content::HOLDERS_MAX;
 use crate::overlay::provider::{provider_expiry, provider_of};
 use crate::overlay::{Cost, ENTRIES_MAX, Entry, Failure, Id, Node, QueryId, Read};
@@ -22,14 +22,37 @@ use crate::{Contact, chord, kademlia};
 
 /// The maximum number of open searches. Further ones fail with [`Failure::Busy`].
 const SEARCHES_MAX: usize = 256;
-/// The time after which a search reads no further pages of provider records.
+/// The time after which a search reads no further pages of provider records. After twice this time,
+/// one that has asked holders in vain asks no further ones.
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(10);
-/// The default time to live of a flooded question, in hops.
-const TTL_DEFAULT: u8 = 7; // As in Gnutella 0.4.
+/// A search asks this many holders more than it needs, so that one that has left causes no wait.
+/// The number doubles whenever none of them has the item.
+const SPARE_HOLDERS: usize = 2;
 
 /// The open searches.
-#[derive(Debug, Default)]
-pub(super) struct Searches(BTreeMap<QueryId, Search>);
+#[derive(Debug)]
+pub(super) struct Searches {
+    open: BTreeMap<QueryId, Search>,
+    /// See [`Setup::strategy`](super::Setup::strategy).
+    strategy: Strategy,
+}
+
+/// Who has told a component of a hit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Witness {
+    Holder,
+    /// Another peer, to which the holder has told it some time ago.
+    ThirdParty,
+}
+
+/// A component that is still looking for holders.
+#[derive(Clone, Copy, Debug)]
+enum Finder {
+    Added(Tag),
+    /// It ends by itself: the flood at enough hits, and the index at its first answer.
+    Brief,
+    Superpeer,
+}
 
 #[derive(Debug)]
 struct Search {
@@ -44,15 +67,20 @@ struct Search {
     ends_at: Time,
     /// The current read of provider records, or the next one while providers are being asked.
     read: Option<(Dht, Read)>,
-    /// The publishers of the records that were read.
+    finder: Option<Finder>,
+    /// The holders that the search has heard of.
     publishers: BTreeSet<Id>,
-    /// The providers that have not been asked yet.
+    /// Those that have not been asked yet.
     providers: Vec<Node>,
+    /// The number of holders whose answers the search waits for.
+    asked: usize,
+    /// See [`SPARE_HOLDERS`].
+    spare: usize,
 }
 
 impl Searches {
-    pub(super) fn check(&self) {
-        assert!(self.0.len() <= SEARCHES_MAX, "at most {SEARCHES_MAX} searches may be open");
+    pub(super) const fn new(strategy: Strategy) -> Self {
+        Self { open: BTreeMap::new(), strategy }
     }
 }
 
@@ -75,24 +103,31 @@ impl ContentRouting {
             search.read = Some((table, Read::first(search_key(&question), quorum)));
             return self.continue_search(now, query, out);
         }
-        let or_default = |ttl: u8| if ttl == 0 { TTL_DEFAULT } else { ttl };
+        search.finder = Some(match mode {
+            SearchMode::Other(name) => Finder::Added(tag_of(name)),
+            SearchMode::Superpeer { .. } => Finder::Superpeer,
+            SearchMode::Flood { .. } | SearchMode::Index | SearchMode::Table(..) => Finder::Brief,
+        });
+        // Any of the holders that a third party names may have left.
+        let all = u16::MAX;
         match mode {
             SearchMode::Flood { ttl } if self.flood.is_some() => {
-                let options = Strategy::flood(or_default(ttl));
+                let options =
+                    if ttl == 0 { self.searches.strategy.clone() } else { Strategy::flood(ttl) };
                 let find = search::Command::Find { query, question, wanted, options };
                 self.step_flood(now, Input::Command(find), out);
             }
             SearchMode::Index if self.index.is_some() => {
-                let find = search::Command::Find { query, question, wanted, options: () };
+                let find = search::Command::Find { query, question, wanted: all, options: () };
                 self.step_index(now, Input::Command(find), out);
             }
             SearchMode::Other(name) if self.added().any(|enabled| enabled == name) => {
-                let find = search::Command::Find { query, question, wanted, options: () };
+                let find = search::Command::Find { query, question, wanted: all, options: () };
                 self.step_added(now, tag_of(name), Input::Command(find), out);
             }
             SearchMode::Superpeer { ttl } if self.superpeer.is_some() => {
-                let find =
-                    search::Command::Find { query, question, wanted, options: or_default(ttl) };
+                let options = if ttl == 0 { u8::MAX } else { ttl };
+                let find = search::Command::Find { query, question, wanted: all, options };
                 self.step_superpeer(now, Input::Command(find), out);
             }
             SearchMode::Flood { .. }
@@ -160,13 +195,13 @@ impl ContentRouting {
         wanted: u16,
         out: &mut Out<Self>,
     ) -> Option<&mut Search> {
-        if self.searches.0.len() >= SEARCHES_MAX || self.searches.0.contains_key(&query) {
+        if self.searches.open.len() >= SEARCHES_MAX || self.searches.open.contains_key(&query) {
             out.emit(Event::Found { query, result: Err(Failure::Busy), cost: Cost::default() });
             return None;
         }
         let own = self.content.items().filter(|item| question.is_answered_by(item));
         let hits: Vec<Hit> = own.map(|item| Hit { item: item.clone(), holder: self.own }).collect();
-        Some(self.searches.0.entry(query).or_insert(Search {
+        Some(self.searches.open.entry(query).or_insert(Search {
             question: question.clone(),
             wanted: hits.len() + usize::from(wanted.max(1)),
             hits,
@@ -174,51 +209,94 @@ impl ContentRouting {
             failure: Failure::NotFound,
             ends_at: now + SEARCH_TIME_MAX,
             read: None,
+            finder: None,
             publishers: [self.own.id].into(),
             providers: Vec::new(),
+            asked: 0,
+            spare: SPARE_HOLDERS,
         }))
     }
 
     /// Ends a search with its hits, or with the failure if there are none.
     fn end_search(&mut self, query: QueryId, failure: Failure, out: &mut Out<Self>) {
-        let Some(Search { hits, cost, .. }) = self.searches.0.remove(&query) else { return };
+        let Some(Search { hits, cost, .. }) = self.searches.open.remove(&query) else { return };
         let result = if hits.is_empty() { Err(failure) } else { Ok(hits) };
         out.emit(Event::Found { query, result, cost });
     }
 
-    /// Handles an event of the flooding search, the superpeers or the index.
-    pub(super) fn on_search(&mut self, event: search::Event, out: &mut Out<Self>) {
-        match event {
-            search::Event::Ended { query, cost, result } => {
-                if let Some(search) = self.searches.0.get_mut(&query) {
-                    search.cost = cost;
+    /// Handles the events of one step of a component that searches.
+    pub(super) fn on_search_events(
+        &mut self,
+        now: Time,
+        events: Vec<search::Event>,
+        witness: Witness,
+        out: &mut Out<Self>,
+    ) {
+        let mut changed = BTreeSet::new();
+        for event in events {
+            let (search::Event::Ended { query, .. } | search::Event::Hit { query, .. }) = event;
+            let Some(search) = self.searches.open.get_mut(&query) else { continue };
+            changed.insert(query);
+            match event {
+                search::Event::Ended { cost, result, .. } => {
+                    search.finder = None;
+                    search.cost.add(cost);
+                    search.cost.hops = cost.hops;
+                    search.failure = result.err().unwrap_or(search.failure);
                 }
-                self.end_search(query, result.err().unwrap_or(Failure::NotFound), out);
-            }
-            search::Event::Hit { query, hit, .. } => {
-                if let Some(search) = self.searches.0.get_mut(&query) {
-                    search.hits.push(hit);
+                search::Event::Hit { hit, .. } if witness == Witness::Holder => {
+                    search.hits.push(hit)
+                }
+                search::Event::Hit { hit: Hit { holder, .. }, .. } => {
+                    search.providers.extend(search.publishers.insert(holder.id).then_some(holder));
                 }
             }
         }
+        changed.into_iter().for_each(|query| self.continue_search(now, query, out));
     }
 
-    /// Asks the next providers or reads the next page of records, unless the search has enough
-    /// hits.
+    /// Ends the part of a search that a component has, which then reports its cost.
+    fn stop_finder(&mut self, now: Time, query: QueryId, finder: Finder, out: &mut Out<Self>) {
+        let events = match finder {
+            Finder::Added(tag) => {
+                let added = self.added.iter_mut().find(|added| added.tag() == tag);
+                step(added, out, |added, out| added.stop(query, out))
+            }
+            Finder::Brief => Vec::new(),
+            Finder::Superpeer => {
+                step(self.superpeer.as_deref_mut(), out, |it, out| it.stop(query, out))
+            }
+        };
+        self.on_search_events(now, events, Witness::ThirdParty, out);
+    }
+
+    /// Asks the next holders or reads the next page of records, unless the search has enough hits
+    /// or must wait.
     fn continue_search(&mut self, now: Time, query: QueryId, out: &mut Out<Self>) {
-        let Some(search) = self.searches.0.get_mut(&query) else { return };
+        let Some(search) = self.searches.open.get_mut(&query) else { return };
         let missing = search.wanted.saturating_sub(search.hits.len());
-        let providers: Vec<Node> =
-            search.providers.drain(..search.providers.len().min(HOLDERS_MAX)).collect();
-        let question = search.question.clone();
+        if search.spare > SPARE_HOLDERS && now >= search.ends_at + SEARCH_TIME_MAX {
+            search.providers.clear();
+        }
+        let room = (missing + search.spare).min(HOLDERS_MAX).saturating_sub(search.asked);
+        let count = search.providers.len().min(room);
         let failure = search.failure;
         match search.read {
-            _ if missing == 0 => self.end_search(query, failure, out),
-            _ if !providers.is_empty() => {
+            _ if missing == 0 => match search.finder {
+                Some(finder) => self.stop_finder(now, query, finder, out),
+                None => self.end_search(query, failure, out),
+            },
+            _ if count > 0 => {
+                // Each peer prefers other holders, so that they share the load.
+                search.providers.sort_by_key(|node| node.id.xor(self.own.id));
+                let providers = search.providers.drain(..count).collect();
+                let question = search.question.clone();
+                search.asked += count;
                 self.with_content(now, out, |content, out| {
                     content.ask(now, query, question, providers, missing, out)
                 });
             }
+            _ if search.asked > 0 || search.finder.is_some() => {}
             _ if now >= search.ends_at => self.end_search(query, failure, out),
             Some((Dht::Chord, read)) => {
                 self.with_chord(now, out, |chord, out| chord.read(now, query, read, out))
@@ -240,19 +318,21 @@ impl ContentRouting {
         cost: Cost,
         out: &mut Out<Self>,
     ) {
-        let Some(search) = self.searches.0.get_mut(&query) else { return };
+        let Some(search) = self.searches.open.get_mut(&query) else { return };
         let Some((table, read)) = search.read.take() else { return };
         search.cost.add(cost);
         if search.publishers.len() == 1 {
-            search.cost.hops = cost.hops;
+            // Chord's paper counts the hops to the key's predecessor, which has no records.
+            search.cost.hops = cost.hops + u32::from(table == Dht::Chord);
         }
         let entries = match result {
             Ok(entries) => entries,
             Err(failure) => return self.end_search(query, failure, out),
         };
-        if read.quorum.needed() < read.quorum.replicas() && !read.is_complete {
-            // The replicas that answered first may have restarted or be hostile, and have only some
-            // of the records.
+        let may_be_copy = table == Dht::Kademlia && read.quorum.needed() == 1;
+        if (may_be_copy || read.quorum.needed() < read.quorum.replicas()) && !read.is_complete {
+            // The nodes that answered first may have an old copy, have restarted or be hostile, and
+            // have only some of the records.
             search.read = Some((table, Read { is_complete: true, ..read }));
         } else if let Some(last) =
             entries.get(ENTRIES_MAX - 1).filter(|last| Some(last.publisher) > read.after)
@@ -275,8 +355,9 @@ impl ContentRouting {
         providers: Vec<Node>,
         out: &mut Out<Self>,
     ) {
-        let Some(search) = self.searches.0.get_mut(&query) else { return };
+        let Some(search) = self.searches.open.get_mut(&query) else { return };
         search.providers = providers;
+        search.providers.retain(|node| node.id != self.own.id);
         self.continue_search(now, query, out);
     }
 
@@ -288,8 +369,17 @@ impl ContentRouting {
         cost: Cost,
         out: &mut Out<Self>,
     ) {
-        let Some(search) = self.searches.0.get_mut(&query) else { return };
+        let Some(search) = self.searches.open.get_mut(&query) else { return };
         search.cost.add(cost);
+        if cost.asked == 0 {
+            // Too many requests are open.
+            search.asked = 0;
+            search.providers.clear();
+        }
+        search.asked = search.asked.saturating_sub(cost.asked as usize);
+        if result.is_err() {
+            search.spare = HOLDERS_MAX.min(2 * search.spare);
+        }
         search.failure = result.as_ref().err().copied().unwrap_or(Failure::NotFound);
         search.hits.extend(result.unwrap_or_default());
         self.continue_search(now, query, out);

@@ -14,7 +14,7 @@
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use synod_machine::{Bytes, Input, Out, Rng, Time};
+use synod_machine::{Bytes, Input, Out, PeerId, Rng, Time};
 
 use super::{ContentRouting, Dht, Timer};
 use crate::overlay::{Failure, Node};
@@ -31,11 +31,9 @@ const GATHER_DELAY: Duration = Duration::from_millis(100);
 /// The delay before a failed attempt to join is repeated.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// The shortest interval between two checks for other parts of the overlays. It doubles while the
-/// ring stays the same.
-const CHECK_INTERVAL_MIN: Duration = Duration::from_secs(1);
-/// The longest such interval.
-const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(32);
+/// The interval between two checks for other parts of the overlays doubles while the ring stays the
+/// same, from one round up to this many.
+const CHECK_ROUNDS_MAX: u32 = 32;
 
 /// The progress of joining the overlays.
 #[derive(Debug)]
@@ -50,10 +48,11 @@ pub(super) struct Joining {
     is_timer_set: bool,
     chord: Membership,
     kademlia: Membership,
-    /// The time between the last check for other parts of the overlays and the next one.
-    check_interval: Duration,
+    round: Duration,
+    /// The rounds between the last check for other parts of the overlays and the next one.
+    check_rounds: u32,
     /// This peer's successor in Chord at the last check.
-    successor: Option<Node>,
+    successor: Option<PeerId>,
 }
 
 /// The state of this peer in one overlay.
@@ -65,7 +64,7 @@ enum Membership {
 }
 
 impl Joining {
-    pub(super) const fn new(begin_after: Duration) -> Self {
+    pub(super) const fn new(begin_after: Duration, round: Duration) -> Self {
         Self {
             begin_after,
             begin_at: Time::ZERO,
@@ -73,7 +72,8 @@ impl Joining {
             is_timer_set: false,
             chord: Membership::Outside { has_failed: false },
             kademlia: Membership::Outside { has_failed: false },
-            check_interval: CHECK_INTERVAL_MIN,
+            round,
+            check_rounds: 1,
             successor: None,
         }
     }
@@ -82,8 +82,10 @@ impl Joining {
 impl ContentRouting {
     pub(super) fn start_joining(&mut self, now: Time, out: &mut Out<Self>) {
         self.joining.begin_at = now + self.joining.begin_after;
-        out.set(Timer::Join, self.joining.begin_at);
-        out.set(Timer::Tell, now + CHECK_INTERVAL_MIN);
+        if self.tables().next().is_some() {
+            out.set(Timer::Join, self.joining.begin_at);
+            out.set(Timer::Tell, now + self.joining.round);
+        }
     }
 
     /// A connection to a peer has opened.
@@ -94,21 +96,26 @@ impl ContentRouting {
         self.step_flood(now, Input::Command(search::Command::Meet(node)), out);
         self.step_superpeer(now, Input::Command(search::Command::Meet(node)), out);
         self.step_all_added(now, || Input::Command(search::Command::Meet(node)), out);
+        if self.tables().next().is_none() {
+            return;
+        }
         if self.joining.kademlia == Membership::Member {
             self.with_kademlia(now, out, |kademlia, out| kademlia.meet(now, node, out));
         }
         let joining = &mut self.joining;
         if joining.known.len() < VIA_MAX
             && !joining.known.contains(&node)
-            && joining.check_interval > CHECK_INTERVAL_MIN
+            && joining.check_rounds > 1
         {
-            joining.check_interval = CHECK_INTERVAL_MIN;
-            out.set(Timer::Tell, now + CHECK_INTERVAL_MIN);
+            joining.check_rounds = 1;
+            out.set(Timer::Tell, now + joining.round);
         }
         joining.known.retain(|known| known.id != node.id);
         if joining.known.len() >= KNOWN_MAX {
             joining.known.remove(0);
         }
+        // Simulations have many peers, and most of them know few.
+        joining.known.reserve_exact(1);
         joining.known.push(node);
         if !joining.is_timer_set {
             joining.is_timer_set = true;
@@ -176,15 +183,12 @@ impl ContentRouting {
 
     /// Checks whether a random known peer is in another part of the overlays.
     pub(super) fn check_known_peer(&mut self, now: Time, out: &mut Out<Self>) {
-        let successor = self.chord.as_ref().and_then(|chord| chord.successors().first().copied());
+        let successor = self.chord().and_then(|chord| Some(chord.successors().first()?.peer));
         let joining = &mut self.joining;
         let is_stable = core::mem::replace(&mut joining.successor, successor) == successor;
-        joining.check_interval = if is_stable {
-            CHECK_INTERVAL_MAX.min(2 * joining.check_interval)
-        } else {
-            CHECK_INTERVAL_MIN
-        };
-        out.set(Timer::Tell, now + joining.check_interval);
+        joining.check_rounds =
+            if is_stable { CHECK_ROUNDS_MAX.min(2 * joining.check_rounds) } else { 1 };
+        out.set(Timer::Tell, now + joining.check_rounds * joining.round);
         let seed = search::hash_prefix(&Bytes::from(self.own.id));
         let Some(&node) = Rng::new(seed, now.0, "known peer").pick(&joining.known) else { return };
         // While the ring is changing, checks are frequent. Kademlia needs fewer, and each costs
@@ -198,6 +202,7 @@ impl ContentRouting {
                 kademlia.meet(now, node, out);
                 kademlia.refresh_neighbourhood(now, out);
             });
+            self.publish_if_grown(now, out);
         }
     }
 }

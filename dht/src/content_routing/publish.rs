@@ -8,6 +8,7 @@ use core::time::Duration;
 use synod_machine::{Bytes, Input, Out, Time};
 
 use super::{ContentRouting, Dht, Timer};
+use crate::kademlia::{Bucket, Kademlia};
 use crate::overlay::provider::ProviderRules;
 use crate::overlay::{Id, PROVIDER_INTERVAL, QueryId, Quorum};
 use crate::search::{Item, Question};
@@ -78,6 +79,8 @@ pub(super) struct Publisher {
     /// The pending writes.
     open: BTreeMap<QueryId, (Dht, Id)>,
     last_query: u64,
+    /// The fewest live contacts that Kademlia had when a record was written.
+    fewest_contacts: u16,
     /// Whether [`ContentRouting::publish`] is running. A write that fails at once must not call it
     /// again.
     is_running: bool,
@@ -103,6 +106,7 @@ impl Publisher {
             due: BTreeSet::new(),
             open: BTreeMap::new(),
             last_query: OWN_QUERIES,
+            fewest_contacts: u16::MAX,
             is_running: false,
         }
     }
@@ -111,7 +115,7 @@ impl Publisher {
         self.records.values().filter(|record| !record.is_written).count()
     }
 
-    pub(super) fn check(&self) {
+    fn check(&self) {
         assert!(self.open.len() <= OPEN_PUTS_MAX, "at most {OPEN_PUTS_MAX} writes may be pending");
         assert!(self.due.len() <= self.records.len(), "a record must not have two due times");
     }
@@ -192,6 +196,26 @@ impl ContentRouting {
         self.publish(now, out);
     }
 
+    /// Writes Kademlia's records again if its table has grown by half since. A node that knew only
+    /// a part of the network, at its start or in a partition, may have chosen far-away replicas.
+    pub(super) fn publish_if_grown(&mut self, now: Time, out: &mut Out<Self>) {
+        let fewest = u32::from(self.publisher.fewest_contacts);
+        if 2 * u32::from(self.kademlia_contacts()) <= 3 * fewest {
+            return;
+        }
+        self.publisher.fewest_contacts = u16::MAX;
+        let keys = self.publisher.records.keys().filter(|(table, _)| *table == Dht::Kademlia);
+        for (table, key) in keys.copied().collect::<Vec<_>>() {
+            self.publisher.schedule(table, key, Some(now));
+        }
+        self.publish(now, out);
+    }
+
+    fn kademlia_contacts(&self) -> u16 {
+        let buckets = self.kademlia().into_iter().flat_map(Kademlia::buckets);
+        buckets.flat_map(Bucket::contacts).filter(|contact| contact.failures == 0).count() as u16
+    }
+
     /// Writes the due records, up to [`OPEN_PUTS_MAX`] at a time, and sets the timer for the next
     /// one.
     pub(super) fn publish(&mut self, now: Time, out: &mut Out<Self>) {
@@ -208,10 +232,13 @@ impl ContentRouting {
             self.write_record(now, table, key, out);
         }
         self.publisher.is_running = false;
+        self.publisher.check();
     }
 
     fn write_record(&mut self, now: Time, table: Dht, key: Id, out: &mut Out<Self>) {
+        let contacts = if table == Dht::Kademlia { self.kademlia_contacts() } else { u16::MAX };
         let publisher = &mut self.publisher;
+        publisher.fewest_contacts = publisher.fewest_contacts.min(contacts);
         publisher.schedule(table, key, None);
         let entry = publisher.rules.publish(now, key, &publisher.contact);
         publisher.last_query += 1;

@@ -5,6 +5,7 @@
 //! move it to another key, or make it last longer or shorter. Records are not withdrawn: they
 //! expire.
 
+use alloc::boxed::Box;
 use core::time::Duration;
 
 use ed25519_dalek::{Signature, Signer, SigningKey, VerifyingKey};
@@ -46,7 +47,7 @@ impl ProviderKey {
 /// How a peer makes and checks provider records. Without a key it neither signs nor checks
 /// signatures.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct ProviderRules(pub(crate) Option<ProviderKey>);
+pub(crate) struct ProviderRules(pub(crate) Option<Box<ProviderKey>>);
 
 /// The value of a provider record.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -85,7 +86,7 @@ impl ProviderRules {
                 .and_then(|key| key.verify_strict(&bytes, &Signature::from_bytes(&signature.0)))
                 .is_ok()
         };
-        contact.identity.id() == entry.publisher && self.0.as_ref().is_none_or(is_signed)
+        contact.identity.id() == entry.publisher && self.0.as_deref().is_none_or(is_signed)
     }
 }
 

@@ -6,7 +6,6 @@
 //! peer can keep others out. Quotas of publishers would not do, because a peer can make any number
 //! of keys. A store of entries that never expire refuses new ones instead.
 
-use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
@@ -33,7 +32,7 @@ pub struct Store {
     keys: BTreeMap<Id, KeyEntries>,
     len: usize,
     /// Set if all entries must be provider records.
-    pub(crate) providers: Option<Box<ProviderRules>>,
+    pub(crate) providers: Option<ProviderRules>,
 }
 
 /// The entries under one key, sorted by publisher, and the lease of each.
@@ -131,8 +130,7 @@ impl Store {
             let is_forged = |rules: &ProviderRules| {
                 !self.get(key).contains(entry) && !rules.is_genuine(key, entry)
             };
-            if entry.value.len() > ENTRY_BYTES_MAX
-                || self.providers.as_deref().is_some_and(is_forged)
+            if entry.value.len() > ENTRY_BYTES_MAX || self.providers.as_ref().is_some_and(is_forged)
             {
                 return Some(Reject::ValueForm);
             }

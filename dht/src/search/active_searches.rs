@@ -143,6 +143,10 @@ impl<S> ActiveSearch<S> {
         }
     }
 
+    pub(super) fn has_hits(&self) -> bool {
+        !self.reported.is_empty()
+    }
+
     pub(super) fn has_enough_hits(&self) -> bool {
         self.reported.len() >= usize::from(self.wanted)
     }

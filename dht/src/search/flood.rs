@@ -308,7 +308,7 @@ impl FloodSearch {
         if is_from_holder && names_other_holder(from, &hits) {
             return out.reject(from, Reject::NodeForeign);
         }
-        search.report_hits(own, from, hits, hops, out);
+        search.report_hits(own, from, hits, hops + 1, out);
         if search.has_enough_hits() {
             let query = search.query;
             self.searches.end(query, Failure::NotFound, out);

@@ -28,6 +28,8 @@ pub struct Sampling {
 
 /// On average, one in this many shuffles is with a bootstrap node.
 const BOOTSTRAP_ONE_IN: u64 = 8;
+/// The number of introduced nodes that a peer remembers beside its view.
+const MET_MAX: usize = 8;
 
 impl Sampling {
     /// A view of 8 peers, 4 of which are swapped. Voulgaris et al. 2005 evaluate these values among
@@ -52,6 +54,8 @@ struct SampledView {
     view: PartialView<Node>,
     shuffles: TickSchedule,
     sampling: Sampling,
+    /// The nodes that the host has introduced last. They serve as further bootstrap nodes.
+    met: Vec<Node>,
 }
 
 impl SearchNeighbours {
@@ -66,6 +70,7 @@ impl SearchNeighbours {
                 view,
                 shuffles: TickSchedule::random(sampling.period, rng),
                 sampling,
+                met: Vec::new(),
             })
         });
         Self { own, connections: NeighbourList::new(), sampled }
@@ -121,6 +126,9 @@ impl SearchNeighbours {
     pub(super) fn add_node(&mut self, node: Node, rng: &mut Rng) {
         if let Some(sampled) = &mut self.sampled {
             sampled.view.add_neighbour(node, rng);
+            sampled.met.retain(|known| known.peer != node.peer);
+            sampled.met.truncate(MET_MAX - 1);
+            sampled.met.insert(0, node);
         }
     }
 
@@ -134,10 +142,11 @@ impl SearchNeighbours {
         &mut self,
         rng: &mut Rng,
     ) -> Option<(PeerId, Vec<Descriptor<Node>>)> {
-        let SampledView { view, sampling, .. } = &mut **self.sampled.as_mut()?;
+        let SampledView { view, sampling, met, .. } = &mut **self.sampled.as_mut()?;
+        view.forget_neighbour_count();
         let is_isolated = view.is_empty();
         if (is_isolated || rng.below(BOOTSTRAP_ONE_IN) == 0)
-            && let Some(&node) = rng.pick(&sampling.bootstrap)
+            && let Some(&node) = rng.pick(&[&sampling.bootstrap[..], met].concat())
             && node != self.own
         {
             return Some((node.peer, view.begin_shuffle_with(node, sampling.length, rng)));

@@ -6,10 +6,12 @@
 //! A leaf attaches to k superpeers (the parameter `redundancy`) and registers its items with all of
 //! them. It sends a query to one of them, and tries the next if it gets no answer. (The k partners
 //! of Yang and Garcia-Molina share one cluster of leaves. Here each leaf has its own k superpeers,
-//! as in Gnutella 0.6.) Each peer decides by itself whether to be a superpeer (`election.rs`). The
+//! as in Gnutella 0.6.) Each peer decides by itself whether to be a superpeer (`election.rs`), and
+//! superpeers gather the leaves at as few of them as can hold them (`consolidation.rs`). The
 //! other files have the role of a leaf, the role of a superpeer, the host's searches, and the
 //! messages.
 
+mod consolidation;
 mod election;
 mod leaf_role;
 mod message;
@@ -20,7 +22,7 @@ use alloc::boxed::Box;
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use synod_machine::{Bytes, Input, Key, Out, PeerId, Protocol, Reject, Rng, Time};
+use synod_machine::{Bytes, Input, Key, Out, PeerId, PrefetchHint, Protocol, Reject, Rng, Time};
 
 pub use self::election::{Election, ElectionRule};
 use self::leaf_role::Attachment;
@@ -111,6 +113,9 @@ pub const DEGREE_MAX: usize = 64;
 pub const KNOWN_SUPERPEERS_MAX: usize = 32;
 /// A leaf or superpeer is dropped after more than this many heartbeats without a message from it.
 const SILENT_HEARTBEATS_MAX: u32 = 3;
+/// The number of refusals between two heartbeats after which a leaf tries another superpeer at
+/// once.
+const RETRIES_MAX: u8 = 4;
 
 /// The timers of search by superpeers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -132,6 +137,7 @@ pub struct Superpeer {
     /// Peers that can be asked for superpeers.
     contacts: SearchNeighbours,
     searches: ActiveSearches<SearchState>,
+    /// The latest last.
     known_superpeers: Vec<Node>,
     /// The contact that was last asked for superpeers, until it answers.
     seek_sent_to: Option<PeerId>,
@@ -140,6 +146,10 @@ pub struct Superpeer {
     role_since: Time,
     /// When this leaf becomes a superpeer, unless it has found one by then.
     promote_at: Option<Time>,
+    /// When a superpeer last had no room for this leaf.
+    found_full_at: Option<Time>,
+    /// How many more suggestions this leaf follows at once, before its next heartbeat.
+    retries_left: u8,
     heartbeats: TickSchedule,
     pub(crate) params: Box<Params>,
 }
@@ -194,6 +204,11 @@ impl Superpeer {
         self.contacts.on_disconnected(peer);
     }
 
+    /// Ends a search, because the host has enough hits.
+    pub(crate) fn stop(&mut self, query: QueryId, out: &mut Out<Self>) {
+        self.searches.end(query, Failure::NotFound, out);
+    }
+
     fn on_command(&mut self, now: Time, command: Command, out: &mut Out<Self>) {
         match command {
             Command::Find { query, question, wanted, options } => {
@@ -204,9 +219,18 @@ impl Superpeer {
                 self.searches.insert(query, question, wanted, state);
                 self.send_query(now, query, out);
             }
-            Command::Meet(node) => self.contacts.add_node(node, &mut self.params.rng),
+            Command::Meet(node) => self.on_meet(node, out),
             Command::Share(item) => self.on_share(now, item, out),
             Command::Unshare(hash) => self.on_unshare(hash, out),
+        }
+    }
+
+    /// Asks the new contact for superpeers. After a partition, it may know those of the other side.
+    fn on_meet(&mut self, node: Node, out: &mut Out<Self>) {
+        self.contacts.add_node(node, &mut self.params.rng);
+        if !self.params.election.is_fixed() {
+            self.seek_sent_to = Some(node.peer);
+            out.send(node.peer, Message::Seek);
         }
     }
 
@@ -251,12 +275,18 @@ impl Superpeer {
                 self.on_attach(now, from, node, is_first, items, out)
             }
             Message::Attached { digest } => self.on_attached(now, from, digest, out),
+            Message::Full(nodes) => {
+                self.found_full_at = Some(now);
+                self.on_refused(now, from, nodes, out);
+            }
             Message::Hit { id, hops, hits } => self.on_hit(now, from, id, hops, hits, out),
+            Message::Invite(count) => self.on_invite(from, count, out),
             Message::Leave => self.on_leave(now, from, out),
             Message::Link { node, capacity, free } => {
                 self.on_link(now, from, node, capacity, free, out)
             }
             Message::Linked { capacity, free } => self.on_linked(now, from, capacity, free, out),
+            Message::Move(host) => self.on_move(now, from, host, out),
             Message::Ping => self.on_ping(now, from, out),
             Message::Query { id, ttl, hops, question } => {
                 self.on_query(now, from, id, (ttl, hops), question, out)
@@ -278,39 +308,34 @@ impl Superpeer {
         }
     }
 
-    /// The superpeers to suggest to another peer. If this peer is a superpeer, it is the first.
+    /// The superpeers to suggest to another peer: this one, and those that it is in touch with.
+    /// Others may have stepped down long ago, and their names would go round for ever.
     fn suggested_superpeers(&self, to: PeerId) -> Vec<Node> {
-        let own = self.is_superpeer().then_some(self.params.own);
-        let mut nodes: Vec<Node> = own.into_iter().chain(self.superpeers()).collect();
-        let others = self
-            .known_superpeers
-            .iter()
-            .filter(|node| !nodes.contains(node))
-            .copied()
-            .collect::<Vec<_>>();
-        nodes.extend(others);
+        let mut nodes = match &self.role {
+            Role::Leaf(_) => self.superpeers(),
+            Role::Superpeer(superpeer) => {
+                [self.params.own].into_iter().chain(superpeer.neighbours_by_room()).collect()
+            }
+        };
         nodes.retain(|node| node.peer != to);
         nodes.truncate(NODES_MAX);
         nodes
     }
 
-    /// Remembers superpeers, and returns those that are new. If the list is full, a new one
-    /// replaces a random entry.
-    fn add_known_superpeers(&mut self, nodes: impl IntoIterator<Item = Node>) -> Vec<Node> {
+    /// Remembers superpeers, of which the first is the best, and returns those that are new. If the
+    /// list is full, they replace the oldest entries.
+    fn add_known_superpeers(&mut self, nodes: &[Node]) -> Vec<Node> {
+        let known = &mut self.known_superpeers;
         let mut new = Vec::new();
-        for node in nodes {
-            if node.peer == self.params.own.peer
-                || self.known_superpeers.iter().any(|known| known.peer == node.peer)
-            {
-                continue;
+        for &node in nodes.iter().rev().filter(|node| node.peer != self.params.own.peer) {
+            match known.iter().position(|other| other.peer == node.peer) {
+                Some(index) => _ = known.remove(index),
+                None => new.insert(0, node),
             }
-            new.push(node);
-            if self.known_superpeers.len() < KNOWN_SUPERPEERS_MAX {
-                self.known_superpeers.push(node);
-            } else {
-                let index = self.params.rng.below(KNOWN_SUPERPEERS_MAX as u64) as usize;
-                self.known_superpeers[index] = node;
+            if known.len() >= KNOWN_SUPERPEERS_MAX {
+                known.remove(0);
             }
+            known.push(node);
         }
         new
     }
@@ -341,7 +366,7 @@ impl Superpeer {
         if self.seek_sent_to == Some(from) {
             self.seek_sent_to = None;
         }
-        let new = self.add_known_superpeers(nodes);
+        let new = self.add_known_superpeers(&nodes);
         match &self.role {
             Role::Leaf(attachments) if !new.is_empty() => {
                 let accepted = attachments.iter().filter(|attachment| attachment.is_accepted);
@@ -352,10 +377,7 @@ impl Superpeer {
                 self.attach(now, out);
             }
             Role::Leaf(_) => self.attach(now, out),
-            // Asks for one more neighbour even if there are enough. The next heartbeat then drops a
-            // random neighbour. In this way, neighbours stay random, and the two parts of a divided
-            // network find each other again.
-            Role::Superpeer(_) => self.link_superpeers(now, 1, out),
+            Role::Superpeer(_) => self.link_advised(now, &nodes, out),
         }
     }
 
@@ -367,9 +389,17 @@ impl Superpeer {
         if !self.remove_superpeer(from) {
             return out.reject(from, Reject::Unsolicited);
         }
+        self.add_known_superpeers(&nodes);
         self.forget_superpeer(from);
-        self.add_known_superpeers(nodes.into_iter().filter(|node| node.peer != from));
         self.retry_searches(now, from, out);
+        if let Some(left) = self.retries_left.checked_sub(1) {
+            self.retries_left = left;
+            self.attach(now, out);
+            self.link_missing(now, out);
+        }
+        if matches!(self.role, Role::Leaf(_)) {
+            self.set_leaf_timer(now, out);
+        }
     }
 
     fn on_leave(&mut self, now: Time, from: PeerId, out: &mut Out<Self>) {
@@ -408,6 +438,7 @@ impl Superpeer {
     }
 
     fn on_heartbeat(&mut self, now: Time, out: &mut Out<Self>) {
+        self.retries_left = RETRIES_MAX;
         match &self.role {
             Role::Leaf(_) => self.on_leaf_heartbeat(now, out),
             Role::Superpeer(_) => self.on_superpeer_heartbeat(now, out),
@@ -458,6 +489,8 @@ impl Protocol for Superpeer {
             started_at: Time::ZERO,
             role_since: Time::ZERO,
             promote_at: None,
+            found_full_at: None,
+            retries_left: RETRIES_MAX,
             heartbeats: TickSchedule::random(params.beat, &mut params.rng),
             params: Box::new(params),
         }
@@ -484,9 +517,15 @@ impl Protocol for Superpeer {
         }
     }
 
+    fn prefetch(&self, message: &Message, hint: PrefetchHint, fetch: impl FnMut(*const u8)) {
+        if let (Message::Query { id, .. }, PrefetchHint::First) = (message, hint) {
+            self.routes.slot_address(*id).into_iter().for_each(fetch);
+        }
+    }
+
     /// 1. The contacts, searches and known superpeers are bounded. 2. A leaf has at most
-    ///    `redundancy` superpeers, all different. 3. The leaves and neighbours of a superpeer are
-    ///    bounded, and no peer is both.
+    ///    `redundancy` superpeers and one that it moves to, all different. 3. The leaves and
+    ///    neighbours of a superpeer are bounded, and no peer is both.
     fn check(&self) {
         self.contacts.check();
         self.searches.check();
@@ -497,7 +536,7 @@ impl Protocol for Superpeer {
         match &self.role {
             Role::Leaf(attachments) => {
                 assert!(
-                    attachments.len() <= self.params.redundancy,
+                    attachments.len() <= self.params.redundancy + 1,
                     "the leaf has too many superpeers"
                 );
                 let peers = || attachments.iter().map(|attachment| attachment.node.peer);

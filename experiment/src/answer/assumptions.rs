@@ -297,7 +297,12 @@ fn blocks(scenario: &Scenario) -> String {
         Relay::Push => "pushed whole",
     };
     let gossip = match &scenario.gossip {
+        GossipConfig::Chord {} => "along Chord's fingers".to_owned(),
         GossipConfig::Flood(_) => "over every link".to_owned(),
+        GossipConfig::Kadcast(it) => {
+            format!("down Kademlia's buckets, to {} peers of each", it.beta)
+        }
+        GossipConfig::Plumtree(_) => "on a spanning tree of the links".to_owned(),
         GossipConfig::Mesh(mesh) => format!("over a mesh of about {} links a peer", mesh.degree),
         GossipConfig::Rumour(rumour) => format!("as rumours, in rounds of {}", time(rumour.period)),
     };
@@ -409,8 +414,11 @@ fn of_search(search: &SearchConfig, platform: Platform) -> Topics {
     }
     let settings = search.settings();
     let timeout = amount(settings.timeout.as_secs_f64(), "s");
-    let replicas =
-        format!("{} replicas, superpeers or index servers know of each item", settings.replicas);
+    let replicas = format!(
+        "{} replicas or index servers know of each item, and {} of the superpeers",
+        settings.replicas,
+        settings.redundancy.unwrap_or(settings.replicas)
+    );
     let reach = match search.flood_reach() {
         reach if reach < 10.0 * f64::from(search.peers) => {
             format!("at most {} peers", number(reach))
@@ -419,8 +427,8 @@ fn of_search(search: &SearchConfig, platform: Platform) -> Topics {
     };
     let floods = format!(
         "each peer has four neighbours, and a flood ends after {} hops, which reach {reach}; \
-         superpeers flood among themselves, so their number and their cost grow with the replicas",
-        settings.ttl
+         superpeers have up to {} leaves, and flood among themselves to {} neighbours each",
+        settings.ttl, settings.leaves, settings.superpeer_degree
     );
     let churn = search.churn.as_ref().map_or("none".to_owned(), |churn| {
         let servers =

@@ -1,5 +1,6 @@
 //! The axes of an experiment's grid, and the rules that leave cells out.
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
@@ -127,14 +128,19 @@ fn is_same(one: &str, other: &str) -> bool {
 
 /// Whether a value of a rule in `skip` stands for a label.
 pub(crate) fn matches_rule(value: &Value, text: &str) -> bool {
-    match lower_bound(value) {
-        Some(bound) => text.parse().is_ok_and(|number: f64| number > bound),
+    match bound(value) {
+        Some((side, bound)) => {
+            text.parse().is_ok_and(|number: f64| number.partial_cmp(&bound) == Some(side))
+        }
         None => label(value) == text,
     }
 }
 
-fn lower_bound(value: &Value) -> Option<f64> {
-    value.as_str()?.strip_prefix('>')?.trim().parse().ok()
+/// The side and the number of a value such as `"> 128"`.
+fn bound(value: &Value) -> Option<(Ordering, f64)> {
+    let text = value.as_str()?;
+    let side = if text.starts_with('<') { Ordering::Less } else { Ordering::Greater };
+    Some((side, text.strip_prefix(['<', '>'])?.trim().parse().ok()?))
 }
 
 impl Experiment {
@@ -150,8 +156,7 @@ impl Experiment {
         // A rule in `skip` must not list values that the axis no longer has.
         let remaining = axis.labels();
         for values in self.skip.iter_mut().filter_map(|rule| rule.get_mut(&axis.name)) {
-            values
-                .retain(|value| lower_bound(value).is_some() || remaining.contains(&label(value)));
+            values.retain(|value| bound(value).is_some() || remaining.contains(&label(value)));
         }
         self.skip.retain(|rule| rule.values().all(|values| !values.is_empty()));
         Ok(())
@@ -239,8 +244,7 @@ impl Experiment {
                 let Some(axis) = self.axes.iter().find(|axis| axis.name == *name) else {
                     return invalid(field, "the name of an axis", name);
                 };
-                let mut listed =
-                    values.iter().filter(|value| lower_bound(value).is_none()).map(label);
+                let mut listed = values.iter().filter(|value| bound(value).is_none()).map(label);
                 if let Some(unknown) = listed.find(|value| !known[name].contains(value)) {
                     return invalid(field, format!("one of {}", axis.labels().join(", ")), unknown);
                 }

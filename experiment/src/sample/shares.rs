@@ -9,6 +9,7 @@ pub(crate) fn is_share(metric: &str) -> bool {
     metric.ends_with("_share")
         || metric.ends_with("_rate")
         || metric.contains("success")
+        || metric == "gossip_reach"
         || metric == "revenue_theory"
 }
 

@@ -5,8 +5,8 @@
 
 use std::collections::BTreeMap;
 
-use synod_scenario::measure::gossip_messages;
-use synod_scenario::{Plan, stats};
+use synod_scenario::measure::block_messages;
+use synod_scenario::{RunPlan, stats};
 
 use super::Runs;
 use crate::grid::{GridCell, Workload};
@@ -123,10 +123,10 @@ const GROWTH_POINTS_MIN: usize = 3;
 /// The gossip of a block. The metric also counts messages for payments, but they grow in the same
 /// way.
 fn expected_gossip_messages(cell: &GridCell) -> Option<f64> {
-    gossip_messages(&plan(cell).filter(|plan| !plan.chain.about().is_final())?)
+    block_messages(&plan(cell).filter(|plan| !plan.chain.about().is_final())?)
 }
 
-fn plan(cell: &GridCell) -> Option<Plan> {
+fn plan(cell: &GridCell) -> Option<RunPlan> {
     let scenario = cell.scenario()?;
     crate::record::plan_without_files(scenario, scenario.seed).ok()
 }

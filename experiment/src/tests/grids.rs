@@ -189,7 +189,7 @@ fn restricting_an_axis_also_restricts_the_skip_rules() {
     );
     let mut gossip = Experiment::parse(GOSSIP.text).expect("the experiment is valid");
     gossip.restrict("peers", &["12".to_owned()]).expect("an axis without cases accepts new values");
-    assert_eq!(grid::cells(&gossip, GOSSIP.text).expect("the cells are valid").len(), 3);
+    assert_eq!(grid::cells(&gossip, GOSSIP.text).expect("the cells are valid").len(), 6);
 }
 
 #[test]

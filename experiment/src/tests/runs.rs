@@ -302,12 +302,12 @@ values = ["chord", "index"]
 "#;
 
 #[test]
-fn all_searches_succeed_and_a_central_index_needs_two_messages_per_search() {
+fn all_searches_succeed_and_a_central_index_needs_eight_messages_per_search() {
     let runs = tempfile::tempdir().expect("a temporary directory can be created");
     let (folder, _, summary) = run(runs.path(), SEARCH, &SimulationRunner);
     let figure = |cell: usize, metric: &str| summary.cells[cell].figures[metric].mean;
     assert_eq!((figure(0, "success"), figure(1, "success")), (1.0, 1.0));
-    assert_eq!(figure(1, "messages_per_question"), 2.0);
+    assert_eq!(figure(1, "messages_per_question"), 8.0, "the server and three holders are asked");
     assert!(
         figure(0, "messages_per_question") > 2.0
             && figure(0, "upkeep_messages_per_peer_second") > 0.0

@@ -7,6 +7,7 @@ use synod_ledger::Lottery;
 use synod_localnet::attack::FloodKind;
 use synod_localnet::settings::{Consensus, Gossip, Transport};
 use synod_node::config::MineWhen;
+use synod_scenario::config::GossipConfig;
 use synod_scenario::overlay::Overlay;
 use synod_scenario::swarm::Swarm;
 
@@ -54,6 +55,11 @@ pub(super) fn overlay() -> impl TypedValueParser<Value = Overlay> {
 pub(super) fn gossip() -> impl TypedValueParser<Value = Gossip> {
     choice(&[
         Choice {
+            value: Gossip::Chord,
+            name: "chord",
+            help: "A broadcast along Chord's fingers, with one message for each peer",
+        },
+        Choice {
             value: Gossip::Flood,
             name: "flood",
             help: "Each peer forwards new items to all its neighbours",
@@ -64,11 +70,25 @@ pub(super) fn gossip() -> impl TypedValueParser<Value = Gossip> {
             help: "libp2p's gossipsub, compatible with other libp2p programs",
         },
         Choice {
+            value: Gossip::Kadcast,
+            name: "kadcast",
+            help: "A broadcast down Kademlia's buckets, to three peers of each",
+        },
+        Choice {
             value: Gossip::Mesh,
             name: "mesh",
             help: "The simulator's mesh protocol, modelled on gossipsub",
         },
+        Choice {
+            value: Gossip::Plumtree,
+            name: "plumtree",
+            help: "A spanning tree of the connections, which announcements repair",
+        },
     ])
+}
+
+pub(super) fn simulated_gossip() -> PossibleValuesParser {
+    PossibleValuesParser::new(GossipConfig::KINDS)
 }
 
 pub(super) fn payments() -> impl TypedValueParser<Value = PaymentRoute> {

@@ -10,7 +10,9 @@ use serde::Serialize;
 use serde_json::json;
 use synod_dht::content::CONTENT_BYTES_MAX;
 use synod_localnet::LocalnetError;
-use synod_localnet::content::{SearchResult, fetch, search, search_modes, share, unshare};
+use synod_localnet::content::{
+    SearchResult, fetch, peer_without, search, search_modes, share, unshare,
+};
 use synod_localnet::files;
 use synod_localnet::ids::{question_about, shared_item};
 use synod_localnet::reach::ReachablePeer;
@@ -69,10 +71,11 @@ Example:
   synod find block 12 --mode chord           # the block at height 12
 
 A query of 12 to 64 hexadecimal digits is the hash of an item, the id of a block or payment, or
-the beginning of one; any other query is a list of keywords. The first result is fetched and
-checked against its hash. Messages and bytes are totals of all peers, without maintenance
-traffic. Hops and queried peers are counted by the querying peer. With libp2p's Kademlia, hops
-and bytes are unknown, and messages are the requests that it reports.")]
+the beginning of one; any other query is a list of keywords. Without --peer, the first peer that
+has no such item searches. The first result is fetched and checked against its hash. Messages
+and bytes are totals of all peers, without maintenance traffic. Hops and queried peers are counted
+by the querying peer. With libp2p's Kademlia, hops and bytes are unknown, and messages are the
+requests that it reports.")]
 pub(super) struct FindArgs {
     /// The keywords or the hash to search for
     #[arg(required_unless_present = "name", conflicts_with = "name")]
@@ -213,15 +216,20 @@ fn file_name(file: &Path) -> String {
     file.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default()
 }
 
+/// The hits that `find` asks for after a fetch has failed.
+const FURTHER_HITS: u16 = 16;
+
 pub(super) async fn find(context: &Context, args: FindArgs) -> Result<Exit, CommandError> {
-    let peer = context.reach(&args.peer).await?;
+    let chosen = context.reach(&args.peer).await?;
     // A peer given by its address can be queried without a network directory.
     let all = context.reachable().await.unwrap_or_default();
     let peer_names: BTreeMap<String, String> =
         all.iter().map(|peer| (peer.status.peer_id.clone(), peer.name.clone())).collect();
+    let question = question(&args, &all).await?;
+    let candidates = if args.peer.peer.is_none() { &all[..] } else { &[] };
+    let peer = peer_without(candidates, &question).await.unwrap_or(&chosen);
     let overlays = peer.client.overlays().await.map_err(|error| peer.error(error))?;
     let modes = args.mode.0.map_or_else(|| search_modes(&overlays), |mode| vec![mode]);
-    let question = question(&args, &all).await?;
     let mut rows = Vec::new();
     for mode in modes {
         let request = FindRequest {
@@ -232,12 +240,15 @@ pub(super) async fn find(context: &Context, args: FindArgs) -> Result<Exit, Comm
             replicas: args.replicas,
             read: args.read,
         };
-        let result = search(&peer, &all, &request).await?;
-        let fetched = if args.no_fetch {
-            None
-        } else {
-            fetch_first(&args, &peer, &result.hits, &peer_names).await?
-        };
+        let result = search(peer, &all, &request).await?;
+        let hits = if args.no_fetch { &[] } else { &result.hits[..] };
+        let mut fetched = fetch_first(&args, peer, hits, &peer_names).await?;
+        if fetched.as_ref().is_some_and(|fetched| fetched.failure.is_some()) {
+            // The search has ended at its first holders, and others may do better.
+            let request = FindRequest { wanted: Some(args.wanted.max(FURTHER_HITS)), ..request };
+            let further = search(peer, &all, &request).await?.hits;
+            fetched = fetch_first(&args, peer, &further, &peer_names).await?.or(fetched);
+        }
         rows.push(ModeResult { result, fetched });
     }
     let value = json!({ "query": question, "peer": peer.name, "modes": rows });

@@ -89,7 +89,7 @@ shown with their defaults:
   connections_max = 64                 # the maximum number of connections
   discover = true                      # whether it searches for peers that are not in `bootstrap`
   gossip = \"gossipsub\"                 # gossip protocol, the same for all peers: gossipsub, \
-                         mesh or flood
+                         mesh, flood, chord, kadcast or plumtree
   # payments = \"gossip\"                # or leader, the same for all peers; default: the \
                          engine's own route
   gossip_signed = true                 # whether it signs its gossip messages

@@ -36,16 +36,18 @@ pub(super) struct OverlayArgs {
     /// Print the graph in the DOT language of Graphviz
     #[arg(long)]
     dot: bool,
-    /// Show only the edges of this overlay: chord, kademlia-lab, flood or superpeer [default: all]
+    /// Show only the edges of this overlay: chord, kademlia-lab, flood, superpeer or an added one
+    /// [default: all]
     #[arg(long, value_parser = parse_mode)]
     mode: Option<FindMode>,
 }
 
 fn parse_mode(text: &str) -> Result<FindMode, String> {
-    const WITH_TABLES: [FindMode; 4] =
-        [FindMode::Chord, FindMode::KademliaLab, FindMode::Flood, FindMode::Superpeer];
-    let mode = WITH_TABLES.into_iter().find(|mode| mode.name() == text);
-    mode.ok_or_else(|| "expected chord, kademlia-lab, flood or superpeer".to_owned())
+    let mut modes = FindMode::all();
+    modes.retain(|mode| !matches!(mode, FindMode::Index | FindMode::Kademlia));
+    let names: Vec<&str> = modes.iter().map(|mode| mode.name()).collect();
+    let mode = modes.into_iter().find(|mode| mode.name() == text);
+    mode.ok_or_else(|| format!("expected one of: {}", names.join(", ")))
 }
 
 pub(super) async fn peers(context: &Context, args: PeersArgs) -> Result<(), CommandError> {

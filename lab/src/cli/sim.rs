@@ -6,6 +6,7 @@ mod real;
 mod replay;
 mod report;
 mod run;
+mod searches;
 mod shrink;
 mod spread;
 mod trace;

@@ -9,6 +9,8 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use serde::{Serialize, Serializer};
+use synod_scenario::Scenario;
+use synod_scenario::config::GossipConfig;
 use synod_scenario::overlay::Overlay;
 use synod_scenario::swarm::{Swarm, SwarmRun, failure};
 
@@ -25,13 +27,14 @@ Example:
   synod swarm --engine pow --seeds 1000
   synod swarm --engine pbft --seeds 500
   synod swarm --seeds 200 --first-seed 5000 --jobs 1 --json
+  synod swarm --engine pbft --gossip plumtree
   synod swarm --overlay chord --seeds 500
 
 Each seed determines a random network of a few peers, with its links, load and faults. After the
 faults end, the chain must grow and all peers must agree on its tip. An independent ledger
 checks every block. With validators, some runs have as many faulty ones as the engine tolerates.
 With --overlay there is no chain: after the faults end, lookups must find the right peers, and
-stored records must still exist. Each failure is printed with the command that replays it. The
+searches all holders of an item. Each failure is printed with the command that replays it. The
 exit code is 5 if a run failed.")]
 pub(super) struct SwarmArgs {
     /// The consensus engine
@@ -40,6 +43,9 @@ pub(super) struct SwarmArgs {
     /// Test an overlay or a search protocol instead of a blockchain
     #[arg(long, conflicts_with = "engine", value_parser = super::choices::overlay())]
     overlay: Option<Overlay>,
+    /// The gossip of all runs [default: a random one for each]
+    #[arg(long, conflicts_with = "overlay", value_parser = super::choices::simulated_gossip())]
+    gossip: Option<String>,
     /// The number of seeds to run
     #[arg(long, value_name = "N", default_value_t = 1_000)]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=SEEDS_MAX))]
@@ -145,12 +151,12 @@ pub(super) fn run(shell: Shell, args: &SwarmArgs) -> Exit {
     let bar = shell.bar(args.seeds);
     let mut report =
         SwarmReport { commit: COMMIT, from: args.first_seed, ..SwarmReport::default() };
-    let work = move |seed| swarm.run_seed(seed);
+    let gossip = args.gossip.clone();
+    let work = move |seed| swarm.run(&scenario(swarm, seed, gossip.as_deref()));
+    let option = args.gossip.as_ref().map(|kind| format!(" --gossip {kind}")).unwrap_or_default();
     let unfinished = batch(args.range(), args.jobs(), work, |seed, run| {
-        match run {
-            Ok(run) => report.add(&run),
-            Err(broken) => report.add(&SwarmRun::not_started(swarm, seed, broken.reason)),
-        }
+        let run = run.unwrap_or_else(|broken| SwarmRun::not_started(swarm, seed, broken.reason));
+        report.add(&run, &option);
         if let Some(failure) =
             report.failures.last().filter(|failure| failure.seed == seed && !shell.json)
         {
@@ -164,6 +170,11 @@ pub(super) fn run(shell: Shell, args: &SwarmArgs) -> Exit {
     report.seeds_per_second = report.runs as f64 / report.wall_seconds.max(1e-9);
     shell.result(&report, || text(shell, &report));
     exit(report.failures.is_empty(), report.interrupted)
+}
+
+/// The scenario of a seed, with the gossip that has this name, if there is one.
+pub(super) fn scenario(swarm: Swarm, seed: u64, gossip: Option<&str>) -> Scenario {
+    swarm.varied_scenario(seed, gossip.and_then(GossipConfig::named).as_ref())
 }
 
 const fn exit(has_passed: bool, is_interrupted: bool) -> Exit {
@@ -180,7 +191,8 @@ const fn partial(is_interrupted: bool) -> &'static str {
 }
 
 impl SwarmReport {
-    fn add(&mut self, run: &SwarmRun) {
+    /// `option` ends the command that replays the run.
+    fn add(&mut self, run: &SwarmRun, option: &str) {
         let SwarmRun { seed, report: run_report, wall, .. } = run;
         let kind = run_report.verdict.kind().to_string();
         *self.verdicts.entry(kind).or_default() += 1;
@@ -194,7 +206,7 @@ impl SwarmReport {
         }
         self.slowest.update(*seed, *wall);
         if !run_report.verdict.is_pass() {
-            let text = failure(run, COMMIT);
+            let text = failure(run, COMMIT) + option;
             let replay = text
                 .lines()
                 .last()

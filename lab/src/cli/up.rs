@@ -321,32 +321,32 @@ impl UpArgs {
 struct KindList<T>(Vec<T>);
 
 fn dht(text: &str) -> Result<KindList<DhtKind>, String> {
-    parse_kinds(text, &DhtKind::ALL, DhtKind::name)
+    parse_kinds(text, &DhtKind::ALL, &DhtKind::ALL, DhtKind::name)
 }
 
 fn search(text: &str) -> Result<KindList<SearchKind>, String> {
     // What `all` starts must not change when a program adds an overlay.
-    parse_kinds(
-        text,
-        &if text == "all" { SearchKind::ALL.to_vec() } else { SearchKind::all() },
-        SearchKind::name,
-    )
+    parse_kinds(text, &SearchKind::all(), &SearchKind::ALL, SearchKind::name)
 }
 
+/// Parses a list of `known` kinds, in which the word `all` stands for `all`.
 fn parse_kinds<T: Copy + Ord>(
     text: &str,
+    known: &[T],
     all: &[T],
     name: fn(T) -> &'static str,
 ) -> Result<KindList<T>, String> {
-    let parse = |word: &str| all.iter().copied().find(|kind| name(*kind) == word);
-    let mut kinds = match text {
-        "all" => all.to_vec(),
-        "none" => Vec::new(),
-        list => list.split(',').map(parse).collect::<Option<Vec<T>>>().ok_or_else(|| {
-            let names: Vec<&str> = all.iter().map(|kind| name(*kind)).collect();
-            format!("expected all, none, or a list of: {}", names.join(", "))
-        })?,
-    };
+    let mut kinds = Vec::new();
+    for word in text.split(',').filter(|_| text != "none") {
+        match known.iter().find(|kind| name(**kind) == word) {
+            Some(kind) => kinds.push(*kind),
+            None if word == "all" => kinds.extend(all),
+            None => {
+                let names: Vec<&str> = known.iter().map(|kind| name(*kind)).collect();
+                return Err(format!("expected all, none, or a list of: {}", names.join(", ")));
+            }
+        }
+    }
     kinds.sort_unstable();
     kinds.dedup();
     Ok(KindList(kinds))

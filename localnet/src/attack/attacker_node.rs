@@ -157,7 +157,7 @@ async fn launch(
         // The node connects only to the peers of the attacked network.
         bootstrap_only: true,
         faults: true,
-        gossip: settings.gossip.kind(),
+        gossip: settings.gossip,
         mining,
         neighbours: target.full_peers.len(),
         transport: match settings.transport {

@@ -73,7 +73,7 @@ impl HeaderRequester {
             agent: concat!("synod/", env!("CARGO_PKG_VERSION")).into(),
             connections_max: 8,
             discover: false,
-            gossip: settings.gossip.kind(),
+            gossip: settings.gossip,
             gossip_subscribed: false,
             gossip_signed: defaults.gossip_signed,
             kad_public: false,

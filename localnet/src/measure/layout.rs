@@ -7,7 +7,8 @@ use synod_machine::Rng;
 use synod_node::config::{Config, NetworkConfig};
 use synod_scenario::Plan;
 use synod_scenario::config::{
-    Arrivals, EngineConfig, GossipConfig, LimitsConfig, MeshConfig, Retarget, Scenario,
+    Arrivals, EngineConfig, GossipConfig, LimitsConfig, MeshConfig, PeerSelection, Retarget,
+    Scenario,
 };
 use synod_sim::model::{Distribution, Links};
 
@@ -223,14 +224,28 @@ fn check(scenario: &Scenario, plan: &Plan, gossip: Gossip) -> Result<(), Localne
     if load.rate > 0.0 && load.hot != 0.0 {
         return refuse("load.hot", "0, because all wallets pay equally often");
     }
-    match (gossip, &scenario.gossip) {
-        (Gossip::Gossipsub, _) | (Gossip::Flood, GossipConfig::Flood(_)) => Ok(()),
-        (Gossip::Mesh, GossipConfig::Mesh(config)) if *config == node_mesh() => Ok(()),
-        (Gossip::Mesh, GossipConfig::Mesh(_)) => refuse(
+    let beyond_chain = [
+        (!scenario.chain.enabled, "chain.enabled", "true"),
+        (scenario.light != PeerSelection::of([]), "light", "no peers"),
+        (scenario.overlays.is_some(), "overlays", "none (use `synod compare search --real`)"),
+    ];
+    if let Some((_, field, expected)) = beyond_chain.into_iter().find(|(is_set, ..)| *is_set) {
+        return refuse(field, expected);
+    }
+    if gossip == Gossip::Gossipsub {
+        return Ok(());
+    }
+    if gossip_of(scenario).ok() != Some(gossip) {
+        return refuse("gossip", "the protocol given by --gossip");
+    }
+    match &scenario.gossip {
+        GossipConfig::Mesh(config) if *config == node_mesh() => Ok(()),
+        GossipConfig::Mesh(_) => refuse(
             "gossip",
             "the parameters of a node's mesh: the defaults, with flood-publish = false",
         ),
-        (Gossip::Flood | Gossip::Mesh, _) => refuse("gossip", "the protocol given by --gossip"),
+        other if GossipConfig::named(gossip.name()).as_ref() == Some(other) => Ok(()),
+        _ => refuse("gossip", "the default parameters"),
     }
 }
 
@@ -281,11 +296,13 @@ fn refuse<T>(field: &str, expected: &str) -> Result<T, LocalnetError> {
 /// The gossip protocol that the scenario names.
 pub(super) fn gossip_of(scenario: &Scenario) -> Result<Gossip, LocalnetError> {
     match &scenario.gossip {
+        GossipConfig::Chord {} => Ok(Gossip::Chord),
         GossipConfig::Flood(_) => Ok(Gossip::Flood),
+        GossipConfig::Kadcast(_) => Ok(Gossip::Kadcast),
         GossipConfig::Mesh(_) => Ok(Gossip::Mesh),
+        GossipConfig::Plumtree(_) => Ok(Gossip::Plumtree),
         GossipConfig::Rumour(_) => {
-            let expected =
-                "mesh or flood (rumour mongering needs connections between all peers)".to_owned();
+            let expected = "any but rumour, which needs connections between all peers".to_owned();
             Err(LocalnetError::Unreal { field: "gossip".to_owned(), expected })
         }
     }

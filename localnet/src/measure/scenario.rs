@@ -66,7 +66,7 @@ pub async fn run(
     let measured = create_network(&layout, options)?.stop_after(async |network| {
         start(network, &layout, &mut on_stage).await?;
         let (from, to) = measure(network, &layout, &mut on_stage).await?;
-        Ok(MeasuredSpan::between(params, gossip.kind().name(), &from, &to))
+        Ok(MeasuredSpan::between(params, gossip.name(), &from, &to))
     });
     measured.await
 }

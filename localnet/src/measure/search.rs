@@ -13,7 +13,9 @@ use synod_machine::{MessageCount, PeerId};
 use synod_node::api::client::Client;
 use synod_node::api::types::{FindAnswer, FindMode, FindQuestion, FindRequest, NewItem};
 use synod_node::config::{DhtKind, SearchKind};
-use synod_scenario::overlay::compare::{ComparisonSettings, Mode, Workload, workload};
+use synod_scenario::overlay::compare::{
+    ComparisonConfig, ComparisonSettings, Mode, Workload, workload,
+};
 
 use super::Options;
 use super::experiment::{Measured, cpu_seconds, difference, memory_peak_mean};
@@ -44,7 +46,7 @@ pub(super) async fn measure(
     if settings != ComparisonSettings::default() {
         return refuse(
             "search",
-            "no timeout, replicas, ttl, replace-neighbours or stable-servers".to_owned(),
+            "no settings of overlays, such as timeout, replicas, redundancy or ttl".to_owned(),
         );
     }
     let mut settings =
@@ -52,7 +54,7 @@ pub(super) async fn measure(
     let mode = choose_overlay(comparison.mode, &mut settings);
     let network = Network::create(&options.dir, &settings, &options.program)?;
     network
-        .stop_after(async |network| run_queries(network, mode, &workload(&comparison)).await)
+        .stop_after(async |network| run_queries(network, mode, &real_workload(&comparison)).await)
         .await
 }
 
@@ -106,6 +108,7 @@ async fn run_queries(
         }
     }
     wait_published(&clients).await?;
+    wait_superpeers(&clients).await?;
     wait_found(mode, &clients, workload).await;
     // Measure the background traffic, which is not caused by queries, in messages and bytes per
     // second.
@@ -155,6 +158,15 @@ async fn run_queries(
         ("upkeep_bytes_per_peer_second", idle.bytes / peers),
         ("cpu_cores_per_peer", cpu_seconds / peer_seconds),
     ]);
+    let leaves = leaves_of_superpeers(&clients).await?;
+    if let Some(most) = leaves.iter().max() {
+        let mean = leaves.iter().sum::<usize>() as f64 / leaves.len() as f64;
+        figures.extend([
+            ("superpeers", leaves.len() as f64),
+            ("leaves_mean", mean),
+            ("leaves_max", *most as f64),
+        ]);
+    }
     figures.extend(memory_peak_mean(network).map(|peak| ("memory_peak", peak)));
     Ok(Measured { figures, sent: traffic, cpu_seconds })
 }
@@ -181,6 +193,41 @@ fn request(mode: FindMode, rank: u32) -> FindRequest {
     let question = FindQuestion::Name(item_name(rank));
     // The answer of one replica suffices, as in the simulator.
     FindRequest { mode, question, ttl: 0, wanted: None, replicas: None, read: Some(1) }
+}
+
+/// The workload of the simulator. Its first index server is peer 1, and that of real nodes peer 0,
+/// so these two change places.
+fn real_workload(comparison: &ComparisonConfig) -> Workload {
+    let mut workload = workload(comparison);
+    workload.holdings.swap(0, 1);
+    workload.asks.iter_mut().filter(|(peer, _)| peer.0 == 0).for_each(|(peer, _)| peer.0 = 1);
+    workload
+}
+
+/// The number of leaves of each superpeer.
+async fn leaves_of_superpeers(clients: &[Client]) -> Result<Vec<usize>, LocalnetError> {
+    let mut leaves = Vec::new();
+    for overlays in join_all(clients.iter().map(Client::overlays)).await {
+        let overlays = overlays.map_err(|error| LocalnetError::api("a peer", error))?;
+        leaves.extend(overlays.superpeer.filter(|it| it.superpeer).map(|it| it.leaves.len()));
+    }
+    Ok(leaves)
+}
+
+/// Waits until the number of superpeers has stopped falling, if there are any. Too many are elected
+/// at first.
+async fn wait_superpeers(clients: &[Client]) -> Result<(), LocalnetError> {
+    let mut fewest = (usize::MAX, Instant::now());
+    loop {
+        let count = leaves_of_superpeers(clients).await?.len();
+        if count < fewest.0 {
+            fewest = (count, Instant::now());
+        }
+        if count == 0 || fewest.1.elapsed() > SETTLED_TIME {
+            return Ok(());
+        }
+        tokio::time::sleep(10 * POLL).await;
+    }
 }
 
 /// Waits until every query finds its item, at most for [`FOUND_TIMEOUT`]. By then, index servers
@@ -323,5 +370,7 @@ const IDLE_TIME: Duration = Duration::from_secs(10);
 const START_LIMIT: Duration = Duration::from_secs(60);
 /// The maximum time to wait for items to be found, and for the traffic of queries to end.
 const FOUND_TIMEOUT: Duration = Duration::from_secs(20);
+/// The time without a demotion after which superpeers have settled: five of their heartbeats.
+const SETTLED_TIME: Duration = Duration::from_secs(10);
 /// The interval between requests while waiting.
 const POLL: Duration = Duration::from_millis(100);

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use synod_machine::Time;
-use synod_scenario::{Plan, Stop, Trial, advance};
+use synod_scenario::{RunPlan, Stop, Trial, advance};
 use synod_sim::{RunStatus, World};
 
 use super::costs::{Counters, MeasuredSpan, RunParams};
@@ -12,7 +12,7 @@ use crate::error::LocalnetError;
 
 /// Simulates a plan. Like [`run`](super::run()), measures as many blocks as the plan's stop rule
 /// names, after the same warm-up.
-pub fn simulate(plan: &Plan) -> Result<MeasuredSpan, LocalnetError> {
+pub fn simulate(plan: &RunPlan) -> Result<MeasuredSpan, LocalnetError> {
     let blocks = plan.stop.blocks;
     let params = RunParams {
         peers: plan.graph.peer_count(),
@@ -21,9 +21,10 @@ pub fn simulate(plan: &Plan) -> Result<MeasuredSpan, LocalnetError> {
     };
     let warm_up_end = plan.load.from + WARM_UP;
     // The measured span ends later than the plan, because it starts after the warm-up.
-    let stop = Stop { blocks: u64::MAX, time: END_OF_TIME };
-    let load = synod_scenario::Load { until: END_OF_TIME, ..plan.load.clone() };
-    let mut world = Trial::world(Plan { stop, load, ..plan.clone() });
+    let mut endless = plan.clone();
+    endless.stop = Stop { blocks: u64::MAX, time: END_OF_TIME };
+    endless.load.until = END_OF_TIME;
+    let mut world = Trial::world(endless);
     run_until(&mut world, warm_up_end, |_| false)?;
     let first = height(&world) + 1;
     run_until(&mut world, END_OF_TIME, |world| height(world) >= first)?;

@@ -220,7 +220,7 @@ pub(super) async fn measure(
     };
     let invalid =
         |error| LocalnetError::InvalidRequest { message: format!("{}: {error}", scenario.name) };
-    let mut plan = scenario.plan(seed, no_files).map_err(invalid)?;
+    let mut plan = scenario.run_plan(seed, no_files).map_err(invalid)?;
     plan.load.rate = rate.unwrap_or(plan.load.rate);
     let layout = Layout::windowed(scenario, &plan, layout::gossip_of(scenario)?)?;
     let observed = create_network(&layout, options)?.stop_after(async |network| {

@@ -8,6 +8,8 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use synod_dht::added;
 use synod_dht::search::index::SERVERS_MAX;
 
+use super::GossipKind;
+
 /// A distributed hash table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -136,6 +138,16 @@ impl OverlaysConfig {
     /// Whether the node takes part in any overlay.
     pub const fn is_on(&self) -> bool {
         !self.dht.is_empty() || !self.search.is_empty()
+    }
+
+    /// These overlays, and the table that the gossip needs. If that is the only overlay, the ledger
+    /// is not shared in it.
+    pub fn with_table_of(mut self, gossip: GossipKind) -> Self {
+        if let Some(table) = gossip.table().filter(|table| !self.dht.contains(table)) {
+            self.ledger &= self.is_on();
+            self.dht.push(table);
+        }
+        self
     }
 
     /// The interval of the overlays' upkeep.

@@ -3,112 +3,55 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use libp2p::multiaddr::Protocol;
 use synod_consensus::Message as ChainMessage;
-use synod_dht::overlay::Quorum;
-use synod_dht::search::superpeer::{Election, ElectionRule};
-use synod_dht::search::{Sampling, flood, index, superpeer};
-use synod_dht::{Contact, Node, chord, content_routing, kademlia};
-use synod_machine::{PeerId as Handle, Reject, Rng};
+use synod_dht::content_routing::{Member, Setup, Wiring};
+use synod_dht::{Contact, Node, added, chord, content_routing, gossip, kademlia};
+use synod_machine::{PeerId as Handle, Reject};
 use synod_peer::{Command, Message, codec};
 
-use super::Engine;
 use super::dialler::Timeouts;
 use super::peer_table::PeerTable;
-use crate::config::{DhtKind, OverlaysConfig, SearchKind};
+use super::{Engine, EngineParts};
+use crate::config::{DhtKind, SearchKind};
 use crate::net::{Multiaddr, NetCommand, PeerId};
 
-/// A node with bootstrap addresses starts an overlay itself if it has no connection after this many
-/// rounds, or has not been admitted to the overlay after twice as many.
-const BEGIN_AFTER_ROUNDS: u32 = 5;
 /// The maximum number of nodes that a message names: Chord's fingers.
 const NODES_MAX: usize = chord::FINGERS_SENT_MAX;
-/// Five nodes store a provider record, and it counts as published when one of them has it. If five
-/// of twenty peers are killed at once, all five replicas are lost in one of 15,504 cases. With
-/// three replicas, all would be lost in one of 114 cases.
-const RECORD_QUORUM: Quorum = match Quorum::new(1, 5) {
-    Ok(quorum) => quorum,
-    Err(_) => panic!("one out of five replicas must be a valid quorum"),
-};
-/// The maximum number of leaves of a superpeer. Testbeds have some ten peers; with the default of
-/// thirty leaves there would be only one superpeer.
-const LEAVES_MAX: u16 = 8;
 
-/// The parameters of all configured overlays, or `None` if there are none. `seed` seeds their
-/// random choices, and `is_first` is true for a node without bootstrap addresses.
-pub(super) fn params(
-    config: &OverlaysConfig,
-    peer_table: &mut PeerTable,
-    seed: (u64, u64),
-    is_first: bool,
-) -> Option<Box<content_routing::Params>> {
-    if !config.is_on() {
-        return None;
+/// The setup of all configured overlays, or `None` if there are none.
+pub(super) fn setup(parts: &EngineParts, peer_table: &mut PeerTable) -> Option<Setup> {
+    let config = Some(&parts.overlays).filter(|config| config.is_on())?;
+    let mut wiring = Wiring::default();
+    wiring.round = config.round();
+    wiring.timeout = Timeouts::MIN.request;
+    wiring.hop = Timeouts::MIN.hop;
+    wiring.chord = config.dht.contains(&DhtKind::Chord);
+    wiring.kademlia = config.dht.contains(&DhtKind::KademliaLab);
+    for kind in BTreeSet::from_iter(&config.search) {
+        match kind {
+            SearchKind::Flood => wiring.flood = true,
+            SearchKind::Index => {
+                let servers = config.index.iter().filter_map(|it| index_server(it, peer_table));
+                wiring.index = Some(servers.collect());
+            }
+            SearchKind::Other(name) => wiring.added.extend(added::find(name)),
+            SearchKind::Superpeer => wiring.superpeer = true,
+        }
     }
     let own = peer_table.own();
-    let rng = |purpose| Rng::new(seed.0, seed.1, purpose);
-    let servers: Vec<Node> =
-        config.index.iter().filter_map(|address| index_server(address, peer_table)).collect();
-    let round = config.round();
-    let sampling = || Sampling { period: 10 * round, ..Sampling::new(Vec::new()) };
-    // Peers of a testbed are promoted to superpeers within a few rounds.
-    let election = ElectionRule {
-        claim_wait: round,
-        leaves_low: 2,
-        role_min: 20 * round,
-        uptime_min: Duration::ZERO,
-        ..ElectionRule::DEFAULT
-    };
-    let has = |kind| config.dht.contains(&kind);
-    let searches = |kind| config.search.contains(&kind);
-    Some(Box::new(content_routing::Params {
-        begin_after: if is_first { Duration::ZERO } else { BEGIN_AFTER_ROUNDS * round },
-        chord: has(DhtKind::Chord).then(|| chord::Params {
-            fingers_per_round: 2,
-            replicas: RECORD_QUORUM.replicas(),
-            round,
-            time_out: Timeouts::MIN.request,
-            ..chord::Params::new(own, rng("chord"))
-        }),
-        contact: peer_table.contact(own.peer).expect("the table contains this peer"),
-        flood: searches(SearchKind::Flood).then(|| flood::Params {
-            hop_wait: Timeouts::MIN.hop,
-            sampling: Some(sampling()),
-            ..flood::Params::new(own, rng("flood"))
-        }),
-        index: searches(SearchKind::Index).then(|| index::Params {
-            beat: 5 * round,
-            ..index::Params::new(own, servers, rng("index"))
-        }),
-        kademlia: has(DhtKind::KademliaLab).then(|| kademlia::Params {
-            request_time: Timeouts::MIN.request,
-            ..kademlia::Params::new(own, rng("kademlia"))
-        }),
-        own,
-        records: RECORD_QUORUM,
-        superpeer: searches(SearchKind::Superpeer).then(|| superpeer::Params {
-            beat: 2 * round,
-            election: Election::ByCapacity(election),
-            hop_wait: Timeouts::MIN.hop,
-            leaves_max: LEAVES_MAX,
-            sampling: Some(sampling()),
-            ..superpeer::Params::new(own, config.capacity, rng("superpeer"))
-        }),
-    }))
+    let contact = peer_table.contact(own.peer).expect("the table contains this peer");
+    let mut member = Member::new(own, contact, parts.seed);
+    member.capacity = config.capacity;
+    member.is_first = parts.is_first;
+    let mut setup = wiring.setup(&member);
+    setup.key = Some(parts.provider_key.clone());
+    Some(setup)
 }
 
 impl Engine {
-    pub(super) fn enable_added_overlays(&mut self) {
-        let seed = self.parts.seed.0 ^ self.parts.seed.1;
-        for kind in self.parts.overlays.search.clone() {
-            if let SearchKind::Other(name) = kind {
-                self.command(Command::Discovery(content_routing::Command::Enable { name, seed }));
-            }
-        }
-    }
-
     /// Sends a message of an overlay. Receivers that are not connected are dialled.
     pub(super) fn send_to_nodes(
         &mut self,
@@ -131,6 +74,11 @@ impl Engine {
                 |key| self.pending_queries.values().any(|query| query.reads_in_chord(key));
             self.traffic.on_sent(message, to.len(), frame.len(), is_searched);
         }
+        self.send_dialling(to, frame)
+    }
+
+    /// Sends a frame to nodes of a routing table, and dials those that are not connected.
+    pub(super) fn send_dialling(&mut self, to: &[Handle], frame: Arc<[u8]>) -> Option<NetCommand> {
         let now = Instant::now();
         let mut connected = Vec::new();
         for &handle in to {
@@ -162,7 +110,8 @@ impl Engine {
         if let Message::Discovery(message) = &message {
             self.dialler.on_used(Instant::now(), &peer);
             self.traffic.on_received(message, bytes);
-        } else if let Message::Replica(ChainMessage::GetBlocks(_) | ChainMessage::GetHeaders(_)) =
+        } else if let Message::Gossip(gossip::Message::Cast { .. })
+        | Message::Replica(ChainMessage::GetBlocks(_) | ChainMessage::GetHeaders(_)) =
             &message
         {
             self.dialler.on_used(Instant::now(), &peer);
@@ -226,10 +175,11 @@ impl Engine {
             );
         }
         if let Some(index) =
-            self.parts.params.discovery.as_ref().and_then(|params| params.index.as_ref())
+            self.parts.params.overlays.as_ref().and_then(|setup| setup.parts.index.as_ref())
         {
             nodes.extend(&index.servers);
         }
+        nodes.extend(routing.added_searches().iter().flat_map(|added| added.neighbours()));
         let neighbours = routing.flood().map(|flood| flood.neighbours()).unwrap_or_default();
         nodes.into_iter().map(|node| node.peer).chain(neighbours).collect()
     }

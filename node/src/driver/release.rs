@@ -83,15 +83,20 @@ impl Engine {
     }
 
     async fn send_message(&mut self, to: &[Handle], message: Message) -> Result<(), EngineError> {
-        let command = if let Message::Discovery(message) = message {
-            self.send_to_nodes(to, *message)
-        } else {
-            let to: Vec<_> =
-                to.iter().filter_map(|&handle| self.peer_table.connected_peer(handle)).collect();
-            let message =
-                message.map(&mut |_| unreachable!("only messages of overlays name nodes"));
-            (!to.is_empty())
-                .then(|| NetCommand::Send { to, frame: Arc::from(codec::encode_message(&message)) })
+        let frame = |message: Message| -> Arc<[u8]> {
+            let message = message.map(&mut |_| unreachable!("only overlays name nodes"));
+            Arc::from(codec::encode_message(&message))
+        };
+        let command = match message {
+            Message::Discovery(message) => self.send_to_nodes(to, *message),
+            Message::Gossip(synod_dht::gossip::Message::Cast { .. }) => {
+                self.send_dialling(to, frame(message))
+            }
+            Message::Gossip(_) | Message::Relay(_) | Message::Replica(_) => {
+                let connected = to.iter().filter_map(|&it| self.peer_table.connected_peer(it));
+                let to: Vec<_> = connected.collect();
+                (!to.is_empty()).then(|| NetCommand::Send { to, frame: frame(message) })
+            }
         };
         match command {
             Some(command) => self.send(command).await,

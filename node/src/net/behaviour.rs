@@ -135,8 +135,12 @@ impl Behaviour {
         };
         let kad_public = config.kad_public.then(|| new_kad(kad::PROTOCOL_NAME, false));
         let gossipsub = match config.gossip {
-            GossipKind::Flood | GossipKind::Mesh => None,
             GossipKind::Gossipsub => Some(gossipsub(config, names, registry)?),
+            GossipKind::Chord
+            | GossipKind::Flood
+            | GossipKind::Kadcast
+            | GossipKind::Mesh
+            | GossipKind::Plumtree => None,
         };
         Ok(Self {
             limits: connection_limits::Behaviour::new(limits(config.connections_max)),

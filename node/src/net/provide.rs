@@ -23,6 +23,11 @@ const PROVIDER_INTERVAL_MIN: Duration = Duration::from_secs(10);
 /// How long new keys may delay one that is due. It is shorter than the rest of the record's
 /// lifetime.
 const OVERDUE_MAX: Duration = Duration::from_secs(5 * 60);
+/// The time from the return of a peer until all records are published again. After a partition,
+/// the others return meanwhile.
+const RETURN_DELAY: Duration = Duration::from_secs(3);
+/// The maximum number of peers that are remembered as unreachable.
+const LOST_MAX: usize = 1_024;
 /// The interval at which expired provider records are removed.
 const SWEEP_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -42,6 +47,10 @@ pub(super) struct Queries {
     due: BTreeSet<(Instant, Bytes<32>)>,
     /// The keys in `unpublished`, `publications` and `due`. Each is in one of them, once.
     scheduled: BTreeSet<Bytes<32>>,
+    /// The peers that could not be reached, and may lack records that they should have.
+    lost: BTreeSet<PeerId>,
+    /// When all records are due, because such a peer has returned.
+    all_due_at: Option<Instant>,
     started_at: Instant,
     swept_at: Instant,
 }
@@ -56,8 +65,36 @@ impl Queries {
             unpublished: Vec::new(),
             due: BTreeSet::new(),
             scheduled: BTreeSet::new(),
+            lost: BTreeSet::new(),
+            all_due_at: None,
             started_at: now,
             swept_at: now,
+        }
+    }
+
+    pub(super) fn on_lost(&mut self, peer: PeerId) {
+        if self.lost.len() >= LOST_MAX {
+            self.lost.pop_first();
+        }
+        self.lost.insert(peer);
+    }
+
+    /// libp2p does not pass records to a peer that has missed them.
+    pub(super) fn on_up(&mut self, now: Instant, peer: &PeerId) {
+        if self.lost.remove(peer) {
+            self.all_due_at.get_or_insert(now + RETURN_DELAY);
+        }
+    }
+
+    /// Makes all records due, if that is what the return of a peer has asked for. They keep their
+    /// order, so that none starves if peers return often.
+    fn hasten(&mut self, now: Instant) {
+        if self.all_due_at.take_if(|at| *at <= now).is_some() {
+            let waiting = std::mem::take(&mut self.due).into_iter().map(|(_, key)| key);
+            // The publications that are under way may have passed the peer by.
+            let open = self.publications.drain().map(|(_, key)| key);
+            let times = (0..).map(|place| now + Duration::from_nanos(place));
+            self.due = times.zip(waiting.chain(open)).collect();
         }
     }
 
@@ -119,13 +156,13 @@ impl Task {
         }
     }
 
-    pub(super) fn on_published(&mut self, id: kad::QueryId, stats: &kad::QueryStats) {
+    /// `is_stored` says whether the publication has ended in time, and has reached any peer.
+    pub(super) fn on_published(&mut self, id: kad::QueryId, is_stored: bool) {
         let Some(key) = self.queries.publications.remove(&id) else { return };
         let now = Instant::now();
         // libp2p does not pass records to nodes that join later, and a young network is still
         // growing.
-        let age =
-            if stats.num_successes() == 0 { Duration::ZERO } else { now - self.queries.started_at };
+        let age = if is_stored { now - self.queries.started_at } else { Duration::ZERO };
         self.queries
             .due
             .insert((now + (3 * age).clamp(PROVIDER_INTERVAL_MIN, PROVIDER_INTERVAL), key));
@@ -140,6 +177,7 @@ impl Task {
             self.queries.swept_at = now;
             kad.store_mut().sweep(now.into_std());
         }
+        self.queries.hasten(now);
         while self.queries.publications.len() < PUBLICATIONS_MAX
             && let Some(key) = self.queries.pop_due(now)
         {
@@ -230,5 +268,24 @@ mod tests {
         queries.unpublished.extend([new, newer]);
         let order = [now, now + OVERDUE_MAX, now + OVERDUE_MAX].map(|at| queries.pop_due(at));
         assert_eq!(order, [newer, old, new].map(Some));
+    }
+
+    #[test]
+    fn all_records_are_due_soon_after_a_lost_peer_has_returned() {
+        let now = Instant::now();
+        let key = Bytes([1; 32]);
+        let peer = PeerId::random();
+        let mut queries = Queries::new(now);
+        queries.provided.insert(key, 1);
+        queries.due.insert((now + PROVIDER_INTERVAL, key));
+        queries.on_up(now, &peer);
+        let next = |queries: &mut Queries, at| {
+            queries.hasten(at);
+            queries.pop_due(at)
+        };
+        assert_eq!(next(&mut queries, now + RETURN_DELAY), None, "the peer was not lost");
+        queries.on_lost(peer);
+        queries.on_up(now, &peer);
+        assert_eq!([now, now + RETURN_DELAY].map(|at| next(&mut queries, at)), [None, Some(key)]);
     }
 }

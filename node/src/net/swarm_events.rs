@@ -123,6 +123,7 @@ impl Task {
         }
         if was_up && self.links.is_cut(&peer) {
             self.cut_off_peers.insert(peer, addresses);
+            self.queries.on_lost(peer);
         } else if was_up && self.links.bypasses_faults(&peer, &connection.address) {
             // The QUIC connection was closed because of new faults. Dial by TCP instead.
             self.dial(peer, addresses);
@@ -132,6 +133,9 @@ impl Task {
     fn on_dial_error(&mut self, id: ConnectionId, peer: Option<PeerId>, error: &DialError) {
         self.requested_dials.remove(&id);
         tracing::debug!(?peer, %error, "a dial failed");
+        if let (Some(peer), DialError::Transport(_)) = (peer, error) {
+            self.queries.on_lost(peer);
+        }
         // If there is a connection to the peer, its result answers the engine's `Dial` command.
         if let Some(peer) = peer.filter(|peer| self.peers.connections_of(peer).next().is_none()) {
             self.report_dial_end(&peer, &dial_error_text(error), is_over_limit(error));
@@ -286,7 +290,9 @@ impl Task {
             kad::QueryResult::GetProviders(result) => {
                 return self.on_provider_result(id, result, &stats, step.last);
             }
-            kad::QueryResult::StartProviding(_) => return self.on_published(id, &stats),
+            kad::QueryResult::StartProviding(result) => {
+                return self.on_published(id, result.is_ok() && stats.num_successes() > 0);
+            }
             // The enum is non-exhaustive.
             _ => return,
         };

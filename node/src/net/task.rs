@@ -354,6 +354,7 @@ impl Task {
     fn on_up(&mut self, peer: &PeerId) {
         self.requested_peers.remove(peer);
         self.cut_off_peers.remove(peer);
+        self.queries.on_up(Instant::now(), peer);
         let Some(session) = self.peers.peers.get_mut(peer).and_then(|known| known.session.as_mut())
         else {
             return;

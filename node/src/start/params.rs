@@ -6,42 +6,43 @@ use std::sync::Arc;
 use synod_consensus::adversary::Behaviour;
 use synod_consensus::engine::Makers;
 use synod_consensus::{Chain, Limits, light};
-use synod_dht::{Identity as PublicIdentity, flood, mesh, neighbours};
+use synod_dht::content_routing::Dht;
+use synod_dht::{Identity as PublicIdentity, broadcast, flood, mesh, neighbours, plumtree};
 use synod_ledger::{BLOCK_BYTES_MAX, SecretKey};
 use synod_machine::{Bytes, Rng};
-use synod_peer::{ChainNodeParams, GossipParams};
+use synod_peer::{ChainNodeParams, ChainParts, Gossip, GossipParams, Parts};
 
 use super::{StartError, public_key, seed_of, unix_ms};
 use crate::config::{Config, GRINDER, GossipKind, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
 use crate::net::Identity;
 
+/// The parts of the peer but its overlays, which depend on the engine's table of peers.
 pub(super) fn params(
     config: &Config,
     chain: &Arc<Chain>,
     identity: &Identity,
-) -> Result<synod_peer::Params, StartError> {
+) -> Result<Parts, StartError> {
     let key = public_key(identity);
     let seed = seed_of(identity);
-    Ok(synod_peer::Params {
-        behaviour: match config.adversary.as_deref() {
-            Some(GRINDER) => synod_peer::Behaviour::Grind,
-            Some(MULTI_MINTER) => synod_peer::Behaviour::MultiMint,
-            Some(SABOTEUR) => synod_peer::Behaviour::Sabotage,
-            Some(SELFISH_MINER) => synod_peer::Behaviour::Selfish,
-            // All other adversaries are validators, whose behaviour is set in `chain_node_params`.
-            _ => synod_peer::Behaviour::Honest,
-        },
-        // Set by the engine, because it depends on the engine's table of peers.
-        discovery: None,
-        gossip: gossip(config.network.gossip, Rng::new(seed, unix_ms(), "gossip")),
-        neighbours: neighbours::Params {
-            own: PublicIdentity(Bytes(key)),
-            kept: validators(chain),
-            neighbours_min: config.network.neighbours_min,
-            rng: Rng::new(seed, unix_ms(), "neighbours"),
-        },
-        keeper: chain_node_params(config, chain, identity)?,
-    })
+    let mut parts = Parts::default();
+    parts.behaviour = match config.adversary.as_deref() {
+        Some(GRINDER) => synod_peer::Behaviour::Grind,
+        Some(MULTI_MINTER) => synod_peer::Behaviour::MultiMint,
+        Some(SABOTEUR) => synod_peer::Behaviour::Sabotage,
+        Some(SELFISH_MINER) => synod_peer::Behaviour::Selfish,
+        // All other adversaries are validators, whose behaviour is set in `chain_node_params`.
+        _ => synod_peer::Behaviour::Honest,
+    };
+    let neighbours = neighbours::Params {
+        own: PublicIdentity(Bytes(key)),
+        kept: validators(chain),
+        neighbours_min: config.network.neighbours_min,
+        rng: Rng::new(seed, unix_ms(), "neighbours"),
+    };
+    let gossip = gossip(config.network.gossip, Rng::new(seed, unix_ms(), "gossip"));
+    let keeper = chain_node_params(config, chain, identity)?;
+    parts.chain = Some(ChainParts::new(keeper, gossip, neighbours));
+    Ok(parts)
 }
 
 /// The parameters of the full or light chain node.
@@ -118,11 +119,14 @@ pub(super) fn check_adversary(config: &Config, chain: &Chain) -> Result<Behaviou
     behaviour.ok_or_else(|| StartError::Adversary { name: name.to_owned(), role: "validators" })
 }
 
-fn gossip(kind: GossipKind, rng: Rng) -> GossipParams {
+fn gossip(kind: GossipKind, rng: Rng) -> Gossip {
     match kind {
-        GossipKind::Flood => GossipParams::Flood(flood::Params { rng }),
-        GossipKind::Gossipsub => GossipParams::Host,
-        GossipKind::Mesh => GossipParams::Mesh(mesh_params(rng)),
+        GossipKind::Chord => Gossip::Broadcast(broadcast::Params::new(Dht::Chord, rng)),
+        GossipKind::Flood => Gossip::Plain(GossipParams::Flood(flood::Params { rng })),
+        GossipKind::Gossipsub => Gossip::Plain(GossipParams::Host),
+        GossipKind::Kadcast => Gossip::Broadcast(broadcast::Params::new(Dht::Kademlia, rng)),
+        GossipKind::Mesh => Gossip::Plain(GossipParams::Mesh(mesh_params(rng))),
+        GossipKind::Plumtree => Gossip::Plumtree(plumtree::Params::new(rng)),
     }
 }
 

@@ -9,6 +9,7 @@ use synod_sim::{NetOf, UnsyncedWrites};
 
 use super::Trial;
 use crate::FaultAction;
+use crate::chain_experiment::FullPeers;
 use crate::forge::{
     CheapBranch, Forgery, STRANGER, flood, forge, repeated_greeting, spend_rewards, spend_twice,
 };
@@ -23,6 +24,7 @@ impl Trial {
             FaultAction::Crash { peers, tail } => self.crash(net, peers, *tail),
             FaultAction::Cut { peers, direction, notice } => {
                 net.cut(peers, *direction, *notice);
+                self.is_cut = true;
             }
             FaultAction::Forge { peers, what } => {
                 peers.iter().for_each(|peer| self.forge(net, *peer, *what))
@@ -35,7 +37,7 @@ impl Trial {
             FaultAction::Reap { peers, most: max } => {
                 peers.iter().for_each(|peer| self.reap(net, *peer, *max))
             }
-            FaultAction::Reconnect => net.heal_all(),
+            FaultAction::Reconnect => self.reconnect(net),
             FaultAction::Resume { peers } => peers.iter().for_each(|peer| net.resume(*peer)),
             FaultAction::Start { peers } => self.start(net, peers),
             FaultAction::Turn { peers, behaviour } => {
@@ -52,7 +54,7 @@ impl Trial {
     /// Returns `None` if the peer is offline or synchronising, or if there is no such coin.
     pub fn conflicting_payments(&mut self, net: &NetOf<Self>, peer: PeerId) -> Option<(Tx, Tx)> {
         let replica =
-            net.protocol(peer).map(Peer::replica).filter(|replica| replica.is_settled())?;
+            net.full_peer(peer).map(Peer::replica).filter(|replica| replica.is_settled())?;
         spend_twice(replica, self.payer.keys(), self.rng.next_u64())
     }
 
@@ -69,7 +71,7 @@ impl Trial {
     fn wipe(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
         self.observed.finality.wiped(peer);
         net.wipe(peer);
-        if self.plan.chain.about().makers() != Makers::Miners {
+        if self.plan.chain.about().makers() != Makers::Miners && self.plan.is_full(peer) {
             let (key, record) = synod_consensus::Record::disk_loss_marker();
             net.put(peer, key, Record::Replica(record));
         }
@@ -92,7 +94,7 @@ impl Trial {
     /// flood of blocks. Some forgeries come from a neighbour.
     fn forge(&mut self, net: &mut NetOf<Self>, peer: PeerId, what: Forgery) {
         let Some(replica) =
-            net.protocol(peer).map(Peer::replica).filter(|replica| replica.is_settled())
+            net.full_peer(peer).map(Peer::replica).filter(|replica| replica.is_settled())
         else {
             return;
         };
@@ -131,10 +133,10 @@ impl Trial {
         draw: u64,
     ) {
         let neighbours: Vec<PeerId> =
-            net.neighbours(peer).filter(|neighbour| net.is_up(*neighbour)).collect();
+            net.neighbours(peer).filter(|it| net.full_peer(*it).is_some()).collect();
         let index = draw.checked_rem(neighbours.len() as u64).unwrap_or_default() as usize;
         let (Some(replica), Some(&sender)) =
-            (net.protocol(peer).map(Peer::replica), neighbours.get(index))
+            (net.full_peer(peer).map(Peer::replica), neighbours.get(index))
         else {
             return;
         };
@@ -160,12 +162,20 @@ impl Trial {
     /// Submits to a peer payments that spend the mature mining rewards on its chain.
     fn reap(&mut self, net: &mut NetOf<Self>, peer: PeerId, max: usize) {
         let Some(replica) =
-            net.protocol(peer).map(Peer::replica).filter(|replica| replica.is_settled())
+            net.full_peer(peer).map(Peer::replica).filter(|replica| replica.is_settled())
         else {
             return;
         };
         for tx in spend_rewards(replica, self.payer.keys(), max) {
             self.submit_at(net, peer, tx);
+        }
+    }
+
+    /// Ends all partitions.
+    fn reconnect(&mut self, net: &mut NetOf<Self>) {
+        net.heal_all();
+        if std::mem::take(&mut self.is_cut) {
+            self.overlays.iter_mut().for_each(|overlays| overlays.on_healed(net));
         }
     }
 
@@ -176,7 +186,7 @@ impl Trial {
         for peer in self.dishonest.keys().copied().collect::<Vec<_>>() {
             self.turn(net, peer, Behaviour::Honest);
         }
-        net.heal_all();
+        self.reconnect(net);
         for peer in net.peers() {
             net.resume(peer);
             net.omit(peer, 0.0, 0.0);

@@ -10,6 +10,7 @@ use synod_peer::{Command, Peer};
 use synod_sim::NetOf;
 
 use super::{Acknowledged, Alarm, Trial};
+use crate::chain_experiment::FullPeers;
 use crate::config::Arrivals;
 use crate::forge::spend_confirmed;
 use crate::payer::PaymentOrder;
@@ -51,18 +52,18 @@ impl Trial {
     /// peer. Returns `None` if the peer is offline or synchronising, or if there is no such coin.
     pub fn pay_at(&mut self, net: &mut NetOf<Self>, peer: PeerId) -> Option<Tx> {
         let replica =
-            net.protocol(peer).map(Peer::replica).filter(|replica| replica.is_settled())?;
+            net.full_peer(peer).map(Peer::replica).filter(|replica| replica.is_settled())?;
         let tx = spend_confirmed(replica, self.payer.keys(), self.rng.next_u64())?;
         self.submit_at(net, peer, tx.clone());
         Some(tx)
     }
 
-    /// Submits a payment to a random online peer. Returns the payment's ticket, or `None` if eight
-    /// random draws find no online peer.
+    /// Submits a payment to a random full peer that is online. Returns the payment's ticket, or
+    /// `None` if eight random draws find no online peer.
     pub(super) fn submit(&mut self, net: &mut NetOf<Self>, tx: Tx) -> Option<u64> {
         let draws: Vec<PeerId> =
             (0..8).map(|_| PeerId(self.rng.below(net.len() as u64) as u32)).collect();
-        let Some(peer) = draws.into_iter().find(|peer| net.is_up(*peer)) else {
+        let Some(peer) = draws.into_iter().find(|peer| net.full_peer(*peer).is_some()) else {
             self.payer.on_refused(&tx.id());
             return None;
         };

@@ -24,11 +24,12 @@ pub(super) fn of_input(input: &Input<Peer>) -> Work {
 }
 
 /// The work that was done for an effect.
-pub(super) fn of_effect(replica: &Replica, effect: &Effect<Peer>) -> Work {
+pub(super) fn of_effect(replica: Option<&Replica>, effect: &Effect<Peer>) -> Work {
     let mut work = Work::default();
     match effect {
         Effect::Emit(Event::Replica(ReplicaEvent::Pooled(id))) => {
-            work.verified = replica.mempool().get(id).map_or(1, |tx| tx.inputs.len() as u64);
+            let payment = replica.and_then(|replica| replica.mempool().get(id));
+            work.verified = payment.map_or(1, |tx| tx.inputs.len() as u64);
             work.executed = 1;
         }
         Effect::Emit(Event::Replica(ReplicaEvent::Other(event))) => match *event {

@@ -27,6 +27,9 @@ pub struct Coins(pub Amount);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
 pub struct ChainConfig {
+    /// Without a chain, peers have overlays only, and need much less memory.
+    #[serde(skip_serializing_if = "Clone::clone")]
+    pub enabled: bool,
     /// The consensus engine. `kind` may also name one that the program has added, with `validators`
     /// and its own parameters beside it.
     #[serde(with = "super::other_engine")]
@@ -259,6 +262,7 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 impl Default for ChainConfig {
     fn default() -> Self {
         Self {
+            enabled: true,
             engine: EngineConfig::Pow,
             block_time: Span::from_millis(600_000),
             block_bytes_max: 1_000_000,

@@ -5,23 +5,34 @@ use std::time::Duration;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use synod_dht::content_routing::Dht;
 use synod_dht::gossip::{DESCRIPTORS_MAX, NEIGHBOURS_MAX};
 use synod_dht::rumour::Shuffle;
-use synod_dht::{flood, mesh, rumour};
+use synod_dht::{broadcast, flood, mesh, plumtree, rumour};
 use synod_machine::{PeerId, Rng};
-use synod_peer::GossipParams;
+use synod_peer::{Gossip, GossipParams};
 use synod_sim::model::Span;
 
 use super::{ScenarioError, check_period};
+use crate::overlay::Overlay;
 
 /// The gossip protocol for blocks and payments.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(tag = "kind", rename_all = "kebab-case", deny_unknown_fields)]
 pub enum GossipConfig {
+    /// A broadcast along Chord's fingers (El-Ansary et al. 2003). The peers run Chord, as
+    /// `overlays` configures it.
+    Chord {},
     /// Flooding: every item goes once over every link.
     Flood(FloodConfig),
+    /// A broadcast down Kademlia's buckets (Rohrer and Tschorsch 2019). The peers run Kademlia, as
+    /// `overlays` configures it.
+    Kadcast(KadcastConfig),
     /// A mesh with eager push and lazy pull, like gossipsub.
     Mesh(MeshConfig),
+    /// A spanning tree of the links, which announcements on the others repair (Leitão, Pereira and
+    /// Rodrigues 2007).
+    Plumtree(PlumtreeConfig),
     /// Rumour mongering in rounds, among random peers from shuffled partial views.
     Rumour(RumourConfig),
 }
@@ -37,6 +48,28 @@ impl Default for GossipConfig {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct FloodConfig {}
+
+/// The parameters of Kadcast.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct KadcastConfig {
+    /// The number of contacts of each bucket that get an item, at least 1. With the default, the
+    /// paper's evaluation reaches nearly all nodes when many have failed.
+    pub beta: u8,
+}
+
+/// The parameters of Plumtree. The paper leaves both open.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct PlumtreeConfig {
+    /// How long ids are collected before they are announced outside the tree.
+    pub announce_delay: Span,
+    /// How long a peer waits for an announced item before it requests it. Should be longer than an
+    /// item takes through the tree.
+    pub graft_delay: Span,
+}
 
 /// The parameters of the mesh. Defaults are gossipsub's (specification v1.0, "Parameters", and
 /// v1.1, "Overview of New Parameters"), which rust-libp2p follows.
@@ -142,15 +175,72 @@ pub enum Phase {
 }
 
 impl GossipConfig {
+    /// The names that `kind` can have.
+    pub const KINDS: [&str; 6] = ["chord", "flood", "kadcast", "mesh", "plumtree", "rumour"];
+
+    /// The gossip with this name, and the default parameters.
+    pub fn named(kind: &str) -> Option<Self> {
+        toml::Table::from_iter([("kind".to_owned(), kind.into())]).try_into().ok()
+    }
+
+    /// The overlay whose routing table the gossip needs, if any.
+    pub const fn table(&self) -> Option<Overlay> {
+        match self {
+            Self::Chord {} => Some(Overlay::Chord),
+            Self::Kadcast(_) => Some(Overlay::Kademlia),
+            Self::Flood(_) | Self::Mesh(_) | Self::Plumtree(_) | Self::Rumour(_) => None,
+        }
+    }
+
     /// The protocol's parameters. Each peer's own number and random generator are set when the peer
     /// is created.
-    pub(super) fn params(&self, seed: u64) -> Result<GossipParams, ScenarioError> {
+    pub(super) fn params(&self, seed: u64) -> Result<Gossip, ScenarioError> {
         let rng = Rng::new(seed, 0, "gossip");
-        match self {
-            Self::Flood(FloodConfig {}) => Ok(GossipParams::Flood(flood::Params { rng })),
-            Self::Mesh(config) => config.params(rng).map(GossipParams::Mesh),
-            Self::Rumour(config) => config.params(rng).map(GossipParams::Rumour),
+        Ok(match self {
+            Self::Chord {} => Gossip::Broadcast(broadcast::Params::new(Dht::Chord, rng)),
+            Self::Flood(FloodConfig {}) => {
+                Gossip::Plain(GossipParams::Flood(flood::Params { rng }))
+            }
+            Self::Kadcast(config) => Gossip::Broadcast(config.params(rng)?),
+            Self::Mesh(config) => Gossip::Plain(GossipParams::Mesh(config.params(rng)?)),
+            Self::Plumtree(config) => Gossip::Plumtree(config.params(rng)?),
+            Self::Rumour(config) => Gossip::Plain(GossipParams::Rumour(config.params(rng)?)),
+        })
+    }
+}
+
+impl Default for KadcastConfig {
+    fn default() -> Self {
+        Self { beta: broadcast::Params::new(Dht::Kademlia, Rng::new(0, 0, "unused")).beta }
+    }
+}
+
+impl KadcastConfig {
+    fn params(&self, rng: Rng) -> Result<broadcast::Params, ScenarioError> {
+        if self.beta == 0 {
+            return Err(ScenarioError::field("beta", "at least 1", 0));
         }
+        let mut params = broadcast::Params::new(Dht::Kademlia, rng);
+        params.beta = self.beta;
+        Ok(params)
+    }
+}
+
+impl Default for PlumtreeConfig {
+    fn default() -> Self {
+        let params = plumtree::Params::new(Rng::new(0, 0, "unused"));
+        Self { announce_delay: span(params.announce_delay), graft_delay: span(params.graft_delay) }
+    }
+}
+
+impl PlumtreeConfig {
+    fn params(&self, rng: Rng) -> Result<plumtree::Params, ScenarioError> {
+        check_period("announce-delay", self.announce_delay)?;
+        check_period("graft-delay", self.graft_delay)?;
+        let mut params = plumtree::Params::new(rng);
+        params.announce_delay = self.announce_delay.duration();
+        params.graft_delay = self.graft_delay.duration();
+        Ok(params)
     }
 }
 

@@ -44,7 +44,7 @@ impl Scenario {
                 return Err(ScenarioError::field(field, format!("at most {max}"), count));
             }
         }
-        let selections = [&self.absent, &self.mining.miners]
+        let selections = [&self.absent, &self.light, &self.mining.miners]
             .into_iter()
             .chain(self.churn.iter().map(|churn| &churn.peers))
             .chain(self.actions.iter().filter_map(super::Action::peers))

@@ -74,12 +74,12 @@ fn gossip_defaults_are_those_of_the_protocols() {
     let mesh =
         GossipConfig::Mesh(MeshConfig::default()).params(seed).expect("the defaults are valid");
     let protocol = synod_peer::GossipParams::Mesh(synod_dht::mesh::Params::new(rng()));
-    assert_eq!(format!("{mesh:?}"), format!("{protocol:?}"));
+    assert_eq!(format!("{mesh:?}"), format!("Plain({protocol:?})"));
     let rumour =
         GossipConfig::Rumour(RumourConfig::default()).params(seed).expect("the defaults are valid");
     let protocol =
         synod_peer::GossipParams::Rumour(synod_dht::rumour::Params::new(PeerId(0), rng()));
-    assert_eq!(format!("{rumour:?}"), format!("{protocol:?}"));
+    assert_eq!(format!("{rumour:?}"), format!("Plain({protocol:?})"));
 }
 
 #[test]
@@ -237,7 +237,7 @@ fn syntax_errors_name_the_line() {
     );
     assert!(
         error_message("[gossip]\nkind = 'pigeon'\n")
-            .contains("unknown variant `pigeon`, expected one of `flood`")
+            .contains("unknown variant `pigeon`, expected one of `chord`")
     );
     let duration = error_message("[[actions]]\nat = '5'\ndo = 'heal'\n");
     assert!(
@@ -494,4 +494,24 @@ fn dishonest_validators_are_selected_like_other_groups() {
         [(PeerId(0), slow), (PeerId(1), slow), (PeerId(5), adversary::Behaviour::Colluder)];
     assert_eq!(plan(&scenario, 1).adversaries, BTreeMap::from(expected));
     assert_eq!(parse(&scenario.to_toml()), Ok(scenario));
+}
+
+#[test]
+fn errors_of_overlays_and_searches_name_their_field() {
+    let chord = "overlays.kinds = ['chord']\n";
+    for (fields, field) in [
+        ("overlays.kinds = ['gnutella']".to_owned(), "overlays.kinds"),
+        ("overlays = { kinds = ['chord'], replicas = 0 }".to_owned(), "overlays.replicas"),
+        ("searches.count = 5".to_owned(), "searches"),
+        (format!("{chord}searches.from = '2 h'"), "searches.from"),
+        (format!("{chord}searches.until = '2 h'"), "searches.until"),
+        (format!("{chord}searches.items = 30000"), "searches.copies"),
+        ("overlays.kinds = ['flood']\nsearches.target = 'keys'".to_owned(), "searches.target"),
+        (format!("{chord}chain.enabled = false"), "chain.enabled"),
+        ("gossip = { kind = 'kadcast', beta = 0 }".to_owned(), "gossip.beta"),
+        ("light = 'all'".to_owned(), "light"),
+    ] {
+        let error = parse(&format!("{MINIMAL}{fields}")).expect_err(&fields);
+        assert!(error.contains(&format!("{field}: expected")), "{fields}: {error}");
+    }
 }

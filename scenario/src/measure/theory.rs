@@ -1,11 +1,12 @@
 //! The messages that decide a block and the latency of a payment, as the engines' papers have them.
 
+use synod_dht::content_routing::Dht;
 use synod_machine::Rng;
-use synod_peer::GossipParams;
+use synod_peer::{Gossip, GossipParams};
 use synod_sim::model::LinkEnd;
 
 use super::{Figures, MetricInfo, SentByKind, ratio};
-use crate::Plan;
+use crate::{Plan, RunPlan};
 
 /// The figures that stand beside theory, and those of theory.
 pub const THEORY_METRICS: [MetricInfo; 3] = [
@@ -40,7 +41,7 @@ pub(super) struct Window {
 /// Sets the figures of a window.
 pub(super) fn set_figures(
     figures: &mut Figures,
-    plan: &Plan,
+    plan: &RunPlan,
     sent: &SentByKind,
     Window { votes, blocks }: Window,
 ) {
@@ -58,7 +59,7 @@ pub(super) fn set_figures(
         figures.set("messages_to_decide", pushes.and_then(|pushes| ratio(votes + pushes, blocks)));
         figures.set(
             "messages_to_decide_theory",
-            gossip_messages(plan).map(|it| it + votes_theory.unwrap_or(0.0)),
+            block_messages(plan).map(|it| it + votes_theory.unwrap_or(0.0)),
         );
         let latency = match plan.blocks_above() {
             Some(blocks_above) => plan
@@ -73,7 +74,17 @@ pub(super) fn set_figures(
 
 const BLOCK_PUSH: &str = "push_block";
 
-/// The number of messages that gossip needs for an item. Each peer sends the item to all its
+/// The number of messages that bring a block to all peers. A tree takes one for each but the first.
+/// Kadcast has no formula for β above 1.
+pub fn block_messages(plan: &RunPlan) -> Option<f64> {
+    match &plan.tree {
+        Some(Gossip::Broadcast(it)) if it.table == Dht::Kademlia && it.beta > 1 => None,
+        Some(_) => Some(f64::from(plan.graph.peer_count()) - 1.0),
+        None => gossip_messages(plan),
+    }
+}
+
+/// The number of messages that plain gossip needs for an item. Each peer sends the item to all its
 /// neighbours in the mesh except the one that it received the item from. With n peers and E edges,
 /// this makes 2E − (n − 1) messages.
 pub fn gossip_messages(plan: &Plan) -> Option<f64> {

@@ -7,7 +7,7 @@ use synod_ledger::{BlockId, Height, SharedHeader};
 use synod_machine::{PeerId, Time};
 
 use super::Found;
-use crate::Plan;
+use crate::RunPlan;
 
 /// How the reason of a violation begins if two conflicting blocks are final.
 pub(crate) const FORK: &str = "two blocks are final";
@@ -16,6 +16,8 @@ pub(crate) const FORK: &str = "two blocks are final";
 #[derive(Debug)]
 pub(crate) struct Finality {
     peers: Vec<PeerFinality>,
+    /// The number of full peers. Only they are observed.
+    full: usize,
     faulty: BTreeSet<PeerId>,
     /// By height from 1 on: the block that is final at honest peers, and the first of them.
     chain: Vec<(SharedHeader, PeerId)>,
@@ -44,10 +46,11 @@ struct Times {
 }
 
 impl Finality {
-    pub(super) fn new(plan: &Plan) -> Self {
+    pub(super) fn new(plan: &RunPlan) -> Self {
         let count = if plan.chain.has_finality() { plan.graph.peer_count() } else { 0 };
         Self {
             peers: vec![PeerFinality::default(); count as usize],
+            full: plan.full_count() as usize,
             faulty: plan.adversaries.keys().copied().collect(),
             chain: Vec::new(),
             times: plan.blocks_above().is_none().then(HashMap::new),
@@ -103,7 +106,7 @@ impl Finality {
             let times = times.entry(header.id()).or_default();
             times.count += 1;
             times.by_peer.extend(keeps_arrivals.then_some((peer, now)));
-            if times.at_half.is_none() && 2 * times.count >= self.peers.len() {
+            if times.at_half.is_none() && 2 * times.count >= self.full {
                 times.at_half = Some(now);
                 self.committed.push(header.id());
             }

@@ -8,6 +8,7 @@ use synod_peer::Peer;
 use synod_sim::World;
 
 use super::{CheckResult, Oracle, Oracles, Verdict};
+use crate::chain_experiment::FullPeers;
 use crate::{FaultAction, Trial};
 
 /// A peer forgets an accepted payment when the block that confirms it, or conflicts with it, lies
@@ -54,7 +55,7 @@ impl Oracles {
     /// Whether a payment is in the chains of all online peers that are not faulty.
     pub(super) fn is_everywhere(&self, world: &World<Trial>, tx: &Tx) -> bool {
         let peers = world.net().peers().filter(|peer| !self.is_faulty(*peer));
-        let mut hosts = peers.filter_map(|peer| world.net().protocol(peer));
+        let mut hosts = peers.filter_map(|peer| world.net().full_peer(peer));
         hosts.all(|host| {
             let tip = self.model.find(&host.replica().tip());
             tip.is_some_and(|tip| self.model.has(tip, &tx.id()))
@@ -66,7 +67,7 @@ impl Oracles {
     pub(super) fn cannot_be_confirmed(&self, world: &World<Trial>, tx: &Tx) -> bool {
         let id = tx.id();
         let Some(acknowledged) = world.experiment().acknowledged().get(&id) else { return true };
-        let Some(replica) = world.net().protocol(acknowledged.by).map(Peer::replica) else {
+        let Some(replica) = world.net().full_peer(acknowledged.by).map(Peer::replica) else {
             return false;
         };
         let Some(tip) = self.model.find(&replica.tip()) else { return false };
@@ -82,7 +83,7 @@ impl Oracles {
     pub(super) fn check_finality(&self, world: &World<Trial>) -> CheckResult {
         let net = world.net();
         let peers = net.peers().filter(|peer| !self.is_faulty(*peer));
-        let hosts: Vec<&Peer> = peers.filter_map(|peer| net.protocol(peer)).collect();
+        let hosts: Vec<&Peer> = peers.filter_map(|peer| net.full_peer(peer)).collect();
         let Some(tip) = hosts.first().and_then(|host| self.model.find(&host.replica().tip()))
         else {
             return Ok(());

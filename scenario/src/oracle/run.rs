@@ -12,8 +12,11 @@
 //! Validators produce blocks only when there are payments. On their chains, the second phase
 //! therefore requires that a new payment is confirmed at all peers, within a bounded time and
 //! number of views.
+//!
+//! If the plan has searches, the overlays are checked last.
 
 mod network;
+mod overlays;
 mod tolerance;
 
 use std::collections::BTreeMap;
@@ -34,8 +37,9 @@ use self::network::{
 pub(crate) use self::tolerance::{STRETCH_FACTOR, STRETCH_TIMEOUT_MIN, STRETCH_TIMEOUTS};
 use super::votes::faulty_max;
 use super::{CheckResult, Oracle, Oracles, Verdict, is_idle, never_rests};
+use crate::chain_experiment::FullPeers;
 use crate::payer::signer;
-use crate::{Broken, FaultAction, Plan, Trial, advance};
+use crate::{Broken, FaultAction, Plan, RunPlan, Trial, advance};
 
 /// The result of a run under the oracles.
 #[derive(Clone, Debug)]
@@ -144,12 +148,12 @@ const PAYMENT_ATTEMPTS: u32 = 20;
 const PAYMENT_VIEWS: u64 = 4;
 
 /// Runs a plan until it ends or an oracle finds a violation.
-pub fn run_with_oracles(plan: Plan) -> RunReport {
+pub fn run_with_oracles(plan: impl Into<RunPlan>) -> RunReport {
     run_with_limit(plan, EVENTS_MAX)
 }
 
 /// Runs a plan, and ends with [`Verdict::OverBounds`] after `events_max` events.
-pub(super) fn run_with_limit(plan: Plan, events_max: u64) -> RunReport {
+pub(super) fn run_with_limit(plan: impl Into<RunPlan>, events_max: u64) -> RunReport {
     let mut world = world(plan);
     let mut verdict = run_world_with_oracles(&mut world, |world, until| {
         let status = advance(world, until, events_max.saturating_sub(world.net().stats().events))?;
@@ -162,7 +166,7 @@ pub(super) fn run_with_limit(plan: Plan, events_max: u64) -> RunReport {
 }
 
 /// Creates the simulation of a plan for [`run_world_with_oracles`].
-pub fn world(plan: Plan) -> World<Trial> {
+pub fn world(plan: impl Into<RunPlan>) -> World<Trial> {
     Trial::world(plan)
 }
 
@@ -245,6 +249,7 @@ fn notable_events(world: &World<Trial>) -> BTreeMap<&'static str, u64> {
         ("view changes", observed.view.0),
     ]);
     met.extend(&trial.engine_log.counts);
+    met.extend(overlays::counts(world));
     met
 }
 
@@ -252,7 +257,7 @@ fn notable_events(world: &World<Trial>) -> BTreeMap<&'static str, u64> {
 fn slashed_stakes(world: &World<Trial>) -> u64 {
     let net = world.net();
     let tip = world.experiment().observed().common_tip().id;
-    let mut replicas = net.peers().filter_map(|peer| net.protocol(peer)).map(Peer::replica);
+    let mut replicas = net.peers().filter_map(|peer| net.full_peer(peer)).map(Peer::replica);
     let Some(replica) = replicas.find(|replica| replica.tip() == tip) else { return 0 };
     net.peers()
         .filter(|peer| replica.state().last_slashed_at(&signer(*peer).address()).is_some())
@@ -274,7 +279,8 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
             .last()
             .filter(|(_, action)| *action == FaultAction::Heal)
             .map(|(at, _)| *at);
-        if let Some(healed_at) = healed_at {
+        let has_chain = self.world.experiment().plan.has_chain;
+        if let Some(healed_at) = healed_at.filter(|_| has_chain) {
             self.check_progress_under_faults(healed_at)?;
         }
         if self.check_safety(healed_at.unwrap_or(self.plan.stop.time))? == RunStatus::Stopped {
@@ -282,6 +288,14 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
         }
         let Some(healed_at) = healed_at else { return Ok(()) };
         self.world.parts_mut().0.ends_at_height = false;
+        if has_chain {
+            self.check_healed_chain(healed_at)?;
+        }
+        self.check_healed_overlays(healed_at)
+    }
+
+    /// Runs the second phase.
+    fn check_healed_chain(&mut self, healed_at: Time) -> CheckResult {
         let chain = Arc::clone(&self.plan.chain);
         if chain.about().is_final() {
             self.check_payments_progress(healed_at)?;
@@ -545,7 +559,7 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
     /// blocks again. It starts again at 0 if all disks are lost.
     fn height(&self) -> u64 {
         let net = self.world.net();
-        let replicas = net.peers().filter_map(|peer| net.protocol(peer)).map(Peer::replica);
+        let replicas = net.peers().filter_map(|peer| net.full_peer(peer)).map(Peer::replica);
         replicas.map(|replica| replica.tree().best().height().0).max().unwrap_or_default()
     }
 

@@ -10,6 +10,7 @@ use synod_sim::{NetOf, World};
 
 use super::{CheckResult, Oracle, Verdict};
 use crate::Trial;
+use crate::chain_experiment::FullPeers;
 
 type VoteRecord = pbft::Record<Block>;
 
@@ -44,7 +45,7 @@ pub(crate) fn check_view_start(
     peer: PeerId,
     disk_sync: Duration,
 ) -> Result<(), String> {
-    let Some(agreement) = net.protocol(peer).and_then(|host| host.replica().agreement()) else {
+    let Some(agreement) = net.full_peer(peer).and_then(|host| host.replica().agreement()) else {
         return Ok(());
     };
     let decided = agreement.decided();

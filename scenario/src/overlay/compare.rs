@@ -2,33 +2,30 @@
 //! copies, queries and churn.
 //!
 //! A query is for an item by its exact name, from an online peer that does not have the item. Which
-//! peers hold the items and which queries they send does not depend on the protocol (`script.rs`),
-//! nor do timeouts and the number of replicas (`settings.rs`). Peer 0 stays online, so that others
-//! can join through it, and the next peers are the servers of an index. In all runs, these send no
-//! queries. Each network is prepared before the queries begin (`networks.rs`): peers join,
-//! superpeers are elected, and holders store provider entries in hash tables.
+//! peers hold the items and which queries they send does not depend on the protocol, nor do
+//! timeouts and the number of replicas (`settings.rs`). Peer 0 stays online, and the next peers are
+//! the servers of an index, which send no queries in any run. Before the queries begin, peers join,
+//! superpeers are elected, and holders publish their records (`scenario.rs`).
 
-mod networks;
-mod rewiring;
-mod script;
+mod scenario;
 mod settings;
 
 use std::time::Duration;
 
 use serde::Serialize;
-use synod_dht::search::{flood, index, superpeer};
-use synod_machine::{MessageCount, PeerId};
+use synod_machine::{MessageCount, PeerId, Rng, Time};
 use synod_sim::model::{Churn, ModelError};
+use synod_sim::{NetOf, RunStatus, World};
 
-use self::networks::{ChordNetwork, ComparedNetwork, KademliaNetwork, SearchNetwork, StoredCopy};
-use self::script::Script;
-use super::purpose::STORE_KIND;
-use super::search::{self, SearchKind, SimulatedOverlay};
-use crate::config::PEERS_MAX;
-
+pub(crate) use self::scenario::{plan, scenario};
 pub use self::settings::ComparisonSettings;
 pub use super::Overlay as Mode;
+use super::SearchResults;
+use super::host::online_count;
 pub use crate::compat::overlay_compare::*;
+use crate::config::{COPIES_MAX, PEERS_MAX, SEARCHES_MAX, SearchesConfig};
+use crate::run::EVENTS_PER_REPORT;
+use crate::{RunPlan, Trial};
 
 /// The parameters of a comparison run.
 #[derive(Clone, Debug)]
@@ -61,45 +58,46 @@ pub struct ComparisonConfig {
 pub const SPAN: Duration = Duration::from_secs(3_600);
 /// The minimum number of peers for a random graph of degree 4.
 pub const PEERS_MIN: u32 = 8;
-/// The maximum number of queries: thousands in each second of [`SPAN`].
-const QUERIES_MAX: u32 = 10_000_000;
-/// The maximum number of copies: a hundred at each of the maximum number of peers.
-const COPIES_MAX: usize = 100_000_000;
+/// The number of times that the online peers are counted in [`SPAN`].
+const SAMPLES: u64 = 360;
+
+/// All results of a comparison run.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub struct Comparison {
+    /// Those of the whole network.
+    pub figures: ComparisonFigures,
+    /// Those of the searches, with their formulas.
+    pub searches: SearchResults,
+}
 
 /// The results of a comparison run. They depend only on its parameters.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct ComparisonFigures {
     /// The number of queries. None is sent for an item that no other online peer has.
     pub asked: u64,
-    /// The number of successful queries. A query is successful if the querying peer learns of a
-    /// holder that is online at that moment, from a hit of a search or from the holder's entry in a
-    /// hash table, before [`SPAN`] ends.
+    /// The number of queries in which another peer has said that it has the item.
     pub found: u64,
     /// `found` divided by `asked`, from 0 to 1.
     pub success: f64,
-    /// The mean number of hops to the first valid result. For floods and superpeers, this counts
-    /// the peers on the result's path, including the one that answered; for an index, it is 1; for
-    /// Chord, it counts the nodes up to the key's predecessor; for Kademlia, the nodes contacted
-    /// one after the other up to the one that had the entry.
+    /// See [`SearchResults::hops`].
     pub hops: Option<f64>,
-    /// The time from a query to its first valid result.
+    /// The time from a query until a holder has answered.
     pub latency: Option<Latency>,
-    /// The number of messages per query, including responses. In a hash table, these are the
-    /// messages of lookups and reads, and the copies that a reader stores on the path.
+    /// The number of messages per query, including responses and the questions to holders. In
+    /// Kademlia, the copies that a reader stores on the path count, too.
     pub messages_per_question: f64,
     /// The encoded bytes of these messages per query, without framing.
     pub bytes_per_question: f64,
     /// The distribution of received messages over the peers.
     pub load: MessageLoad,
     /// All other messages sent in [`SPAN`], per online peer and second: maintenance of tables,
-    /// catalogues and connections, including repairs and republication. Floods need none.
+    /// catalogues and views, including repairs and republication.
     pub upkeep_messages_per_peer_s: f64,
     /// The encoded bytes of this maintenance traffic, per online peer and second.
     pub upkeep_bytes_per_peer_s: f64,
-    /// The mean number of messages that it took to store a holder's entry in a hash table before
-    /// the queries, with a write quorum of a majority of the replicas. This includes attempts to
-    /// store more than [`ENTRIES_MAX`](synod_dht::overlay::ENTRIES_MAX) entries under a key. `None`
-    /// for searches, which store no entries.
+    /// The mean number of messages that it took to publish a provider record before the queries.
+    /// `None` for overlays that are no tables.
     pub publish_messages_per_copy: Option<f64>,
     /// A hash of all events. Two runs with equal digests had the same events.
     pub digest: u64,
@@ -129,22 +127,13 @@ pub struct MessageLoad {
 }
 
 impl ComparisonConfig {
-    /// The content of [`search::SearchConfig::new`]: two copies per peer, one item per ten peers,
-    /// two thirds free riders, and Zipf's law with exponent 1. There is no churn.
+    /// The content of a scenario's searches: two copies per peer, one item per ten peers, two
+    /// thirds free riders, and Zipf's law with exponent 1. There is no churn.
     pub fn new(mode: Mode, peers: u32, queries: u32, seed: u64) -> Self {
-        let search::SearchConfig { copies, exponent, free_riders, things, .. } =
-            search::SearchConfig::new(SearchKind::Flood, peers, queries, seed);
-        Self {
-            churn: None,
-            copies,
-            free_riders,
-            mode,
-            peers,
-            popularity: exponent,
-            queries,
-            seed,
-            things,
-        }
+        let usual = SearchesConfig::default();
+        let (things, copies) = usual.amounts(peers);
+        let SearchesConfig { free_riders, popularity, .. } = usual;
+        Self { churn: None, copies, free_riders, mode, peers, popularity, queries, seed, things }
     }
 
     /// Checks the parameters. The error names the first invalid one and the expected values.
@@ -160,7 +149,7 @@ impl ComparisonConfig {
         }
         for (field, got, max) in [
             ("peers", self.peers as usize, PEERS_MAX as usize),
-            ("queries", self.queries as usize, QUERIES_MAX as usize),
+            ("queries", self.queries as usize, SEARCHES_MAX as usize),
             ("copies", self.copies, COPIES_MAX),
         ] {
             if got > max {
@@ -185,17 +174,6 @@ impl ComparisonConfig {
         }
         self.churn.as_ref().map_or(Ok(()), Churn::check)
     }
-
-    /// The same parameters for a search protocol.
-    fn search_config(&self, kind: SearchKind) -> search::SearchConfig {
-        search::SearchConfig {
-            copies: self.copies,
-            exponent: self.popularity,
-            free_riders: self.free_riders,
-            things: self.things,
-            ..search::SearchConfig::new(kind, self.peers, self.queries, self.seed)
-        }
-    }
 }
 
 /// Runs a comparison. Panics if the parameters do not pass [`ComparisonConfig::check`].
@@ -219,66 +197,19 @@ pub fn measure_with(
     settings: ComparisonSettings,
     is_stopped: impl Fn() -> bool,
 ) -> Option<ComparisonFigures> {
-    assert_eq!(
-        config.check().and(settings.check(config.peers)),
-        Ok(()),
-        "the parameters must be valid"
-    );
-    let script = Script::draw(config, settings);
-    let hop_wait = settings.timeout / 2;
-    let ttl_max = settings.ttl;
-    match config.mode {
-        Mode::Chord => run_script(&script, ChordNetwork::build(config, settings), is_stopped),
-        Mode::Flood => {
-            let search = config.search_config(SearchKind::Flood);
-            let world = search.flood_world(&script.content, move |params| flood::Params {
-                hop_wait,
-                ttl_max,
-                ..params
-            });
-            let network =
-                SearchNetwork::build(world, &search, settings, flood::Strategy::flood(ttl_max));
-            run_script(&script, network, is_stopped)
-        }
-        Mode::Index => {
-            let search = config.search_config(SearchKind::Index);
-            let servers: Vec<_> =
-                settings.servers().map(|peer| search::node(config.seed, peer)).collect();
-            let adjust = move |params| index::Params {
-                answer_wait: settings.timeout,
-                servers: servers.clone(),
-                ..params
-            };
-            let network = SearchNetwork::build(
-                search.index_world(&script.content, adjust),
-                &search,
-                settings,
-                (),
-            );
-            run_script(&script, network, is_stopped)
-        }
-        Mode::Kademlia => run_script(&script, KademliaNetwork::build(config, settings), is_stopped),
-        Mode::Other(name) => {
-            // It gets as much time to settle as the slowest of the built-in searches.
-            let search = config.search_config(SearchKind::Superpeer);
-            let overlay = synod_dht::added::find(name).expect("the overlay has been added");
-            let world = search.world::<SimulatedOverlay>(
-                &script.content,
-                SimulatedOverlay::params(overlay, config.seed),
-            );
-            let mut network = SearchNetwork::build(world, &search, settings, ());
-            network.query_kinds = overlay.about().search_messages;
-            run_script(&script, network, is_stopped)
-        }
-        Mode::Superpeer => {
-            let search = config.search_config(SearchKind::Superpeer);
-            let redundancy = settings.replicas.into();
-            let adjust =
-                move |params| superpeer::Params { hop_wait, redundancy, ttl_max, ..params };
-            let world = search.superpeer_world(&script.content, adjust);
-            run_script(&script, SearchNetwork::build(world, &search, settings, ttl_max), is_stopped)
-        }
-    }
+    run(config, settings, &is_stopped).map(|comparison| comparison.figures)
+}
+
+/// Runs a comparison as [`measure_with`] does, and returns all results.
+pub fn run(
+    config: &ComparisonConfig,
+    settings: ComparisonSettings,
+    is_stopped: &dyn Fn() -> bool,
+) -> Option<Comparison> {
+    let checked = config.check().and(settings.check(config.peers));
+    assert_eq!(checked, Ok(()), "the parameters must be valid");
+    let plan = plan(&scenario(config, settings), config.churn.as_ref(), settings.stable_servers);
+    finish(&mut prepare(plan, is_stopped)?, is_stopped)
 }
 
 /// The items of all peers and the queries, to repeat a comparison on real nodes.
@@ -293,109 +224,85 @@ pub struct Workload {
 
 /// The workload of a comparison. The parameters must pass [`ComparisonConfig::check`].
 pub fn workload(config: &ComparisonConfig) -> Workload {
-    let script = Script::draw(config, ComparisonSettings::default());
-    let asks = script.queries.iter().map(|query| (query.peer, query.item as u32)).collect();
-    Workload { holdings: script.content.holdings, asks }
+    let plan = plan(&scenario(config, ComparisonSettings::default()), None, false);
+    let overlays = plan.overlays.as_ref().expect("the plan has overlays");
+    let catalogue = overlays.catalogue().expect("the plan has items");
+    let mut rng = Rng::new(config.seed, 0, "questions");
+    let draw = |_| catalogue.draw_search(&mut rng, |peer| !overlays.servers.contains(&peer));
+    let asks = (0..config.queries).filter_map(draw).map(|(peer, item)| (peer, item as u32));
+    Workload { holdings: catalogue.content.holdings.clone(), asks: asks.collect() }
 }
 
-/// Holders store their entries one after the other within this time …
-const PUBLISHING_TIME: Duration = Duration::from_secs(120);
-/// … and the last entries have this long to arrive.
-const SETTLING_TIME: Duration = Duration::from_secs(60);
+/// Runs a plan until its first search is next. Returns `None` if it was stopped.
+pub(crate) fn prepare(plan: RunPlan, is_stopped: &dyn Fn() -> bool) -> Option<World<Trial>> {
+    let searches = plan.overlays.as_ref().and_then(|overlays| overlays.searches.as_ref());
+    let from = searches.expect("the plan has searches").from;
+    let mut world = Trial::world(plan);
+    run_until(&mut world, from - Duration::from_nanos(1), is_stopped)?;
+    Some(world)
+}
 
-/// Publishes entries, runs the script, and computes the results. Returns `None` if `is_stopped`
-/// returned true before the end.
-fn run_script<N: ComparedNetwork>(
-    script: &Script,
-    mut network: N,
-    is_stopped: impl Fn() -> bool,
-) -> Option<ComparisonFigures> {
-    let copies: Vec<StoredCopy> = script.copies().collect();
-    let publishing_start = network.net().now();
-    for (index, copy) in copies.iter().enumerate().filter(|_| N::STORES_ENTRIES) {
-        if is_stopped() {
-            return None;
-        }
-        network.run(publishing_start + PUBLISHING_TIME.mul_f64(index as f64 / copies.len() as f64));
-        network.store(*copy, script);
+/// Runs the rest of the plan, and measures it. Returns `None` if it was stopped.
+pub(crate) fn finish(
+    world: &mut World<Trial>,
+    is_stopped: &dyn Fn() -> bool,
+) -> Option<Comparison> {
+    let start = world.net().now();
+    let span = world.experiment().plan.stop.time.since(start);
+    let before = Totals::of(world.net());
+    let mut online_secs = 0.0;
+    for sample in 1..=SAMPLES {
+        run_until(world, start + span.mul_f64(sample as f64 / SAMPLES as f64), is_stopped)?;
+        online_secs += f64::from(online_count(world.net())) * span.as_secs_f64() / SAMPLES as f64;
     }
-    let script_start = publishing_start + PUBLISHING_TIME + SETTLING_TIME;
-    let mut events = script.events();
-    let queries_start = script_start + script.queries_start;
-    let mut run_until = |network: &mut N, until| {
-        while let Some((at, event)) = events.next_if(|(at, _)| script_start + *at <= until) {
-            if is_stopped() {
-                return None;
-            }
-            network.run(script_start + at);
-            network.apply(script_start + at, event, script);
-        }
-        network.run(until);
-        Some(())
-    };
-    run_until(&mut network, queries_start)?;
-    let before = Totals::of(&network);
-    let store_traffic = network.sent(&[STORE_KIND]);
-    run_until(&mut network, queries_start + SPAN)?;
-    let after = Totals::of(&network);
-
-    let first_hits = script.first_hits(script_start, &network.reported_holders());
-    let hops: Vec<f64> = first_hits.iter().map(|hit| f64::from(hit.hops)).collect();
-    let mut millis: Vec<f64> =
-        first_hits.iter().map(|hit| hit.took.as_secs_f64() * 1_000.0).collect();
-    millis.sort_unstable_by(f64::total_cmp);
-    let asked = script.queries.len() as u64;
-    let found = first_hits.len() as u64;
-    let per_query = |count: u64| count as f64 / (asked as f64).max(1.0);
+    let after = Totals::of(world.net());
+    let searches = world.experiment().search_results(world.net()).remove(0);
+    let asked = searches.asked as f64;
+    let sent = difference(after.sent, before.sent);
     let upkeep =
-        difference(difference(after.all, before.all), difference(after.queries, before.queries));
-    let online_secs = script.online_time().as_secs_f64();
-    Some(ComparisonFigures {
-        asked,
-        found,
-        success: per_query(found),
-        hops: (found > 0).then(|| hops.iter().sum::<f64>() / found as f64),
-        latency: Latency::of(&millis),
-        messages_per_question: per_query(after.queries.messages - before.queries.messages),
-        bytes_per_question: per_query(after.queries.bytes - before.queries.bytes),
-        load: MessageLoad::of(
-            after
-                .received
-                .iter()
-                .zip(&before.received)
-                .map(|(after, before)| after - before)
-                .collect(),
-        ),
-        upkeep_messages_per_peer_s: upkeep.messages as f64 / online_secs,
-        upkeep_bytes_per_peer_s: upkeep.bytes as f64 / online_secs,
-        publish_messages_per_copy: N::STORES_ENTRIES
-            .then(|| store_traffic.messages as f64 / copies.len() as f64),
-        digest: network.net().digest(),
-    })
+        |all: u64, per_search: f64| (all as f64 - (per_search * asked).round()) / online_secs;
+    let received = after.received.iter().zip(&before.received);
+    let figures = ComparisonFigures {
+        asked: searches.asked,
+        found: searches.found,
+        success: searches.found as f64 / asked.max(1.0),
+        hops: searches.hops,
+        latency: searches.latency,
+        messages_per_question: searches.messages,
+        bytes_per_question: searches.bytes,
+        load: MessageLoad::of(received.map(|(after, before)| after - before).collect()),
+        upkeep_messages_per_peer_s: upkeep(sent.messages, searches.messages),
+        upkeep_bytes_per_peer_s: upkeep(sent.bytes, searches.bytes),
+        publish_messages_per_copy: searches.publishing,
+        digest: world.net().digest(),
+    };
+    Some(Comparison { figures, searches })
+}
+
+fn run_until(world: &mut World<Trial>, until: Time, is_stopped: &dyn Fn() -> bool) -> Option<()> {
+    while !is_stopped() {
+        if world.run(until, EVENTS_PER_REPORT) != RunStatus::Paused {
+            return Some(());
+        }
+    }
+    None
 }
 
 /// Message totals from the start of the network until one moment.
 struct Totals {
-    /// All sent messages.
-    all: MessageCount,
-    /// The sent messages that belong to queries.
-    queries: MessageCount,
+    sent: MessageCount,
     /// The number of received messages, by peer.
     received: Vec<u64>,
 }
 
 impl Totals {
-    fn of<N: ComparedNetwork>(network: &N) -> Self {
-        let mut all = MessageCount::default();
-        for traffic in network.net().counters().traffic.by_kind() {
-            all.add(traffic.sent.messages, traffic.sent.bytes);
+    fn of(net: &NetOf<Trial>) -> Self {
+        let mut sent = MessageCount::default();
+        for traffic in net.counters().traffic.by_kind() {
+            sent.add(traffic.sent.messages, traffic.sent.bytes);
         }
-        let received = network
-            .net()
-            .peers()
-            .map(|peer| network.net().traffic(peer).received.messages)
-            .collect();
-        Self { all, queries: network.sent(network.query_kinds()), received }
+        let received = net.peers().map(|peer| net.traffic(peer).received.messages).collect();
+        Self { sent, received }
     }
 }
 
@@ -405,7 +312,7 @@ const fn difference(total: MessageCount, part: MessageCount) -> MessageCount {
 
 impl Latency {
     /// The percentiles of `millis`, which must be in ascending order. `None` if there are no times.
-    fn of(millis: &[f64]) -> Option<Self> {
+    pub(super) fn of(millis: &[f64]) -> Option<Self> {
         let rank = |fraction: f64| (fraction * millis.len() as f64).ceil() as usize;
         let percentile = |fraction| millis.get(rank(fraction).saturating_sub(1)).copied();
         Some(Self {

@@ -6,10 +6,12 @@ use std::str::FromStr;
 use std::time::{Duration, Instant};
 
 use synod_dht::added;
+use synod_dht::content_routing::Dht;
 use synod_sim::model::ModelError;
 
-use super::search::SearchKind;
-use super::{chord, kademlia, search};
+use crate::Scenario;
+use crate::oracle::Verdict;
+use crate::swarm::{overlay, run_scenario};
 
 /// An overlay or a search protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,6 +43,18 @@ pub enum OverlayVerdict {
     Pass,
     /// A safety property was violated: a result was wrong, or a stored entry was lost.
     Unsafe(String),
+}
+
+impl From<Verdict> for OverlayVerdict {
+    fn from(verdict: Verdict) -> Self {
+        match verdict {
+            Verdict::Broken(reason) => Self::Broken(reason),
+            Verdict::Diverged(reason) | Verdict::OverBounds(reason) => Self::Diverged(reason),
+            Verdict::NoProgress(reason) => Self::NoProgress(reason),
+            Verdict::Pass => Self::Pass,
+            Verdict::Unsafe(_, reason) => Self::Unsafe(reason),
+        }
+    }
 }
 
 impl fmt::Display for OverlayVerdict {
@@ -90,24 +104,25 @@ impl Overlay {
         }
     }
 
-    /// Runs the network of a seed and checks it. The verdict depends only on the seed.
+    /// The distributed hash table, if this is one.
+    pub const fn table(self) -> Option<Dht> {
+        match self {
+            Self::Chord => Some(Dht::Chord),
+            Self::Kademlia => Some(Dht::Kademlia),
+            Self::Flood | Self::Index | Self::Other(_) | Self::Superpeer => None,
+        }
+    }
+
+    /// Generates the scenario of a seed.
+    pub fn scenario(self, seed: u64) -> Scenario {
+        overlay::draw(self, seed)
+    }
+
+    /// Runs the scenario of a seed and checks it. The verdict depends only on the seed.
     pub fn run_seed(self, seed: u64) -> OverlayRun {
         let started_at = Instant::now();
-        let reason = |verdict: OverlayVerdict| {
-            (verdict != OverlayVerdict::Pass).then(|| verdict.to_string())
-        };
-        let failed = match self {
-            Self::Chord => reason(chord::run_seed(seed)),
-            Self::Flood => reason(search::run_seed(SearchKind::Flood, seed).verdict),
-            Self::Index => reason(search::run_seed(SearchKind::Index, seed).verdict),
-            Self::Kademlia => Some(kademlia::run_seed(seed).verdict)
-                .filter(|it| !it.is_pass())
-                .map(|it| it.to_string()),
-            Self::Other(name) => {
-                reason(search::run_added_seed(added::find(name).expect("it has been added"), seed))
-            }
-            Self::Superpeer => reason(search::run_seed(SearchKind::Superpeer, seed).verdict),
-        };
+        let verdict = OverlayVerdict::from(run_scenario(&self.scenario(seed), seed).verdict);
+        let failed = (verdict != OverlayVerdict::Pass).then(|| verdict.to_string());
         OverlayRun { overlay: self, seed, failed, wall: started_at.elapsed() }
     }
 }

@@ -95,7 +95,7 @@ fn replace_slow_rumours(gossip: GossipConfig, block_time: Span) -> GossipConfig 
         GossipConfig::Rumour(rumour) if rumour.period.nanos() * ROUNDS_MIN > block_time.nanos() => {
             GossipConfig::Flood(FloodConfig {})
         }
-        GossipConfig::Flood(_) | GossipConfig::Mesh(_) | GossipConfig::Rumour(_) => gossip,
+        _ => gossip,
     }
 }
 

@@ -259,10 +259,7 @@ pub(super) fn links(sampler: &mut Sampler, block_time: Span) -> Links {
 pub(super) fn upload(sampler: &mut Sampler, gossip: &GossipConfig) -> Option<Rate> {
     let rate = sampler.one_of(&["256 kbit/s", "2 Mbit/s"]);
     let is_limited = sampler.one_in(4);
-    let allows_limit = match gossip {
-        GossipConfig::Rumour(rumour) => rumour.lazy,
-        GossipConfig::Flood(_) | GossipConfig::Mesh(_) => true,
-    };
+    let allows_limit = !matches!(gossip, GossipConfig::Rumour(rumour) if !rumour.lazy);
     (is_limited && allows_limit).then(|| rate.parse().expect("the rate is valid"))
 }
 

@@ -128,7 +128,7 @@ fn generated_scenarios_round_trip_through_toml_and_heal_last() {
     for (swarm, seed) in
         Swarm::ALL.into_iter().flat_map(|swarm| (0..200).map(move |seed| (swarm, seed)))
     {
-        let scenario = swarm.scenario(seed);
+        let scenario = swarm.varied_scenario(seed, None);
         assert_eq!(Scenario::parse(&scenario.to_toml()), Ok(scenario.clone()), "{swarm} {seed}");
         let last = scenario.actions.iter().max_by_key(|action| action.at());
         // Validators with more than f faulty ones may stop for ever, so their network never heals.

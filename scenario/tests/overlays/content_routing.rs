@@ -13,7 +13,6 @@ use synod_dht::search::superpeer::{Election, ElectionRule};
 use synod_dht::search::{Hit, Item, Question, Sampling, flood, index, superpeer};
 use synod_dht::{Contact, ContentRouting, Node, chord, kademlia};
 use synod_machine::{Bytes, Key, PeerId, Reject, Rng, Time};
-use synod_scenario::overlay::kademlia::compile_links;
 use synod_sim::model::{Distribution, Graph, Links, Span};
 use synod_sim::{Direction, Experiment, NetOf, Setup, UnsyncedWrites, World};
 
@@ -149,7 +148,9 @@ impl Network {
         let setup = Setup {
             seed: 1,
             graph: Graph::empty(peers),
-            links: compile_links(&links, 1),
+            links: links
+                .compile(1, |_| unreachable!("the links name no file"))
+                .expect("valid links"),
             disk_sync: Duration::ZERO,
             codec: is_signed,
         };

@@ -1,7 +1,23 @@
-//! Swarm tests of overlays and searches: each seed generates a small network with faults, which is
-//! checked by oracles that see all peers.
+//! Tests of overlays and searches in whole networks.
 
-mod chord;
+mod broadcasts;
 mod content_routing;
-mod kademlia;
-mod search;
+mod formulas;
+mod healing;
+#[expect(deprecated, reason = "the old hosts must keep working")]
+mod old_hosts;
+mod swarms;
+
+use std::path::Path;
+
+use synod_scenario::{RunPlan, Scenario};
+
+/// The plan of a scenario with links of 10 to 90 ms.
+fn plan(fields: &str) -> RunPlan {
+    let text = format!(
+        "name = 'test'\nlinks.delay = {{ kind = 'uniform', least = '10 ms', most = '90 ms' }}\n\
+         {fields}"
+    );
+    let scenario = Scenario::parse(&text).unwrap_or_else(|error| panic!("{error}"));
+    scenario.run_plan_in(scenario.seed, Path::new(".")).unwrap_or_else(|error| panic!("{error}"))
+}

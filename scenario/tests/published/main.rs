@@ -10,13 +10,17 @@
 
 mod attacks;
 mod averaging;
+#[expect(deprecated, reason = "the paper's experiments give commands that no peer gives")]
 mod chord;
+#[expect(deprecated, reason = "the paper's experiments give commands that no peer gives")]
 mod chord_churn;
 mod double_spend;
 mod forks;
 mod intervals;
+#[expect(deprecated, reason = "the paper's experiments give commands that no peer gives")]
 mod kademlia;
 mod rumours;
+#[expect(deprecated, reason = "the paper's experiments give commands that no peer gives")]
 mod search;
 mod strategies;
 

@@ -29,6 +29,8 @@ const SMALL_STATE_LINES: usize = 12;
 /// Cache lines of a peer's state that are prefetched for a timer or an action, which may need any
 /// part of it.
 const TIMER_LINES: usize = 32;
+/// Of more links, a peer needs too few for all to be prefetched.
+const LINKS_MAX: usize = 16;
 /// Fewer peers stay in the cache anyway.
 const PEERS_MIN: usize = 256;
 
@@ -84,10 +86,19 @@ impl<P: Protocol, A> Net<P, A> {
     #[inline]
     fn prefetch_for_protocol(&self, entry: &Entry, hint: PrefetchHint) {
         if let Some(message) = envelope_of(entry).and_then(|envelope| self.envelopes.get(envelope))
-            && let Some(host) =
-                self.peer_states.get(entry.peer as usize).and_then(|state| state.host.as_ref())
+            && let Some(state) = self.peer_states.get(entry.peer as usize)
+            && let Some(host) = &state.host
         {
-            host.protocol().prefetch(message, hint, prefetch_address);
+            let mut has_work = false;
+            host.protocol().prefetch(message, hint, |address| {
+                has_work = true;
+                prefetch_address(address);
+            });
+            // Such a peer will probably send something.
+            if has_work && hint == PrefetchHint::First && state.links.len() <= LINKS_MAX {
+                state.prefetch_links();
+                host.timer_memory().for_each(prefetch_address);
+            }
         }
     }
 }

@@ -53,11 +53,15 @@ impl Attack {
     /// Chooses the attacker's peers: the last ones, as many as come closest to `share`.
     pub(super) fn new(
         plan: &Plan,
+        net: &NetOf<Trial>,
         strategy: &str,
         share: f64,
         confirmations: u64,
         tries: u64,
     ) -> Result<Self, String> {
+        if net.protocol(MERCHANT).is_some_and(|peer| peer.full_replica().is_none()) {
+            return Err("the first peer is the merchant, and needs the whole chain".to_owned());
+        }
         let about = plan.chain.about();
         if about.is_final() {
             let name = about.name;
@@ -210,7 +214,7 @@ impl Attack {
 }
 
 fn replica(net: &NetOf<Trial>, peer: PeerId) -> Option<&Replica> {
-    net.protocol(peer).map(Peer::replica).filter(|replica| replica.is_settled())
+    net.protocol(peer).and_then(Peer::full_replica).filter(|replica| replica.is_settled())
 }
 
 /// Whether a pending payment spends one of the payment's coins.

@@ -4,15 +4,16 @@ use std::sync::Arc;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
+use synod_dht::search::Question;
 use synod_machine::{PeerId, Time};
 use synod_peer::observation::{ShortId, short_id};
 use synod_scenario::oracle::Oracles;
-use synod_scenario::{FaultAction, Plan, Trial, advance};
+use synod_scenario::{FaultAction, Plan, RunPlan, Trial, advance};
 use synod_sim::{Direction, RunStatus, UnsyncedWrites, World};
 use tokio::sync::oneshot;
 
 use super::attack::Attack;
-use super::{BEHAVIOURS, Recorder, millis, name, speed};
+use super::{BEHAVIOURS, Recorder, millis, modes, name, speed};
 use crate::Feed;
 use crate::command::Command;
 use crate::record::Note;
@@ -48,7 +49,7 @@ struct Simulation {
 
 impl LiveRun {
     /// Starts the thread. The run advances while the recorder's feed has readers.
-    pub fn start(plan: Plan, has_oracles: bool, recorder: Recorder) -> Self {
+    pub fn start(plan: RunPlan, has_oracles: bool, recorder: Recorder) -> Self {
         let (commands, received) = mpsc::channel::<(Command, oneshot::Sender<Answer>)>();
         let feed = recorder.feed().clone();
         std::thread::spawn(move || {
@@ -152,7 +153,7 @@ impl Simulation {
             self.note(&Note::Clock { speed });
             return Ok(None);
         }
-        if self.has_ended && !matches!(command, Command::Search { .. }) {
+        if self.has_ended {
             return Err("the run has ended".to_owned());
         }
         let payment = self.act(command)?;
@@ -172,7 +173,6 @@ impl Simulation {
     }
 
     fn act(&mut self, command: &Command) -> Answer {
-        let now = self.now();
         let peers: Vec<PeerId> = command.nodes().iter().map(|node| PeerId(*node as u32)).collect();
         let (trial, net) = self.world.parts_mut();
         let crash = FaultAction::Crash { peers: peers.clone(), tail: UnsyncedWrites::Kept };
@@ -182,7 +182,7 @@ impl Simulation {
             }
             Command::Attack { strategy, share, confirmations, tries } => {
                 self.attack =
-                    Some(Attack::new(trial.plan(), strategy, *share, *confirmations, *tries)?);
+                    Some(Attack::new(trial.plan(), net, strategy, *share, *confirmations, *tries)?);
                 Vec::new()
             }
             Command::Behave { behaviour, .. } => {
@@ -234,12 +234,18 @@ impl Simulation {
             Command::Restart { .. } => vec![crash, FaultAction::Start { peers }],
             Command::Resume { .. } => vec![FaultAction::Resume { peers }],
             Command::Search { node, words } => {
-                let mut state = self.recorder.lock();
-                state
-                    .overlays
-                    .as_mut()
-                    .ok_or("this network is too large for overlays")?
-                    .search(now, *node, words)?;
+                let question = Question::words(words).map_err(|error| error.to_string())?;
+                let overlays = modes(trial.run_plan()).to_vec();
+                if overlays.is_empty() {
+                    return Err("this scenario has no `overlays`; the scenario `overlays` shows \
+                                how to add them"
+                        .to_owned());
+                }
+                for overlay in overlays {
+                    let query = trial.search(net, peers[0], overlay, question.clone());
+                    let query = query.ok_or_else(|| format!("{} is not running", name(*node)))?;
+                    self.recorder.lock().searches.prefer(query, words);
+                }
                 Vec::new()
             }
         };

@@ -118,7 +118,7 @@ fn each_hit_is_reported_once_and_the_search_ends_when_there_are_enough() {
         out[0].starts_with("emit Hit { query: QueryId(1), hit: Hit { item: Item { hash: 07070707"),
         "{out:?}"
     );
-    assert!(out[0].ends_with("holder: 08080808…@p8 }, hops: 2 }"), "{out:?}");
+    assert!(out[0].ends_with("holder: 08080808…@p8 }, hops: 3 }"), "{out:?}");
     assert!(
         step(&mut peer, NOW, message_from(2, hit(id, 1, 8))).is_empty(),
         "a hit must be reported once"
@@ -126,7 +126,7 @@ fn each_hit_is_reported_once_and_the_search_ends_when_there_are_enough() {
     let out = step(&mut peer, NOW, message_from(2, hit(id, 0, 2)));
     assert!(
         last(&out).ends_with(
-            "cost: Cost { hops: 2, messages: 2, asked: 2, timeouts: 0 }, result: Ok(2) }"
+            "cost: Cost { hops: 3, messages: 2, asked: 2, timeouts: 0 }, result: Ok(2) }"
         ),
         "{out:?}"
     );

@@ -1,15 +1,15 @@
 //! The choice of superpeers. There is no vote: each peer decides for itself, based on what it
 //! observes.
 //!
-//! - *Promotion*: a leaf that finds no superpeer becomes one after a delay. The delay is shorter
-//!   for more capable peers and for those that have been online longer, so the best candidates are
-//!   promoted first. The others are promoted only if there are no better ones.
+//! - *Promotion*: a leaf that finds no superpeer becomes one after a delay. So does a leaf that has
+//!   too few, because all others are full. The delay is shorter for more capable peers and for
+//!   those that have been online longer, so the best candidates are promoted first.
 //! - *Demotion*: a superpeer with few leaves becomes a leaf if neighbours with more capacity have
 //!   room for it and all its leaves. A superpeer with too little capacity does so with any number
 //!   of leaves. The most capable superpeer of a neighbourhood therefore always stays, even if all
-//!   decide at the same time.
+//!   decide at the same time. `consolidation.rs` takes the leaves from those that are not needed.
 //! - *No oscillation*: a superpeer keeps its role for a minimum time, and is only demoted if there
-//!   is room elsewhere. A leaf is only promoted if it finds no superpeer.
+//!   is room elsewhere. A leaf is only promoted if it finds none.
 
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -18,7 +18,7 @@ use core::time::Duration;
 use synod_machine::{Out, Time};
 
 use super::superpeer_role::SuperpeerState;
-use super::{KNOWN_SUPERPEERS_MAX, Message, Role, Superpeer, Timer};
+use super::{KNOWN_SUPERPEERS_MAX, Message, NODES_MAX, Role, Superpeer, Timer};
 use crate::overlay::Node;
 
 /// How superpeers are chosen.
@@ -64,6 +64,8 @@ impl ElectionRule {
     };
 }
 
+/// A leaf that has a superpeer waits longer for its promotion, by this many times `claim_wait`.
+const ATTACHED_EXTRA_WAITS: u32 = 7;
 /// A leaf with a short uptime waits longer for its promotion, by this many times `claim_wait`.
 const YOUNG_EXTRA_WAITS: u32 = 3;
 /// A leaf with a low capacity waits longer for its promotion, by this many times `claim_wait`.
@@ -108,15 +110,17 @@ impl Superpeer {
     pub(super) fn should_promote(&mut self, now: Time) -> bool {
         let Election::ByCapacity(rule) = self.params.election else { return false };
         let Role::Leaf(attachments) = &self.role else { return false };
-        if attachments.iter().any(|attachment| attachment.is_accepted)
-            || now.since(self.role_since) < rule.claim_wait
-        {
+        let accepted = attachments.iter().filter(|attachment| attachment.is_accepted).count();
+        let lacks_room = accepted < self.params.redundancy
+            && self.found_full_at.is_some_and(|at| now.since(at) < 2 * self.params.beat);
+        if (accepted > 0 && !lacks_room) || now.since(self.role_since) < rule.claim_wait {
             self.promote_at = None;
             return false;
         }
         let is_weak = self.params.capacity < rule.capacity_min;
         let is_young = now.since(self.started_at) < rule.uptime_min;
         let factor = 1
+            + if accepted > 0 { ATTACHED_EXTRA_WAITS } else { 0 }
             + if is_weak { WEAK_EXTRA_WAITS } else { 0 }
             + if is_young { YOUNG_EXTRA_WAITS } else { 0 };
         let wait = rule.claim_wait * factor;
@@ -134,8 +138,12 @@ impl Superpeer {
         let leaves = superpeer.leaves(self.params.own.peer).count();
         let is_weak = self.params.capacity < rule.capacity_min;
         let is_needed = leaves >= usize::from(rule.leaves_low) && !is_weak;
-        let free_slots = superpeer.free_slots_above(self.params.own, self.params.capacity);
-        !is_needed && now.since(self.role_since) >= rule.role_min && free_slots > leaves
+        let hosts = superpeer.room_above(self.params.own, self.params.capacity);
+        // Its leaves need their redundancy, and so will this peer. Else one would step up again.
+        let hosts_min = self.params.redundancy.min(self.params.degree);
+        let has_room =
+            hosts.len() >= hosts_min && hosts.iter().sum::<usize>() >= leaves + hosts_min;
+        !is_needed && has_room && now.since(self.role_since) >= rule.role_min
     }
 
     pub(super) fn promote(&mut self, now: Time, out: &mut Out<Self>) {
@@ -153,13 +161,14 @@ impl Superpeer {
 
     pub(super) fn demote(&mut self, now: Time, out: &mut Out<Self>) {
         let Role::Superpeer(superpeer) = &self.role else { return };
-        let former_neighbours: Vec<Node> = superpeer.accepted_neighbours().collect();
-        let neighbours = former_neighbours.iter().map(|node| node.peer);
-        let to = superpeer.leaves(self.params.own.peer).chain(neighbours).collect();
-        out.broadcast(to, Message::Leave);
+        let mut hosts = superpeer.neighbours_by_room();
+        out.broadcast(hosts.iter().map(|node| node.peer).collect(), Message::Leave);
+        hosts.truncate(NODES_MAX);
+        let leaves = superpeer.leaves(self.params.own.peer).collect();
+        out.broadcast(leaves, Message::Refused(hosts.clone()));
         self.role = Role::Leaf(Vec::new());
         self.role_since = now;
-        self.add_known_superpeers(former_neighbours);
+        self.add_known_superpeers(&hosts);
         self.maintain_attachments(now, out);
     }
 
@@ -172,7 +181,7 @@ impl Superpeer {
             .register(now, self.params.own, true, items)
             .expect("shared items have the same limit");
         self.role = Role::Superpeer(superpeer);
-        self.link_superpeers(now, self.params.degree, out);
+        self.link_missing(now, out);
         out.set(Timer::Beat, self.heartbeats.next_tick(now));
     }
 }

@@ -16,6 +16,8 @@ pub(super) struct Attachment {
     pub(super) is_accepted: bool,
     /// Whether the superpeer has confirmed all of this leaf's items.
     pub(super) is_registered: bool,
+    /// The superpeer that the leaf leaves once this one has confirmed all items.
+    pub(super) replaces: Option<PeerId>,
 }
 
 /// A leaf without a superpeer looks for one this many times per heartbeat.
@@ -33,7 +35,7 @@ impl Superpeer {
         let Role::Leaf(attachments) = &mut self.role else { return };
         let mut silent = Vec::new();
         let mut unregistered = Vec::new();
-        for Attachment { node, last_heard, is_accepted, is_registered } in attachments {
+        for Attachment { node, last_heard, is_accepted, is_registered, .. } in attachments {
             if is_silent(now, *last_heard, *is_accepted, heartbeat) {
                 silent.push(node.peer);
             } else if *is_accepted && *is_registered {
@@ -65,6 +67,10 @@ impl Superpeer {
         if self.should_promote(now) {
             return self.promote(now, out);
         }
+        self.set_leaf_timer(now, out);
+    }
+
+    pub(super) fn set_leaf_timer(&self, now: Time, out: &mut Out<Self>) {
         let Role::Leaf(attachments) = &self.role else { return };
         let is_attached = attachments.iter().any(|attachment| attachment.is_accepted);
         let soon = now + self.params.beat / SEEKS_PER_HEARTBEAT;
@@ -72,27 +78,33 @@ impl Superpeer {
         out.set(Timer::Beat, next);
     }
 
-    /// Attaches to known superpeers until there are enough.
+    /// Attaches to the latest known superpeers until there are enough.
     pub(super) fn attach(&mut self, now: Time, out: &mut Out<Self>) {
-        let Role::Leaf(attachments) = &mut self.role else { return };
+        let Role::Leaf(attachments) = &self.role else { return };
         let missing = self.params.redundancy.saturating_sub(attachments.len());
-        if missing == 0 {
-            return;
-        }
         let is_new =
             |node: &&Node| attachments.iter().all(|attachment| attachment.node.peer != node.peer);
-        let mut new: Vec<Node> = self.known_superpeers.iter().filter(is_new).copied().collect();
-        self.params.rng.shuffle(&mut new);
-        new.truncate(missing);
-        for &node in &new {
-            attachments.push(Attachment {
-                node,
-                last_heard: now,
-                is_accepted: false,
-                is_registered: false,
-            });
-        }
-        new.into_iter().for_each(|node| self.register_items(node.peer, out));
+        let known = self.known_superpeers.iter().rev();
+        let new: Vec<Node> = known.filter(is_new).take(missing).copied().collect();
+        new.into_iter().for_each(|node| self.attach_to(now, node, None, out));
+    }
+
+    pub(super) fn attach_to(
+        &mut self,
+        now: Time,
+        node: Node,
+        replaces: Option<PeerId>,
+        out: &mut Out<Self>,
+    ) {
+        let Role::Leaf(attachments) = &mut self.role else { return };
+        attachments.push(Attachment {
+            node,
+            last_heard: now,
+            is_accepted: false,
+            is_registered: false,
+            replaces,
+        });
+        self.register_items(node.peer, out);
     }
 
     /// Registers all shared items, which also asks the superpeer to accept this leaf.
@@ -127,8 +139,13 @@ impl Superpeer {
         attachment.last_heard = now;
         attachment.is_accepted = true;
         attachment.is_registered = digest == own_digest;
-        self.promote_at = None;
+        let replaced = attachment.replaces.take_if(|_| digest == own_digest);
+        if let Some(old) = replaced.filter(|old| self.remove_superpeer(*old)) {
+            self.forget_superpeer(old);
+            out.send(old, Message::Leave);
+        }
         if is_new {
+            self.promote_at = None;
             out.set(Timer::Beat, self.heartbeats.next_tick(now));
         }
     }

@@ -58,6 +58,13 @@ pub enum Message<N = Node> {
     Shuffled(Vec<Descriptor<N>>),
     /// Leaf to superpeer: removes the items with these hashes.
     Withdraw(Vec<Bytes<32>>),
+    /// Superpeer to leaf: the sender has no room, and suggests these superpeers instead, those with
+    /// the most room first.
+    Full(Vec<N>),
+    /// Superpeer to a less capable neighbour: the sender wants this many of its leaves.
+    Invite(u16),
+    /// Superpeer to leaf: attach to this superpeer instead.
+    Move(N),
 }
 
 /// The maximum number of superpeers in one message.
@@ -75,7 +82,10 @@ impl<N> Message<N> {
             Self::Hit { id, hops, hits } => {
                 Message::Hit { id, hops, hits: hits.into_iter().map(|hit| hit.map(f)).collect() }
             }
+            Self::Full(nodes) => Message::Full(nodes.into_iter().map(f).collect()),
+            Self::Invite(count) => Message::Invite(count),
             Self::Leave => Message::Leave,
+            Self::Move(node) => Message::Move(f(node)),
             Self::Link { node, capacity, free } => Message::Link { node: f(node), capacity, free },
             Self::Linked { capacity, free } => Message::Linked { capacity, free },
             Self::Ping => Message::Ping,
@@ -105,10 +115,13 @@ impl<N: Wire> Wire for Message<N> {
             Self::Advice(_) => "super_advice",
             Self::Attach { .. } => "super_attach",
             Self::Attached { .. } => "super_attached",
+            Self::Full(_) => "super_full",
             Self::Hit { .. } => "super_hit",
+            Self::Invite(_) => "super_invite",
             Self::Leave => "super_leave",
             Self::Link { .. } => "super_link",
             Self::Linked { .. } => "super_linked",
+            Self::Move(_) => "super_move",
             Self::Ping => "super_ping",
             Self::Query { .. } => "super_query",
             Self::Refused(_) => "super_refused",

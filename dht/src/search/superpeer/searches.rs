@@ -11,6 +11,12 @@ use crate::overlay::{Failure, QueryId};
 use crate::search::active_searches::new_message_query_id;
 use crate::search::{HITS_MAX, Hit};
 
+/// For this many heartbeats after its start, a peer repeats a query that has found nothing.
+/// Superpeers that were elected at the same time may not have met yet.
+const FORMING_HEARTBEATS: u32 = 8;
+/// It does so until it has sent this many.
+const ATTEMPTS_MAX: usize = 4;
+
 /// The state of a search.
 #[derive(Debug)]
 pub(super) struct SearchState {
@@ -100,7 +106,14 @@ impl Superpeer {
     pub(super) fn on_search_timer(&mut self, now: Time, query: QueryId, out: &mut Out<Self>) {
         let Some(search) = self.searches.get(query) else { return };
         if search.state.is_acknowledged {
-            return self.searches.end(query, Failure::NotFound, out);
+            let is_forming = !self.params.election.is_fixed()
+                && now.since(self.started_at) < FORMING_HEARTBEATS * self.params.beat;
+            if !is_forming || search.has_hits() || search.state.query_ids.len() >= ATTEMPTS_MAX {
+                return self.searches.end(query, Failure::NotFound, out);
+            }
+            search.state.tried.clear();
+            search.state.is_acknowledged = false;
+            return self.send_query(now, query, out);
         }
         search.cost.timeouts += 1;
         if let Some(silent) = search.state.superpeer.take() {
@@ -155,7 +168,8 @@ impl Superpeer {
     ) {
         match self.routes.sender(now, id) {
             None => out.reject(from, Reject::Unsolicited),
-            Some(_) if hits.is_empty() => out.reject(from, Reject::QueryList),
+            // A late acknowledgement of a query that this peer has sent as a leaf.
+            Some(_) if hits.is_empty() => out.reject(from, Reject::Unsolicited),
             Some(Some(sender)) if hops < self.params.ttl_max => {
                 out.send(sender, Message::Hit { id, hops: hops + 1, hits })
             }

@@ -2,11 +2,13 @@
 //! superpeers.
 
 use alloc::vec::Vec;
+use core::cmp::Reverse;
 
 use synod_machine::{Bytes, Out, PeerId, Reject, Time};
 
+use super::consolidation::Invitations;
 use super::{Message, Params, Role, SILENT_HEARTBEATS_MAX, Superpeer, Timer, is_silent};
-use crate::overlay::Node;
+use crate::overlay::{Id, Node};
 use crate::search::catalogue::{Catalogue, page_fault};
 use crate::search::{Item, PAGE_MAX, Question};
 
@@ -16,7 +18,14 @@ pub(super) struct SuperpeerState {
     /// The items of the leaves and of this peer.
     pub(super) catalogue: Catalogue,
     neighbours: Vec<SuperpeerNeighbour>,
+    pub(super) invitations: Invitations,
+    /// Whether this peer may ask one advised superpeer more than it needs to be its neighbour.
+    may_explore: bool,
 }
+
+/// On average, a superpeer tries a neighbour that it does not need after one in this many
+/// heartbeats. Until one is dropped again, two superpeers then have one too many.
+const EXPLORE_ONE_IN: u64 = 2;
 
 /// Another superpeer that this one is connected to.
 #[derive(Debug)]
@@ -30,12 +39,17 @@ struct SuperpeerNeighbour {
     free: u16,
 }
 
+impl SuperpeerNeighbour {
+    /// Of two superpeers with the same capacity, the one with the greater id counts as more
+    /// capable.
+    const fn rank(&self) -> (u32, Id) {
+        (self.capacity, self.node.id)
+    }
+}
+
 impl SuperpeerState {
     pub(super) fn accepted_neighbours(&self) -> impl Iterator<Item = Node> {
-        self.neighbours
-            .iter()
-            .filter(|neighbour| neighbour.is_accepted)
-            .map(|neighbour| neighbour.node)
+        self.accepted().map(|neighbour| neighbour.node)
     }
 
     pub(super) fn leaves(&self, own: PeerId) -> impl Iterator<Item = PeerId> {
@@ -48,13 +62,35 @@ impl SuperpeerState {
         self.neighbours.len() < count
     }
 
-    /// The free leaf slots of the neighbours that stay superpeers if this peer steps down: those
-    /// with more capacity, or with the same capacity and a greater id.
-    pub(super) fn free_slots_above(&self, own: Node, capacity: u32) -> usize {
-        let accepted = self.neighbours.iter().filter(|neighbour| neighbour.is_accepted);
-        let above = accepted
-            .filter(|neighbour| (neighbour.capacity, neighbour.node.id) > (capacity, own.id));
-        above.map(|neighbour| usize::from(neighbour.free)).sum()
+    /// The neighbours, those with room for the most leaves first.
+    pub(super) fn neighbours_by_room(&self) -> Vec<Node> {
+        let mut neighbours: Vec<_> = self.accepted().collect();
+        neighbours.sort_by_key(|neighbour| Reverse(neighbour.free));
+        neighbours.into_iter().map(|neighbour| neighbour.node).collect()
+    }
+
+    /// The free places of each more capable neighbour that has some.
+    pub(super) fn room_above(&self, own: Node, capacity: u32) -> Vec<usize> {
+        let above = self.accepted().filter(|neighbour| neighbour.rank() > (capacity, own.id));
+        above.map(|neighbour| usize::from(neighbour.free)).filter(|free| *free > 0).collect()
+    }
+
+    /// The neighbour with this handle, if it is more capable.
+    pub(super) fn neighbour_above(&self, peer: PeerId, own: Node, capacity: u32) -> Option<Node> {
+        let neighbour = self.accepted().find(|neighbour| neighbour.node.peer == peer)?;
+        (neighbour.rank() > (capacity, own.id)).then_some(neighbour.node)
+    }
+
+    /// The less capable neighbours with their free places, the least capable first.
+    pub(super) fn neighbours_below(&self, own: Node, capacity: u32) -> Vec<(PeerId, u16)> {
+        let mut below: Vec<_> =
+            self.accepted().filter(|neighbour| neighbour.rank() < (capacity, own.id)).collect();
+        below.sort_by_key(|neighbour| neighbour.rank());
+        below.into_iter().map(|neighbour| (neighbour.node.peer, neighbour.free)).collect()
+    }
+
+    fn accepted(&self) -> impl Iterator<Item = &SuperpeerNeighbour> {
+        self.neighbours.iter().filter(|neighbour| neighbour.is_accepted)
     }
 
     pub(super) fn check(&self, params: &Params) {
@@ -94,9 +130,13 @@ impl Superpeer {
 
     /// Refuses a peer as a leaf or neighbour, and suggests other superpeers.
     fn send_refused(&self, to: PeerId, out: &mut Out<Self>) {
+        out.send(to, Message::Refused(self.other_superpeers(to)));
+    }
+
+    fn other_superpeers(&self, to: PeerId) -> Vec<Node> {
         let mut nodes = self.suggested_superpeers(to);
         nodes.retain(|node| node.peer != self.params.own.peer);
-        out.send(to, Message::Refused(nodes));
+        nodes
     }
 
     /// Accepts or refuses a leaf. If it was a neighbour, it has been demoted, and is removed from
@@ -116,8 +156,11 @@ impl Superpeer {
         let has_room = self.free_slots() > 0;
         let Some(superpeer) = self.superpeer_state() else { return self.send_refused(from, out) };
         let is_leaf = superpeer.catalogue.contains(from);
-        if !is_leaf && (!has_room || !is_first) {
+        if !is_leaf && !is_first {
             return self.send_refused(from, out);
+        }
+        if !is_leaf && !has_room {
+            return out.send(from, Message::Full(self.other_superpeers(from)));
         }
         superpeer.remove_neighbour(from);
         if let Err(reason) = superpeer.catalogue.register(now, node, is_first, items) {
@@ -178,7 +221,6 @@ impl Superpeer {
             None => superpeer.neighbours.push(neighbour),
         }
         superpeer.catalogue.remove(from);
-        self.add_known_superpeers([node]);
         out.send(from, Message::Linked { capacity: self.params.capacity, free: self.free_slots() });
     }
 
@@ -202,30 +244,46 @@ impl Superpeer {
         neighbour.free = free;
     }
 
-    /// Asks random known superpeers to be neighbours, `count` at most.
-    pub(super) fn link_superpeers(&mut self, now: Time, count: usize, out: &mut Out<Self>) {
-        let own = self.params.own;
-        let capacity = self.params.capacity;
+    /// Asks random known superpeers to be neighbours, until there are enough.
+    pub(super) fn link_missing(&mut self, now: Time, out: &mut Out<Self>) {
+        let Role::Superpeer(superpeer) = &self.role else { return };
+        let missing = self.params.degree.saturating_sub(superpeer.neighbours.len());
+        if missing > 0 {
+            self.link(now, self.known_superpeers.clone(), missing, out);
+        }
+    }
+
+    /// Asks superpeers that another peer has just suggested. Now and then this peer asks one even
+    /// if it has enough neighbours, and the next heartbeat drops a random one. In this way,
+    /// neighbours stay random, and the two parts of a divided network find each other again.
+    pub(super) fn link_advised(&mut self, now: Time, advised: &[Node], out: &mut Out<Self>) {
+        let Role::Superpeer(superpeer) = &mut self.role else { return };
+        let missing = self.params.degree.saturating_sub(superpeer.neighbours.len());
+        let count = missing.max(core::mem::take(&mut superpeer.may_explore).into());
+        self.link(now, advised.to_vec(), count, out);
+    }
+
+    /// Asks random candidates to be neighbours, `count` at most.
+    fn link(&mut self, now: Time, mut candidates: Vec<Node>, count: usize, out: &mut Out<Self>) {
+        let Params { own, capacity, degree, .. } = *self.params;
         let free = self.free_slots();
         let Role::Superpeer(superpeer) = &mut self.role else { return };
-        let room = (2 * self.params.degree).saturating_sub(superpeer.neighbours.len());
-        let is_new = |node: &&Node| {
-            let is_linked =
-                superpeer.neighbours.iter().any(|neighbour| neighbour.node.peer == node.peer);
-            !is_linked && !superpeer.catalogue.contains(node.peer)
-        };
-        let mut new: Vec<Node> = self.known_superpeers.iter().filter(is_new).copied().collect();
-        self.params.rng.shuffle(&mut new);
-        new.truncate(count.min(room));
-        for node in new {
-            superpeer.neighbours.push(SuperpeerNeighbour {
-                node,
-                last_heard: now,
-                is_accepted: false,
-                capacity: 0,
-                free: 0,
-            });
-            out.send(node.peer, Message::Link { node: own, capacity, free });
+        let neighbours_max = (superpeer.neighbours.len() + count).min(2 * degree);
+        self.params.rng.shuffle(&mut candidates);
+        for node in candidates {
+            let is_new = node.peer != own.peer
+                && superpeer.neighbour(node.peer).is_none()
+                && !superpeer.catalogue.contains(node.peer);
+            if is_new && superpeer.neighbours.len() < neighbours_max {
+                superpeer.neighbours.push(SuperpeerNeighbour {
+                    node,
+                    last_heard: now,
+                    is_accepted: false,
+                    capacity: 0,
+                    free: 0,
+                });
+                out.send(node.peer, Message::Link { node: own, capacity, free });
+            }
         }
     }
 
@@ -242,21 +300,23 @@ impl Superpeer {
         let silent = superpeer.neighbours.iter().filter(|neighbour| is_expired(neighbour));
         let silent: Vec<PeerId> = silent.map(|neighbour| neighbour.node.peer).collect();
         superpeer.neighbours.retain(|neighbour| !is_expired(neighbour));
-        if superpeer.neighbours.len() > degree && !self.params.election.is_fixed() {
+        let is_fixed = self.params.election.is_fixed();
+        while superpeer.neighbours.len() > degree && !is_fixed {
             let index = self.params.rng.below(superpeer.neighbours.len() as u64) as usize;
             let dropped = superpeer.neighbours.swap_remove(index);
             out.send(dropped.node.peer, Message::Leave);
         }
         let to = superpeer.accepted_neighbours().map(|node| node.peer).collect();
         out.broadcast(to, Message::Link { node: own, capacity, free });
-        let missing = degree.saturating_sub(superpeer.neighbours.len());
+        superpeer.may_explore = !is_fixed && self.params.rng.below(EXPLORE_ONE_IN) == 0;
         silent.into_iter().for_each(|peer| self.forget_superpeer(peer));
-        self.link_superpeers(now, missing, out);
-        if !self.params.election.is_fixed() {
-            self.seek(out);
-        }
         if self.should_demote(now) {
             return self.demote(now, out);
+        }
+        self.link_missing(now, out);
+        if !is_fixed {
+            self.seek(out);
+            self.invite_leaves(out);
         }
         out.set(Timer::Beat, self.heartbeats.next_tick(now));
     }

@@ -115,10 +115,7 @@ fn a_leaf_attaches_to_two_superpeers_and_registers_its_items_with_both() {
 fn a_refused_leaf_attaches_to_a_suggested_superpeer() {
     let mut peer =
         started(params(0, Election::Fixed { is_superpeer: false, superpeers: vec![node(1)] }));
-    assert!(
-        sent(&mut peer, NOW, message_from(1, Message::Refused(vec![node(1), node(2)]))).is_empty()
-    );
-    let out = sent(&mut peer, NOW, Input::Timer(Timer::Beat));
+    let out = sent(&mut peer, NOW, message_from(1, Message::Refused(vec![node(1), node(2)])));
     assert_eq!(out, [(vec![2], attach(0, true, vec![]))]);
 }
 
@@ -139,7 +136,7 @@ fn a_leaf_replaces_a_superpeer_that_leaves_disconnects_or_is_silent() {
     ];
     for lose_superpeer in losses {
         let mut peer = leaf(&[1, 2]);
-        peer.add_known_superpeers([node(3)]);
+        peer.add_known_superpeers(&[node(3)]);
         let out = lose_superpeer(&mut peer);
         assert!(out.contains(&(vec![3], attach(0, true, vec![]))), "{out:?}");
         assert_eq!(peer.superpeers(), [node(2)]);
@@ -238,7 +235,7 @@ fn unknown_peers_and_leaves_beyond_the_limit_are_refused_with_suggestions() {
     let refused = Message::Refused(vec![node(1)]);
     assert_eq!(
         sent(&mut peer, NOW, message_from(8, attach(8, true, vec![]))),
-        [(vec![8], refused.clone())]
+        [(vec![8], Message::Full(vec![node(1)]))]
     );
     assert_eq!(sent(&mut peer, NOW, message_from(8, Message::Ping)), [(vec![8], refused.clone())]);
     assert_eq!(sent(&mut peer, NOW, message_from(8, query(9, 3, 0))), [(vec![8], refused.clone())]);
@@ -340,7 +337,7 @@ fn a_leaf_without_superpeers_is_promoted_sooner_if_it_has_more_capacity_and_a_lo
 #[test]
 fn a_leaf_is_not_promoted_before_it_has_been_without_a_superpeer_for_the_full_delay() {
     let mut peer = electable_leaf(0, 100);
-    peer.add_known_superpeers([node(1)]);
+    peer.add_known_superpeers(&[node(1)]);
     let mut now = NOW + ElectionRule::DEFAULT.uptime_min;
     step(&mut peer, now, Input::Timer(Timer::Beat));
     for _ in 0..20 {
@@ -363,6 +360,7 @@ fn established_superpeer(
     free: u16,
 ) -> (Superpeer, Time) {
     let mut peer = electable_leaf(3, capacity);
+    peer.params.redundancy = 1;
     peer.promote(NOW, &mut Out::new());
     let now = NOW + ElectionRule::DEFAULT.role_min;
     connect(&mut peer, leaves, &[]);
@@ -393,12 +391,36 @@ fn a_superpeer_with_few_leaves_is_demoted_if_a_more_capable_neighbour_has_room_f
         let (mut peer, now) = established_superpeer(capacity, &[5, 6], neighbour_capacity, free);
         let out = sent(&mut peer, now, Input::Timer(Timer::Beat));
         assert_eq!(!peer.is_superpeer(), is_demoted, "{case}");
-        assert_eq!(out.contains(&(vec![5, 6, 9], Message::Leave)), is_demoted, "{out:?}");
+        assert_eq!(out.contains(&(vec![9], Message::Leave)), is_demoted, "{out:?}");
+        let advice = (vec![5, 6], Message::Refused(vec![node(9)]));
+        assert_eq!(out.contains(&advice), is_demoted, "{out:?}");
         assert_eq!(out.contains(&(vec![9], attach(3, true, vec![]))), is_demoted, "{out:?}");
     }
     let (mut peer, now) = established_superpeer(100, &[5, 6], 200, 3);
     step(&mut peer, now - Duration::from_secs(1), Input::Timer(Timer::Beat));
     assert!(peer.is_superpeer(), "a superpeer must keep its role for the minimum time");
+}
+
+#[test]
+fn a_superpeer_with_room_invites_the_leaves_of_less_capable_neighbours_only() {
+    for (neighbour_capacity, is_invited) in [(50, true), (200, false)] {
+        let (mut peer, now) = established_superpeer(100, &[5], neighbour_capacity, 1);
+        let out = sent(&mut peer, now, Input::Timer(Timer::Beat));
+        // Of three places, one is taken and one stays free.
+        assert_eq!(out.contains(&(vec![9], Message::Invite(1))), is_invited, "{out:?}");
+        let out = sent(&mut peer, now, message_from(9, Message::Invite(1)));
+        assert_eq!(out == [(vec![5], Message::Move(node(9)))], !is_invited, "{out:?}");
+    }
+}
+
+#[test]
+fn a_leaf_that_is_moved_stays_until_the_new_superpeer_has_its_items() {
+    let mut peer = leaf(&[1]);
+    assert!(sent(&mut peer, NOW, message_from(3, Message::Move(node(2)))).is_empty());
+    let out = sent(&mut peer, NOW, message_from(1, Message::Move(node(2))));
+    assert_eq!((out, peer.superpeers()), (vec![(vec![2], attach(0, true, vec![]))], vec![node(1)]));
+    let out = sent(&mut peer, NOW, message_from(2, Message::Attached { digest: 0 }));
+    assert_eq!((out, peer.superpeers()), (vec![(vec![1], Message::Leave)], vec![node(2)]));
 }
 
 #[test]
@@ -490,7 +512,7 @@ fn invalid_messages_are_rejected_with_a_reason() {
     let no_hits = Message::Hit { id: 9, hops: 0, hits: vec![] };
     assert_eq!(
         step(&mut peer, NOW, message_from(4, no_hits)),
-        ["reject p4: query_list"],
+        ["reject p4: unsolicited"],
         "a neighbour must not answer without hits"
     );
 }
@@ -528,6 +550,9 @@ fn messages_have_fixed_encodings_and_kinds() {
             "super_withdraw",
             join(&[&[13, 1], &hash_bytes(7)]),
         ),
+        (Message::Full(vec![node(8)]), "super_full", join(&[&[14, 1], &eight])),
+        (Message::Invite(3), "super_invite", vec![15, 3]),
+        (Message::Move(node(8)), "super_move", join(&[&[16], &eight])),
     ];
     table
         .iter()

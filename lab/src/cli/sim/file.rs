@@ -9,6 +9,8 @@ use clap::Args;
 use synod_experiment::grid::put;
 use synod_experiment::memory::{MemoryBound, MemoryNeed};
 use synod_machine::text;
+use synod_scenario::RunPlan;
+use synod_scenario::overlay::Overlay;
 use synod_scenario::swarm::Swarm;
 use synod_scenario::{Plan, Scenario, ScenarioError, bundled, input};
 use synod_sim::model::Span;
@@ -25,12 +27,18 @@ use crate::units;
 #[derive(Clone, Debug, Args)]
 pub(super) struct SeededScenario {
     /// A scenario file, or a name from `synod sim list`
-    #[arg(value_name = "FILE|NAME", required_unless_present = "swarm")]
+    #[arg(value_name = "FILE|NAME", required_unless_present_any = ["swarm", "overlay"])]
     pub(super) file: Option<PathBuf>,
     /// Use the scenario that `synod swarm` generates from the seed for this consensus engine,
     /// instead of a file
     #[arg(long, value_name = "ENGINE", conflicts_with = "file", value_parser = choices::swarm())]
     swarm: Option<Swarm>,
+    /// With --swarm: the gossip that `synod swarm` was given
+    #[arg(long, value_name = "KIND", requires = "swarm", value_parser = choices::simulated_gossip())]
+    gossip: Option<String>,
+    /// Use the scenario that `synod swarm` generates from the seed for this overlay
+    #[arg(long, conflicts_with_all = ["file", "swarm"], value_parser = choices::overlay())]
+    overlay: Option<Overlay>,
     /// The seed of the run
     #[arg(long, value_name = "N")]
     pub(super) seed: u64,
@@ -41,21 +49,21 @@ pub(super) struct SeededScenario {
 impl SeededScenario {
     /// Reads or generates the scenario and applies the overrides.
     pub(super) fn read(&self) -> Result<ScenarioFile, CommandError> {
-        match (&self.file, self.swarm) {
-            (Some(path), _) => ScenarioFile::read(path, &self.overrides),
-            (None, engine) => {
-                let swarm = engine.unwrap_or(Swarm::Pow);
-                let path = Path::new("swarm").join(swarm.name());
-                let scenario = swarm.scenario(self.seed);
-                ScenarioFile {
-                    path,
-                    swarm: Some(swarm),
-                    scenario,
-                    overrides: self.overrides.clone(),
-                }
-                .apply_overrides()
-            }
+        if let Some(path) = &self.file {
+            return ScenarioFile::read(path, &self.overrides);
         }
+        let (name, options, scenario) = if let Some(overlay) = self.overlay {
+            (overlay.name(), format!("--overlay {overlay}"), overlay.scenario(self.seed))
+        } else {
+            let swarm = self.swarm.unwrap_or(Swarm::Pow);
+            let gossip = self.gossip.as_deref();
+            let option = gossip.map(|kind| format!(" --gossip {kind}")).unwrap_or_default();
+            let scenario = crate::cli::swarm::scenario(swarm, self.seed, gossip);
+            (swarm.name(), format!("--swarm {swarm}{option}"), scenario)
+        };
+        let path = Path::new("swarm").join(name);
+        ScenarioFile { path, swarm: Some(options), scenario, overrides: self.overrides.clone() }
+            .apply_overrides()
     }
 }
 
@@ -64,8 +72,8 @@ impl SeededScenario {
 pub(super) struct ScenarioFile {
     /// The file, the name of a bundled scenario, or a name such as `swarm/pow`.
     pub(super) path: PathBuf,
-    /// The swarm that generated the scenario, if one did.
-    pub(super) swarm: Option<Swarm>,
+    /// The options that name the swarm that generated the scenario, if one did.
+    pub(super) swarm: Option<String>,
     pub(super) scenario: Scenario,
     pub(super) overrides: Overrides,
 }
@@ -120,7 +128,7 @@ impl ScenarioFile {
             scenario: Scenario::parse(text).expect("a test parses all bundled scenarios"),
             overrides: Overrides::default(),
         };
-        bundled::BUNDLED.into_iter().map(read).collect()
+        bundled::all().into_iter().map(read).collect()
     }
 
     /// Reads all scenarios in a folder, sorted by file name.
@@ -137,12 +145,12 @@ impl ScenarioFile {
 
     /// Plans the run of a seed, if its network fits into the memory. Other files that the scenario
     /// names are read from the scenario's folder.
-    pub(super) fn plan(&self, seed: u64) -> Result<Plan, CommandError> {
+    pub(super) fn plan(&self, seed: u64) -> Result<RunPlan, CommandError> {
         let folder = self.path.parent().unwrap_or(Path::new(""));
         let check =
             |links| MemoryBound::of_process().check(&MemoryNeed::of_network(&self.scenario, links));
         let plan = check(self.scenario.link_count())
-            .and_then(|()| self.scenario.plan_in(seed, folder))
+            .and_then(|()| self.scenario.run_plan_in(seed, folder))
             // The links of an edge list are known only now.
             .and_then(|plan| check(plan.graph.link_count()).map(|()| plan));
         plan.map_err(|source| CommandError::Scenario { path: self.path.clone(), source })
@@ -178,8 +186,8 @@ impl ScenarioFile {
     /// The command that replays a seed.
     pub(super) fn replay_command(&self, seed: u64) -> String {
         let options = self.overrides.options();
-        if let Some(swarm) = self.swarm {
-            return format!("synod sim replay --swarm {swarm} --seed {seed}{options}");
+        if let Some(swarm) = &self.swarm {
+            return format!("synod sim replay {swarm} --seed {seed}{options}");
         }
         format!("synod sim replay {} --seed {seed}{options}", quote_path(&self.path))
     }

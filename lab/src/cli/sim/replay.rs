@@ -130,12 +130,11 @@ impl RunResult {
             (None, _) | (_, None) => Ok(()),
         };
         let steps = run.world.net().stats().steps;
-        Self {
-            report: RunReport::of(file, run.outcome, run.broken, run.is_interrupted),
-            steps,
-            last_events,
-            written,
+        let mut report = RunReport::of(file, run.outcome, run.broken, run.is_interrupted);
+        if report.failed.is_none() {
+            report.searches = run.world.experiment().search_results(run.world.net());
         }
+        Self { report, steps, last_events, written }
     }
 }
 
@@ -159,7 +158,7 @@ fn text(shell: Shell, replay: &ReplayReport) -> String {
     let mut lines = Vec::new();
     let has_failed = replay.report.failed.is_some();
     if let (Some(outcome), false) = (&replay.report.outcome, has_failed) {
-        lines.push(run_text(shell, outcome));
+        lines.push(run_text(shell, &replay.report, outcome));
     }
     if !replay.last.is_empty() {
         lines.push(format!("the last {} events:", replay.last.len()));

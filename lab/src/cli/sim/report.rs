@@ -6,9 +6,11 @@ use std::time::Duration;
 
 use serde::Serialize;
 use synod_experiment::escape;
+use synod_scenario::overlay::SearchResults;
 use synod_scenario::{Broken, Outcome, Spread};
 
 use super::file::ScenarioFile;
+use super::searches;
 use crate::cli::COMMIT;
 use crate::shell::{Shell, format_figure, render};
 use crate::units::{format_count, format_duration};
@@ -31,6 +33,11 @@ pub(super) struct RunReport {
     /// Why the validators made no blocks at the end, if they were kept from it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) stalled: Option<String>,
+    /// What the searches found and cost, for each overlay.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) searches: Vec<SearchResults>,
+    #[serde(skip)]
+    pub(super) has_chain: bool,
 }
 
 /// A failed check or broken invariant.
@@ -55,44 +62,27 @@ impl RunReport {
     ) -> Self {
         let seed = outcome.seed;
         let failed = broken.map(|broken| RunFailure::of(file, seed, &broken));
-        let file = file.path.display().to_string();
-        Self {
-            file,
-            seed,
-            commit: COMMIT,
-            interrupted,
-            failed,
-            outcome: Some(outcome),
-            stalled: None,
-        }
+        Self { interrupted, failed, outcome: Some(outcome), ..Self::unfinished(file, seed) }
     }
 
     /// The report of a run that failed before it began.
     pub(super) fn before_start(file: &ScenarioFile, seed: u64, broken: Broken) -> Self {
         let failed = Some(RunFailure::of(file, seed, &broken));
-        let file = file.path.display().to_string();
-        Self {
-            file,
-            seed,
-            commit: COMMIT,
-            interrupted: false,
-            failed,
-            outcome: None,
-            stalled: None,
-        }
+        Self { interrupted: false, failed, ..Self::unfinished(file, seed) }
     }
 
     /// The report of a run that a signal left without measurements.
     pub(super) fn unfinished(file: &ScenarioFile, seed: u64) -> Self {
-        let file = file.path.display().to_string();
         Self {
-            file,
+            file: file.path.display().to_string(),
             seed,
             commit: COMMIT,
             interrupted: true,
             failed: None,
             outcome: None,
             stalled: None,
+            searches: Vec::new(),
+            has_chain: file.scenario.chain.enabled,
         }
     }
 
@@ -137,10 +127,14 @@ pub(super) fn print(shell: Shell, runs: &[RunReport], is_single: bool) {
         [RunReport { outcome: None, interrupted: true, .. }] => {
             shell.print("interrupted before the first run had results")
         }
-        [RunReport { outcome: Some(outcome), .. }] if is_single => {
-            shell.print(&run_text(shell, outcome))
+        [run @ RunReport { outcome: Some(outcome), .. }] if is_single => {
+            shell.print(&run_text(shell, run, outcome))
         }
-        runs => shell.print(&runs_table(shell, runs)),
+        runs => {
+            shell.print(&runs_table(shell, runs));
+            let all = runs.iter().flat_map(|run| run.searches.iter().map(|it| (run.seed, it)));
+            searches::table(shell, all).iter().for_each(|table| shell.print(&format!("\n{table}")));
+        }
     }
     for run in runs {
         if let Some(reason) = &run.stalled {
@@ -153,13 +147,56 @@ pub(super) fn print(shell: Shell, runs: &[RunReport], is_single: bool) {
 }
 
 /// Formats the result of one run.
-pub(super) fn run_text(shell: Shell, outcome: &Outcome) -> String {
-    let Outcome { chain, spread, payments, cost, .. } = outcome;
+pub(super) fn run_text(shell: Shell, run: &RunReport, outcome: &Outcome) -> String {
+    let cost = &outcome.cost;
     let mut lines = vec![
         format!("scenario   {}, seed {}, {} peers", outcome.scenario, outcome.seed, outcome.peers),
         format!("ended      {} at {}", outcome.ended, format_seconds(outcome.virtual_seconds)),
         format!("trace      {}", outcome.trace_hash),
         String::new(),
+    ];
+    lines.extend(run.has_chain.then(|| chain_lines(outcome)).into_iter().flatten());
+    lines.extend([
+        format!("rejects    {}", format_counts(&outcome.rejects, "none")),
+        format!("lost       {} messages", outcome.messages_lost),
+    ]);
+    let counted = (!outcome.engine_events.is_empty())
+        .then(|| format!("engine     {}", format_counts(&outcome.engine_events, "")));
+    lines.extend(counted.into_iter().chain([String::new()]));
+    lines.extend(run.has_chain.then(|| block_tables(shell, outcome)).into_iter().flatten());
+    let searches = searches::table(shell, run.searches.iter().map(|it| (run.seed, it)));
+    lines.extend(searches.into_iter().flat_map(|table| [table, String::new()]));
+    let mut messages = shell.table(&["MESSAGE", "#SENT", "#BYTES", "#PER BLOCK AND PEER"]);
+    for kind in &outcome.messages {
+        let sent = format_count(kind.messages as f64);
+        let bytes = format_count(kind.bytes as f64);
+        messages.add_row([
+            kind.kind.to_owned(),
+            sent,
+            bytes,
+            format_figure(kind.per_node_block, three_decimals),
+        ]);
+    }
+    lines.extend([render(&messages), String::new()]);
+    let rate = |count: u64, per_second: f64| {
+        format!("{} ({}/s)", format_count(count as f64), format_count(per_second))
+    };
+    let memory = cost
+        .memory_peak_bytes
+        .map_or_else(|| "unknown".to_owned(), |bytes| format!("{} MiB", bytes >> 20));
+    lines.extend([
+        format!("took       {:.2} s, peak memory {memory}", cost.wall_seconds),
+        format!("events     {}", rate(cost.events, cost.events_per_second)),
+        format!("delivered  {}", rate(cost.delivered, cost.delivered_per_second)),
+    ]);
+    let blocks = rate(cost.node_blocks, cost.node_blocks_per_second);
+    lines.extend(run.has_chain.then(|| format!("blocks     {blocks} processed by all peers")));
+    lines.join("\n")
+}
+
+fn chain_lines(outcome: &Outcome) -> Vec<String> {
+    let Outcome { chain, payments, .. } = outcome;
+    vec![
         format!("chain      height {}, {} blocks made", chain.height, chain.found),
         format!(
             "forks      {} stale blocks ({}), {} of heights have a fork",
@@ -185,12 +222,13 @@ pub(super) fn run_text(shell: Shell, outcome: &Outcome) -> String {
         ),
         format!("           refused: {}", format_counts(&payments.refused, "none")),
         format!("           double spends detected: {}", payments.conflicts_seen),
-        format!("rejects    {}", format_counts(&outcome.rejects, "none")),
-        format!("lost       {} messages", outcome.messages_lost),
-    ];
-    let counted = (!outcome.engine_events.is_empty())
-        .then(|| format!("engine     {}", format_counts(&outcome.engine_events, "")));
-    lines.extend(counted.into_iter().chain([String::new()]));
+    ]
+}
+
+/// Formats the delays of blocks, and the stakes.
+fn block_tables(shell: Shell, outcome: &Outcome) -> Vec<String> {
+    let spread = &outcome.spread;
+    let mut lines = Vec::new();
     let mut delays = shell.table(&["DELAY (s)", "#MEAN", "#P50", "#P90", "#P99", "#MAX"]);
     let delay = |percentile: &str| format_delay(&outcome.spread, percentile);
     let mean = format_figure(spread.delay_mean, three_decimals);
@@ -216,34 +254,7 @@ pub(super) fn run_text(shell: Shell, outcome: &Outcome) -> String {
     }
     lines.push(String::new());
     lines.extend(stakes_table(shell, outcome));
-    let mut messages = shell.table(&["MESSAGE", "#SENT", "#BYTES", "#PER BLOCK AND PEER"]);
-    for kind in &outcome.messages {
-        let sent = format_count(kind.messages as f64);
-        let bytes = format_count(kind.bytes as f64);
-        messages.add_row([
-            kind.kind.to_owned(),
-            sent,
-            bytes,
-            format_figure(kind.per_node_block, three_decimals),
-        ]);
-    }
-    lines.extend([render(&messages), String::new()]);
-    let rate = |count: u64, per_second: f64| {
-        format!("{} ({}/s)", format_count(count as f64), format_count(per_second))
-    };
-    let memory = cost
-        .memory_peak_bytes
-        .map_or_else(|| "unknown".to_owned(), |bytes| format!("{} MiB", bytes >> 20));
-    lines.extend([
-        format!("took       {:.2} s, peak memory {memory}", cost.wall_seconds),
-        format!("events     {}", rate(cost.events, cost.events_per_second)),
-        format!("delivered  {}", rate(cost.delivered, cost.delivered_per_second)),
-        format!(
-            "blocks     {} processed by all peers",
-            rate(cost.node_blocks, cost.node_blocks_per_second)
-        ),
-    ]);
-    lines.join("\n")
+    lines
 }
 
 /// Formats the stake and the blocks of each wallet. Empty if there is no stake.

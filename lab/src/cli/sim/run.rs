@@ -10,7 +10,7 @@ use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use synod_scenario::checked_run::{RunOptions, TraceOptions, blocks_csv, examine_observed};
 use synod_scenario::config::Check;
-use synod_scenario::{Plan, Progress, Watch};
+use synod_scenario::{Progress, RunPlan, Watch};
 use synod_view::{LiveRun, Recorder, Source};
 
 use super::batch::batch;
@@ -198,7 +198,7 @@ pub(super) fn run(shell: Shell, args: RunArgs) -> Result<Exit, CommandError> {
 fn run_one(
     file: &ScenarioFile,
     args: &RunArgs,
-    plan: Plan,
+    plan: RunPlan,
     options: &RunOptions,
     recorder: Option<&Recorder>,
     mut watch: impl FnMut(Progress) -> Watch,
@@ -217,6 +217,7 @@ fn run_one(
     // A broken invariant may have left a peer in the middle of a step.
     if report.failed.is_none() {
         report.stalled = run.world.experiment().stall(run.world.net());
+        report.searches = run.world.experiment().search_results(run.world.net());
     }
     let written = write_files(file, args, &report, &run.world);
     FinishedRun { report, written }

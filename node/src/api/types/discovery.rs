@@ -229,6 +229,9 @@ pub struct OverlaysInfo {
     /// The names of the added overlays that it takes part in.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub added: Vec<String>,
+    /// The nodes in their routing tables, for those that tell them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub added_tables: BTreeMap<String, Vec<NodeRef>>,
     /// Chord's ring.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chord: Option<ChordInfo>,

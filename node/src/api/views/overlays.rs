@@ -28,6 +28,13 @@ pub(crate) fn overlays(view: &View<'_>) -> Option<OverlaysInfo> {
             .collect(),
         chord_search_steps: traffic(overlays.traffic.chord_search_steps),
         added: machine.added().map(str::to_owned).collect(),
+        added_tables: (machine.added_searches().iter())
+            .map(|added| {
+                let nodes = added.neighbours().into_iter().filter_map(|it| node_ref(names, it));
+                (added.name().to_owned(), Vec::from_iter(nodes))
+            })
+            .filter(|(_, nodes)| !nodes.is_empty())
+            .collect(),
         chord: machine.chord().map(|chord| chord_info(names, chord)),
         flood: flood.map(|peers| {
             peers.into_iter().filter_map(|peer| node_ref(names, names.node(peer)?)).collect()

@@ -6,6 +6,8 @@ use synod_machine::{Host, PeerId, Time};
 use synod_peer::Peer;
 use synod_sim::World;
 
+use crate::chain_experiment::FullPeers;
+use crate::oracle::tip_of;
 use crate::payer::signer;
 use crate::{FaultAction, Trial};
 
@@ -17,7 +19,7 @@ use crate::{FaultAction, Trial};
 pub(super) fn clocks_agree_at(world: &World<Trial>) -> Time {
     let net = world.net();
     let clocks = net.peers().filter_map(|peer| net.host(peer)).map(Host::now);
-    let replicas = net.peers().filter_map(|peer| net.protocol(peer)).map(Peer::replica);
+    let replicas = net.peers().filter_map(|peer| net.full_peer(peer)).map(Peer::replica);
     let newest_block = |replica: &Replica| {
         let headers = replica.tree().ancestry(&replica.tip());
         headers.map(|header| header.time).max().unwrap_or_default()
@@ -33,7 +35,7 @@ pub(super) fn has_planned_height(world: &World<Trial>) -> bool {
 
 /// The highest view of any validator, including views that it is changing to.
 pub(super) fn highest_view(world: &World<Trial>) -> u64 {
-    let hosts = honest(world).filter_map(|peer| world.net().protocol(peer));
+    let hosts = honest(world).filter_map(|peer| world.net().full_peer(peer));
     hosts
         .filter_map(|host| host.replica().agreement())
         .map(|agreement| agreement.view().0)
@@ -57,22 +59,21 @@ pub(super) fn validators(world: &World<Trial>) -> impl Iterator<Item = &Replica>
     };
     let validators =
         honest(world).filter(move |peer| (peer.0 as usize) < count && !is_retired(*peer));
-    validators.filter_map(|peer| world.net().protocol(peer)).map(Peer::replica)
+    validators.filter_map(|peer| world.net().full_peer(peer)).map(Peer::replica)
 }
 
-/// All peers except the validators that are faulty during the whole run.
+/// All full peers except the validators that are faulty during the whole run.
 pub(super) fn honest(world: &World<Trial>) -> impl Iterator<Item = PeerId> + '_ {
-    world.net().peers().filter(|peer| !world.experiment().plan().adversaries.contains_key(peer))
+    let plan = world.experiment().run_plan();
+    world.net().peers().filter(|peer| plan.is_full(*peer) && !plan.adversaries.contains_key(peer))
 }
 
 /// Whether all honest peers are settled on the same tip.
 pub(super) fn is_agreed(world: &World<Trial>) -> bool {
     let net = world.net();
-    let tip = |peer: PeerId| {
-        let replica = net.protocol(peer)?.replica();
-        replica.is_settled().then(|| replica.tip())
-    };
-    let mut tips = honest(world).map(tip);
+    let tip =
+        |peer: PeerId| net.protocol(peer).filter(|host| host.chain_node().is_settled()).map(tip_of);
+    let mut tips = honest(world).chain(world.experiment().plan.light.iter().copied()).map(tip);
     let first = tips.next().flatten();
     first.is_some() && tips.all(|tip| tip == first)
 }
@@ -86,7 +87,7 @@ pub(super) fn is_agreed(world: &World<Trial>) -> bool {
 pub(super) fn has_no_minter(world: &World<Trial>) -> bool {
     let minters = || {
         let replicas =
-            honest(world).filter_map(|peer| Some((peer, world.net().protocol(peer)?.replica())));
+            honest(world).filter_map(|peer| Some((peer, world.net().full_peer(peer)?.replica())));
         replicas.filter(|(peer, replica)| {
             replica.state().stake_of(&signer(*peer).address()) > Amount::ZERO
         })
@@ -110,7 +111,7 @@ pub(super) fn has_no_minter(world: &World<Trial>) -> bool {
 
 /// The time of the last block that the chains of all honest peers have in common.
 pub(super) fn last_common_block(world: &World<Trial>) -> Option<Time> {
-    let replicas = honest(world).map(|peer| world.net().protocol(peer).map(Peer::replica));
+    let replicas = honest(world).map(|peer| world.net().full_peer(peer).map(Peer::replica));
     let replicas: Vec<&Replica> = replicas.collect::<Option<_>>()?;
     let (first, others) = replicas.split_first()?;
     let is_shared = |header: &&SharedHeader| {
@@ -123,14 +124,14 @@ pub(super) fn last_common_block(world: &World<Trial>) -> Option<Time> {
 pub(super) fn is_tied(world: &World<Trial>) -> bool {
     let net = world.net();
     let weight = |peer: PeerId| {
-        let replica = net.protocol(peer)?.replica();
+        let replica = net.full_peer(peer)?.replica();
         replica
             .tree()
             .get(&replica.tip())
             .filter(|_| replica.is_settled())
             .map(synod_ledger::BlockNode::weight)
     };
-    let mut weights = net.peers().map(weight);
+    let mut weights = net.peers().filter(|it| world.experiment().plan.is_full(*it)).map(weight);
     let first = weights.next().flatten();
     !is_agreed(world) && first.is_some() && weights.all(|weight| weight == first)
 }

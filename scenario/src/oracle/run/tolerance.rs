@@ -12,6 +12,7 @@ use synod_peer::Behaviour;
 use synod_sim::{RunStatus, World};
 
 use super::OracleRun;
+use crate::chain_experiment::FullPeers;
 use crate::oracle::{CheckResult, Verdict};
 use crate::{Broken, FaultAction, Plan, Trial};
 
@@ -58,7 +59,7 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
 }
 
 fn replica_of(world: &World<Trial>, peer: PeerId) -> Option<&Replica> {
-    world.net().protocol(peer).map(|peer| peer.replica())
+    world.net().full_peer(peer).map(|peer| peer.replica())
 }
 
 /// When the last faults before the healing begin, if they stay long enough to demand progress.

@@ -3,8 +3,7 @@
 
 use std::time::Duration;
 
-use synod_dht::overlay::Quorum;
-use synod_dht::search::{flood, index};
+use synod_dht::search::{flood, index, superpeer};
 use synod_machine::PeerId;
 use synod_sim::model::ModelError;
 
@@ -14,13 +13,18 @@ use synod_sim::model::ModelError;
 pub struct ComparisonSettings {
     /// How long a peer waits for the answer to a request. Floods allow half of it for each hop.
     pub timeout: Duration,
-    /// The number of peers that know who has an item: replicas in a hash table, a leaf's
-    /// superpeers, or index servers.
+    /// The number of peers that know who has an item: replicas in a hash table, or index servers.
     pub replicas: u8,
+    /// The number of superpeers of a leaf. With `None` it is `replicas`.
+    pub redundancy: Option<u8>,
+    /// The maximum number of leaves of a superpeer.
+    pub leaves: u16,
+    /// The number of other superpeers to which a superpeer forwards a query.
+    pub superpeer_degree: u8,
     /// The number of hops after which a flood ends, among all peers or among superpeers.
     pub ttl: u8,
-    /// Whether peers that flood replace the neighbours that they lose, as the other overlays repair
-    /// their tables.
+    /// Whether peers that flood shuffle their neighbours, and so replace those that they lose, as
+    /// the other overlays repair their tables.
     pub replace_neighbours: bool,
     /// Whether the index servers stay online. Otherwise they leave and return like all peers.
     pub stable_servers: bool,
@@ -32,7 +36,10 @@ impl Default for ComparisonSettings {
             // TCP's first timeout (RFC 6298), and five of the longest round trips.
             timeout: Duration::from_secs(1),
             replicas: 3, // The usual N in DeCandia et al. 2007, "Dynamo", section 6.
-            ttl: 7,      // Gnutella's default (Ripeanu, Foster and Iamnitchi 2002).
+            redundancy: None,
+            leaves: 30, // The limit of LimeWire's ultrapeers.
+            superpeer_degree: 8,
+            ttl: 7, // Gnutella's default (Ripeanu, Foster and Iamnitchi 2002).
             replace_neighbours: true,
             stable_servers: false,
         }
@@ -60,22 +67,21 @@ impl ComparisonSettings {
         if !(1..=flood::TTL_MAX).contains(&self.ttl) {
             return invalid("ttl", format!("1 to {}", flood::TTL_MAX), self.ttl.to_string());
         }
+        for (field, got, max) in [
+            ("redundancy", self.redundancy.map_or(1, usize::from), superpeer::REDUNDANCY_MAX),
+            ("leaves", self.leaves.into(), u16::MAX.into()),
+            ("superpeer-degree", self.superpeer_degree.into(), superpeer::DEGREE_MAX),
+        ] {
+            if !(1..=max).contains(&got) {
+                return invalid(field, format!("1 to {max}"), got.to_string());
+            }
+        }
         Ok(())
     }
 
     /// The index servers.
     pub(super) fn servers(&self) -> impl Iterator<Item = PeerId> + use<> {
         (1..=u32::from(self.replicas)).map(PeerId)
-    }
-
-    /// A write needs a majority of the replicas.
-    pub(super) fn write_quorum(&self) -> Quorum {
-        Quorum::new(self.replicas / 2 + 1, self.replicas).expect("the settings were checked")
-    }
-
-    /// It is enough to read one replica, because the querying peer would contact the holder next.
-    pub(super) fn read_quorum(&self) -> Quorum {
-        Quorum::new(1, self.replicas).expect("the settings were checked")
     }
 }
 

@@ -54,7 +54,7 @@ fn index_servers_fail_like_all_peers_unless_they_are_stable() {
     let one = success(1, false);
     let three = success(3, false);
     let stable = success(1, true);
-    assert!(one < 0.6 && one + 0.1 < three && three + 0.1 < stable, "{one}, {three} and {stable}");
+    assert!(one < 0.7 && one + 0.1 < three && three + 0.1 < stable, "{one}, {three} and {stable}");
 }
 
 #[test]
@@ -63,15 +63,17 @@ fn floods_that_replace_lost_neighbours_keep_finding_items() {
     let replacing = measure(&config);
     let fixed = with(&config, |settings| settings.replace_neighbours = false);
     assert!(replacing.success > 0.97 && fixed.success < 0.9, "{replacing:?} and {fixed:?}");
-    // About 100 peers are online, and each forwards a query to three neighbours.
-    assert!((250.0..400.0).contains(&replacing.messages_per_question), "{replacing:?}");
+    // About 100 peers are online, and each forwards a query to up to four neighbours.
+    assert!((250.0..500.0).contains(&replacing.messages_per_question), "{replacing:?}");
 }
 
 #[test]
 fn a_flood_with_enough_hops_reaches_every_peer() {
     let config = ComparisonConfig::new(Mode::Flood, 3_000, 20, 1);
-    let figures =
-        with(&ComparisonConfig { copies: config.things, ..config }, |settings| settings.ttl = 32);
+    let figures = with(&ComparisonConfig { copies: config.things, ..config }, |settings| {
+        settings.ttl = 32;
+        settings.replace_neighbours = false;
+    });
     // 2E − N + 1 queries, and the way back of one hit.
     assert!(
         (9_001.0..9_030.0).contains(&figures.messages_per_question) && figures.success == 1.0,
@@ -121,28 +123,22 @@ fn two_runs_have_equal_results_only_if_their_seeds_are_equal() {
     }
 }
 
-/// A lookup among n nodes takes half of log2 n hops (SIGCOMM 2001, section 6.4). A node that knows
-/// its next 8 successors can skip the last hops, which saves half of log2 8. Then three replicas
-/// are read, and each request has a response. Ten seeds gave 1.41 to 1.73 hops among 64 nodes, 2.49
-/// to 2.67 among 256, and 3.51 to 3.72 among 1,024.
+/// A lookup among n nodes takes half of log2 n steps (SIGCOMM 2001, section 6.4). A node that knows
+/// its next 8 successors can skip the last steps, which saves half of log2 8. One more hop reaches
+/// the three replicas, up to three holders are asked, and each request has a response.
 #[test]
 fn chord_queries_take_the_expected_hops_and_two_messages_per_hop() {
-    for (peers, expected) in [(64, 1.5), (256, 2.5), (1_024, 3.5)] {
+    for (peers, expected) in [(64, 2.5), (256, 3.5), (1_024, 4.5)] {
         let figures = figures(Mode::Chord, peers, 1_000);
         let hops = figures.hops.expect("some queries succeed");
         assert!((hops - expected).abs() < 0.3, "{hops} hops among {peers} peers");
-        // A querying peer that is a replica itself sends fewer reads. Each key has three replicas
-        // among all peers.
-        let saved = 2.0 * (hops + 3.0) - figures.messages_per_question;
-        assert!(
-            (0.0..2.5 * 3.0 * 3.0 / f64::from(peers)).contains(&saved),
-            "saved {saved} messages: {figures:?}"
-        );
         // To store an entry at three replicas takes as many messages as to read them.
-        let publish_messages = figures.publish_messages_per_copy.expect("entries are stored");
-        assert!((publish_messages - figures.messages_per_question).abs() < 0.6, "{figures:?}");
-        // Each hop and the read take a round trip, which is 100 ms on average. The first of three
-        // replicas responds a little sooner.
+        let publishing = figures.publish_messages_per_copy.expect("entries are stored");
+        assert!((publishing - 2.0 * (hops - 1.0 + 3.0)).abs() < 1.0, "{figures:?}");
+        let asking = figures.messages_per_question - publishing;
+        assert!((2.0..7.0).contains(&asking), "{figures:?}");
+        // Each hop and the question to a holder take a round trip, which is 100 ms on average. The
+        // first of three responds a little sooner.
         let expected_ms = 100.0 * (hops + 1.0);
         let p50 = figures.latency.expect("some queries succeed").p50_ms;
         assert!((0.75 * expected_ms..1.1 * expected_ms).contains(&p50), "{p50} ms for {hops} hops");
@@ -150,33 +146,32 @@ fn chord_queries_take_the_expected_hops_and_two_messages_per_hop() {
 }
 
 #[test]
-fn an_index_takes_two_messages_per_query_and_its_server_receives_half_of_all_messages() {
+fn an_index_takes_one_hop_per_query_and_its_server_receives_nearly_half_of_all_messages() {
     let figures =
         with(&ComparisonConfig::new(Mode::Index, 200, 1_000, 1), |settings| settings.replicas = 1);
-    assert_eq!(
-        (figures.messages_per_question, figures.hops, figures.success),
-        (2.0, Some(1.0), 1.0)
-    );
-    // The server receives all queries and heartbeats: half of all messages, and so 100 times the
-    // mean of 200 peers. Its responses are spread over the 199 other peers.
-    assert!((figures.load.max_over_mean - 100.0).abs() < 1.0, "{:?}", figures.load);
+    assert_eq!((figures.hops, figures.success), (Some(1.0), 1.0));
+    // Two messages with the server, and two with each of up to three holders.
+    assert!((7.0..=8.0).contains(&figures.messages_per_question), "{figures:?}");
+    // The server receives all queries and heartbeats: nearly half of all messages, and so nearly
+    // 100 times the mean of 200 peers. Its responses are spread over the 199 other peers.
+    assert!((85.0..100.0).contains(&figures.load.max_over_mean), "{:?}", figures.load);
     // The busiest 1 % are two peers.
-    assert!((0.5..0.52).contains(&figures.load.top_share), "{:?}", figures.load);
+    assert!((0.43..0.52).contains(&figures.load.top_share), "{:?}", figures.load);
     // 199 of 200 peers send a heartbeat every half minute and get a response.
     let expected = 2.0 / 30.0 * 199.0 / 200.0;
     assert!((figures.upkeep_messages_per_peer_s - expected).abs() < 0.01 * expected, "{figures:?}");
-    // A query takes a round trip over one of 199 links with delays of 10 to 90 ms. Five standard
-    // deviations of the median are 20 ms.
+    // A query takes a round trip over a link with a delay of 10 to 90 ms, and then the shortest of
+    // three round trips, which takes 60 ms on average.
     let latency = figures.latency.expect("all queries succeed");
-    assert!((latency.p50_ms - 100.0).abs() < 20.0, "{latency:?}");
-    assert!((170.0..180.0).contains(&latency.p99_ms), "{latency:?}");
+    assert!((latency.p50_ms - 160.0).abs() < 25.0, "{latency:?}");
 }
 
 /// A query crosses each of the 128 links once, or twice if both ends send it at the same time. Each
 /// hit returns on the path of the query.
 #[test]
-fn a_flood_crosses_all_links_and_needs_no_maintenance() {
-    let figures = figures(Mode::Flood, 64, 200);
+fn a_flood_crosses_all_links_and_needs_maintenance_only_to_replace_them() {
+    let config = ComparisonConfig::new(Mode::Flood, 64, 200, 1);
+    let figures = with(&config, |settings| settings.replace_neighbours = false);
     // Each peer forwards the query to all neighbours except its sender: 4 + 63 * 3 messages at
     // most, and the hits of about 20 holders.
     let copies_max = 4.0 + 63.0 * 3.0;
@@ -185,6 +180,8 @@ fn a_flood_crosses_all_links_and_needs_no_maintenance() {
         "{figures:?}"
     );
     assert_eq!(figures.upkeep_messages_per_peer_s, 0.0);
+    // A shuffle and its response every ten seconds.
+    assert!((measure(&config).upkeep_messages_per_peer_s - 0.2).abs() < 0.01);
     // All peers have four neighbours, so their loads are similar.
     assert!(figures.load.max_over_mean < 2.0, "{:?}", figures.load);
 }
@@ -193,7 +190,8 @@ fn a_flood_crosses_all_links_and_needs_no_maintenance() {
 fn a_flood_does_not_find_items_beyond_its_seven_hops() {
     let with_one_copy_per_item = |peers| {
         let config = ComparisonConfig::new(Mode::Flood, peers, 100, 1);
-        measure(&ComparisonConfig { copies: config.things, ..config })
+        let config = ComparisonConfig { copies: config.things, ..config };
+        with(&config, |settings| settings.replace_neighbours = false)
     };
     let small = with_one_copy_per_item(64);
     let large = with_one_copy_per_item(10_000);

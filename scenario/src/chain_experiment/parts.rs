@@ -1,0 +1,84 @@
+//! What each peer of a trial is made of.
+
+use std::collections::BTreeSet;
+
+use synod_consensus::engine::Makers;
+use synod_consensus::light;
+use synod_dht::{Identity, neighbours};
+use synod_machine::{Bytes, PeerId, Rng};
+use synod_peer::{ChainNodeParams, Gossip, GossipParams, Params, Parts};
+use synod_sim::NetOf;
+
+use super::Trial;
+use crate::payer::signer;
+
+impl Trial {
+    pub(super) fn parts(&self, net: &NetOf<Self>, peer: PeerId) -> Parts {
+        let plan = &self.plan;
+        let mut parts =
+            if plan.has_chain { self.plain_params(peer).into() } else { Parts::default() };
+        parts.behaviour = self.dishonest.get(&peer).copied().unwrap_or_default();
+        parts.overlays = self.overlays.as_ref().map(|overlays| overlays.setup(net, peer));
+        let Some(chain) = &mut parts.chain else { return parts };
+        if plan.light.contains(&peer) {
+            let params = light::Params::new(plan.chain.clone(), light::Limits::default());
+            chain.keeper = ChainNodeParams::Light(params.expect("the scenario was checked"));
+        }
+        if let Some(tree) = &plan.tree {
+            chain.gossip = tree.clone();
+            match &mut chain.gossip {
+                Gossip::Broadcast(params) => params.rng = self.rng_of(peer, "gossip"),
+                Gossip::Plumtree(params) => params.rng = self.rng_of(peer, "gossip"),
+                _ => {}
+            }
+        }
+        parts
+    }
+
+    /// The parameters of a full peer with plain gossip and without overlays.
+    pub(super) fn plain_params(&self, peer: PeerId) -> Params {
+        let plan = &self.plan;
+        Params {
+            behaviour: self.dishonest.get(&peer).copied().unwrap_or_default(),
+            discovery: None,
+            gossip: gossip_of(&plan.gossip, peer, self.rng_of(peer, "gossip")),
+            neighbours: neighbours::Params {
+                own: Identity(Bytes([0; 32])),
+                kept: BTreeSet::new(),
+                neighbours_min: 0,
+                rng: self.rng_of(peer, "neighbours"),
+            },
+            keeper: ChainNodeParams::Full(synod_consensus::Params {
+                chain: plan.chain.clone(),
+                limits: plan.limits.clone(),
+                miner: (plan.power[peer.0 as usize] > 0).then(|| self.payer.reward_address(peer)),
+                signer: (plan.chain.about().makers() != Makers::Miners)
+                    .then(|| signer(self.twins.original(peer))),
+                // Each twin is honest.
+                behaviour: (plan.adversaries.get(&peer).copied())
+                    .filter(|_| !self.twins.contains(peer))
+                    .unwrap_or_default(),
+                extra: u64::from(peer.0),
+            }),
+        }
+    }
+
+    fn rng_of(&self, peer: PeerId, role: &str) -> Rng {
+        Rng::new(self.plan.seed, u64::from(peer.0), role)
+    }
+}
+
+/// The plan's gossip parameters with a peer's own number and random stream.
+fn gossip_of(params: &GossipParams, peer: PeerId, rng: Rng) -> GossipParams {
+    let mut params = params.clone();
+    match &mut params {
+        GossipParams::Flood(flood) => flood.rng = rng,
+        GossipParams::Host => {}
+        GossipParams::Mesh(mesh) => mesh.rng = rng,
+        GossipParams::Rumour(rumour) => {
+            rumour.rng = rng;
+            rumour.own = peer;
+        }
+    }
+    params
+}

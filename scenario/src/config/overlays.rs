@@ -1,0 +1,354 @@
+//! The overlays of a scenario, and the searches in them.
+
+use std::collections::BTreeSet;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use synod_dht::chord::SUCCESSORS_MAX;
+use synod_dht::content_routing::Wiring;
+use synod_dht::gossip::DESCRIPTORS_MAX;
+use synod_dht::overlay::Quorum;
+use synod_dht::search::flood::{Strategy, TTL_MAX};
+use synod_dht::search::{ITEMS_MAX, index, superpeer};
+use synod_machine::{PeerId, Rng, Time};
+use synod_sim::model::Span;
+
+use super::{PeerSelection, ScenarioError, StopConfig};
+use crate::overlay::{Overlay, OverlayPlan, SearchPlan, Tables, node_of};
+
+/// The overlays that every peer runs beside its chain. The defaults are those of real nodes.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct OverlaysConfig {
+    /// Any of `chord`, `flood`, `index`, `kademlia` and `superpeer`, and of the overlays that the
+    /// program has added.
+    pub kinds: Vec<String>,
+    /// The interval of Chord's upkeep, of which all others are multiples: two rounds for the
+    /// heartbeats of superpeers, five for those of an index, and ten for the shuffles of views.
+    pub round: Span,
+    /// The time after which an unanswered request has failed.
+    pub timeout: Span,
+    /// How long a flood waits for each hop.
+    pub hop: Span,
+    /// The time in which the number of peers doubles while they start one after the other. With 0,
+    /// all start in the first second. A ring of thousands forms sooner with ten seconds.
+    pub doubling: Span,
+    /// The number of nodes of a table that store a provider record, from 1 to 20.
+    pub replicas: u8,
+    /// The length of Chord's successor lists, from `replicas` − 1 to 32.
+    pub successors: usize,
+    /// Whether Chord's lookups use the whole successor list, and not only the fingers.
+    pub shortcut: bool,
+    /// The number of fingers that Chord checks in a round.
+    pub fingers_per_round: u16,
+    /// The size of Kademlia's buckets, from `replicas` to 20.
+    pub k: u8,
+    /// The number of parallel requests of a lookup in Kademlia.
+    pub alpha: u8,
+    /// The servers of the index, at most eight. They send no searches.
+    pub servers: PeerSelection,
+    /// The maximum number of leaves of a superpeer.
+    pub leaves: u16,
+    /// The number of superpeers of a leaf, from 1 to 8.
+    pub redundancy: usize,
+    /// The number of other superpeers to which a superpeer forwards a query, from 1 to 64.
+    pub superpeer_degree: usize,
+    /// The number of random peers to which a peer forwards a flood, at most 64. With 0, it uses its
+    /// links of the topology, and does not replace those that fail.
+    pub flood_degree: usize,
+    /// How a flood spreads.
+    pub flood_strategy: FloodStrategy,
+    /// The number of hops after which a query ends, among all peers or superpeers, from 1 to 64.
+    pub ttl: u8,
+}
+
+/// How a flood spreads (Lv et al. 2002, "Search and replication in unstructured peer-to-peer
+/// networks").
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum FloodStrategy {
+    /// To all neighbours, for `ttl` hops.
+    Flood,
+    /// For one hop, and then again for two more each time, until there are enough hits.
+    Ring,
+    /// By 32 random walkers.
+    Walks,
+}
+
+/// The searches of a run, at even intervals. Each comes from a random online peer, and the overlays
+/// take turns.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case", deny_unknown_fields, default)]
+#[non_exhaustive]
+pub struct SearchesConfig {
+    /// The number of searches, of all overlays together.
+    pub count: u32,
+    /// The time of the first search. The overlays should have formed by then.
+    pub from: Span,
+    /// The end of the searches. By default, a tenth of the time after `from` remains for answers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub until: Option<Span>,
+    /// What peers search for.
+    pub target: SearchTarget,
+    /// The number of different items, which are named `item0`, `item1` and so on. By default a
+    /// tenth of the peers, and at least ten.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub items: Option<usize>,
+    /// The number of copies of all items, by default two for each peer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub copies: Option<usize>,
+    /// The exponent of Zipf's law, by which items are copied and searched for; 0 is uniform. The
+    /// default was measured in Gnutella (Sripanidkulchai 2001).
+    pub popularity: f64,
+    /// The share of peers that share nothing. The default was measured in Gnutella (Adar and
+    /// Huberman 2000).
+    pub free_riders: f64,
+    /// With 0, peers share their items when they start. Otherwise they do so one after the other,
+    /// from this time until two thirds of the way to `from`.
+    pub shared: Span,
+}
+
+/// What peers search for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum SearchTarget {
+    /// An item by its name, which the peer lacks and another online peer has. The search succeeds
+    /// when such a peer has said so.
+    Items,
+    /// The node that is responsible for a random key, in Chord or Kademlia. Nothing is shared.
+    Keys,
+}
+
+/// Thousands in each second of an hour.
+pub(crate) const SEARCHES_MAX: u32 = 10_000_000;
+/// A hundred at each of the maximum number of peers.
+pub(crate) const COPIES_MAX: usize = 100_000_000;
+/// The shortest interval of upkeep, and the shortest timeout.
+const SPAN_MIN: Span = Span::from_millis(1);
+/// The longest: a day, whose multiples do not overflow.
+const SPAN_MAX: Span = Span::from_millis(86_400_000);
+
+impl Default for OverlaysConfig {
+    fn default() -> Self {
+        let wiring = Wiring::default();
+        let tables = Tables::default();
+        let span = |time: std::time::Duration| Span::from_nanos(time.as_nanos() as u64);
+        Self {
+            kinds: Vec::new(),
+            round: span(wiring.round),
+            timeout: span(wiring.timeout),
+            hop: span(wiring.hop),
+            doubling: Span::ZERO,
+            replicas: wiring.replicas,
+            successors: tables.successors,
+            shortcut: tables.shortcut,
+            fingers_per_round: tables.fingers_per_round,
+            k: tables.k,
+            alpha: tables.alpha,
+            servers: PeerSelection::of([PeerId(0)]),
+            leaves: wiring.leaves,
+            redundancy: wiring.redundancy,
+            superpeer_degree: wiring.superpeer_degree,
+            flood_degree: wiring.flood_degree.unwrap_or(0),
+            flood_strategy: FloodStrategy::Flood,
+            ttl: wiring.ttl,
+        }
+    }
+}
+
+impl OverlaysConfig {
+    /// These overlays, with the defaults.
+    pub fn of(kinds: impl IntoIterator<Item = Overlay>) -> Self {
+        Self { kinds: kinds.into_iter().map(|kind| kind.to_string()).collect(), ..Self::default() }
+    }
+
+    /// The plan, without searches. `needed` is the table that gossip needs, if any.
+    pub(super) fn plan(
+        &self,
+        needed: Option<Overlay>,
+        peers: u32,
+        seed: u64,
+    ) -> Result<OverlayPlan, ScenarioError> {
+        self.check_bounds()?;
+        let modes = self.modes(needed)?;
+        let servers = self.servers.draw(peers, seed, "servers")?;
+        if !(1..=index::SERVERS_MAX).contains(&servers.len()) {
+            let expected = format!("1 to {} peers", index::SERVERS_MAX);
+            return Err(ScenarioError::field("servers", expected, servers.len()));
+        }
+        let mut wiring = Wiring::default();
+        for mode in &modes {
+            match *mode {
+                Overlay::Chord => wiring.chord = true,
+                Overlay::Flood => wiring.flood = true,
+                Overlay::Index => {
+                    wiring.index = Some(servers.iter().map(|peer| node_of(seed, *peer)).collect());
+                }
+                Overlay::Kademlia => wiring.kademlia = true,
+                Overlay::Other(name) => wiring.added.extend(synod_dht::added::find(name)),
+                Overlay::Superpeer => wiring.superpeer = true,
+            }
+        }
+        wiring.round = self.round.duration();
+        wiring.timeout = self.timeout.duration();
+        wiring.hop = self.hop.duration();
+        wiring.replicas = self.replicas;
+        wiring.leaves = self.leaves;
+        wiring.redundancy = self.redundancy;
+        wiring.superpeer_degree = self.superpeer_degree;
+        wiring.flood_degree = (self.flood_degree > 0).then_some(self.flood_degree);
+        wiring.ttl = self.ttl;
+        let Self { successors, shortcut, fingers_per_round, k, alpha, .. } = *self;
+        Ok(OverlayPlan {
+            modes,
+            wiring,
+            tables: Tables { successors, shortcut, fingers_per_round, k, alpha },
+            strategy: match self.flood_strategy {
+                FloodStrategy::Flood => Strategy::flood(self.ttl),
+                FloodStrategy::Ring => Strategy::ring(1, 2, self.ttl),
+                FloodStrategy::Walks => Strategy::walks(),
+            },
+            servers,
+            doubling: self.doubling.duration(),
+            searches: None,
+        })
+    }
+
+    fn modes(&self, needed: Option<Overlay>) -> Result<Vec<Overlay>, ScenarioError> {
+        let names = || Vec::from_iter(Overlay::all().map(Overlay::name)).join(", ");
+        let wrong =
+            |got: String| ScenarioError::field("kinds", format!("some of {}", names()), got);
+        let parse = |name: &String| name.parse().map_err(|_| wrong(format!("`{name}`")));
+        let mut modes = self.kinds.iter().map(parse).collect::<Result<BTreeSet<Overlay>, _>>()?;
+        modes.extend(needed);
+        if modes.is_empty() { Err(wrong("none".to_owned())) } else { Ok(Vec::from_iter(modes)) }
+    }
+
+    fn check_bounds(&self) -> Result<(), ScenarioError> {
+        for (field, span, least) in [
+            ("round", self.round, SPAN_MIN),
+            ("timeout", self.timeout, SPAN_MIN),
+            ("hop", self.hop, SPAN_MIN),
+            ("doubling", self.doubling, Span::ZERO),
+        ] {
+            if !(least..=SPAN_MAX).contains(&span) {
+                return Err(ScenarioError::field(field, format!("{least} to {SPAN_MAX}"), span));
+            }
+        }
+        let replicas = usize::from(self.replicas);
+        let replicas_max = usize::from(Quorum::REPLICAS_MAX);
+        for (field, value, least, most) in [
+            ("replicas", replicas, 1, replicas_max),
+            ("successors", self.successors, replicas.max(2) - 1, SUCCESSORS_MAX),
+            ("fingers-per-round", self.fingers_per_round.into(), 1, 256),
+            ("k", self.k.into(), replicas, replicas_max),
+            ("alpha", self.alpha.into(), 1, replicas_max),
+            ("leaves", self.leaves.into(), 1, u16::MAX.into()),
+            ("redundancy", self.redundancy, 1, superpeer::REDUNDANCY_MAX),
+            ("superpeer-degree", self.superpeer_degree, 1, superpeer::DEGREE_MAX),
+            ("flood-degree", self.flood_degree, 0, DESCRIPTORS_MAX),
+            ("ttl", self.ttl.into(), 1, TTL_MAX.into()),
+        ] {
+            if !(least..=most).contains(&value) {
+                return Err(ScenarioError::field(field, format!("{least} to {most}"), value));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Default for SearchesConfig {
+    fn default() -> Self {
+        Self {
+            count: 100,
+            from: Span::from_millis(60_000),
+            until: None,
+            target: SearchTarget::Items,
+            items: None,
+            copies: None,
+            popularity: 1.0,
+            free_riders: 0.66,
+            shared: Span::ZERO,
+        }
+    }
+}
+
+impl SearchesConfig {
+    /// The numbers of items and of copies.
+    pub(crate) fn amounts(&self, peers: u32) -> (usize, usize) {
+        let items = self.items.unwrap_or((peers as usize / 10).max(10));
+        (items, self.copies.unwrap_or((2 * peers as usize).max(items)))
+    }
+
+    pub(super) fn check(
+        &self,
+        modes: &[Overlay],
+        peers: u32,
+        stop: &StopConfig,
+    ) -> Result<(), ScenarioError> {
+        let wrong =
+            |field, expected: &str, got: String| Err(ScenarioError::field(field, expected, got));
+        let (items, copies) = self.amounts(peers);
+        let no_table = modes.iter().find(|mode| mode.table().is_none());
+        if self.count > SEARCHES_MAX {
+            return wrong("count", &format!("at most {SEARCHES_MAX}"), self.count.to_string());
+        }
+        if self.from >= stop.time {
+            let expected = format!("a time before stop.time, which is {}", stop.time);
+            return wrong("from", &expected, self.from.to_string());
+        }
+        if let Some(until) = self.until.filter(|it| *it <= self.from || *it > stop.time) {
+            let expected =
+                format!("a time after `from` ({}), up to stop.time ({})", self.from, stop.time);
+            return wrong("until", &expected, until.to_string());
+        }
+        if self.shared > self.from {
+            let expected = format!("at most `from`, which is {}", self.from);
+            return wrong("shared", &expected, self.shared.to_string());
+        }
+        if let Some(mode) = no_table.filter(|_| self.target == SearchTarget::Keys) {
+            return wrong("target", &format!("items, because {mode} has no keys"), "keys".into());
+        }
+        if !(1..=COPIES_MAX).contains(&items) {
+            return wrong("items", &format!("1 to {COPIES_MAX}"), items.to_string());
+        }
+        if !(items..=COPIES_MAX).contains(&copies) {
+            return wrong("copies", &format!("{items} to {COPIES_MAX}"), copies.to_string());
+        }
+        if !(self.popularity.is_finite() && self.popularity >= 0.0) {
+            return wrong("popularity", "an exponent of 0 or more", self.popularity.to_string());
+        }
+        if !(0.0..1.0).contains(&self.free_riders) {
+            return wrong("free-riders", "a share from 0 to below 1", self.free_riders.to_string());
+        }
+        // Copies go to random peers, so some get more than the mean.
+        let sharers = (f64::from(peers) * (1.0 - self.free_riders)).max(1.0);
+        let most = sharers as usize * (ITEMS_MAX / 2);
+        if copies > most && items > ITEMS_MAX {
+            let expected =
+                format!("at most {most}, because a peer shares at most {ITEMS_MAX} items");
+            return wrong("copies", &expected, copies.to_string());
+        }
+        Ok(())
+    }
+
+    /// Distributes the items. The section must have passed its check.
+    pub(super) fn plan(&self, peers: u32, stop: &StopConfig, seed: u64) -> SearchPlan {
+        let from = self.from.nanos();
+        let until = self.until.map_or(from + (stop.time.nanos() - from) / 10 * 9, Span::nanos);
+        let catalogue = (self.target == SearchTarget::Items).then(|| {
+            let mut rng = Rng::new(seed, 0, "content");
+            crate::overlay::Catalogue::draw(self, peers, &mut rng)
+        });
+        SearchPlan {
+            count: self.count,
+            from: Time(from),
+            until: Time(until),
+            shared: Time(self.shared.nanos()),
+            catalogue,
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! The figures of the searches of a run.
+
+use serde::Serialize;
+use synod_sim::NetOf;
+
+use super::compare::Latency;
+use super::host::online_count;
+use super::theory::{SearchTheory, superpeers_needed};
+use super::{Overlay, OverlayHost, Search, routing};
+use crate::Trial;
+
+/// What the searches in one overlay found and cost. Each figure means the same for all overlays.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct SearchResults {
+    /// The name of the overlay.
+    pub overlay: &'static str,
+    /// The number of searches.
+    pub asked: u64,
+    /// Those in which another peer has said that it has the item, or that ended at the node that is
+    /// responsible for the key.
+    pub found: u64,
+    /// The mean number of messages in a row that took the question to the first peer that knew a
+    /// holder. A lookup counts to the key's predecessor in Chord, and to the end in Kademlia.
+    pub hops: Option<f64>,
+    /// The time from a search to its success.
+    pub latency: Option<Latency>,
+    /// The messages of a search, including the answers and the questions to holders.
+    pub messages: f64,
+    /// Their bytes, without framing.
+    pub bytes: f64,
+    /// How many of them go to the peer that gets the most, for each search.
+    pub busiest: f64,
+    /// The messages that it took to publish a provider record before the searches. Only tables have
+    /// records.
+    pub publishing: Option<f64>,
+    /// The superpeers at the end, if this overlay has them.
+    pub superpeers: Option<Superpeers>,
+    /// What the overlay's formulas predict, if it has any.
+    pub theory: Option<SearchTheory>,
+}
+
+/// The superpeers of a network.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
+#[non_exhaustive]
+pub struct Superpeers {
+    /// Their number.
+    pub count: u32,
+    /// The number that the online peers need, if each superpeer is full.
+    pub needed: f64,
+    /// The mean number of leaves of one.
+    pub leaves_mean: f64,
+    /// The greatest number of leaves of one.
+    pub leaves_max: u32,
+}
+
+impl OverlayHost {
+    /// The results of the plan's searches so far, for each overlay.
+    pub(crate) fn results(&self, net: &NetOf<Trial>) -> Vec<SearchResults> {
+        let modes = self.plan.modes.iter().filter(|_| self.plan.searches.is_some());
+        modes.map(|mode| self.results_of(net, *mode)).collect()
+    }
+
+    pub(crate) fn superpeers(&self, net: &NetOf<Trial>) -> Superpeers {
+        let all = net.peers().filter_map(|peer| routing(net, peer)?.superpeer());
+        let serving = all.filter(|it| it.is_superpeer());
+        let leaves: Vec<u32> = serving.map(|it| it.leaves().len() as u32).collect();
+        Superpeers {
+            count: leaves.len() as u32,
+            needed: superpeers_needed(&self.plan.wiring, online_count(net).into()),
+            leaves_mean: f64::from(leaves.iter().sum::<u32>()) / leaves.len().max(1) as f64,
+            leaves_max: leaves.iter().copied().max().unwrap_or(0),
+        }
+    }
+
+    fn results_of(&self, net: &NetOf<Trial>, mode: Overlay) -> SearchResults {
+        let of_mode = || self.searches.all.iter().filter(|search| search.mode == mode);
+        let planned: Vec<&Search> = of_mode().filter(|it| it.setting.is_some()).collect();
+        let ends = || planned.iter().filter_map(|it| it.end.as_ref()).filter(|end| end.is_found);
+        let mut millis: Vec<f64> = ends().map(|end| end.took.as_secs_f64() * 1_000.0).collect();
+        millis.sort_unstable_by(f64::total_cmp);
+        let found = millis.len();
+        let hops: f64 = ends().map(|end| f64::from(end.hops)).sum();
+        let tally = self.attribution.tally(mode).cloned().unwrap_or_default();
+        // The tally also has the searches of oracles and pages.
+        let per_search = |count: u64| count as f64 / of_mode().count().max(1) as f64;
+        let records = self.attribution.records;
+        SearchResults {
+            overlay: mode.name(),
+            asked: planned.len() as u64,
+            found: found as u64,
+            hops: (found > 0).then(|| hops / found as f64),
+            latency: Latency::of(&millis),
+            messages: per_search(tally.searches.messages),
+            bytes: per_search(tally.searches.bytes),
+            busiest: per_search(tally.load.iter().copied().max().unwrap_or(0).into()),
+            publishing: (records > 0 && mode.table().is_some())
+                .then(|| tally.publishing as f64 / records as f64),
+            superpeers: (mode == Overlay::Superpeer).then(|| self.superpeers(net)),
+            theory: SearchTheory::of(&self.plan, mode, &planned, mean_degree(net)),
+        }
+    }
+}
+
+fn mean_degree(net: &NetOf<Trial>) -> f64 {
+    let ends: usize = net.peers().map(|peer| net.neighbours(peer).count()).sum();
+    ends as f64 / net.len() as f64
+}
