@@ -87,7 +87,7 @@ const ON_A_NETWORK: [Case; 6] = [
         .prints(REPORT)
         .has("/accepted"),
     Case::new("logs peer1 --follow", &[Printed("\n")]).succeeds(),
-    Case::new("merchant --address bob", &[Blocks(2)]).succeeds(),
+    Case::new("merchant --address bob", &[Listening, Blocks(4)]).succeeds(),
     Case::new("status --watch", &[Printed("peer1")]).succeeds(),
     Case::new("tx send --from alice --to bob --amount 1 --wait 1000", &[Blocks(2)]).prints(NOTHING),
     Case::new("view --no-open", &[Printed("http")]).succeeds(),

@@ -66,10 +66,6 @@ pub(crate) fn draw(overlay: Overlay, seed: u64) -> Scenario {
         checks: [Check::Oracles].into(),
         ..bare()
     };
-    // Each copy of a walker walks on, so their number would grow exponentially.
-    if scenario.overlays.as_ref().is_some_and(|it| it.flood_strategy == FloodStrategy::Walks) {
-        scenario.links.duplicate = Links::default().duplicate;
-    }
     scenario.chain.enabled = false;
     scenario.stop.time = healed_at;
     scenario

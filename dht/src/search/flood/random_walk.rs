@@ -94,9 +94,7 @@ impl FloodSearch {
         let must_check = walk.left > 0 && walk.hops.is_multiple_of(u16::from(walk.check_every));
         if is_own {
             // The walker has come back to the searching peer, so no check has to be sent.
-            if !must_check
-                || self.searches.find_by_state(|state| state.has_query_id(walk.id)).is_some()
-            {
+            if !must_check || self.take_check(walk.id).is_some() {
                 self.forward_walker(from, walk, out);
             }
         } else if must_check || !self.shared.hits(&walk.question, self.params.own).is_empty() {
@@ -128,21 +126,25 @@ impl FloodSearch {
         self.waiting_walkers.push(WaitingWalker { walk, from, since: now });
     }
 
-    /// A walker continues while its search is in progress. Each of its hops allows one check.
     pub(super) fn on_check(&mut self, now: Time, from: PeerId, id: u64, out: &mut Out<Self>) {
-        let mut continued = None;
-        if let Some(search) = self.searches.find_by_state(|state| state.has_query_id(id))
-            && let SearchState::Walks { check_every, checks_left, .. } = &mut search.state
-            && *checks_left > 0
-        {
-            *checks_left -= 1;
-            search.cost.messages += 1;
-            continued = Some((search.query, *check_every));
-        }
+        let continued = self.take_check(id);
         out.send(from, Message::Checked { id, goes_on: continued.is_some() });
         if let Some((query, check_every)) = continued {
+            self.searches.get(query).into_iter().for_each(|it| it.cost.messages += 1);
             self.set_search_timeout(now, query, check_every, out);
         }
+    }
+
+    /// A walker continues while its search is in progress. Each of its hops allows one check, so
+    /// walkers that a link duplicates cannot multiply for ever. Returns the search and its
+    /// `check_every` if the walker may continue.
+    fn take_check(&mut self, id: u64) -> Option<(QueryId, u8)> {
+        let search = self.searches.find_by_state(|state| state.has_query_id(id))?;
+        let SearchState::Walks { check_every, checks_left, .. } = &mut search.state else {
+            return None;
+        };
+        *checks_left = checks_left.checked_sub(1)?;
+        Some((search.query, *check_every))
     }
 
     pub(super) fn on_checked(&mut self, from: PeerId, id: u64, goes_on: bool, out: &mut Out<Self>) {

@@ -262,6 +262,16 @@ fn walkers_continue_while_the_search_is_in_progress_and_the_number_of_checks_is_
 }
 
 #[test]
+fn copies_of_a_walker_that_return_to_the_searching_peer_use_up_its_checks() {
+    let mut peer = peer([1, 2]);
+    let id = begin(&mut peer, 1, Strategy::Walks { walkers: 1, hops_max: 4, check_every: 2 });
+    let copy =
+        Walk { id, asker: node(0), left: 3, hops: 1, check_every: 2, question: words("fox") };
+    let passed_on = |_| sent(&mut peer, NOW, message_from(1, Message::Walk(copy.clone()))).len();
+    assert_eq!([(); 6].map(passed_on), [1, 1, 1, 1, 0, 0]);
+}
+
+#[test]
 fn the_number_of_waiting_walkers_is_bounded_and_old_ones_are_dropped() {
     let mut peer = peer([1]);
     for _ in 0..WAITING_WALKERS_MAX {
