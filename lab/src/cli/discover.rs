@@ -15,6 +15,7 @@ use synod_localnet::content::{
 };
 use synod_localnet::files;
 use synod_localnet::ids::{question_about, shared_item};
+use synod_localnet::overlays::wait_formed;
 use synod_localnet::reach::ReachablePeer;
 use synod_node::api::types::{
     FindMode, FindQuestion, FindRequest, HitInfo, IdBeginning, ItemInfo, NewItem,
@@ -160,7 +161,10 @@ pub(super) async fn put(context: &Context, args: PutArgs) -> Result<(), CommandE
     let new = NewItem { name, keywords: args.keywords.clone() };
     let first = context.reach(&args.peer).await?;
     let peers = peers_from(context, first, usize::from(args.copies)).await?;
+    let all = context.reachable().await.unwrap_or_default();
+    wait_formed(&all).await;
     let item = share(&peers, &new, &content).await?;
+    wait_formed(&all).await;
     let names: Vec<&str> = peers.iter().map(|peer| peer.name.as_str()).collect();
     context.shell.result(&json!({ "item": item, "peers": names }), || {
         format!(

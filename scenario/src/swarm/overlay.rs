@@ -66,6 +66,10 @@ pub(crate) fn draw(overlay: Overlay, seed: u64) -> Scenario {
         checks: [Check::Oracles].into(),
         ..bare()
     };
+    // Each copy of a walker walks on, so a search would use up the checks of all its hops.
+    if scenario.overlays.as_ref().is_some_and(|it| it.flood_strategy == FloodStrategy::Walks) {
+        scenario.links.duplicate = Links::default().duplicate;
+    }
     scenario.chain.enabled = false;
     scenario.stop.time = healed_at;
     scenario
