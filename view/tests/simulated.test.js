@@ -173,7 +173,8 @@ test("a scenario's oracles end a run that is watched", async () => {
 test("the maker of Raft's blocks is its leader, whatever the term is", async () => {
   for (const seed of ["1", "2", "3"]) {
     const raft = ["--set", "chain.engine.kind=raft", "--set", "load.rate=1", "--set", "stop.time=20s"];
-    await bench.synod("sim", "run", "clicked.toml", ...raft, "--peers", "5", "--seed", seed, "--record", "raft.jsonl");
+    const run = ["--set", "searches.from=10s", "--peers", "5", "--seed", seed, "--record", "raft.jsonl"];
+    await bench.synod("sim", "run", "clicked.toml", ...raft, ...run);
     const viewer = await bench.serve("view", "raft.jsonl");
     const page = await openAtEnd(viewer.url);
     await sees(page, "#chain-hint", /leads round/);
