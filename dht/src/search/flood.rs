@@ -336,7 +336,9 @@ impl FloodSearch {
         }
         // Without a sender, the query was this peer's own, and its search has ended. The sender
         // would blame this peer for hits that have come too far.
-        if let Some(sender) = sender.filter(|_| hops + 1 < u16::from(self.params.ttl_max)) {
+        if let Some(sender) = sender.filter(|_| hops + 1 < u16::from(self.params.ttl_max))
+            && self.routes.insert_hits(now, id, &hits)
+        {
             out.send(sender, Message::Hit { id, hops: hops + 1, hits });
         }
     }

@@ -3,8 +3,10 @@
 
 use core::num::NonZeroU32;
 
+use sha2::{Digest, Sha256};
 use synod_machine::{Bytes, PeerId, Rng, Time};
 
+use super::Hit;
 use crate::gossip::{ItemId, SeenCache};
 
 /// Where queries came from. Entries expire like those of the [`SeenCache`].
@@ -34,6 +36,22 @@ impl QueryRoutes {
     pub(super) fn sender(&mut self, now: Time, query: u64) -> Option<Option<PeerId>> {
         let tag = self.0.get(now, &cache_key(query))?;
         Some(tag.map(|tag| PeerId(tag.get() - 1)))
+    }
+
+    /// Records that hits for a query go back. Returns `false` if the same have gone back before.
+    ///
+    /// A peer that restarts can get a query again from a neighbour that has it from this peer. The
+    /// routes then form a circle, in which each copy of a message would be copied again.
+    pub(super) fn insert_hits(&mut self, now: Time, query: u64, hits: &[Hit]) -> bool {
+        let mut hasher = Sha256::new_with_prefix(query.to_le_bytes());
+        for hit in hits {
+            hasher.update(hit.item.hash.0);
+            hasher.update(hit.holder.peer.0.to_le_bytes());
+        }
+        let key = Bytes(hasher.finalize().into());
+        let is_new = !self.0.contains(now, &key);
+        self.0.insert(now, &key, None);
+        is_new
     }
 
     /// The address that a lookup of the query reads first, for prefetching.

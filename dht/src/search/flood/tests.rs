@@ -100,8 +100,9 @@ fn hits_go_back_along_the_path_of_the_query() {
     step(&mut peer, NOW, message_from(1, query(5, 3, 0)));
     assert_eq!(sent(&mut peer, NOW, message_from(2, hit(5, 0, 2))), [(vec![1], hit(5, 1, 2))]);
     assert_eq!(sent(&mut peer, NOW, message_from(2, hit(5, 4, 8))), [(vec![1], hit(5, 5, 8))]);
+    assert_eq!(sent(&mut peer, NOW, message_from(2, hit(5, 2, 8))), [], "they went back before");
     assert_eq!(
-        sent(&mut peer, NOW, message_from(2, hit(5, 6, 8))),
+        sent(&mut peer, NOW, message_from(2, hit(5, 6, 9))),
         [],
         "peer 1 would reject a seventh hop"
     );

@@ -171,7 +171,9 @@ impl Superpeer {
             // A late acknowledgement of a query that this peer has sent as a leaf.
             Some(_) if hits.is_empty() => out.reject(from, Reject::Unsolicited),
             Some(Some(sender)) if hops < self.params.ttl_max => {
-                out.send(sender, Message::Hit { id, hops: hops + 1, hits })
+                if self.routes.insert_hits(now, id, &hits) {
+                    out.send(sender, Message::Hit { id, hops: hops + 1, hits });
+                }
             }
             // The query was this peer's own, and its search has ended. Or the hits have come so far
             // that the next peer would blame this one.

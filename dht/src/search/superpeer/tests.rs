@@ -207,6 +207,7 @@ fn a_superpeer_always_answers_a_leaf_but_a_neighbour_only_if_there_are_hits() {
         [(vec![5], hit(9, 4, 4))],
         "hits must go to the leaf that sent the query"
     );
+    assert_eq!(sent(&mut peer, NOW, message_from(2, hit(9, 3, 4))), [], "but only once");
     step(&mut peer, NOW, message_from(6, Message::Withdraw(vec![Bytes([7; 32])])));
     assert!(sent(&mut peer, NOW, message_from(1, query(6, 1, 2))).is_empty());
 }
