@@ -49,6 +49,8 @@ mod fairness;
 mod gossip;
 #[path = "system/hostile_text.rs"]
 mod hostile_text;
+#[path = "system/hosts.rs"]
+mod hosts;
 #[path = "system/joining.rs"]
 mod joining;
 #[path = "system/light.rs"]

@@ -298,7 +298,7 @@ const MAY_NAME_ENGINES: [&str; 23] = [
     "ledger",
     "localnet/src/bench",
     "localnet/src/create.rs",
-    "localnet/src/measure/layout.rs",
+    "localnet/src/episode/description.rs",
     "localnet/src/settings.rs",
     "localnet/src/settings",
     "node/src/api/testing.rs",

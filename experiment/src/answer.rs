@@ -6,9 +6,10 @@ mod contest;
 mod opening;
 mod thresholds;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use synod_scenario::real::approximations;
 
 use self::assumptions::Topic;
 use self::contest::Contest;
@@ -19,8 +20,9 @@ use crate::attack::{AttackKind, confirmations_needed};
 use crate::folder::{MODELS, Results};
 use crate::grid::{GridCell, Workload};
 use crate::precision::RUNS_MAX;
+use crate::record::{CORE_WAIT_METRIC, CORE_WAIT_SHARE_MAX};
 use crate::summarise::Runs;
-use crate::summary::{Better, Estimate, Metric, Summary};
+use crate::summary::{Better, Estimate, Metric, Platform, Summary};
 use crate::words::{self, capitalised, title};
 
 /// What an experiment has shown.
@@ -295,7 +297,20 @@ fn cautions(
         && summary.metric("cpu_seconds_per_payment").is_some()
         && headline.iter().any(|metric| metric.name == "joules_per_payment");
     let [(_, _, hash_rate, _), ..] = experiment.energy.assumptions();
+    let starved = place_of(&|at| {
+        let waits = summary.cells[at].figures.get(CORE_WAIT_METRIC.name);
+        waits.is_some_and(|it| it.mean > CORE_WAIT_SHARE_MAX)
+    });
+    let scenarios = cells.iter().filter_map(GridCell::scenario);
+    let approximations: BTreeSet<&str> =
+        scenarios.filter(|_| summary.place == Platform::Real).flat_map(approximations).collect();
     let notes = [
+        starved.map(|place| {
+            format!(
+                "The machine lacked processor time{place}: nodes waited for a core, so their times \
+                 are too long. Use fewer peers or an idle machine."
+            )
+        }),
         place_of(&|at| summary.cells[at].failed > 0)
             .map(|place| format!("Runs failed{place}. The figures leave them out.")),
         place_of(&is_short)
@@ -320,7 +335,9 @@ fn cautions(
             "Single runs have no intervals, so no difference can be told from chance.".to_owned()
         }),
     ];
-    notes.into_iter().flatten().collect()
+    let approximations =
+        approximations.iter().map(|it| format!("Real nodes only approximate {it}."));
+    notes.into_iter().flatten().chain(approximations).collect()
 }
 
 /// A cell that loses a larger share of its payments has not carried its load.

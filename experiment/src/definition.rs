@@ -1,7 +1,5 @@
 //! Everything that determines a run. Each run is saved with its definition and a digest of it, so
 //! that it is never taken for a run of another experiment.
-//!
-//! The scenarios of experiments cannot refer to files, so no file is part of a definition.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,6 +58,7 @@ impl RunDefinition {
             attack: None,
             scenario: None,
             search: None,
+            files: cell.files.iter().map(|(name, text)| (name.clone(), digest(text))).collect(),
         };
         match &cell.workload {
             Workload::Attack(attack) => fields.attack = Some(attack.clone()),
@@ -150,6 +149,9 @@ struct Fields {
     attack: Option<AttackConfig>,
     scenario: Option<Scenario>,
     search: Option<SearchConfig>,
+    /// The digests of the files that the scenario names.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    files: BTreeMap<String, String>,
 }
 
 impl From<Fields> for RunDefinition {

@@ -1,6 +1,9 @@
 //! The grid of an experiment: a cell for each combination of the axes' values, except those that
 //! are skipped.
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
 use serde::de::DeserializeOwned;
 use synod_scenario::config::{ChainConfig, TextPosition};
 use synod_scenario::{Scenario, ScenarioError};
@@ -23,6 +26,8 @@ pub struct GridCell {
     pub workload: Workload,
     /// When a scenario is measured.
     pub window: Window,
+    /// The texts of the files that the scenario names, from [`inputs::load`](crate::inputs::load).
+    pub files: BTreeMap<String, Arc<str>>,
 }
 
 /// The times of a scenario's run.
@@ -68,7 +73,13 @@ pub fn cells(experiment: &Experiment, text: &str) -> Result<Vec<GridCell>, Exper
             labels.iter().zip(&indices).map(|(labels, index)| labels[*index].clone()).collect();
         if !is_skipped(experiment, &values) {
             let (workload, window) = workload(experiment, &indices, &values, text)?;
-            cells.push(GridCell { number: cells.len(), values, workload, window });
+            cells.push(GridCell {
+                number: cells.len(),
+                values,
+                workload,
+                window,
+                files: BTreeMap::new(),
+            });
         }
         // Advance the last axis that has a next value, and restart the ones after it.
         let has_next = |axis: &usize| indices[*axis] + 1 < labels[*axis].len();

@@ -17,6 +17,7 @@ mod error;
 pub mod escape;
 pub mod folder;
 pub mod grid;
+pub mod inputs;
 pub mod knee;
 pub mod memory;
 pub mod notebook;

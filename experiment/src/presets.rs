@@ -53,6 +53,13 @@ pub const LOAD: Preset = Preset {
 pub const FAULTS: Preset =
     Preset { name: "faults", text: include_str!("../presets/faults.toml"), small: &[] };
 
+/// How consensus engines handle crashes and partitions, in runs that real processes can wait for.
+pub const FAULTS_REAL: Preset = Preset {
+    name: "faults-real",
+    text: include_str!("../presets/faults-real.toml"),
+    small: &[("engine", &["pow", "pos", "pbft"])],
+};
+
 /// An added overlay may take any time, so it runs only when it is asked for.
 const BUILT_IN_MODES: (&str, &[&str]) =
     ("mode", &["chord", "kademlia", "flood", "superpeer", "index"]);
@@ -84,7 +91,7 @@ pub const GOSSIP_REAL: Preset =
 pub const SEARCH_REAL: Preset = Preset {
     name: "search-real",
     text: include_str!("../presets/search-real.toml"),
-    small: &[("peers", &["20"]), BUILT_IN_MODES],
+    small: &[("peers", &["20"]), ("churn", &["none"]), BUILT_IN_MODES],
 };
 
 /// Stale blocks by block time, block size and relay.
@@ -113,12 +120,13 @@ pub const SELFISH_MINING: Preset = Preset {
 };
 
 /// All built-in experiments.
-pub const ALL: [Preset; 12] = [
+pub const ALL: [Preset; 13] = [
     BITCOIN,
     CONSENSUS,
     CONSENSUS_REAL,
     DOUBLE_SPEND,
     FAULTS,
+    FAULTS_REAL,
     FORKS,
     GOSSIP,
     GOSSIP_REAL,

@@ -13,13 +13,23 @@ use synod_scenario::measure::{
     CLIENT_METRICS, COUNTS, GOSSIP_REACH, METRICS, MeasureParams, MeasuredPayment, MetricInfo,
     RECOVERY, THEORY_METRICS, TRAFFIC_METRICS, measure_with_energy,
 };
-use synod_scenario::{RunPlan, Scenario, Watch};
+use synod_scenario::{RunPlan, Watch};
 
 use crate::config::Section;
 use crate::grid::{GridCell, Workload};
 use crate::knee::{KNEE_METRIC, carried_per_second, find_knee};
-use crate::summary::{Better, Metric, Platform, RunFailure};
+use crate::summary::{Better, Metric, MetricSpec, Platform, RunFailure};
 use crate::{Experiment, attack, search};
+
+/// The figure by which a real run knows that the machine lacked processor time.
+pub const CORE_WAIT_METRIC: MetricSpec = MetricSpec {
+    name: "core_wait_share",
+    unit: "",
+    better: Better::Less,
+    about: "the time that a node's threads waited for a core, as a share of the time measured",
+};
+/// Above this [`CORE_WAIT_METRIC`], the times of a real run are not to be trusted.
+pub const CORE_WAIT_SHARE_MAX: f64 = 0.1;
 
 /// The values of metrics by name.
 pub type Figures = BTreeMap<String, f64>;
@@ -155,7 +165,7 @@ impl Runner for SimulationRunner {
         let only_figures = |figures| RunRecord { figures, ..RunRecord::default() };
         let record = match &cell.workload {
             Workload::Attack(attack) => attack.measure(seed, stop)?.map(only_figures),
-            Workload::Chain(scenario) => measure_scenario(experiment, cell, scenario, seed, stop)?,
+            Workload::Chain(_) => measure_scenario(experiment, cell, seed, stop)?,
             Workload::Search(search) => search.measure(seed, stop)?.map(only_figures),
         };
         let cost = RunCost {
@@ -172,11 +182,10 @@ impl Runner for SimulationRunner {
 fn measure_scenario(
     experiment: &Experiment,
     cell: &GridCell,
-    scenario: &Scenario,
     seed: u64,
     stop: &AtomicBool,
 ) -> Result<Option<RunRecord>, String> {
-    let mut plan = plan_without_files(scenario, seed)?;
+    let mut plan = cell.plan(seed)?;
     let window_start = Time(cell.window.warm_up.nanos());
     let params = MeasureParams {
         from: window_start,
@@ -238,16 +247,6 @@ fn carried(payments: &[MeasuredPayment], params: &MeasureParams) -> f64 {
         (block[0], count)
     });
     carried_per_second(&blocks.collect::<Vec<_>>(), span)
-}
-
-/// The plan of a cell's scenario.
-pub(crate) fn plan_without_files(scenario: &Scenario, seed: u64) -> Result<RunPlan, String> {
-    let no_files = |name: &str| {
-        Err(std::io::Error::other(format!(
-            "scenarios of experiments cannot use files, such as `{name}`"
-        )))
-    };
-    scenario.run_plan(seed, no_files).map_err(|error| error.unplaced().to_string())
 }
 
 /// The description of one of the simulator's metrics.

@@ -7,7 +7,7 @@ use crate::ExperimentError;
 use crate::folder::ExperimentFolder;
 use crate::grid::{GridCell, cell_name};
 use crate::knee::KNEE_METRIC;
-use crate::record::{RunOutcome, plan_without_files};
+use crate::record::RunOutcome;
 use crate::summary::Platform;
 
 /// The subdirectory with the pages.
@@ -24,6 +24,7 @@ pub struct RecordableRun<'a> {
     pub file: String,
     /// The cell's scenario.
     pub scenario: &'a Scenario,
+    cell: &'a GridCell,
     seed: u64,
     /// The rate of payments, if the run has searched for it.
     rate: Option<f64>,
@@ -32,7 +33,7 @@ pub struct RecordableRun<'a> {
 impl RecordableRun<'_> {
     /// The plan that was measured.
     pub fn plan(&self) -> Result<RunPlan, String> {
-        let mut plan = plan_without_files(self.scenario, self.seed)?;
+        let mut plan = self.cell.plan(self.seed)?;
         plan.load.rate = self.rate.unwrap_or(plan.load.rate);
         Ok(plan)
     }
@@ -58,6 +59,7 @@ pub fn recordable_runs<'a>(
             label: format!("{}, seed {seed}", cell_name(&axes, &cell.values)),
             file: format!("{RECORDINGS}/{}-{seed}.html", cell.number),
             scenario,
+            cell,
             seed,
             rate: knee.map(|(knee, rate)| knee.share * rate),
         });

@@ -22,6 +22,7 @@ mod node;
 mod obstacles;
 mod overlay;
 mod play;
+mod scenario;
 pub(crate) mod signals;
 mod sim;
 #[cfg(test)]
@@ -178,6 +179,9 @@ enum Command {
                       50ms\n  synod fault heal"
     )]
     Fault(fault::FaultCommand),
+    /// Write what happened to a network as a scenario, to run it again in either host
+    #[command(subcommand, after_help = "Example:\n  synod scenario export > episode.toml")]
+    Scenario(scenario::ScenarioCommand),
     /// Run scenarios in the simulator, and replay failures
     #[command(
         subcommand,
@@ -320,6 +324,7 @@ async fn dispatch_async(context: &Context, command: Command) -> Result<Exit, Com
         Command::Reorg(args) => unless_interrupted(play::reorg(context, args)).await,
         Command::Fund(args) => unless_interrupted(play::fund(context, args)).await,
         Command::Time(command) => unless_interrupted(play::time(context, command)).await,
+        Command::Scenario(command) => unless_interrupted(scenario::run(context, command)).await,
         Command::Snapshot(command) => unless_interrupted(play::snapshot(context, command)).await,
         Command::Mempool(args) => chain::mempool(context, args).await,
         Command::Tx(command) => tx::run(context, command).await,

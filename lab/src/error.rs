@@ -139,6 +139,9 @@ impl CommandError {
             }
             Self::Localnet(error) => return hints::hint(error),
             Self::NoPassphrase { .. } => "set SYNOD_PASSPHRASE or use --passphrase-file",
+            Self::Scenario { source, .. } if source.to_string().contains("links.regions") => {
+                "docs/hosts.md has the formats of latencies, under \"Your own measurements\""
+            }
             Self::Scenario { .. } => "`synod sim schema` describes the fields of a scenario",
             Self::ScenarioNotFound { .. } => {
                 "give the path of a scenario file, or a name from `synod sim list`"

@@ -59,7 +59,7 @@ pub(crate) fn hint(error: &LocalnetError) -> Option<String> {
             ));
         }
         E::UnknownWallet { .. } => "`synod wallet list` shows the wallets",
-        E::Unreal { .. } => "run the scenario without --real, or remove this part from it",
+        E::Unreal { .. } => "run the scenario in the simulator, or change these fields",
         E::SnapshotName { .. } | E::WalletName { .. } => {
             "use at most 32 letters, digits, `-` and `_`; an address is not a name"
         }

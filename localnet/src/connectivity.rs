@@ -22,9 +22,9 @@ pub struct Connectivity {
 
 impl Network {
     /// Waits until the peers at `indices` form one connected network, agree on a tip, and each have
-    /// at least three connections (or as many as there are other peers). In a network to play
-    /// with, which can start in a partition, this holds for each side. Peers that have started from
-    /// a snapshot then get its delays, under which they might not have connected.
+    /// at least three connections (or as many as there are other peers, or all of a scenario). In a
+    /// network to play with, which can start in a partition, this holds for each side. Peers that
+    /// have started from a snapshot then get its delays, under which they might not have connected.
     pub async fn wait_connected(
         &self,
         indices: &[usize],
@@ -34,8 +34,9 @@ impl Network {
         let deadline = Instant::now() + limit;
         let cuts = self.cuts(indices).await;
         let sides = faults::sides(self.peers(), &cuts);
+        let needed = self.manifest().layout.as_ref().map_or(CONNECTIONS_MIN, |_| usize::MAX);
         let connections_min =
-            |index| faults::linked(self.peers(), &cuts, index).take(CONNECTIONS_MIN).count();
+            |index| faults::linked(self.peers(), &cuts, index).take(needed).count();
         // Only the next block breaks a tie, and in a network to play with nobody makes one unasked.
         let settings = &self.manifest().settings;
         let allows_ties = settings.play.is_some() && settings.validator_count() == 0;
@@ -88,12 +89,41 @@ impl Network {
         }
     }
 
-    /// The faults of the peers at `indices`, if they can have started with cut links.
+    /// Waits until a peer of a scenario is connected to its neighbours among `others`.
+    pub(crate) async fn wait_linked(
+        &self,
+        index: usize,
+        others: &[usize],
+        limit: Duration,
+    ) -> Result<(), LocalnetError> {
+        let deadline = Instant::now() + limit;
+        let expected = others.iter().filter(|other| self.are_neighbours(index, **other)).count();
+        let client = self.client(index);
+        while client.status().await.map_or(true, |status| status.peers < expected as u64) {
+            if Instant::now() >= deadline {
+                let what = format!("connecting {}", self.peers()[index].name);
+                return Err(LocalnetError::TimedOut { what, limit, log: self.log_tail(index) });
+            }
+            tokio::time::sleep(crate::network::POLL).await;
+        }
+        Ok(())
+    }
+
+    /// Whether two peers may have a link. Only a scenario says otherwise.
+    fn are_neighbours(&self, one: usize, other: usize) -> bool {
+        self.manifest().layout.as_ref().is_none_or(|it| it.neighbours[one].contains(&other))
+    }
+
+    /// The faults of the peers at `indices`, if they can have started with cut links. Links that a
+    /// scenario lacks count as cut.
     async fn cuts(&self, indices: &[usize]) -> BTreeMap<usize, Faults> {
         let is_play = self.manifest().settings.play.is_some();
         let cuts = indices.iter().map(async |&index| {
             let faults = if is_play { self.client(index).faults().await.ok() } else { None };
-            (index, faults.unwrap_or_default())
+            let mut faults = faults.unwrap_or_default();
+            let strangers = indices.iter().filter(|other| !self.are_neighbours(index, **other));
+            faults.cut.extend(strangers.map(|other| self.peers()[*other].peer_id.clone()));
+            (index, faults)
         });
         join_all(cuts).await.into_iter().collect()
     }

@@ -3,6 +3,8 @@
 //! ```text
 //! net.toml           the manifest: settings, peers, ports
 //! genesis.toml       the chain's first block
+//! episode.jsonl      the faults since the network was started
+//! scenario.toml      the scenario, if the network was made from one; its files are in inputs/
 //! wallets/           key files of alice, bob, …, and of each peer's miner
 //! peer1/node.toml    the peer's configuration
 //! peer1/node.log     the peer's log
@@ -32,6 +34,7 @@ use crate::files;
 use crate::lock::{LOCK, NetworkLock};
 use crate::manifest::{MANIFEST, Manifest, PeerEntry, SCHEMA};
 use crate::ports;
+use crate::scenario::Blueprint;
 use crate::settings::{Consensus, Settings, Transport, peer_name};
 use crate::wallets::{Wallets, new_key};
 
@@ -52,7 +55,7 @@ pub const DATA: &str = "data";
 /// removed.
 pub fn create(dir: &Path, settings: &Settings) -> Result<NetworkLock, LocalnetError> {
     settings.check()?;
-    create_with(dir, |draft| fill(draft, settings))
+    create_with(dir, |draft| fill(draft, settings, None))
 }
 
 /// As [`create`], with files that `fill` writes to the hidden directory.
@@ -132,7 +135,7 @@ pub fn node_config(manifest: &Manifest, index: usize) -> Config {
     // let their payments go.
     let takes_turns = validators == 0 && play.is_some_and(|play| play.mine == MineWhen::Payments);
     let earlier = manifest.peers[..index].iter().filter(|_| takes_turns);
-    Config {
+    let config = Config {
         name: entry.name.clone(),
         data: DATA.into(),
         genesis: Path::new("..").join(GENESIS),
@@ -152,6 +155,10 @@ pub fn node_config(manifest: &Manifest, index: usize) -> Config {
         prune: manifest.settings.prune && !light,
         network: network_config(manifest, validators),
         overlays: overlays_config(manifest),
+    };
+    match &manifest.layout {
+        Some(layout) => layout.adjust(config, manifest, index),
+        None => config,
     }
 }
 
@@ -166,7 +173,8 @@ pub fn overlays_config(manifest: &Manifest) -> OverlaysConfig {
     OverlaysConfig {
         dht: dht.clone(),
         index: if search.contains(&SearchKind::Index) { index.collect() } else { Vec::new() },
-        round_ms: defaults.round_ms.max(ROUND_MS_PER_PEER * members as u64),
+        round_ms: (manifest.layout.as_ref().and_then(|layout| layout.round_ms))
+            .unwrap_or(defaults.round_ms.max(ROUND_MS_PER_PEER * members as u64)),
         search: search.clone(),
         ..defaults
     }
@@ -233,8 +241,12 @@ fn check_empty(dir: &Path) -> Result<(), LocalnetError> {
     }
 }
 
-/// Creates the files of a network in `dir`.
-fn fill(dir: &Path, settings: &Settings) -> Result<(), LocalnetError> {
+/// Creates the files of a network in `dir`. With a blueprint, `settings` are its own.
+pub(crate) fn fill(
+    dir: &Path,
+    settings: &Settings,
+    blueprint: Option<&Blueprint>,
+) -> Result<(), LocalnetError> {
     let wallets = Wallets::of(dir);
     let mut balances = Vec::new();
     for wallet in &settings.wallets {
@@ -262,13 +274,18 @@ fn fill(dir: &Path, settings: &Settings) -> Result<(), LocalnetError> {
         .map(|(entry, key)| Validator { name: entry.name.clone(), key: *key })
         .collect();
     let peers = peers.into_iter().map(|(entry, _)| entry).collect();
-    let genesis = make_genesis(settings, balances, validators);
+    let genesis = match blueprint {
+        Some(blueprint) => blueprint.genesis(&validators, &balances),
+        None => make_genesis(settings, balances, validators),
+    };
     genesis.check().map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
     check_route(&genesis, settings.payments)?;
     let text = toml::to_string(&genesis).expect("the genesis is valid TOML");
     files::write(&dir.join(GENESIS), text.as_bytes())?;
     let chain_id = genesis.chain_id().to_string();
-    let manifest = Manifest { schema: SCHEMA, chain_id, settings: settings.clone(), peers };
+    blueprint.map_or(Ok(()), |blueprint| blueprint.save(dir))?;
+    let layout = blueprint.map(Blueprint::layout);
+    let manifest = Manifest { schema: SCHEMA, chain_id, settings: settings.clone(), layout, peers };
     for (index, entry) in manifest.peers.iter().enumerate() {
         save_config(&dir.join(&entry.name).join(CONFIG), &node_config(&manifest, index))?;
     }
@@ -461,6 +478,8 @@ fn make_genesis(
 /// their blocks.
 const PLAY_START: Duration = Duration::from_secs(1_767_225_600);
 
+/// The name of a node's store in its data folder.
+pub(crate) const STORE: &str = "store.redb";
 /// The name of a node's key in its data folder.
 pub(crate) const IDENTITY_FILE: &str = "identity.key";
 

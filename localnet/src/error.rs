@@ -347,12 +347,10 @@ pub enum LocalnetError {
         name: String,
     },
     /// The scenario needs a feature that only simulated peers have.
-    #[error("real peers do not support this scenario's {field}; supported: {expected}")]
+    #[error("real nodes cannot run {}", list_fields(fields))]
     Unreal {
-        /// The field.
-        field: String,
-        /// The valid values.
-        expected: String,
+        /// All such fields, each with the reason.
+        fields: Vec<(String, &'static str)>,
     },
     /// This network does not support the request.
     #[error("{message}")]
@@ -372,6 +370,11 @@ pub enum LocalnetError {
         /// The name.
         name: String,
     },
+}
+
+fn list_fields(fields: &[(String, &str)]) -> String {
+    let named = fields.iter().map(|(field, reason)| format!("`{field}` ({reason})"));
+    named.collect::<Vec<_>>().join(", ")
 }
 
 impl LocalnetError {
@@ -432,6 +435,11 @@ impl LocalnetError {
             Self::WalletExists { .. } => "wallet_exists",
             Self::WalletName { .. } => "wallet_name",
         }
+    }
+
+    /// An error for one field that real nodes cannot run.
+    pub(crate) fn unreal(field: &str, reason: &'static str) -> Self {
+        Self::Unreal { fields: vec![(field.to_owned(), reason)] }
     }
 
     /// Adds a path to an I/O error.

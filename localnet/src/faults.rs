@@ -1,52 +1,34 @@
-//! Injects faults into a running network, and repairs them: partitions, slow or lossy links, paused
-//! and killed peers.
+//! The executor of actions on real nodes: partitions, slow or lossy links, paused and killed peers.
+//!
+//! A peer's faults are in a file of its data folder, so they reach peers that are down, too. A
+//! running peer also gets them through its API.
 
+mod effects;
 mod peer_list;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::fs::{self, File, TryLockError};
+use std::io;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use futures::future::{join_all, try_join_all};
 use nix::sys::signal::Signal;
 use serde::Serialize;
-use synod_node::api::types::{Faults, Shape};
-use synod_node::play::FAULTS_FILE;
+use synod_machine::PeerId;
+use synod_node::api::HISTORY_FILE;
+use synod_node::api::types::Faults;
+use synod_node::fault_files::{self, FAULTS_FILE, RESTORED_FILE};
+use synod_scenario::config::{Action, PeerSelection};
 
+use crate::create::STORE;
+use crate::episode::now_unix_ms;
 use crate::error::LocalnetError;
-use crate::files;
 use crate::manifest::PeerEntry;
 use crate::network::{Network, POLL, PeerState};
 use crate::settings::Transport;
 
 pub use self::peer_list::PeerListError;
-
-/// A fault, or its repair.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub enum Fault {
-    /// Limit what a peer sends, in bytes per second; 0 removes the limit.
-    Bandwidth(u64),
-    /// Delay what a peer sends. Zero removes the delay.
-    Delay {
-        /// The added delay.
-        delay: Duration,
-        /// The maximum random deviation from the delay, longer or shorter.
-        jitter: Duration,
-    },
-    /// Remove every partition, delay, loss and bandwidth limit, and resume mining.
-    Heal,
-    /// Kill the process (SIGKILL).
-    Kill,
-    /// Lose this share of the packets that a peer sends. TCP retransmits lost packets, so each loss
-    /// appears as a delay.
-    Loss(f64),
-    /// Suspend the process (SIGSTOP).
-    Pause,
-    /// Suspend the miner; the peer still follows the chain.
-    PauseMining,
-    /// Resume a paused process (SIGCONT).
-    Resume,
-}
 
 /// The faults that a peer reports.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -55,6 +37,16 @@ pub struct PeerFaults {
     pub peer: String,
     /// The faults of the peer and its links.
     pub faults: Faults,
+}
+
+/// The peers with these indices, as an action names them.
+pub fn selection(indices: &[usize]) -> PeerSelection {
+    PeerSelection::of(indices.iter().map(|index| PeerId(*index as u32)))
+}
+
+/// The indices of the peers that an action lists.
+pub fn indices_in(action: &Action) -> Vec<usize> {
+    action.peers().iter().map(|peer| peer.0 as usize).collect()
 }
 
 impl Network {
@@ -69,162 +61,34 @@ impl Network {
         Ok(peer_list::parse_sides(text, &self.names())?)
     }
 
-    /// Applies a fault to the peers at `indices`. Returns the indices of the peers that the fault
-    /// was applied to: `Heal` and `PauseMining` skip peers that are not running.
-    pub async fn apply(
-        &mut self,
-        fault: Fault,
-        indices: &[usize],
-    ) -> Result<Vec<usize>, LocalnetError> {
-        let millis = |span: Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
-        match fault {
-            Fault::Bandwidth(rate) => {
-                self.shape(indices, |link| link.bandwidth_bytes_per_s = rate).await?
+    /// Executes an action now, whatever its time, and adds it to the episode. Its peers must be
+    /// listed, as by [`Action::draw`]. As in the simulator, it is no error to kill a peer that is
+    /// down, or to start one that runs.
+    pub async fn execute(&mut self, action: &Action) -> Result<(), LocalnetError> {
+        let _lock = self.lock_faults().await?;
+        let time_unix_ms = now_unix_ms();
+        let indices = indices_in(action);
+        match action {
+            Action::Crash { .. } => self.kill_all(&indices).await?,
+            Action::Forge { .. } | Action::Reap { .. } => {
+                return Err(LocalnetError::unreal("actions", "it needs a simulated peer's memory"));
             }
-            Fault::Delay { delay, jitter } => {
-                let set = |link: &mut Shape| {
-                    link.delay_ms = millis(delay);
-                    link.jitter_ms = millis(jitter);
-                };
-                self.shape(indices, set).await?;
+            Action::Heal { .. } => {
+                self.change_faults(action).await?;
+                self.resume(&self.indices()).await?;
+                self.start_stopped(&self.indices()).await?;
             }
-            Fault::Heal => {
-                return self.change_ready(indices, |_, faults| *faults = Faults::default()).await;
-            }
-            Fault::Kill => {
-                for &index in indices {
-                    self.kill(index).await?;
-                }
-            }
-            Fault::Loss(share) => self.shape(indices, |link| link.loss = share).await?,
-            Fault::Pause => {
-                self.signal_all(indices, Signal::SIGSTOP)?;
-                self.wait_paused(indices).await?;
-            }
-            Fault::PauseMining => {
-                return self.change_ready(indices, |_, faults| faults.resting = true).await;
-            }
-            Fault::Resume => self.signal_all(indices, Signal::SIGCONT)?,
+            Action::Pause { .. } => self.pause(&indices).await?,
+            Action::Resume { .. } => self.resume(&indices).await?,
+            Action::Start { .. } => self.start_stopped(&indices).await?,
+            Action::Wipe { .. } => self.wipe(&indices).await?,
+            _ => self.change_faults(action).await?,
         }
-        Ok(indices.to_vec())
+        self.note(time_unix_ms, action)
     }
 
-    /// Cuts all links between peers on different sides. `sides` has the side of each peer; see
-    /// [`Network::parse_sides`].
-    pub async fn partition(&self, sides: &[usize]) -> Result<(), LocalnetError> {
-        // Both ends of a link cut it. So a peer that is not running now stays cut off when it
-        // starts later.
-        let cut = |index: usize, faults: &mut Faults| {
-            let others = self.peers().iter().zip(sides).filter(|(_, side)| **side != sides[index]);
-            faults.cut = others.map(|(entry, _)| entry.peer_id.clone()).collect();
-        };
-        self.change_ready(&self.indices(), cut).await.map(|_| ())
-    }
-
-    /// Cuts the link between two peers, or gives it this delay and loss in both directions. Without
-    /// any, the link is repaired.
-    pub async fn set_link(
-        &self,
-        ends: [usize; 2],
-        is_cut: bool,
-        shape: Shape,
-    ) -> Result<(), LocalnetError> {
-        self.check_shapeable(&ends)?;
-        let set = |index: usize, faults: &mut Faults| {
-            let other = &self.peers()[if index == ends[0] { ends[1] } else { ends[0] }].peer_id;
-            faults.cut.retain(|peer| peer != other);
-            faults.cut.extend(is_cut.then(|| other.clone()));
-            faults.links.remove(other);
-            faults.links.extend((shape != Shape::default()).then(|| (other.clone(), shape)));
-        };
-        self.change_faults(&ends, set).await
-    }
-
-    /// The faults of all running peers.
-    pub async fn faults(&self) -> Result<Vec<PeerFaults>, LocalnetError> {
-        let requests = self.ready(&self.indices()).into_iter().map(async |index| {
-            let peer = self.peers()[index].name.clone();
-            match self.client(index).faults().await {
-                Ok(faults) => Ok(PeerFaults { peer, faults }),
-                Err(error) => Err(LocalnetError::api(&peer, error)),
-            }
-        });
-        try_join_all(requests).await
-    }
-
-    /// Gives peers that have started from a snapshot its delays, losses and bandwidth limits. They
-    /// have cut their links themselves, and should be connected by now.
-    pub(crate) async fn restore_faults(&self, indices: &[usize]) -> Result<(), LocalnetError> {
-        let mut saved = BTreeMap::new();
-        for &index in indices {
-            saved.insert(index, read(&self.data_path(index).join(FAULTS_FILE))?);
-        }
-        saved.retain(|_, faults| *faults != Faults::default());
-        let indices: Vec<usize> = saved.keys().copied().collect();
-        self.change_faults(&indices, |index, faults| faults.clone_from(&saved[&index])).await
-    }
-
-    /// Waits until the system has suspended the processes that were sent SIGSTOP.
-    pub(crate) async fn wait_paused(&self, indices: &[usize]) -> Result<(), LocalnetError> {
-        let deadline = Instant::now() + SUSPEND_TIME_MAX;
-        while indices.iter().any(|index| self.state(*index).is_active()) {
-            if Instant::now() > deadline {
-                let what = "suspending the peers".to_owned();
-                let limit = SUSPEND_TIME_MAX;
-                return Err(LocalnetError::TimedOut { what, limit, log: Vec::new() });
-            }
-            tokio::time::sleep(POLL / 10).await;
-        }
-        Ok(())
-    }
-
-    /// The peers in `indices` whose API is ready.
-    fn ready(&self, indices: &[usize]) -> Vec<usize> {
-        indices
-            .iter()
-            .copied()
-            .filter(|index| matches!(self.state(*index), PeerState::Ready(_)))
-            .collect()
-    }
-
-    /// Changes the faults of those peers in `indices` whose API is ready. Returns their indices.
-    async fn change_ready(
-        &self,
-        indices: &[usize],
-        set: impl Fn(usize, &mut Faults),
-    ) -> Result<Vec<usize>, LocalnetError> {
-        let ready = self.ready(indices);
-        self.change_faults(&ready, set).await?;
-        Ok(ready)
-    }
-
-    /// Changes the link properties of these peers, which must be running.
-    async fn shape(
-        &self,
-        indices: &[usize],
-        set: impl Fn(&mut Shape),
-    ) -> Result<(), LocalnetError> {
-        self.check_shapeable(indices)?;
-        self.change_faults(indices, |_, faults| set(&mut faults.default)).await
-    }
-
-    async fn change_faults(
-        &self,
-        indices: &[usize],
-        set: impl Fn(usize, &mut Faults),
-    ) -> Result<(), LocalnetError> {
-        let changes = indices.iter().map(async |&index| {
-            let client = self.client(index);
-            let api_error = |error| LocalnetError::api(&self.peers()[index].name, error);
-            let mut faults = client.faults().await.map_err(api_error)?;
-            set(index, &mut faults);
-            client.set_faults(&faults).await.map_err(api_error)
-        });
-        // Apply the fault to all peers, even if one of them fails.
-        join_all(changes).await.into_iter().try_for_each(|changed| changed.map(|_| ()))
-    }
-
-    fn check_shapeable(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+    /// Checks that the links of these peers can be delayed or limited now.
+    pub fn check_shapeable(&self, indices: &[usize]) -> Result<(), LocalnetError> {
         // A peer cannot delay or limit QUIC connections, so it closes them. In a network that uses
         // only QUIC, this would cut all links.
         if self.manifest().settings.transport == Transport::Quic {
@@ -243,25 +107,168 @@ impl Network {
         Ok(())
     }
 
-    fn signal_all(&self, indices: &[usize], signal: Signal) -> Result<(), LocalnetError> {
-        for &index in indices {
-            if !self.signal(index, signal)? {
-                return Err(LocalnetError::NotRunning { peer: self.peers()[index].name.clone() });
+    /// The faults of all running peers.
+    pub async fn faults(&self) -> Result<Vec<PeerFaults>, LocalnetError> {
+        let requests = self.ready(&self.indices()).into_iter().map(async |index| {
+            let peer = self.peers()[index].name.clone();
+            match self.client(index).faults().await {
+                Ok(faults) => Ok(PeerFaults { peer, faults }),
+                Err(error) => Err(LocalnetError::api(&peer, error)),
             }
+        });
+        try_join_all(requests).await
+    }
+
+    /// The peers in `indices` whose API is ready.
+    pub fn ready(&self, indices: &[usize]) -> Vec<usize> {
+        let is_ready = |index: &usize| matches!(self.state(*index), PeerState::Ready(_));
+        indices.iter().copied().filter(is_ready).collect()
+    }
+
+    /// Gives peers that have started from a snapshot its delays, losses and bandwidth limits. They
+    /// have cut their links themselves, and should be connected by now.
+    pub(crate) async fn restore_faults(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+        let has_snapshots = self.manifest().settings.play.is_some();
+        self.send_faults(if has_snapshots { indices } else { &[] }).await
+    }
+
+    /// The file with the faults that a peer has, or with which it will start.
+    pub(crate) fn faults_path(&self, index: usize) -> PathBuf {
+        let restored = self.data_path(index).join(RESTORED_FILE);
+        if restored.exists() { restored } else { self.data_path(index).join(FAULTS_FILE) }
+    }
+
+    /// Ends the faults of a network that does not run.
+    pub(crate) fn forget_faults(&self) {
+        for index in self.indices() {
+            // Most peers have no such file, and a damaged folder is reported when the peer starts.
+            let _ = fs::remove_file(self.data_path(index).join(FAULTS_FILE));
+        }
+    }
+
+    /// Suspends the processes of those of these peers that run.
+    pub(crate) async fn pause(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+        for &index in indices {
+            self.signal(index, Signal::SIGSTOP)?;
+        }
+        self.wait_paused(indices).await
+    }
+
+    /// Waits until the system has suspended the processes that were sent SIGSTOP.
+    pub(crate) async fn wait_paused(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+        let deadline = Instant::now() + SUSPEND_TIME_MAX;
+        while indices.iter().any(|index| self.state(*index).is_active()) {
+            if Instant::now() > deadline {
+                let what = "suspending the peers".to_owned();
+                let limit = SUSPEND_TIME_MAX;
+                return Err(LocalnetError::TimedOut { what, limit, log: Vec::new() });
+            }
+            tokio::time::sleep(POLL / 10).await;
         }
         Ok(())
+    }
+
+    /// Lets paused peers go on, with the faults that they have got meanwhile.
+    async fn resume(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+        let mut paused = indices.to_vec();
+        paused.retain(|index| matches!(self.state(*index), PeerState::Paused { .. }));
+        for &index in &paused {
+            self.signal(index, Signal::SIGCONT)?;
+        }
+        self.send_faults(&paused).await
+    }
+
+    async fn start_stopped(&mut self, indices: &[usize]) -> Result<(), LocalnetError> {
+        let mut stopped = indices.to_vec();
+        stopped.retain(|index| self.state(*index) == PeerState::Stopped);
+        self.wait_for_ports(&stopped).await;
+        stopped.iter().try_for_each(|index| self.start(*index, self.is_attached))
+    }
+
+    /// The peers keep their keys, by which they know that they have lost their stores.
+    async fn wipe(&mut self, indices: &[usize]) -> Result<(), LocalnetError> {
+        self.kill_all(indices).await?;
+        let files_of =
+            |index: &usize| [STORE, HISTORY_FILE].map(|it| self.data_path(*index).join(it));
+        indices.iter().flat_map(files_of).try_for_each(|path| match fs::remove_file(&path) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                Err(LocalnetError::io(&path, error))
+            }
+            Ok(()) | Err(_) => Ok(()),
+        })
+    }
+
+    /// Changes the faults of all peers as an action says, even if one of them fails.
+    async fn change_faults(&self, action: &Action) -> Result<(), LocalnetError> {
+        let effect = effects::Effect::new(action, self.manifest());
+        let changes = self.indices().into_iter().map(async |index| {
+            if !effect.concerns(index) {
+                return Ok(());
+            }
+            self.wait_started(index).await;
+            let before = read(&self.faults_path(index)).unwrap_or_default();
+            let after = effect.on(index, before.clone());
+            // A peer that was resumed by hand may not have what its file says.
+            if after == before && !effect.is_repair_of(index) {
+                return Ok(());
+            }
+            self.write_faults(index, &after)?;
+            let sent = self.send_faults(&[index]).await;
+            sent.or_else(|error| self.write_faults(index, &before).and(Err(error)))
+        });
+        join_all(changes).await.into_iter().collect()
+    }
+
+    fn write_faults(&self, index: usize, faults: &Faults) -> Result<(), LocalnetError> {
+        let path = self.faults_path(index);
+        fault_files::write(&path, faults).map_err(|error| LocalnetError::io(&path, error))
+    }
+
+    /// Gives those of these peers that run the faults in their files.
+    async fn send_faults(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+        let sends = indices.iter().map(async |&index| {
+            self.wait_started(index).await;
+            let path = self.faults_path(index);
+            if !path.exists() || !self.state(index).is_active() {
+                return Ok(());
+            }
+            let sent = self.client(index).set_faults(&read(&path)?).await;
+            sent.map(drop).map_err(|error| LocalnetError::api(&self.peers()[index].name, error))
+        });
+        join_all(sends).await.into_iter().collect()
+    }
+
+    /// A peer that is starting reads its file at some unknown moment, and has no API yet.
+    async fn wait_started(&self, index: usize) {
+        let deadline = Instant::now() + START_TIME_MAX;
+        while matches!(self.state(index), PeerState::Starting { .. }) && Instant::now() < deadline {
+            tokio::time::sleep(POLL).await;
+        }
+    }
+
+    /// Keeps other commands from executing actions until the returned file is closed.
+    async fn lock_faults(&self) -> Result<File, LocalnetError> {
+        let path = self.dir().join(".faults.lock");
+        let failed = |error| LocalnetError::io(&path, error);
+        let file = File::create(&path).map_err(failed)?;
+        loop {
+            match file.try_lock() {
+                Ok(()) => return Ok(file),
+                Err(TryLockError::WouldBlock) => tokio::time::sleep(POLL / 10).await,
+                Err(TryLockError::Error(error)) => return Err(failed(error)),
+            }
+        }
     }
 }
 
 /// How long the system may take to suspend a process.
 const SUSPEND_TIME_MAX: Duration = Duration::from_secs(10);
+/// How long a fault waits for a peer that is starting.
+const START_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// The faults in a file of a peer's data folder. Without the file, there are none.
 pub(crate) fn read(path: &Path) -> Result<Faults, LocalnetError> {
-    if !path.exists() {
-        return Ok(Faults::default());
-    }
-    serde_json::from_str(&files::read(path)?).map_err(|error| LocalnetError::io(path, error.into()))
+    fault_files::read(path).map_err(|error| LocalnetError::io(path, error))
 }
 
 /// Those peers in `faults` whose link to the peer at `index` neither end has cut. `faults` has
@@ -315,8 +322,8 @@ mod tests {
         };
         assert_eq!(sides_with(&[(0, &[1]), (1, &[0]), (2, &[])]), [[0, 1, 2]], "over the third");
         assert_eq!(sides_with(&[(0, &[1]), (1, &[0])]), [[0], [1]], "the third does not run");
-        let restarted = sides_with(&[(0, &[]), (1, &[0]), (2, &[0])]);
-        assert_eq!(restarted, [vec![0], vec![1, 2]], "the first has lost its cuts");
+        let one_sided = sides_with(&[(0, &[]), (1, &[0]), (2, &[0])]);
+        assert_eq!(one_sided, [vec![0], vec![1, 2]], "one end is enough");
     }
 
     #[test]

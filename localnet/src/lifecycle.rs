@@ -14,6 +14,7 @@ use crate::files;
 use crate::lock::NetworkLock;
 use crate::network::{Network, POLL, PeerState, STOP_GRACE};
 use crate::process::{self, PeerProcess};
+use crate::scenario::Blueprint;
 use crate::settings::{NODES_MAX, Settings, peer_name};
 
 /// The progress of starting a network.
@@ -101,6 +102,8 @@ impl Network {
         if running > 0 {
             return Err(LocalnetError::AlreadyRunning { running, total: network.peers().len() });
         }
+        // No peer runs, but a scenario may still be played, and faults may be left.
+        network.stop_all().await?;
         network.complete_change()?;
         network.complete_return()?;
         network.check_files(&network.indices())?;
@@ -109,6 +112,21 @@ impl Network {
         network.wait_for_ports(&network.indices()).await;
         let new_ports = network.replace_used_ports()?;
         Ok(PreparedNetwork { network, lock, created: false, new_ports })
+    }
+
+    /// Creates and locks the network of a scenario in `dir`, which must be new or empty.
+    pub fn prepare_scenario(
+        dir: &Path,
+        program: &Path,
+        blueprint: &Blueprint,
+    ) -> Result<PreparedNetwork, LocalnetError> {
+        let settings = blueprint.settings();
+        settings.check()?;
+        check_open_files(settings.nodes, process::raise_open_files())?;
+        let fill = |draft: &Path| create::fill(draft, &settings, Some(blueprint));
+        let lock = create::create_with(&with_parents(dir)?, fill)?;
+        let network = Self::open(dir, program)?;
+        Ok(PreparedNetwork { network, lock, created: true, new_ports: Vec::new() })
     }
 
     /// Like [`lock`](Self::lock), but waits for a `synod up` that has stopped its peers and is
@@ -130,11 +148,7 @@ impl Network {
         dir: &Path,
         settings: &Settings,
     ) -> Result<NetworkLock, LocalnetError> {
-        let absolute = std::path::absolute(dir).map_err(|error| LocalnetError::io(dir, error))?;
-        if let Some(parent) = absolute.parent() {
-            files::create_dir(parent)?;
-        }
-        create::create(&absolute, settings)
+        create::create(&with_parents(dir)?, settings)
     }
 
     /// Starts all peers and waits until they are connected and agree on a tip. `limit` applies to
@@ -143,40 +157,58 @@ impl Network {
         &mut self,
         attached: bool,
         limit: Duration,
+        on_progress: impl FnMut(StartProgress),
+    ) -> Result<(), LocalnetError> {
+        self.start_peers(&self.indices(), attached, limit, on_progress).await
+    }
+
+    /// Like [`start_all`](Self::start_all), for some peers in this order.
+    pub async fn start_peers(
+        &mut self,
+        indices: &[usize],
+        attached: bool,
+        limit: Duration,
         mut on_progress: impl FnMut(StartProgress),
     ) -> Result<(), LocalnetError> {
-        let all = self.indices();
-        for &index in &all {
+        self.begin_episode()?;
+        for (count, &index) in indices.iter().enumerate() {
             self.start(index, attached)?;
+            // The mesh of a scenario's gossip grows peer by peer, as it does in the simulator.
+            if self.manifest().layout.is_some() {
+                on_progress(StartProgress::Starting { ready: count });
+                self.wait_ready(&[index], limit, |_| {}).await?;
+                self.wait_linked(index, &indices[..count], limit).await?;
+            }
             // Starting many processes takes a while, in which the caller wants to hear signals.
             tokio::task::yield_now().await;
         }
-        self.wait_ready(&all, limit, |ready| on_progress(StartProgress::Starting { ready }))
+        self.wait_ready(indices, limit, |ready| on_progress(StartProgress::Starting { ready }))
             .await?;
         let on_connecting = |now| on_progress(StartProgress::Connecting(now));
         tokio::select! {
-            connected = self.wait_connected(&all, limit, on_connecting) => connected,
-            stopped = self.wait_any_stopped() => {
+            connected = self.wait_connected(indices, limit, on_connecting) => connected?,
+            stopped = self.wait_any_stopped(indices) => {
                 let peer = self.peers()[stopped].name.clone();
-                Err(LocalnetError::PeerStopped { peer, log: self.log_tail(stopped) })
+                return Err(LocalnetError::PeerStopped { peer, log: self.log_tail(stopped) });
             }
         }
+        self.note_connected(indices)
     }
 
-    /// Waits until a peer has no process, and returns its index.
-    async fn wait_any_stopped(&self) -> usize {
+    /// Waits until one of these peers has no process, and returns its index.
+    async fn wait_any_stopped(&self, indices: &[usize]) -> usize {
         loop {
             tokio::time::sleep(STOPPED_CHECK_INTERVAL).await;
-            if let Some(index) =
-                self.indices().into_iter().find(|index| self.state(*index) == PeerState::Stopped)
-            {
-                return index;
+            if let Some(index) = indices.iter().find(|it| self.state(**it) == PeerState::Stopped) {
+                return *index;
             }
         }
     }
 
-    /// Stops all peers that run. Those that were killed no longer await their restart.
+    /// Stops all peers that run, and ends their faults. Those that were killed no longer await
+    /// their restart.
     pub async fn stop_all(&mut self) -> Result<StoppedPeers, LocalnetError> {
+        stop_processes(self.conductor().into_iter().collect()).await?;
         let running: Vec<usize> =
             self.indices().into_iter().filter(|index| self.state(*index).pid().is_some()).collect();
         let killed = self.stop(&running, STOP_GRACE).await?;
@@ -186,6 +218,7 @@ impl Network {
                 let _ = RunFile::remove(&self.data_path(index));
             }
         }
+        self.forget_faults();
         let names = |indices: &[usize]| {
             indices.iter().map(|index| self.peers()[*index].name.clone()).collect()
         };
@@ -259,6 +292,13 @@ fn check_open_files(nodes: usize, allowed: u64) -> Result<(), LocalnetError> {
     } else {
         Ok(())
     }
+}
+
+/// Creates the parents of `dir`, and returns its absolute path.
+fn with_parents(dir: &Path) -> Result<PathBuf, LocalnetError> {
+    let absolute = std::path::absolute(dir).map_err(|error| LocalnetError::io(dir, error))?;
+    absolute.parent().map_or(Ok(()), files::create_dir)?;
+    Ok(absolute)
 }
 
 /// The absolute path of `dir` without symbolic links. The directory need not exist any more.

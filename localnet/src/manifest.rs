@@ -9,6 +9,7 @@ use synod_node::net::Multiaddr;
 
 use crate::create::listen_addresses;
 use crate::error::LocalnetError;
+use crate::scenario::Layout;
 use crate::settings::{Settings, Transport};
 
 /// The version of the manifest's layout that this crate writes and reads.
@@ -27,6 +28,9 @@ pub struct Manifest {
     pub chain_id: String,
     /// The current settings, some of which may have changed since the network was created.
     pub settings: Settings,
+    /// What a scenario says about the peers, if the network was made from one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub layout: Option<Layout>,
     /// Its peers.
     pub peers: Vec<PeerEntry>,
 }
@@ -89,7 +93,13 @@ impl Manifest {
                 got: version.schema,
             });
         }
-        toml::from_str(&text).map(Some).map_err(|error| LocalnetError::toml(path, &error))
+        let manifest: Self =
+            toml::from_str(&text).map_err(|error| LocalnetError::toml(path, &error))?;
+        if manifest.layout.as_ref().is_some_and(|layout| !layout.fits(manifest.peers.len())) {
+            let reason = "`layout` does not fit the peers".to_owned();
+            return Err(LocalnetError::Toml { path: path.to_owned(), reason });
+        }
+        Ok(Some(manifest))
     }
 
     /// All ports of the peers, whether they run or not.

@@ -16,9 +16,13 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::Signal;
 use synod_node::api::client::Client;
 use synod_node::config::{Config, RunFile, load_genesis};
+use synod_scenario::config::{Action, Tail};
+use synod_sim::model::Span;
 
 use crate::create::{self, CONFIG, DATA, GENESIS, LOG};
+use crate::episode::now_unix_ms;
 use crate::error::LocalnetError;
+use crate::faults::selection;
 use crate::lock::{self, NetworkLock};
 use crate::logs;
 use crate::manifest::{Manifest, PeerEntry};
@@ -80,6 +84,9 @@ pub struct Network {
     children: BTreeMap<usize, Child>,
     /// The sizes of the peers' logs when this process started the peers, by peer index.
     log_starts: BTreeMap<usize, u64>,
+    /// Whether this process has started peers that end with it. Those that actions start do so,
+    /// too.
+    pub(crate) is_attached: bool,
 }
 
 impl Network {
@@ -105,6 +112,7 @@ impl Network {
             program: program.to_owned(),
             children: BTreeMap::new(),
             log_starts: BTreeMap::new(),
+            is_attached: false,
         })
     }
 
@@ -208,14 +216,16 @@ impl Network {
         (0..self.peers().len()).filter(|index| self.state(*index) != PeerState::Stopped).count()
     }
 
-    /// Whether a peer of a network to play with was killed, and has not started since. Such a
-    /// network is not over: `fault restart` and `snapshot revert` bring its peers back.
+    /// Whether the network is not over, even if no peer runs. A scenario's actions may start peers
+    /// again. In a network to play with, `fault restart` and `snapshot revert` bring back those
+    /// that were killed.
     pub fn awaits_restart(&self) -> bool {
         let was_killed = |index| {
             self.state(index) == PeerState::Stopped
                 && create::run_file(&self.data_path(index)).is_some()
         };
-        self.manifest.settings.play.is_some() && self.indices().into_iter().any(was_killed)
+        self.conductor().is_some()
+            || self.manifest.settings.play.is_some() && self.indices().into_iter().any(was_killed)
     }
 
     /// The resource usage of the running peers.
@@ -270,9 +280,10 @@ impl Network {
         let config = self.config_path(index);
         let log = self.log_path(index);
         self.log_starts.insert(index, fs::metadata(&log).map_or(0, |metadata| metadata.len()));
+        self.is_attached |= attached;
         let supervisor =
             if attached { Some(std::process::id()) } else { lock::supervisor(&self.dir) };
-        let child = process::spawn(&self.program, &config, &log, supervisor);
+        let child = process::spawn(&self.program, &["node"], &config, &log, supervisor);
         let child = child.map_err(|error| LocalnetError::io(&self.program, error))?;
         let pid = child.id();
         self.children.insert(index, child);
@@ -336,30 +347,29 @@ impl Network {
             }
         }
         let killed = self.wait_ended(indices, grace).await;
-        for &index in &killed {
+        self.kill_all(&killed).await.map(|()| killed)
+    }
+
+    /// Kills a peer with SIGKILL and waits until it is gone.
+    pub async fn kill(&mut self, index: usize) -> Result<(), LocalnetError> {
+        if self.state(index) == PeerState::Stopped {
+            return Err(LocalnetError::NotRunning { peer: self.peers()[index].name.clone() });
+        }
+        self.kill_all(&[index]).await
+    }
+
+    /// Kills those of these peers that run, all at once, and waits until they are gone.
+    pub(crate) async fn kill_all(&mut self, indices: &[usize]) -> Result<(), LocalnetError> {
+        for &index in indices {
             self.signal(index, Signal::SIGKILL)?;
         }
-        let remaining = self.wait_ended(&killed, KILL_TIMEOUT).await;
-        match remaining.first() {
-            None => Ok(killed),
+        match self.wait_ended(indices, KILL_TIMEOUT).await.first() {
+            None => Ok(()),
             Some(&index) => {
                 let what = format!("killing {}", self.peers()[index].name);
                 Err(LocalnetError::TimedOut { what, limit: KILL_TIMEOUT, log: Vec::new() })
             }
         }
-    }
-
-    /// Kills a peer with SIGKILL and waits until it is gone.
-    pub async fn kill(&mut self, index: usize) -> Result<(), LocalnetError> {
-        if !self.signal(index, Signal::SIGKILL)? {
-            return Err(LocalnetError::NotRunning { peer: self.peers()[index].name.clone() });
-        }
-        let remaining = self.wait_ended(&[index], KILL_TIMEOUT).await;
-        if remaining.is_empty() {
-            return Ok(());
-        }
-        let what = format!("killing {}", self.peers()[index].name);
-        Err(LocalnetError::TimedOut { what, limit: KILL_TIMEOUT, log: Vec::new() })
     }
 
     /// Restarts peers and waits until they are ready. Peers that are not running are started too.
@@ -372,13 +382,22 @@ impl Network {
             self.complete_change()?;
         }
         self.check_files(indices)?;
+        self.note_restart_begun(indices)?;
         self.stop(indices, STOP_GRACE).await?;
         self.wait_for_ports(indices).await;
+        self.note(now_unix_ms(), &Action::Start { at: Span::ZERO, peers: selection(indices) })?;
         for &index in indices {
             self.start(index, false)?;
         }
         self.wait_ready(indices, limit, |_| {}).await?;
         self.restore_faults(indices).await
+    }
+
+    fn note_restart_begun(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+        let mut running = indices.to_vec();
+        running.retain(|index| self.state(*index) != PeerState::Stopped);
+        let crash = Action::Crash { at: Span::ZERO, peers: selection(&running), tail: Tail::Kept };
+        if running.is_empty() { Ok(()) } else { self.note(now_unix_ms(), &crash) }
     }
 
     /// Waits until the processes of `indices` have ended, at most for `limit`. Returns the indices

@@ -30,17 +30,18 @@ pub enum Activity {
     Running,
 }
 
-/// Starts `program node --config CONFIG` in its own process group, with its output appended to
+/// Starts `program WORDS --config CONFIG` in its own process group, with its output appended to
 /// `log`. The new process ends when the process `supervisor` does, if one is given.
 pub fn spawn(
     program: &Path,
+    words: &[&str],
     config: &Path,
     log: &Path,
     supervisor: Option<u32>,
 ) -> io::Result<Child> {
     let output = File::options().create(true).append(true).open(log)?;
     let mut command = Command::new(program);
-    command.arg("node").arg("--config").arg(config);
+    command.args(words).arg("--config").arg(config);
     if let Some(pid) = supervisor {
         command.arg("--attached").arg(pid.to_string());
     }
@@ -188,6 +189,8 @@ pub struct ResourceUsage {
     pub memory_bytes: u64,
     /// The peak of the resident memory, in bytes; known on Linux only.
     pub memory_peak_bytes: Option<u64>,
+    /// How long its threads were ready to run but had no core, in seconds; known on Linux only.
+    pub core_wait_seconds: Option<f64>,
 }
 
 impl ResourceUsage {
@@ -198,6 +201,7 @@ impl ResourceUsage {
             cpu_seconds: process.accumulated_cpu_time() as f64 / 1_000.0,
             memory_bytes: process.memory(),
             memory_peak_bytes: memory_peak_bytes(pid),
+            core_wait_seconds: core_wait_seconds(pid),
         })
     }
 }
@@ -236,6 +240,16 @@ fn exists(pid: u32) -> bool {
 /// How often a process that exists is read again, and the time in between.
 const INSPECTIONS_MAX: u32 = 100;
 const INSPECTION_INTERVAL: Duration = Duration::from_millis(5);
+
+/// Sums the second field of each thread's `schedstat`, which is in nanoseconds.
+fn core_wait_seconds(pid: u32) -> Option<f64> {
+    let wait_of = |thread: fs::DirEntry| {
+        let fields = fs::read_to_string(thread.path().join("schedstat")).ok()?;
+        fields.split(' ').nth(1)?.parse::<f64>().ok()
+    };
+    let threads = fs::read_dir(format!("/proc/{pid}/task")).ok()?.flatten();
+    threads.filter_map(wait_of).reduce(|sum, wait| sum + wait).map(|nanos| nanos / 1e9)
+}
 
 /// Reads the peak of the resident memory from `/proc`, because `sysinfo` does not report it.
 fn memory_peak_bytes(pid: u32) -> Option<u64> {

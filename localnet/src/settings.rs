@@ -17,14 +17,15 @@ pub use synod_node::config::GossipKind as Gossip;
 use synod_node::config::{
     ConfigError, DhtKind, GRINDER, MULTI_MINTER, MineWhen, SABOTEUR, SELFISH_MINER, SearchKind,
 };
-use synod_scenario::input;
+use synod_scenario::{input, real};
+use synod_sim::model::Links;
 
 pub use self::consensus::Consensus;
 use crate::error::LocalnetError;
 use crate::files;
 
 /// The maximum number of peers on one machine. Each needs about 40 MB of memory.
-pub const NODES_MAX: usize = 500;
+pub const NODES_MAX: usize = real::PEERS_MAX;
 
 /// The transport of the peers' connections.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,6 +76,9 @@ pub struct Settings {
     pub retarget_window: u32,
     /// The transport of connections.
     pub transport: Transport,
+    /// Regions of Amazon Web Services, which the peers take in turn. Links get their latencies.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub regions: Vec<String>,
     /// The gossip protocol for blocks and payments.
     pub gossip: Gossip,
     /// How payments reach those who make blocks. By default, as the engine has it.
@@ -178,6 +182,7 @@ impl Default for Settings {
             transport: Transport::Tcp, // Delays, losses and bandwidth limits need TCP.
             gossip: Gossip::Gossipsub, // Other libp2p programs support it.
             payments: None,
+            regions: Vec::new(),
             dht: Vec::new(), // Overlays cost maintenance traffic, so they are optional.
             search: Vec::new(),
             adversaries: BTreeMap::new(),
@@ -276,12 +281,42 @@ impl Settings {
         self.check_engine()?;
         self.check_adversaries()?;
         self.check_play()?;
+        self.check_regions()?;
         let mut names: Vec<&str> = self.wallets.iter().map(|wallet| wallet.name.as_str()).collect();
         names.sort_unstable();
         if names.windows(2).any(|pair| pair[0] == pair[1]) {
             return setting("wallets", "two wallets have the same name; rename one");
         }
         names.into_iter().try_for_each(crate::wallets::check_name)
+    }
+
+    /// The links between the regions, if there are any.
+    pub(crate) fn links(&self) -> Option<Links> {
+        let locations = self.regions.clone();
+        (!locations.is_empty()).then(|| Links {
+            regions: Some("aws".to_owned()),
+            locations,
+            ..Links::default()
+        })
+    }
+
+    fn check_regions(&self) -> Result<(), LocalnetError> {
+        let Some(links) = self.links() else { return Ok(()) };
+        if self.transport != Transport::Tcp {
+            return Err(LocalnetError::Setting {
+                name: "regions",
+                expected: "only links over TCP have latencies; use `--transport tcp`",
+            });
+        }
+        match links.compile(0, |_| unreachable!("the regions are built in")) {
+            Ok(_) => Ok(()),
+            Err(error) => Err(LocalnetError::InvalidRequest {
+                message: format!(
+                    "`regions`: {error}; for a file with latencies, use `--scenario` with \
+                     `links.regions`"
+                ),
+            }),
+        }
     }
 
     fn check_play(&self) -> Result<(), LocalnetError> {
@@ -415,6 +450,7 @@ impl Settings {
                 _ => new.play.clone(),
             },
             prune: self.prune,
+            regions: self.regions.clone(),
             search: self.search.clone(),
             transport: self.transport,
             validators: self.validators,

@@ -18,10 +18,10 @@ use nix::sys::signal::Signal;
 use serde::{Deserialize, Serialize};
 use synod_ledger::{BlockId, Height};
 use synod_node::api::types::BlockRef;
-use synod_node::play::{FAULTS_FILE, RESTORED_FILE};
 
 use self::folder::{About, Contents, Draft, copy_file, faults_name, remove, store_name};
 pub use self::revert::Returned;
+use crate::create::STORE;
 use crate::error::LocalnetError;
 use crate::network::{Network, POLL, PeerState};
 use crate::reach::ReachablePeer;
@@ -29,8 +29,6 @@ use crate::{files, wallets};
 
 /// The folder of the snapshots in a network's directory.
 const FOLDER: &str = "snapshots";
-/// The name of a peer's store in its data folder.
-const STORE: &str = "store.redb";
 
 /// A saved state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -174,15 +172,11 @@ impl Network {
         let mut sources = Vec::new();
         for (index, entry) in self.peers().iter().enumerate() {
             let data = self.data_path(index);
-            let mut faults = data.join(FAULTS_FILE);
+            let faults = self.faults_path(index);
             match self.state(index) {
                 PeerState::Paused { .. } => contents.paused.push(entry.name.clone()),
                 PeerState::Ready(_) | PeerState::Starting { .. } => {}
-                PeerState::Stopped => {
-                    contents.stopped.push(entry.name.clone());
-                    // The peer has lost its faults, unless it has not started since a return.
-                    faults = data.join(RESTORED_FILE);
-                }
+                PeerState::Stopped => contents.stopped.push(entry.name.clone()),
             }
             sources.push((data.join(STORE), store_name(entry)));
             sources.extend(faults.exists().then(|| (faults, faults_name(entry))));

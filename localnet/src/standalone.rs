@@ -92,7 +92,7 @@ impl StandaloneNode {
     pub(crate) fn start(program: &Path, config: &Path) -> Result<Self, LocalnetError> {
         let folder = config.parent().unwrap_or(Path::new("."));
         let log = folder.join("node.log");
-        let child = process::spawn(program, config, &log, Some(std::process::id()));
+        let child = process::spawn(program, &["node"], config, &log, Some(std::process::id()));
         let child = child.map_err(|error| LocalnetError::io(program, error))?;
         Ok(Self { child, data: folder.join("data"), log })
     }

@@ -1,9 +1,11 @@
 //! The state of a whole network at one moment.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use futures::future::join_all;
 use serde::Serialize;
 use synod_ledger::{BlockId, Height};
-use synod_node::api::types::{Status, ViolationInfo};
+use synod_node::api::types::{ConnectedPeer, Status, ViolationInfo};
 
 use crate::error::LocalnetError;
 use crate::network::{Network, PeerState};
@@ -26,7 +28,29 @@ pub struct NetworkStatus {
     pub height_max: Option<Height>,
     /// All peers, running or not.
     pub peers: Vec<PeerStatus>,
+    /// The nodes that have joined on their own, such as those of `synod node`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub joined: Vec<JoinedNode>,
 }
+
+/// A node that is connected to the network without being one of its peers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct JoinedNode {
+    /// Its libp2p id.
+    pub peer_id: String,
+    /// The address at which a peer sees it.
+    pub address: String,
+    /// What it calls its program.
+    pub agent: String,
+    /// The greatest height that it has told a peer.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub height: Option<Height>,
+    /// The number of the asked peers that are connected to it.
+    pub peers: usize,
+}
+
+/// The number of peers that are asked for their connections. Nodes join through the first ones.
+const ASKED_MAX: usize = 32;
 
 /// The state of a peer.
 #[derive(Clone, Debug, PartialEq, Serialize)]
@@ -71,8 +95,26 @@ impl Network {
             agree: tip.is_some(),
             tip,
             height_max: reported(&peers).map(|status| status.height).max(),
+            joined: self.joined(&peers).await,
             peers,
         }
+    }
+
+    async fn joined(&self, peers: &[PeerStatus]) -> Vec<JoinedNode> {
+        let answering = (0..peers.len()).filter(|index| peers[*index].status.is_some());
+        let lists = answering.take(ASKED_MAX).map(async |index| self.client(index).peers().await);
+        let own: BTreeSet<&str> = peers.iter().map(|peer| peer.peer_id.as_str()).collect();
+        let mut joined: BTreeMap<String, JoinedNode> = BTreeMap::new();
+        for other in join_all(lists).await.into_iter().flatten().flatten() {
+            let ConnectedPeer { peer_id, address, agent, height, .. } = other;
+            if !own.contains(peer_id.as_str()) {
+                let new = JoinedNode { peer_id: peer_id.clone(), address, agent, height, peers: 0 };
+                let node = joined.entry(peer_id).or_insert(new);
+                node.height = node.height.max(height);
+                node.peers += 1;
+            }
+        }
+        joined.into_values().collect()
     }
 
     async fn peer_status(&self, index: usize) -> PeerStatus {

@@ -151,6 +151,8 @@ mod protocol;
 pub mod registry;
 mod reject;
 mod rng;
+#[doc(hidden)] // For the two hosts only.
+pub mod shaping;
 pub mod text;
 mod time;
 pub mod wire;

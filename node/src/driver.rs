@@ -203,6 +203,9 @@ pub(crate) fn run(parts: EngineParts) -> Result<(), EngineError> {
     let runtime = runtime.expect("a runtime without I/O needs nothing from the system");
     runtime.block_on(async {
         let mut engine = Engine::start(parts)?;
+        if engine.parts.info.mining_paused || engine.parts.info.faults.behaviour.is_some() {
+            engine.apply_faults(None);
+        }
         engine.start_play();
         engine.serve().await
     })
@@ -211,6 +214,7 @@ pub(crate) fn run(parts: EngineParts) -> Result<(), EngineError> {
 impl Engine {
     fn start(mut parts: EngineParts) -> Result<Self, EngineError> {
         let mut clock = Clock::start(parts.genesis_unix_ms);
+        clock.error = parts.info.faults.clock;
         let mut failure = None;
         let records = parts
             .store
@@ -373,6 +377,11 @@ impl Engine {
     /// Decodes the input if it is a frame from a peer. Returns other inputs unchanged.
     fn decode(&mut self, input: EngineInput) -> EngineInput {
         match input {
+            EngineInput::Net(NetEvent::Frame { peer, .. })
+                if self.parts.network.loses_frame_from(&peer) =>
+            {
+                EngineInput::Timer
+            }
             EngineInput::Net(NetEvent::Frame { peer, bytes }) => {
                 let message = codec::decode_message(&bytes).map_err(reject_reason);
                 match message.and_then(|message| self.resolve_nodes(peer, message, bytes.len())) {

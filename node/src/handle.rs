@@ -38,8 +38,8 @@ pub enum EngineRequest {
     Query(Box<dyn FnOnce(&View<'_>) + Send>),
     /// Replace the injected faults. The reply is sent once the network has them.
     SetFaults {
-        /// Faults of the links.
-        faults: Faults,
+        /// The faults.
+        faults: Box<Faults>,
         /// Whether mining is paused.
         mining_paused: bool,
         /// Notified when the faults are in place.
@@ -504,7 +504,11 @@ impl NodeHandle {
     pub async fn set_faults(&self, faults: Faults, mining_paused: bool) -> Result<(), Stopped> {
         let _slot = self.inner.slots.acquire().await.map_err(|_| Stopped)?;
         let (reply, answer) = oneshot::channel();
-        (self.inner.send)(EngineRequest::SetFaults { faults, mining_paused, reply })?;
+        (self.inner.send)(EngineRequest::SetFaults {
+            faults: faults.into(),
+            mining_paused,
+            reply,
+        })?;
         answer.await.map_err(|_| Stopped)
     }
 

@@ -7,6 +7,7 @@ pub mod api;
 pub mod config;
 pub mod content_requests;
 pub mod driver;
+pub mod fault_files;
 pub mod handle;
 pub mod ledger_items;
 pub mod metrics;
@@ -17,4 +18,4 @@ pub mod play;
 mod start;
 pub mod store;
 
-pub use start::{StartError, mesh_params, run};
+pub use start::{Emulation, StartError, run};

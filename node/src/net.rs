@@ -16,6 +16,7 @@
 
 mod behaviour;
 mod event_queue;
+mod faults;
 pub mod frame;
 mod guard;
 mod identity;
@@ -49,6 +50,7 @@ use tokio::time::Instant;
 use crate::config::GossipKind;
 use behaviour::{Behaviour, ProtocolNames};
 use event_queue::EventQueue;
+pub use faults::{Faults, Route, Routes, Shape};
 pub(crate) use identity::write_private_file;
 pub use identity::{Identity, IdentityError, peer_of, public_key_of};
 use metrics::Metrics;
@@ -101,6 +103,10 @@ pub struct NetConfig {
     pub blocks_bytes_max: usize,
     /// The maximum size of a message of [`Topic::Transactions`].
     pub transactions_bytes_max: usize,
+    /// The links of an emulated network.
+    pub routes: Routes,
+    /// The faults at the start.
+    pub faults: Faults,
 }
 
 /// A gossip topic.
@@ -183,7 +189,7 @@ pub enum NetCommand {
         frame: Arc<[u8]>,
     },
     /// Replace all injected faults.
-    Shape(Faults),
+    Shape(Box<Faults>),
     /// Accept a banned peer again.
     Unban {
         /// The peer.
@@ -325,32 +331,6 @@ pub enum GossipRefusal {
     Oversized,
 }
 
-/// Injected faults of one link. They apply to what this node *sends*, so that a round trip has the
-/// delays of both ends. They work on TCP only, so a link with faults never uses QUIC.
-#[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct Shape {
-    /// The delay of every byte.
-    pub delay_ms: u64,
-    /// The maximum random deviation from the delay, up or down. Bytes never overtake each other.
-    pub jitter_ms: u64,
-    /// The share of lost packets, from 0 to 1. Losses show as stalls, because the stream waits for
-    /// retransmissions.
-    pub loss: f64,
-    /// The bandwidth limit in bytes per second; 0 is unlimited.
-    pub bandwidth_bytes_per_s: u64,
-}
-
-/// All injected faults of links.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Faults {
-    /// Peers that are cut off in both directions.
-    pub cut: BTreeSet<PeerId>,
-    /// Faults of all links that are not in `links`.
-    pub default: Shape,
-    /// Faults of the links to single peers.
-    pub links: BTreeMap<PeerId, Shape>,
-}
-
 /// Why a network could not be started.
 #[derive(Debug, thiserror::Error)]
 pub enum NetError {
@@ -403,6 +383,7 @@ pub struct PeerInfo {
 #[derive(Debug)]
 pub struct Network {
     commands: mpsc::Sender<NetCommand>,
+    links: Arc<Links>,
     listen: Vec<Multiaddr>,
     local: PeerId,
     table: Table,
@@ -433,6 +414,11 @@ impl Network {
         self.table.infos()
     }
 
+    /// Draws whether a frame that has arrived from a peer is lost to an injected fault.
+    pub fn loses_frame_from(&self, peer: &PeerId) -> bool {
+        self.links.draw_loss(peer)
+    }
+
     /// Ends the network and waits until its sockets are closed.
     pub async fn stop(self) {
         let Self { task, _stop: stop, .. } = self;
@@ -453,7 +439,11 @@ pub async fn start(
     let mut seed = [0; 8];
     getrandom::fill(&mut seed)
         .map_err(|error| NetError::Config { reason: format!("no randomness: {error}") })?;
-    let links = Arc::new(Links::new(u64::from_le_bytes(seed)));
+    let links = Arc::new(Links::new(
+        u64::from_le_bytes(seed),
+        config.routes.clone(),
+        config.faults.clone(),
+    ));
     let transport = transport::build(&config.keypair, links.clone(), registry)?;
     let behaviour = Behaviour::new(&config, &names, links.clone(), registry)?;
     let swarm_config =
@@ -470,7 +460,7 @@ pub async fn start(
         names,
         local,
         swarm,
-        links,
+        links: links.clone(),
         control,
         event_queue: EventQueue::new(events, metrics.clone()),
         metrics,
@@ -485,6 +475,7 @@ pub async fn start(
         requested_peers: BTreeSet::new(),
         cut_off_peers: BTreeMap::new(),
         queued_gossip: VecDeque::new(),
+        held_frames: BTreeMap::new(),
         queries: Queries::new(Instant::now()),
         config,
     };
@@ -498,7 +489,7 @@ pub async fn start(
     let (commands, commands_receiver) = mpsc::channel(COMMANDS_MAX);
     let (stop, stop_receiver) = oneshot::channel();
     let task = tokio::spawn(task.run(commands_receiver, accepted, stop_receiver));
-    Ok(Network { commands, listen, local, table, task, _stop: stop })
+    Ok(Network { commands, links, listen, local, table, task, _stop: stop })
 }
 
 /// Unused connections are closed after this time: three times libp2p's default, for slow strangers.

@@ -1,23 +1,9 @@
-//! What a node is asked to do on a chain to play with ([`synod_consensus::play`]), and the
-//! files by which its faults enter snapshots and return from them.
-
-use std::path::Path;
-use std::{fs, io};
+//! What a node is asked to do on a chain to play with ([`synod_consensus::play`]).
 
 use synod_consensus::play::DraftError;
 use synod_ledger::{Address, BlockId, Height, Tx};
 use synod_machine::Time;
 use tokio::sync::oneshot;
-
-use crate::api::types::Faults;
-
-/// The file in a peer's data folder with its injected [`Faults`], if it has had any since its
-/// start. They can thus be saved while the peer is paused.
-pub const FAULTS_FILE: &str = "faults.json";
-/// The file in a peer's data folder that says that its store comes from a snapshot, with the
-/// [`Faults`] of that moment. The next start makes it the [`FAULTS_FILE`], and cuts the links.
-/// Delays and losses are left to whoever starts the peer, because they can keep it from connecting.
-pub const RESTORED_FILE: &str = "restored.json";
 
 /// A request to the engine thread.
 #[derive(Debug)]
@@ -78,12 +64,4 @@ pub enum MineError {
     /// The time is before the last block.
     #[error("the chain's time cannot go back behind its last block")]
     Past,
-}
-
-/// Replaces the [`FAULTS_FILE`] in a data folder atomically.
-pub(crate) fn record_faults(data: &Path, faults: &Faults) -> io::Result<()> {
-    let path = data.join(FAULTS_FILE);
-    let draft = path.with_extension("draft");
-    fs::write(&draft, serde_json::to_vec(faults)?)?;
-    fs::rename(draft, path)
 }

@@ -1,6 +1,7 @@
 //! Runs a node in the foreground: opens its files and sockets, serves until it is stopped, and
 //! closes everything in reverse order. Each step that can fail has its own error.
 
+mod faults;
 mod params;
 mod play;
 
@@ -21,7 +22,7 @@ use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{mpsc, oneshot, watch};
 
-pub use self::params::mesh_params;
+use self::faults::FirstFaults;
 use self::params::{check_adversary, params};
 use crate::api;
 use crate::config::{Config, ConfigError, DhtKind, MiningConfig, RunFile, SABOTEUR, load_genesis};
@@ -38,6 +39,17 @@ const EVENTS_MAX: usize = 1_024;
 /// The number of threads for the network and the API. The engine and the miner, which do most of
 /// the work, have their own.
 const WORKERS: usize = 2;
+
+/// What makes a node a peer of a scenario, beyond its configuration. The default changes nothing.
+#[derive(Clone, Debug, Default)]
+pub struct Emulation {
+    /// Its links.
+    pub routes: net::Routes,
+    /// The parameters of the configured gossip.
+    pub gossip: Option<synod_peer::Gossip>,
+    /// The limits of its replica.
+    pub limits: Option<synod_consensus::Limits>,
+}
 
 /// Why a node could not start, or ended on its own.
 #[derive(Debug, thiserror::Error)]
@@ -198,7 +210,11 @@ impl StartError {
 
 /// Runs the node that the configuration describes until SIGTERM or Ctrl-C. Calls `on_ready` as soon
 /// as the node has read its chain from disk.
-pub fn run(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), StartError> {
+pub fn run(
+    config: Config,
+    emulation: Emulation,
+    on_ready: impl FnOnce(&RunFile),
+) -> Result<(), StartError> {
     synod_ledger::verify_every_signature();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(WORKERS)
@@ -206,7 +222,7 @@ pub fn run(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), StartE
         .enable_all()
         .build()
         .map_err(StartError::System)?;
-    runtime.block_on(serve(config, on_ready))
+    runtime.block_on(serve(config, emulation, on_ready))
 }
 
 /// Opens the node's key and its store, and creates them at the first start.
@@ -223,7 +239,11 @@ fn open_data(
     Ok((identity, Arc::new(store)))
 }
 
-async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), StartError> {
+async fn serve(
+    config: Config,
+    emulation: Emulation,
+    on_ready: impl FnOnce(&RunFile),
+) -> Result<(), StartError> {
     let genesis = load_genesis(&config.genesis)?;
     let chain = Chain::real(genesis)
         .map_err(|source| StartError::Chain { path: config.genesis.clone(), source })?
@@ -241,12 +261,11 @@ async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), St
 
     let mut registry = Registry::default();
     let (net_sender, net_events) = mpsc::channel(EVENTS_MAX);
-    let network = Arc::new(
-        net::start(net_config(&config, &chain, &identity)?, net_sender, &mut registry).await?,
-    );
+    let first = faults::load(&config)?;
+    let params = params(&config, &chain, &identity, &emulation)?;
+    let net_config = net_config(&config, &chain, &identity, emulation.routes, &first.faults)?;
+    let network = Arc::new(net::start(net_config, net_sender, &mut registry).await?);
     let (request_sender, requests) = mpsc::unbounded_channel();
-    let tell_engine = |request| _ = request_sender.send(request);
-    let play = play::start(&config, &chain, &network, tell_engine).await?;
     let handle = NodeHandle::new(
         move |request| request_sender.send(request).map_err(|_| Stopped),
         Arc::new(Records(Arc::clone(&store))),
@@ -255,7 +274,7 @@ async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), St
     let (ready_sender, ready) = oneshot::channel();
     let parts = driver::EngineParts {
         genesis_unix_ms: chain.genesis().time_unix_ms,
-        params: params(&config, &chain, &identity)?,
+        params,
         store,
         network: Arc::clone(&network),
         net_events,
@@ -267,7 +286,8 @@ async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), St
             let _ = found_sender.send(found);
         }),
         found_nonces: found,
-        info: info(&config, &identity),
+        play: play::start(&config, &chain, first.is_restored),
+        info: info(&config, &identity, first),
         overlays: config.overlays.clone().with_table_of(config.network.gossip),
         provider_key: synod_dht::overlay::ProviderKey::new(
             identity.secret(),
@@ -275,7 +295,6 @@ async fn serve(config: Config, on_ready: impl FnOnce(&RunFile)) -> Result<(), St
         ),
         connections_max: config.network.connections_max,
         is_first: config.bootstrap.is_empty(),
-        play,
         seed: (seed_of(&identity), unix_ms()),
         prune: config.prune,
         stop: stop.clone(),
@@ -425,6 +444,8 @@ fn net_config(
     config: &Config,
     chain: &Chain,
     identity: &Identity,
+    routes: net::Routes,
+    faults: &net::Faults,
 ) -> Result<NetConfig, StartError> {
     let mut name = chain.rules().chain.to_string();
     let mut genesis = chain.genesis().digest().to_string();
@@ -455,6 +476,8 @@ fn net_config(
         frame_bytes_max: synod_peer::Message::<synod_dht::Contact>::BYTES_MAX,
         blocks_bytes_max: BLOCK_BYTES_MAX,
         transactions_bytes_max: TX_BYTES_MAX,
+        routes,
+        faults: faults.clone(),
     })
 }
 
@@ -469,7 +492,7 @@ fn miner(
     Miner::start(threads, hash_rate, nonce_first, on_found)
 }
 
-fn info(config: &Config, identity: &Identity) -> NodeInfo {
+fn info(config: &Config, identity: &Identity, first: FirstFaults) -> NodeInfo {
     NodeInfo {
         name: config.name.clone(),
         adversary: config.adversary.clone(),
@@ -480,8 +503,8 @@ fn info(config: &Config, identity: &Identity) -> NodeInfo {
         refused: Vec::new(),
         clock_wait: None,
         faults_allowed: config.faults,
-        faults: net::Faults::default(),
-        mining_paused: false,
+        faults: first.faults,
+        mining_paused: first.is_resting,
         hash_rate: 0.0,
         hashes_total: 0,
     }

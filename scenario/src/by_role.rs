@@ -5,12 +5,11 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use synod_consensus::engine::Makers;
+use synod_ledger::Amount;
 use synod_machine::PeerId;
-use synod_sim::NetOf;
 
-use crate::chain_experiment::FullPeers;
-use crate::payer::signer;
-use crate::{FaultAction, Plan, Trial};
+use crate::Plan;
+use crate::config::{Action, PeerSelection};
 
 pub(crate) const LEADER: PeerId = PeerId(u32::MAX);
 /// The first of the ids that stand for followers.
@@ -24,49 +23,70 @@ pub(crate) const fn is_role(peer: PeerId) -> bool {
 
 /// The peers that earlier actions have meant.
 #[derive(Debug, Default)]
-pub(crate) struct Roles {
+pub struct Roles {
     leaders: Vec<PeerId>,
     followers: Vec<PeerId>,
     paused: BTreeSet<PeerId>,
 }
 
+/// What decides the rank of a full peer that is online.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct Standing {
+    /// Its stake.
+    pub stake: Amount,
+    /// The validator that it takes for the leader.
+    pub leader: Option<PeerId>,
+}
+
 impl Roles {
-    /// Replaces the roles in an action by peers. Returns whether it had any.
-    pub(crate) fn resolve(
-        &mut self,
-        action: &mut FaultAction,
-        plan: &Plan,
-        net: &NetOf<Trial>,
-    ) -> bool {
-        let has_roles = self.replace_roles(action, plan, net);
+    /// Whether a drawn action names a role.
+    pub fn are_in(action: &Action) -> bool {
+        action.selections().iter().flat_map(PeerSelection::listed).any(is_role)
+    }
+
+    /// Replaces the roles in a drawn action by peers. It must see all actions, in order. `online`
+    /// has the full peers that are up, and is only read if the action names a role.
+    pub fn resolve(&mut self, action: &mut Action, plan: &Plan, online: &[(PeerId, Standing)]) {
+        if Self::are_in(action) {
+            let is_repair = matches!(
+                action,
+                Action::Repair { .. } | Action::Resume { .. } | Action::Start { .. }
+            );
+            let ranked = by_rank(plan, online);
+            // A role may mean a peer that is also listed, on the same side or another.
+            let mut named = BTreeSet::new();
+            for selection in action.selections_mut() {
+                let peers = self.replace_roles(selection, is_repair, &ranked).into_iter();
+                *selection = PeerSelection::of(peers.filter(|peer| named.insert(*peer)));
+            }
+        }
         match action {
-            FaultAction::Heal => self.paused.clear(),
-            FaultAction::Pause { peers } => self.paused.extend(peers.iter()),
-            FaultAction::Crash { peers, .. } | FaultAction::Resume { peers } => {
-                peers.iter().for_each(|peer| _ = self.paused.remove(peer));
+            Action::Heal { .. } => self.paused.clear(),
+            Action::Pause { peers, .. } => self.paused.extend(peers.listed()),
+            Action::Crash { peers, .. } | Action::Resume { peers, .. } => {
+                peers.listed().for_each(|peer| _ = self.paused.remove(&peer));
             }
             _ => {}
         }
-        has_roles
     }
 
-    /// A peer that is down or paused leads no more. So `start` and `resume` mean the peers that had
-    /// the role in earlier actions.
-    fn replace_roles(&mut self, action: &mut FaultAction, plan: &Plan, net: &NetOf<Trial>) -> bool {
-        let is_repair = matches!(action, FaultAction::Resume { .. } | FaultAction::Start { .. });
-        let Some(peers) = action.peers_mut().filter(|peers| peers.iter().copied().any(is_role))
-        else {
-            return false;
-        };
-        let (roles, named): (Vec<PeerId>, Vec<PeerId>) = peers.iter().partition(|it| is_role(**it));
+    /// A peer that is down or paused leads no more. So a repair means the peers that had the role
+    /// in earlier actions.
+    fn replace_roles(
+        &mut self,
+        selection: &PeerSelection,
+        is_repair: bool,
+        ranked: &[PeerId],
+    ) -> Vec<PeerId> {
+        let (roles, mut peers): (Vec<_>, Vec<_>) = selection.listed().partition(|it| is_role(*it));
         let has_leader = roles.contains(&LEADER);
         let follower_count = roles.len() - usize::from(has_leader);
-        *peers = named;
         if is_repair {
             peers.extend(self.leaders.iter().filter(|_| has_leader));
             peers.extend(self.followers.iter().rev().take(follower_count));
         } else {
-            let mut ranked = by_rank(plan, net).into_iter().filter(|it| !self.paused.contains(it));
+            let mut ranked = ranked.iter().copied().filter(|it| !self.paused.contains(it));
             let leader = ranked.next().filter(|_| has_leader);
             let followers = ranked.rev().filter(|peer| !peers.contains(peer));
             let followers: Vec<PeerId> = followers.take(follower_count).collect();
@@ -74,27 +94,23 @@ impl Roles {
             self.leaders.extend(leader);
             self.followers.extend(followers);
         }
-        peers.sort_unstable();
-        peers.dedup();
-        true
+        peers
     }
 }
 
 /// The online peers that may make blocks, the leader first. That is the validator that most
 /// validators name, or else the peer with the most hash power or stake.
-fn by_rank(plan: &Plan, net: &NetOf<Trial>) -> Vec<PeerId> {
-    let online = || net.peers().filter_map(|peer| Some((peer, net.full_peer(peer)?.replica())));
+fn by_rank(plan: &Plan, online: &[(PeerId, Standing)]) -> Vec<PeerId> {
+    let online = || online.iter().copied();
     let mut weights: BTreeMap<PeerId, u64> = match plan.chain.about().makers() {
         Makers::Miners => online().map(|(peer, _)| (peer, plan.power[peer.0 as usize])).collect(),
-        Makers::Stakers => online()
-            .map(|(peer, replica)| (peer, replica.state().stake_of(&signer(peer).address()).0))
-            .collect(),
+        Makers::Stakers => online().map(|(peer, standing)| (peer, standing.stake.0)).collect(),
         _ => {
             let count = plan.chain.genesis().engine.validators().len();
             let validators = || online().filter(|(peer, _)| (peer.0 as usize) < count);
             let mut votes: BTreeMap<PeerId, u64> = validators().map(|(it, _)| (it, 1)).collect();
-            for leader in validators().filter_map(|(_, replica)| replica.engine_state().leader) {
-                votes.entry(PeerId(leader.0.into())).and_modify(|votes| *votes += 1);
+            for leader in validators().filter_map(|(_, standing)| standing.leader) {
+                votes.entry(leader).and_modify(|votes| *votes += 1);
             }
             votes
         }

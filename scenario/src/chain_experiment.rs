@@ -38,7 +38,7 @@ use crate::{ChurnSchedule, Plan, RunPlan};
 /// The simulated time that a peer needs to read a record from its disk.
 const LOAD_TIME: Duration = Duration::from_micros(100);
 /// Peers start at random times within this span, so that their timers are not synchronised.
-const START_SPREAD: Duration = Duration::from_secs(1);
+pub const START_SPREAD: Duration = Duration::from_secs(1);
 /// The alarm for the next search. [`Alarm`] can get no new variant.
 const SEARCH: Alarm = Alarm::Deed(usize::MAX);
 
@@ -49,8 +49,8 @@ pub enum Alarm {
     Churn(usize, ChurnEvent),
     /// The client with this number in the closed loop pays.
     Client(u32),
-    /// The fault action with this index in [`Plan::deeds`] is due. The greatest index stands for
-    /// the next search.
+    /// The fault action with this index in [`Plan::deeds`] is due. Greater indices stand for the
+    /// further actions of a [`RunPlan`], and the greatest for the next search.
     Deed(usize),
     /// The next payment of the open loop is due.
     Pay,
@@ -117,6 +117,8 @@ pub struct Trial {
     kept_down: BTreeSet<PeerId>,
     /// The current behaviour of peers that were dishonest at some time.
     dishonest: BTreeMap<PeerId, Behaviour>,
+    /// The peers whose mining and minting is suspended.
+    resting: BTreeSet<PeerId>,
     roles: Roles,
     pub(crate) twins: Twins,
 }
@@ -172,6 +174,7 @@ impl Trial {
             churn: plan.churn.clone(),
             kept_down: BTreeSet::new(),
             dishonest: BTreeMap::new(),
+            resting: BTreeSet::new(),
             roles: Roles::default(),
             twins: Twins::new(&plan),
             overlays: (plan.overlays.clone())
@@ -298,8 +301,8 @@ impl Trial {
             net.start(start, peer);
         }
         self.schedule_search(net);
-        for (index, (at, _)) in self.plan.deeds.iter().enumerate() {
-            net.alarm(*at, Alarm::Deed(index));
+        for number in self.plan.action_numbers() {
+            net.alarm(Time(self.plan.action(number).at().nanos()), Alarm::Deed(number));
         }
         for index in 0..self.churn.len() {
             self.schedule_churn(net, index);
@@ -329,6 +332,7 @@ impl Trial {
         let winner = self.race.winner();
         let job = net
             .full_peer(winner)
+            .filter(|_| !self.resting.contains(&winner))
             .and_then(|peer| peer.replica().job())
             .map(|job| (job.id, job.target));
         if self.race.is_accepted(job.map(|(_, target)| target))
@@ -461,14 +465,7 @@ impl Experiment for Trial {
                 self.overlays.iter_mut().for_each(|overlays| overlays.on_search_due(net));
                 self.schedule_search(net);
             }
-            Alarm::Deed(index) => {
-                let mut action = self.plan.deeds[index].1.clone();
-                // The oracles and reports then read who was meant.
-                if self.roles.resolve(&mut action, &self.plan, net) {
-                    Arc::make_mut(&mut self.plan).deeds[index].1 = action.clone();
-                }
-                self.act(net, &action);
-            }
+            Alarm::Deed(number) => self.on_action_due(net, number),
             Alarm::Pay => self.on_pay(net),
             Alarm::Rival(tx) => {
                 self.submit(net, tx);
@@ -531,6 +528,9 @@ impl Experiment for Trial {
     fn on_start(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
         if self.plan.is_full(peer) {
             self.observed.started(peer);
+        }
+        if self.resting.contains(&peer) {
+            net.command(net.now(), peer, Command::Replica(ReplicaCommand::SuspendMinting(true)));
         }
         self.overlays.iter_mut().for_each(|overlays| overlays.on_start(net, peer));
     }

@@ -26,9 +26,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_consensus::engine::Makers;
 use synod_consensus::{Chain, adversary};
-use synod_machine::{PeerId, Rng, Time, text};
+use synod_machine::{PeerId, Rng, Time};
 use synod_peer::{Gossip, GossipParams};
-use synod_sim::model::{Links, Processor, Span, Topology};
+use synod_sim::model::{Links, Processor, Regions, Span, Topology};
 
 use crate::overlay::OverlayPlan;
 use crate::{ChurnSchedule, Load, Plan, RunPlan, Stop, input, twins};
@@ -36,6 +36,7 @@ use crate::{ChurnSchedule, Load, Plan, RunPlan, Stop, input, twins};
 pub use crate::compat::config::*;
 pub use actions::{Action, Direction, PeerBehaviour, Tail};
 pub use adversaries::{AdversaryConfig, ValidatorBehaviour};
+pub(crate) use chain::Founders;
 pub use chain::{ChainConfig, Coins, EngineConfig, Lottery, PaymentRoute, Relay, Retarget};
 pub use error::{ScenarioError, TextPosition};
 pub use gossip::{
@@ -55,8 +56,8 @@ pub use sections::{
 };
 pub(crate) use size::PEERS_MAX;
 
-/// A scenario: the description of a simulated network. The scenario, the seed and the program
-/// version determine a run.
+/// A scenario: the description of a network. In the simulator, the scenario, the seed and the
+/// program version determine a run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Scenario {
@@ -214,9 +215,13 @@ impl Scenario {
         let graph = graph.map_err(|error| ScenarioError::model("topology", error))?;
         let graph = twins::add_copies(graph, &mut drawn.adversaries)
             .map_err(|error| ScenarioError::model("adversaries", error))?;
-        let affected = drawn.fault_actions.iter_mut().filter_map(|(_, action)| action.peers_mut());
-        for peers in affected.chain([&mut drawn.absent]) {
-            twins::include_copies(peers, self.peers, &drawn.adversaries);
+        twins::include_copies(&mut drawn.absent, self.peers, &drawn.adversaries);
+        // A link has two ends, so it names the originals only.
+        let actions = drawn.actions.iter_mut().filter(|it| !matches!(it, Action::Link { .. }));
+        for selection in actions.flat_map(Action::selections_mut) {
+            let mut peers = selection.listed().collect();
+            twins::include_copies(&mut peers, self.peers, &drawn.adversaries);
+            *selection = PeerSelection::of(peers);
         }
         drawn.power.resize(graph.peer_count() as usize, 0);
         let links = self
@@ -224,6 +229,8 @@ impl Scenario {
             .compile(seed, &read)
             .map_err(|error| ScenarioError::model("links", error))?;
         let (graph, links) = self.place_peers(seed, graph, links)?;
+        let gaps = links.check_gaps(graph.peer_count(), seed);
+        gaps.map_err(|error| ScenarioError::model("links", error))?;
         let (gossip, tree) = match self.gossip.params(seed).map_err(|it| it.within("gossip"))? {
             Gossip::Plain(params) => (params, None),
             tree => (GossipParams::Host, Some(tree)),
@@ -244,7 +251,7 @@ impl Scenario {
             disk_sync: self.disk.sync.duration(),
             codec: self.codec,
             load: drawn.load,
-            deeds: drawn.fault_actions,
+            deeds: Vec::new(),
             churn: drawn.churn,
             stop: Stop {
                 blocks: self.stop.blocks.unwrap_or(u64::MAX),
@@ -255,7 +262,10 @@ impl Scenario {
             adversaries: drawn.adversaries,
         };
         let has_chain = self.chain.enabled;
-        Ok(RunPlan { base, has_chain, light: drawn.light, tree, overlays: drawn.overlays })
+        let (light, overlays) = (drawn.light, drawn.overlays);
+        let mut plan = RunPlan { has_chain, light, tree, overlays, ..base.into() };
+        drawn.actions.into_iter().for_each(|action| plan.add_action(action));
+        Ok(plan)
     }
 
     /// The chain, for the scenario's own seed. Unlike a plan, it takes no time that grows with the
@@ -272,24 +282,28 @@ impl Scenario {
     /// Like [`Scenario::run_plan`], with the files in `folder`, in any form that [`text::decode`]
     /// reads.
     pub fn run_plan_in(&self, seed: u64, folder: &Path) -> Result<RunPlan, ScenarioError> {
-        self.run_plan(seed, |name| {
-            let bytes = input::read(&folder.join(name), input::DATA_BYTES_MAX)?;
-            text::decode(&bytes).map_err(io::Error::other)
-        })
+        self.run_plan(seed, |name| input::read_data(&folder.join(name)))
+    }
+
+    /// The paths of the files that the scenario names: its regions and its list of edges.
+    pub fn files_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        let is_file = |name: &&mut String| Regions::builtin_names().all(|known| known != *name);
+        let edges =
+            if let Topology::File { path } = &mut self.topology { Some(path) } else { None };
+        self.links.regions.as_mut().filter(is_file).into_iter().chain(edges)
     }
 
     /// Draws everything but the topology and the links.
     fn draw(&self, seed: u64) -> Result<Drawn, ScenarioError> {
         let chain = self.chain.chain(self.peers, seed).map_err(|error| error.within("chain"))?;
         self.gossip.params(seed).map_err(|error| error.within("gossip"))?;
-        let mut fault_actions = Vec::new();
+        let mut actions = Vec::new();
         for (index, action) in self.actions.iter().enumerate() {
-            let fault_action = action.fault_action(self.peers, seed);
-            fault_actions
-                .push(fault_action.map_err(|error| error.within(&format!("actions[{index}]")))?);
+            let drawn = action.draw(self.peers, seed);
+            actions.push(drawn.map_err(|error| error.within(&format!("actions[{index}]")))?);
         }
         // Actions at the same time are executed in the order of the file.
-        fault_actions.sort_by_key(|(at, _)| *at);
+        actions.sort_by_key(Action::at);
         let churn = self.churn.as_ref().map(|churn| churn.schedules(self.peers, seed)).transpose();
         let load = self.load.as_ref().map(|load| load.load(&self.stop)).transpose();
         let load = load.map_err(|error| error.within("load"))?.unwrap_or(Load::NONE);
@@ -323,7 +337,7 @@ impl Scenario {
             light,
             overlays: self.draw_overlays(seed)?,
             load,
-            fault_actions,
+            actions,
             churn: churn.map_err(|error| error.within("churn"))?.unwrap_or_default(),
             absent: self.absent.draw(self.peers, seed, "absent")?,
             adversaries: adversaries::draw(
@@ -406,7 +420,7 @@ struct Drawn {
     light: BTreeSet<PeerId>,
     overlays: Option<OverlayPlan>,
     load: Load,
-    fault_actions: Vec<(Time, crate::FaultAction)>,
+    actions: Vec<Action>,
     churn: Vec<(PeerId, ChurnSchedule)>,
     absent: Vec<PeerId>,
     adversaries: BTreeMap<PeerId, adversary::Behaviour>,

@@ -38,6 +38,13 @@ pub fn read(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
+/// Reads a file with data that a scenario names, in any form that [`text::decode`] reads.
+///
+/// [`text::decode`]: synod_machine::text::decode
+pub fn read_data(path: &Path) -> io::Result<String> {
+    synod_machine::text::decode(&read(path, DATA_BYTES_MAX)?).map_err(io::Error::other)
+}
+
 /// Checks that TOML is not nested deeper than [`NESTING_MAX`]. Other errors are left to whoever
 /// parses the text.
 ///

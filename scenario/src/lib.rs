@@ -28,6 +28,7 @@ pub mod payer;
 mod plan;
 pub mod private_mining;
 mod reach;
+pub mod real;
 mod run;
 mod run_plan;
 pub mod shrink;

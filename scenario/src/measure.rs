@@ -23,12 +23,13 @@ use synod_sim::{RunStatus, World};
 pub use self::client::CLIENT_METRICS;
 pub use self::theory::{THEORY_METRICS, block_messages, gossip_messages};
 pub use self::traffic::{TRAFFIC_METRICS, traffic_figures};
+use crate::config::Action;
 use crate::energy::{EnergyModel, Usage};
 use crate::outcome::{main_chain_blocks, stakes};
 use crate::private_mining::Wait;
 use crate::reach::Reach;
 use crate::run::EVENTS_PER_REPORT;
-use crate::{Broken, FaultAction, Found, Plan, RunPlan, Trial, Watch, advance};
+use crate::{Broken, Found, Plan, RunPlan, Trial, Watch, advance};
 
 /// The window of a measurement, and the assumptions about the attacker and about energy.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -285,6 +286,23 @@ pub fn measure_with_energy(
     Ok(Some((measured(&world, (params, energy), sent, cpu_times[1] - cpu_times[0]), world)))
 }
 
+/// Measures a run from its beginning until now. The figures of clients need
+/// [`Trial::keep_arrivals`], and those of processors a scenario that has them.
+pub fn measure_so_far(world: &World<Trial>) -> Measured {
+    let net = world.net();
+    let until = Time(net.now().0 + 1);
+    let params = MeasureParams {
+        from: Time::ZERO,
+        until,
+        attacker_share: 0.1,
+        risk: 0.001,
+        joules_per_hash: 0.0,
+    };
+    let sent = net.counters().traffic.by_kind().into_iter().map(|it| (it.kind, it.sent));
+    let sent = sent_between(&SentByKind::new(), &sent.collect());
+    measured(world, (&params, &EnergyModel::default()), sent, net.processor_time())
+}
+
 /// The messages and bytes sent, by kind of message.
 type SentByKind = BTreeMap<&'static str, MessageCount>;
 
@@ -375,7 +393,7 @@ fn measured(
     figures.set("joules_per_payment", ratio(energy.joules(usage), paid));
     set_block_figures(&mut figures, trial, params, &sent);
     figures.set("reward_distance", reward_distance(world, &main));
-    figures.set(RECOVERY.0, recovery(plan, trial, &committed));
+    figures.set(RECOVERY.0, recovery(trial, &committed));
     Measured { figures: figures.0, sent, payments }
 }
 
@@ -570,24 +588,30 @@ fn reward_distance(world: &World<Trial>, main: &[&Found]) -> Option<f64> {
     Some(shares.iter().map(|(blocks, power)| (blocks - power).abs()).sum::<f64>() / 2.0)
 }
 
-/// See [`RECOVERY`].
-fn recovery(plan: &Plan, trial: &Trial, committed: &BTreeMap<TxId, Time>) -> Option<f64> {
-    let ends_faults =
-        |action: &FaultAction| matches!(action, FaultAction::Heal | FaultAction::Reconnect);
-    let is_fault = |action: &FaultAction| {
+/// The time from which [`RECOVERY`] counts, if a run has faults.
+pub fn recovery_start(plan: &RunPlan) -> Option<Time> {
+    let ends_faults = |action: &&Action| {
+        matches!(action, Action::Heal { .. } | Action::Reconnect { .. } | Action::Repair { .. })
+    };
+    let is_fault = |action: &&Action| {
         matches!(
             action,
-            FaultAction::Crash { .. }
-                | FaultAction::Cut { .. }
-                | FaultAction::Omit { .. }
-                | FaultAction::Pause { .. }
-                | FaultAction::Wipe { .. }
+            Action::Crash { .. }
+                | Action::Cut { .. }
+                | Action::Omit { .. }
+                | Action::Partition { .. }
+                | Action::Pause { .. }
+                | Action::Wipe { .. }
         )
     };
-    let last_end =
-        plan.deeds.iter().filter(|(_, action)| ends_faults(action)).map(|(at, _)| *at).next_back();
-    let start = last_end
-        .or_else(|| plan.deeds.iter().find(|(_, action)| is_fault(action)).map(|(at, _)| *at))?;
+    let actions = plan.actions();
+    let start = actions.iter().rfind(ends_faults).or_else(|| actions.iter().find(is_fault))?;
+    Some(Time(start.at().nanos()))
+}
+
+/// See [`RECOVERY`].
+fn recovery(trial: &Trial, committed: &BTreeMap<TxId, Time>) -> Option<f64> {
+    let start = recovery_start(trial.run_plan())?;
     let later_payments = trial.acknowledged().iter().filter(|(_, payment)| payment.at >= start);
     let committed_at = later_payments.filter_map(|(id, _)| committed.get(id)).min()?;
     Some(secs(committed_at.since(start)))
@@ -619,6 +643,7 @@ pub type About = MetricInfo;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::FaultAction;
     use crate::testing::plan;
 
     fn params(from: u64, until: u64) -> MeasureParams {

@@ -1,10 +1,12 @@
-//! Generates payments between simulated users, with real keys, coins and signatures.
+//! Generates the payments of a scenario's users in both hosts, with real keys, coins and
+//! signatures.
 //!
 //! Each user spends the oldest coins first, so most payments spend confirmed coins. The others form
 //! chains of unconfirmed payments. A configurable share of the payments are double spends: a
 //! conflicting payment, which spends the same coins, is submitted to another peer.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
 
 use synod_consensus::Chain;
 use synod_ledger::{
@@ -14,6 +16,10 @@ use synod_machine::{Bytes, PeerId, Rng};
 
 /// The number of simulated users.
 pub const PEOPLE: u8 = 8;
+/// The delay between the two conflicting payments of a double spend.
+pub const CONFLICT_DELAY: Duration = Duration::from_millis(1);
+/// The number of random peers that a user tries until one is online.
+pub const SUBMISSION_DRAWS: usize = 8;
 
 /// The key of a user, the same on every simulated chain.
 pub fn key(user: u8) -> SecretKey {
@@ -30,14 +36,18 @@ pub fn balances(coins: u32, amount: Amount) -> Vec<Balance> {
 }
 
 /// A payment and, for a double spend, the conflicting payment.
-pub(crate) struct PaymentOrder {
-    pub(crate) tx: Tx,
-    pub(crate) conflicting: Option<Tx>,
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct PaymentOrder {
+    /// The payment.
+    pub tx: Tx,
+    /// Another payment of the same coins, which is due [`CONFLICT_DELAY`] later.
+    pub conflicting: Option<Tx>,
 }
 
 /// The users and their coins.
 #[derive(Debug)]
-pub(crate) struct Payer {
+pub struct Payer {
     keys: Vec<SecretKey>,
     addresses: Vec<Address>,
     coins_of: Vec<VecDeque<(OutPoint, Coin)>>,
@@ -60,7 +70,17 @@ struct SpentCoins {
 
 impl Payer {
     pub(crate) fn new(seed: u64, chain: &Chain, load: &crate::Load) -> Self {
-        let keys: Vec<SecretKey> = (0..PEOPLE).map(key).collect();
+        Self::with_keys(std::array::from_fn(|user| key(user as u8)), seed, chain, load)
+    }
+
+    /// The users that have these keys, with their coins in the genesis of `chain`.
+    pub fn with_keys(
+        keys: [SecretKey; PEOPLE as usize],
+        seed: u64,
+        chain: &Chain,
+        load: &crate::Load,
+    ) -> Self {
+        let keys = Vec::from(keys);
         let addresses: Vec<Address> = keys.iter().map(SecretKey::address).collect();
         let mut coins_of = vec![VecDeque::new(); keys.len()];
         for (outpoint, coin) in chain.state().coins() {
@@ -94,7 +114,7 @@ impl Payer {
 
     /// Creates a payment by a random user that has coins. Returns `None` if no user has any, or if
     /// the drawn user's coins do not cover the fee.
-    pub(crate) fn next_payment(&mut self, chain: &Chain) -> Option<PaymentOrder> {
+    pub fn next_payment(&mut self, chain: &Chain) -> Option<PaymentOrder> {
         let first = self.draw_payer();
         let has_coins = |user: &usize| !self.coins_of[*user].is_empty();
         let user =
@@ -133,7 +153,7 @@ impl Payer {
     }
 
     /// Records that a peer accepted the payment: its outputs can be spent.
-    pub(crate) fn on_accepted(&mut self, tx: &Tx) {
+    pub fn on_accepted(&mut self, tx: &Tx) {
         if self.unanswered.remove(&tx.id()).is_none() {
             return;
         }
@@ -146,7 +166,7 @@ impl Payer {
     }
 
     /// Records that a peer refused the payment: its coins return to the user.
-    pub(crate) fn on_refused(&mut self, id: &TxId) {
+    pub fn on_refused(&mut self, id: &TxId) {
         if let Some(SpentCoins { user, coins }) = self.unanswered.remove(id) {
             self.coins_of[user].extend(coins);
         }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use synod_consensus::{Chain, Limits, adversary};
-use synod_machine::{PeerId, Time};
+use synod_machine::{PeerId, Rng, Time};
 use synod_peer::{Behaviour, GossipParams};
 use synod_sim::model::{Graph, LinkModel};
 use synod_sim::{Direction, UnsyncedWrites};
@@ -62,7 +62,7 @@ pub struct Plan {
 impl Plan {
     /// How many blocks above its own confirm a payment. `None` if blocks become final later than
     /// they are made: a payment then counts when its block is final.
-    pub(crate) fn blocks_above(&self) -> Option<usize> {
+    pub fn blocks_above(&self) -> Option<usize> {
         match (self.chain.has_finality(), self.chain.about().is_final()) {
             (true, true) => Some(0),
             (true, false) => None,
@@ -119,7 +119,22 @@ impl Load {
         from: Time::ZERO,
         until: Time::ZERO,
     };
+
+    /// Draws the time between two payments of the open loop, or else a client's think time.
+    pub fn draw_wait(&self, rng: &mut Rng) -> Duration {
+        let factor = match self.arrivals {
+            Arrivals::Constant => 1.0,
+            Arrivals::Poisson => -(((rng.next_u64() >> 11) + 1) as f64 / (1_u64 << 53) as f64).ln(),
+        };
+        match self.clients {
+            Some(clients) => clients.think.mul_f64(factor),
+            None => Duration::from_secs_f64((factor / self.rate).min(WAIT_SECS_MAX)),
+        }
+    }
 }
+
+/// The longest time between two payments. It is 200 years, which no run lasts.
+const WAIT_SECS_MAX: f64 = 200.0 * 365.0 * 86_400.0;
 
 /// The end of a run: whichever condition is met first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -130,8 +145,9 @@ pub struct Stop {
     pub time: Time,
 }
 
-/// A scheduled fault, repair or other action on peers. If a scenario names the leader or its
-/// followers, ids above those of all peers stand for them until the action is due.
+/// One of the kinds of [`Action`](crate::config::Action) that a [`Plan`] has, with its peers drawn.
+/// If a scenario names the leader or its followers, ids above those of all peers stand for them
+/// until the action is due.
 #[derive(Clone, Debug, PartialEq)]
 pub enum FaultAction {
     /// Changes the offset and the drift of clocks.

@@ -121,13 +121,12 @@ impl<F: FnMut(&Scenario) -> bool> Search<F> {
     /// Halves the group of peers that each action affects, as long as the scenario still fails.
     fn thin_actions(&mut self) {
         for index in 0..self.best.actions.len() {
-            while let Some(PeerSelection::Listed(ranges)) = selection_of(&self.best.actions[index])
-            {
+            while let [PeerSelection::Listed(ranges)] = self.best.actions[index].selections() {
                 let peers: Vec<PeerId> = peers_in(ranges).map(PeerId).collect();
                 let (first, second) = peers.split_at(peers.len() / 2);
                 let with = |peers: &[PeerId]| {
                     let mut candidate = self.best.clone();
-                    *selection_mut_of(&mut candidate.actions[index])? =
+                    candidate.actions[index].selections_mut()[0] =
                         PeerSelection::of(peers.iter().copied());
                     Some(candidate)
                 };
@@ -247,52 +246,14 @@ fn fewer_peers(scenario: &Scenario, peers: u32) -> Scenario {
     }
     candidate.adversaries.iter_mut().map(|adversary| &mut adversary.peers).for_each(remove_others);
     candidate.places.iter_mut().map(|place| &mut place.peers).for_each(remove_others);
-    candidate.actions.iter_mut().filter_map(selection_mut_of).for_each(remove_others);
-    let has_no_peers = |action: &Action| {
-        selection_of(action)
-            .is_some_and(|selection| *selection == PeerSelection::Listed(Vec::new()))
-    };
+    candidate.actions.iter_mut().flat_map(Action::selections_mut).for_each(remove_others);
+    let has_no_peers = |action: &Action| action.selections() == [PeerSelection::Listed(Vec::new())];
     candidate.actions.retain(|action| !has_no_peers(action));
     candidate
 }
 
 fn peers_in(ranges: &[PeerRange]) -> impl Iterator<Item = u32> + '_ {
     ranges.iter().flat_map(|range| range.first..=range.last)
-}
-
-/// The peers that an action affects.
-const fn selection_of(action: &Action) -> Option<&PeerSelection> {
-    match action {
-        Action::Clock { peers, .. }
-        | Action::Crash { peers, .. }
-        | Action::Cut { peers, .. }
-        | Action::Forge { peers, .. }
-        | Action::Omit { peers, .. }
-        | Action::Pause { peers, .. }
-        | Action::Reap { peers, .. }
-        | Action::Resume { peers, .. }
-        | Action::Start { peers, .. }
-        | Action::Turn { peers, .. }
-        | Action::Wipe { peers, .. } => Some(peers),
-        Action::Heal { .. } | Action::Reconnect { .. } => None,
-    }
-}
-
-const fn selection_mut_of(action: &mut Action) -> Option<&mut PeerSelection> {
-    match action {
-        Action::Clock { peers, .. }
-        | Action::Crash { peers, .. }
-        | Action::Cut { peers, .. }
-        | Action::Forge { peers, .. }
-        | Action::Omit { peers, .. }
-        | Action::Pause { peers, .. }
-        | Action::Reap { peers, .. }
-        | Action::Resume { peers, .. }
-        | Action::Start { peers, .. }
-        | Action::Turn { peers, .. }
-        | Action::Wipe { peers, .. } => Some(peers),
-        Action::Heal { .. } | Action::Reconnect { .. } => None,
-    }
 }
 
 #[cfg(test)]

@@ -29,7 +29,7 @@ mod world;
 pub use compat::{Filter, Happening, Passed, Recorder, Status, Tail, Tally, What};
 pub use disk::{Disk, UnsyncedWrites};
 pub use experiment::{Experiment, NetOf};
-pub use net::{CutId, Direction, Net, NetStats, PeerTraffic, Setup};
+pub use net::{CutId, Direction, LinkShape, Net, NetStats, PeerTraffic, Setup, Shapes};
 pub use observer::NetEvent;
 pub use processors::Work;
 pub use simulation::{Network, Simulation};

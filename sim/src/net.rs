@@ -4,13 +4,14 @@ mod envelopes;
 mod faults;
 mod links;
 mod prefetch;
+mod shapes;
 mod transmit;
 
 use std::collections::BTreeMap;
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use synod_machine::{Counters, Host, Key, PeerId, Protocol, Rng, Time};
+use synod_machine::{Counters, Host, Key, PeerId, Protocol, Time};
 
 use crate::disk::{Disk, UnsyncedWrites};
 use crate::model::{CounterRng, Graph, Line, LinkEnd, LinkModel};
@@ -25,6 +26,8 @@ use envelopes::Envelopes;
 pub(crate) use faults::Cut;
 pub use faults::{CutId, Direction};
 use prefetch::LOOKAHEAD;
+use shapes::ShapedPeer;
+pub use shapes::{LinkShape, Shapes};
 pub(crate) use transmit::encode_and_decode;
 
 /// The configuration of a [`Net`].
@@ -116,6 +119,7 @@ pub struct Net<P: Protocol, A> {
     pub(crate) seed: u64,
     pub(crate) cuts: Vec<Cut>,
     pub(crate) next_cut: u32,
+    shaped: BTreeMap<u32, ShapedPeer>,
     /// Whether any peer or link has ever had a fault. As long as none has, the checks for faults
     /// are skipped.
     pub(crate) has_faults: bool,
@@ -138,7 +142,7 @@ pub struct Net<P: Protocol, A> {
 impl<P: Protocol, A> Net<P, A> {
     pub(crate) fn new(setup: Setup) -> Self {
         let Setup { seed, graph, links, disk_sync, codec } = setup;
-        let regions = links.assign_regions(graph.peer_count(), &mut Rng::new(seed, 0, "regions"));
+        let regions = links.regions_of(graph.peer_count(), seed);
         let lines = links.lines(&regions);
         let has_processors = links.places().iter().any(|place| place.processor.is_some());
         let processors =
@@ -156,6 +160,7 @@ impl<P: Protocol, A> Net<P, A> {
             seed,
             cuts: Vec::new(),
             next_cut: 0,
+            shaped: BTreeMap::new(),
             has_faults: false,
             disk_sync,
             unstarted: (0..graph.peer_count()).map(|peer| (peer, Vec::new())).collect(),

@@ -4,7 +4,7 @@ use std::panic::UnwindSafe;
 
 use synod_machine::{Effect, Input, PeerId, Protocol, Time};
 
-use crate::{CutId, Net};
+use crate::{CutId, Net, Shapes};
 
 /// Something that happens in a simulation.
 #[non_exhaustive]
@@ -25,6 +25,8 @@ pub enum NetEvent<'a, P: Protocol> {
     Paused(PeerId),
     /// The peer goes on after a pause.
     Resumed(PeerId),
+    /// The injected delays, losses or bandwidth of a peer have changed.
+    Shaped(PeerId, &'a Shapes),
     /// The peer has started.
     Started(PeerId),
     /// The state of the peer after one of its timers.

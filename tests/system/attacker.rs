@@ -44,6 +44,8 @@ impl Attacker {
             frame_bytes_max: 1 << 25,
             blocks_bytes_max: 1 << 23,
             transactions_bytes_max: 1 << 23,
+            routes: Default::default(),
+            faults: Default::default(),
         };
         let (sender, events) = mpsc::channel(1_024);
         let network =

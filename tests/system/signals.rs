@@ -15,12 +15,13 @@ use crate::support::{Net, program};
 
 /// The commands that end within moments, or after a few requests to each peer.
 const SHORT: &str = "\
-    bench-connect bench-decode block-show chain completions diff down fault-bandwidth fault-delay \
-    fault-heal fault-kill fault-link fault-loss fault-partition fault-pause fault-rest \
-    fault-restart fault-resume fault-show find fund man-pages mempool new-engine new-overlay \
-    node-init overlay peers put reorg report sim-list sim-schema snapshot-list snapshot-remove \
-    snapshot-revert snapshot-save stake-show time-forward time-show tx-list tx-show wallet-balance \
-    wallet-export wallet-import wallet-list wallet-new wallet-show";
+    bench-connect bench-decode block-show chain completions diff down fault-bandwidth fault-clock \
+    fault-delay fault-heal fault-kill fault-link fault-loss fault-omit fault-partition fault-pause \
+    fault-rest fault-restart fault-resume fault-show fault-turn fault-wipe find fund man-pages \
+    mempool new-engine new-overlay node-init overlay peers put reorg report scenario-export \
+    sim-list sim-schema snapshot-list snapshot-remove snapshot-revert snapshot-save stake-show \
+    time-forward time-show tx-list tx-show wallet-balance wallet-export wallet-import wallet-list \
+    wallet-new wallet-show";
 
 /// A report whose field `interrupted` is true.
 const REPORT: Partial = Partial::new("/interrupted", "true", "interrupted");

@@ -1,6 +1,6 @@
 // The buttons that break things, and what they have done as command lines and as a scenario.
 
-import { download, field, fill, html, options, part } from "./dom.js";
+import { download, field, fill, html, options, part, say } from "./dom.js";
 
 /** @param {Page} page */
 export function faults(page) {
@@ -25,13 +25,12 @@ export function faults(page) {
     "behaviour",
     header.behaviours.map(([name, text]) => [name, `${name}: ${text}`]),
   );
-  part("save-scenario").onclick = () => {
-    const actions = pressed.map(
-      ({ text, action }) => action ?? `# Not in scenarios: ${text.replace(/\p{Cc}/gu, " ")}\n`,
-    );
-    // A real network has no end of its own.
-    const stop = header.is_simulated ? "" : `[stop]\ntime = "${Math.ceil(page.model.end / 1000) + 30} s"\n`;
-    download("pressed.toml", "application/toml", [header.scenario, stop, ...actions].join("\n"));
+  const hasEpisode = () => !header.is_simulated && page.command !== undefined;
+  part("save-scenario").onclick = async () => {
+    const episode = hasEpisode() ? await fetch("v1/scenario") : undefined;
+    if (episode?.ok === false) return say("refusal", (await episode.json()).error.message);
+    const text = (await episode?.text()) ?? pressed.at(-1)?.scenario ?? joined(page.model);
+    download("pressed.toml", "application/toml", text);
   };
   return () => {
     const chosen = page.choice.nodes.length;
@@ -39,9 +38,16 @@ export function faults(page) {
       const name = button.dataset.fault;
       button.disabled = name?.endsWith("link") ? chosen !== 2 : name !== "heal" && chosen === 0;
     }
-    part("pressed-box").hidden = pressed.length === 0;
+    part("pressed-box").hidden = pressed.length === 0 && !hasEpisode();
     fill("pressed", pressed.length, () =>
       pressed.slice(-20).map(({ text, line, action }) => html("li", { title: text }, line ?? action ?? `# ${text}`)),
     );
   };
+}
+
+/** Recordings of earlier releases have a scenario in their header, and the actions one by one.
+ * @param {Page["model"]} model */
+function joined({ header, pressed, end }) {
+  const stop = header.is_simulated ? "" : `[stop]\ntime = "${Math.ceil(end / 1000) + 30} s"\n`;
+  return [header.scenario, stop, ...pressed.map(({ action }) => action ?? "")].join("\n");
 }

@@ -16,7 +16,7 @@ interface Header {
   wallets: string[];
   modes: string[];
   behaviours: [string, string][];
-  scenario: string;
+  scenario?: string;
   theory: number[][];
 }
 
@@ -83,6 +83,7 @@ interface Pressed {
   text: string;
   line: string | null;
   action: string | null;
+  scenario?: string | null;
 }
 
 interface Send extends At {

@@ -1,6 +1,11 @@
 //! What the page can ask of a network, and how it is said in words and in a scenario.
 
+use std::collections::BTreeMap;
+
 use serde::Deserialize;
+use synod_localnet::faults::selection;
+use synod_scenario::config::{Action, PeerBehaviour, PeerSelection, Tail};
+use synod_sim::model::Span;
 
 use crate::record::CONFIRMATIONS_MAX;
 
@@ -16,7 +21,7 @@ pub(crate) enum Command {
     },
     Behave {
         nodes: Vec<usize>,
-        behaviour: String,
+        behaviour: PeerBehaviour,
     },
     /// Cuts the nodes off from all others.
     Cut {
@@ -142,7 +147,9 @@ impl Command {
             Self::Attack { strategy, share, .. } => {
                 format!("Start a double spend: {strategy}, {} %", percent(share))
             }
-            Self::Behave { behaviour, .. } => format!("Give {who} the behaviour “{behaviour}”"),
+            Self::Behave { behaviour, .. } => {
+                format!("Give {who} the behaviour “{}”", behaviour_name(*behaviour))
+            }
             Self::Cut { .. } => format!("Cut off {who}"),
             Self::Delay { delay_ms, .. } => format!("Delay {who} by {delay_ms} ms"),
             Self::Heal => "Heal the network".to_owned(),
@@ -161,31 +168,41 @@ impl Command {
         }
     }
 
-    /// The actions of a scenario that do the same at this time, if scenarios have such.
-    pub(crate) fn action(&self, time_ms: f64) -> Option<String> {
-        let action = |rest: &str| format!("[[actions]]\nat = \"{time_ms:.0} ms\"\ndo = {rest}\n");
-        let on_peers = |name: &str, rest: &str| {
-            action(&format!("\"{name}\"\npeers = {:?}{rest}", self.nodes()))
-        };
-        Some(match self {
-            Self::Behave { behaviour, .. } => {
-                on_peers("turn", &format!("\nbehaviour = {}", toml::Value::from(&**behaviour)))
+    /// The actions that the command is another way to write, at this time.
+    pub(crate) fn actions(&self, at: Span) -> Vec<Action> {
+        let peers = selection(self.nodes());
+        let millis = |delay_ms: u32| Span::from_millis(delay_ms.into());
+        let crash = |peers| Action::Crash { at, peers, tail: Tail::Kept };
+        match *self {
+            Self::Behave { behaviour, .. } => vec![Action::Turn { at, peers, behaviour }],
+            Self::Cut { .. } => vec![Action::Partition { at, sides: vec![peers] }],
+            Self::Delay { delay_ms, .. } => {
+                vec![Action::Delay { at, peers, delay: millis(delay_ms), jitter: Span::ZERO }]
             }
-            Self::Cut { .. } => {
-                action("\"reconnect\"") + "\n" + &on_peers("cut", "\nnotice = \"0 s\"")
+            Self::Heal => vec![Action::Repair { at, peers: PeerSelection::All }],
+            Self::Kill { .. } => vec![crash(peers)],
+            Self::Link { cut, delay_ms, loss, .. } => {
+                vec![Action::Link { at, peers, cut, delay: millis(delay_ms), loss }]
             }
-            Self::Heal => action("\"heal\""),
-            Self::Kill { .. } => on_peers("crash", "\ntail = \"kept\""),
-            Self::Lose { loss, .. } => on_peers("omit", &format!("\nsent = {loss:?}")),
-            Self::Pause { .. } => on_peers("pause", ""),
-            Self::Restart { .. } => {
-                on_peers("crash", "\ntail = \"kept\"") + "\n" + &on_peers("start", "")
+            Self::Lose { loss, .. } => vec![Action::Loss { at, peers, share: loss }],
+            Self::Pause { .. } => vec![Action::Pause { at, peers }],
+            Self::Restart { .. } => vec![crash(peers.clone()), Action::Start { at, peers }],
+            Self::Resume { .. } => vec![Action::Resume { at, peers }],
+            Self::Attack { .. } | Self::Pace { .. } | Self::Pay { .. } | Self::Search { .. } => {
+                Vec::new()
             }
-            Self::Resume { .. } => on_peers("resume", ""),
-            Self::Attack { .. } | Self::Delay { .. } | Self::Link { .. } => return None,
-            Self::Pace { .. } | Self::Pay { .. } | Self::Search { .. } => return None,
-        })
+        }
     }
+}
+
+/// Actions as a scenario file has them, if there are any.
+pub(crate) fn actions_text(actions: &[Action]) -> Option<String> {
+    toml::to_string(&BTreeMap::from([("actions", actions)])).ok().filter(|_| !actions.is_empty())
+}
+
+/// The name of a behaviour in scenarios.
+pub(crate) fn behaviour_name(behaviour: PeerBehaviour) -> String {
+    serde_json::json!(behaviour).as_str().unwrap_or_default().to_owned()
 }
 
 #[cfg(test)]
@@ -204,19 +221,21 @@ mod tests {
             .map(|name| format!(r#"{{"do":"{name}","nodes":[0,2]}}"#));
         let others = [
             r#"{"do":"heal"}"#,
+            r#"{"do":"delay","nodes":[1],"delay_ms":30}"#,
+            r#"{"do":"link","nodes":[1,2],"cut":false,"delay_ms":30,"loss":0.5}"#,
             r#"{"do":"lose","nodes":[1],"loss":1}"#,
             r#"{"do":"behave","nodes":[1],"behaviour":"mute"}"#,
         ];
         let all = commands.iter().map(String::as_str).chain(others);
-        let actions: Vec<String> =
-            all.map(|text| parse(text).action(1_500.4).expect("an action")).collect();
+        let text_of = |text| actions_text(&parse(text).actions(Span::from_millis(1_500)));
+        let actions: Vec<String> = all.map(|text| text_of(text).expect("an action")).collect();
         let scenario = synod_scenario::bundled::text("pow-small").expect("a bundled scenario");
         let text = [scenario, &actions.join("\n")].join("\n");
         assert_eq!(
             Scenario::parse(&text)
                 .map(|scenario| scenario.actions.len())
                 .map_err(|error| error.to_string()),
-            Ok(10)
+            Ok(11)
         );
     }
 

@@ -13,7 +13,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use serde_json::{Value, json};
-use synod_consensus::engine::Makers;
 use synod_localnet::logs;
 use synod_localnet::network::Network;
 use synod_localnet::wallets::{Wallets, is_test};
@@ -22,6 +21,7 @@ use synod_node::api::types::FindMode;
 use crate::Feed;
 use crate::paths::Path;
 use crate::record::{FORMAT, Header, NodeFacts, Note, success_by_theory};
+use crate::sim::behaviours;
 
 /// How long the nodes are still followed after the last page has closed. A page that is loaded
 /// again misses nothing.
@@ -178,24 +178,6 @@ fn header(network: &Network) -> Header {
     payers.sort_by_key(|name| settings.wallets.iter().all(|wallet| wallet.name != *name));
     let block_time_ms = settings.block_time.as_millis() as u64;
     let about = settings.consensus.about();
-    let mut engine = toml::Table::try_from(&settings.params).unwrap_or_default();
-    engine.insert("kind".to_owned(), about.name.into());
-    engine.extend((validators > 0).then(|| ("validators".to_owned(), (validators as i64).into())));
-    engine.extend(
-        (about.makers() == Makers::Stakers).then(|| ("minters".to_owned(), (full as i64).into())),
-    );
-    let load = if about.is_final() { "\n[load]\nrate = 5.0" } else { "" };
-    let route = settings.payments.map(|route| format!("\npayments = \"{}\"", route.name()));
-    let route = route.unwrap_or_default();
-    let engine = format!(
-        "engine = {}\nblock-time = \"{block_time_ms} ms\"{route}{load}",
-        toml::Value::Table(engine)
-    );
-    let topology = if settings.nodes <= 12 || validators > 0 {
-        "kind = \"complete\""
-    } else {
-        "kind = \"random-regular\"\ndegree = 6"
-    };
     Header {
         format: FORMAT,
         name: settings.name.clone(),
@@ -208,12 +190,7 @@ fn header(network: &Network) -> Header {
         nodes: network.peers().iter().enumerate().map(node).chain([attacker]).collect(),
         wallets: payers,
         modes: modes(network).map(FindMode::name).collect(),
-        behaviours: Vec::new(),
-        scenario: format!(
-            "name = \"pressed\"\npeers = {}\n\n[topology]\n{topology}\n\n[links]\ndelay = \"1 \
-             ms\"\n\n[chain]\n{engine}\n",
-            settings.nodes
-        ),
+        behaviours: behaviours(),
         theory: success_by_theory(),
     }
 }

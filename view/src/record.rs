@@ -41,8 +41,6 @@ pub(crate) struct Header {
     pub(crate) modes: Vec<&'static str>,
     /// The behaviours that a node can be given, each with a description.
     pub(crate) behaviours: Vec<(&'static str, &'static str)>,
-    /// A scenario of such a network, to which the page adds the faults that were pressed.
-    pub(crate) scenario: String,
     /// See [`success_by_theory`].
     pub(crate) theory: Vec<Vec<f64>>,
 }
@@ -76,12 +74,13 @@ pub(crate) enum Note {
     Clock {
         speed: f64,
     },
-    /// Somebody has pressed something: what it means, the command line that does the same, and the
-    /// action of a scenario.
+    /// Somebody has pressed something: what it means, the command line that does the same, its
+    /// actions, and the scenario of all that has happened so far.
     Command {
         text: String,
         line: Option<String>,
         action: Option<String>,
+        scenario: Option<String>,
     },
     /// The run is over.
     End {

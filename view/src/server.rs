@@ -96,6 +96,7 @@ impl Server {
             .route("/v1/events", get(events))
             .route("/v1/nodes/{node}", get(node))
             .route("/v1/recording", get(recording))
+            .route("/v1/scenario", get(scenario))
             .layer(middleware::from_fn_with_state(Arc::clone(&shared), guard))
             .with_state(self.shared);
         let follow = async {
@@ -213,6 +214,21 @@ async fn events(State(shared): State<Arc<Shared>>, headers: HeaderMap) -> Respon
 
 async fn recording(State(shared): State<Arc<Shared>>) -> Response {
     ([(header::CONTENT_TYPE, "application/x-ndjson")], shared.source.feed().text()).into_response()
+}
+
+/// The episode of a real network, with the faults that were not given on the page, too.
+async fn scenario(State(shared): State<Arc<Shared>>) -> Response {
+    let Source::Network(network) = &shared.source else {
+        return refusal(
+            StatusCode::NOT_FOUND,
+            "not_found",
+            "only a running network has an episode",
+        );
+    };
+    match network.scenario() {
+        Ok(text) => ([(header::CONTENT_TYPE, "application/toml")], text).into_response(),
+        Err(message) => refusal(StatusCode::CONFLICT, "refused", &message),
+    }
 }
 
 async fn node(State(shared): State<Arc<Shared>>, Path(node): Path<usize>) -> Response {

@@ -16,7 +16,7 @@ use synod_peer::observation::{
 use synod_peer::{Behaviour, Command, Peer};
 use synod_scenario::overlay::Overlay;
 use synod_scenario::{RunPlan, Scenario, Trial};
-use synod_sim::{CutId, NetEvent, NetOf};
+use synod_sim::{CutId, LinkShape, NetEvent, NetOf};
 
 pub use self::live::LiveRun;
 use self::searches::SearchWatch;
@@ -63,6 +63,11 @@ const BEHAVIOURS: [Choice; 10] = [
         about: "withholds the blocks that it mines",
     },
 ];
+
+/// The names of the behaviours, each with what it means.
+pub(crate) fn behaviours() -> Vec<(&'static str, &'static str)> {
+    BEHAVIOURS.iter().map(|choice| (choice.name, choice.about)).collect()
+}
 
 /// Records one run.
 #[derive(Clone)]
@@ -159,6 +164,20 @@ impl State {
                     at,
                     *peer,
                     Observation::Fault { cut: Vec::new(), delay_ms: 0, loss, links: Vec::new() },
+                );
+            }
+            NetEvent::Shaped(peer, shapes) => {
+                let delay_ms = |shape: &LinkShape| shape.delay.as_millis() as u64;
+                let links = shapes
+                    .links
+                    .iter()
+                    .map(|(to, it)| (index(*to), delay_ms(it), it.loss))
+                    .collect();
+                let (delay_ms, loss) = (delay_ms(&shapes.default), shapes.default.loss);
+                self.observe(
+                    at,
+                    *peer,
+                    Observation::Fault { cut: Vec::new(), delay_ms, loss, links },
                 );
             }
             NetEvent::Paused(peer) => state(peer, "paused"),
@@ -286,12 +305,6 @@ fn header(scenario: &Scenario, plan: &RunPlan) -> Header {
             .then(|| (1e6 * *power as f64 / total as f64).round() / 1e6),
         role: (node < validators).then_some("validator"),
     };
-    let mut table =
-        toml::Table::try_from(Scenario { seed: plan.seed, ..scenario.clone() }).unwrap_or_default();
-    // The page adds tables to this list, which an empty one would forbid.
-    table.retain(|key, value| {
-        key != "actions" || value.as_array().is_some_and(|actions| !actions.is_empty())
-    });
     Header {
         format: FORMAT,
         name: scenario.name.clone(),
@@ -304,8 +317,7 @@ fn header(scenario: &Scenario, plan: &RunPlan) -> Header {
         nodes: plan.power.iter().enumerate().map(node).collect(),
         wallets: Vec::new(),
         modes: modes(plan).iter().map(|mode| searches::find_mode(*mode).name()).collect(),
-        behaviours: BEHAVIOURS.iter().map(|choice| (choice.name, choice.about)).collect(),
-        scenario: table.to_string(),
+        behaviours: behaviours(),
         theory: success_by_theory(),
     }
 }

@@ -58,7 +58,7 @@ test("a run takes a partition, a payment, a search, an attack and a behaviour, a
   await page.selectOption("#behaviour", "mute");
   await press(page, "Behave");
   await sees(page, "#nodes button", "p5 mute");
-  assert.match(await saved(page, "#save-scenario"), /do = "cut"\npeers = \[3\].*behaviour = "mute"/s);
+  assert.match(await saved(page, "#save-scenario"), /do = "partition"\n.*sides = \[\[3\]\].*behaviour = "mute"/s);
   await page.close();
   assert.deepEqual(await server.stop(), [0, null]);
   await bench.synod("view", "run.jsonl", "--export", "run.html");
@@ -75,7 +75,7 @@ for (const form of ["served", "exported"]) {
     await sees(page, "#about", MARKUP);
     await press(page, "Faults");
     assert.equal(await page.locator("img, [data-fault]:visible").count(), 0);
-    await sees(page, "#pressed", 'do = "cut"');
+    await sees(page, "#pressed", 'do = "partition"');
     await press(page, "Chord");
     await press(page, "p1");
     await sees(page, "#node", "finger");

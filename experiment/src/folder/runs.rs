@@ -14,7 +14,7 @@ use super::{EXPERIMENT_FILE, ExperimentFolder, RUNS_DIR, read_json};
 use crate::definition::{FieldChange, RunDefinition};
 use crate::grid::{self, GridCell};
 use crate::record::RunOutcome;
-use crate::{ExperimentError, precision};
+use crate::{ExperimentError, inputs, precision};
 
 impl ExperimentFolder {
     /// The cells of the experiment's grid, each with the number that it has in this directory.
@@ -23,6 +23,7 @@ impl ExperimentFolder {
     /// Names the field, if the experiment was edited by more than added repetitions and cells.
     pub fn cells(&self) -> Result<Vec<GridCell>, ExperimentError> {
         let mut cells = grid::cells(&self.experiment, &self.text)?;
+        inputs::load(&mut cells, &self.path)?;
         let by_labels: BTreeMap<&[String], usize> =
             cells.iter().enumerate().map(|(index, cell)| (&cell.values[..], index)).collect();
         let mut numbers = BTreeMap::new();

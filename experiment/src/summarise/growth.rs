@@ -128,5 +128,5 @@ fn expected_gossip_messages(cell: &GridCell) -> Option<f64> {
 
 fn plan(cell: &GridCell) -> Option<RunPlan> {
     let scenario = cell.scenario()?;
-    crate::record::plan_without_files(scenario, scenario.seed).ok()
+    cell.plan(scenario.seed).ok()
 }

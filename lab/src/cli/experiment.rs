@@ -21,7 +21,7 @@ use synod_experiment::precision::Precision;
 use synod_experiment::presets::{self, Preset};
 use synod_experiment::summary::Platform;
 use synod_experiment::{
-    Experiment, ExperimentError, escape, memory, page, run_label, write_results,
+    Experiment, ExperimentError, escape, inputs, memory, page, run_label, write_results,
 };
 use synod_machine::text::decode;
 use synod_scenario::input;
@@ -191,7 +191,8 @@ Example:
   synod compare double-spend --only share=0.25
   synod compare search --only peers=100,1000,10000
   synod compare consensus --real --only peers=4,8
-  synod compare search --real
+  synod compare faults --real
+  synod compare search --real --only churn=2-min
 
 By default a small grid runs. In that of `faults`, `load` and `search`, only the built-in
 protocols take part; --only or --full adds the others. From its first runs, the command
@@ -275,6 +276,7 @@ pub(super) fn compare(context: &Context, args: CompareArgs) -> Result<Exit, Comm
         (Comparison::Consensus, true) => presets::CONSENSUS_REAL,
         (Comparison::DoubleSpend, false) => presets::DOUBLE_SPEND,
         (Comparison::Faults, false) => presets::FAULTS,
+        (Comparison::Faults, true) => presets::FAULTS_REAL,
         (Comparison::Forks, false) => presets::FORKS,
         (Comparison::Gossip, false) => presets::GOSSIP,
         (Comparison::Gossip, true) => presets::GOSSIP_REAL,
@@ -355,11 +357,13 @@ fn start(
     let to_error = |source| CommandError::Experiment { file: file.clone(), source };
     let mut experiment = Experiment::parse(&text).map_err(to_error)?;
     let origin = choose_grid(&mut experiment, preset, &args).map_err(to_error)?;
-    let cells = cells(&experiment, &text).map_err(to_error)?;
+    let mut cells = cells(&experiment, &text).map_err(to_error)?;
     if args.print {
         shell.result(&experiment, || experiment.to_toml().trim_end().to_owned());
         return Ok(Exit::Ok);
     }
+    inputs::load(&mut cells, file.parent().unwrap_or(&file)).map_err(to_error)?;
+    inputs::check(&cells, experiment.first_seed).map_err(to_error)?;
     let platform = if args.real { Platform::Real } else { Platform::Simulated };
     let args = args.within_memory(&experiment, &cells, platform).map_err(to_error)?;
     let mut execution = Execution::new(args.real, &args)?;
@@ -379,6 +383,7 @@ fn start(
     experiment.check_metrics(&manifest.metrics).map_err(to_error)?;
     let folder =
         ExperimentFolder::create(&args.results, &experiment, &manifest).map_err(to_error)?;
+    inputs::save(&cells, &folder).map_err(to_error)?;
     execution.log_to(&folder);
     let stored = StoredExperiment { folder, experiment, cells };
     run_all(shell, &stored, &execution)

@@ -1,17 +1,21 @@
 //! `synod fault`: injects faults into a running network and removes them.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::Subcommand;
 use serde_json::json;
-use synod_localnet::faults::{Fault, PeerFaults};
-use synod_localnet::network::Network;
-use synod_node::api::types::Shape;
-use synod_sim::model::ModelError;
+use synod_localnet::LocalnetError;
+use synod_localnet::faults::{PeerFaults, selection};
+use synod_localnet::network::{Network, PeerState};
+use synod_localnet::settings::Gossip;
+use synod_node::api::types::{Faults, Shape};
+use synod_scenario::config::{Action, PeerBehaviour, PeerSelection, Tail};
+use synod_sim::model::{ModelError, Rate, Span};
 
 use super::context::Context;
 use crate::error::CommandError;
-use crate::shell::render;
+use crate::shell::{render, write_remark};
 use crate::units::{self, format_duration};
 
 /// `synod fault`.
@@ -26,7 +30,8 @@ Example:
         /// The groups: lists of peers separated by |; `rest` means all peers not listed
         sides: String,
     },
-    /// Remove partitions, delays, losses and bandwidth limits, and restart suspended miners
+    /// Remove all faults of links, clocks and behaviour, and restart suspended miners; killed and
+    /// paused peers stay so
     #[command(after_help = "Example:\n  synod fault heal")]
     Heal {
         /// A comma-separated list of peers, or all
@@ -85,6 +90,43 @@ Example:
         /// A comma-separated list of peers, or all
         peers: String,
     },
+    /// Make peers lose a share of their messages for good; without options they lose none
+    #[command(after_help = "Example:\n  synod fault omit peer2 --sent 0.3")]
+    Omit {
+        /// A comma-separated list of peers, or all
+        peers: String,
+        /// The share of sent messages that are lost, from 0 to 1
+        #[arg(long, value_name = "SHARE", default_value = "0", value_parser = units::share)]
+        sent: f64,
+        /// The share of received messages that are lost, from 0 to 1
+        #[arg(long, value_name = "SHARE", default_value = "0", value_parser = units::share)]
+        received: f64,
+    },
+    /// Set the clocks of peers forward or back, or make them drift
+    #[command(after_help = "Example:\n  synod fault clock peer2 --ahead 30s --drift-ppm -200")]
+    Clock {
+        /// A comma-separated list of peers, or all
+        peers: String,
+        /// The time by which the clocks are set forward
+        #[arg(long, value_name = "TIME", default_value = "0s", value_parser = units::duration)]
+        ahead: Duration,
+        /// The time by which the clocks are set back
+        #[arg(long, value_name = "TIME", default_value = "0s", value_parser = units::duration)]
+        behind: Duration,
+        /// By how many parts per million the clocks are too fast; negative if too slow
+        #[arg(long, value_name = "N", default_value_t = 0, allow_negative_numbers = true)]
+        drift_ppm: i64,
+    },
+    /// Change the behaviour of peers until `synod fault heal`
+    #[command(after_help = "Example:\n  synod fault turn peer2 mute")]
+    Turn {
+        /// A comma-separated list of peers, or all
+        peers: String,
+        /// accuse, corrupt, deny, exaggerate, grind, hoard, honest, multi-mint, mute, repeat,
+        /// sabotage or selfish
+        #[arg(value_parser = parse_behaviour)]
+        behaviour: PeerBehaviour,
+    },
     /// Show the active faults of all peers
     #[command(after_help = "Example:\n  synod fault show")]
     Show,
@@ -103,6 +145,12 @@ Example:
     /// Kill peers without warning (SIGKILL)
     #[command(after_help = "Example:\n  synod fault kill peer1,peer4")]
     Kill {
+        /// A comma-separated list of peers, or all
+        peers: String,
+    },
+    /// Kill peers and erase their chains; they keep their keys
+    #[command(after_help = "Example:\n  synod fault wipe peer4\n  synod fault restart peer4")]
+    Wipe {
         /// A comma-separated list of peers, or all
         peers: String,
     },
@@ -129,95 +177,149 @@ fn parse_limit(text: &str) -> Result<Limit, ModelError> {
     }
 }
 
-/// A fault that is applied to each of a list of peers.
-struct PeerFault {
-    /// The fault's name in JSON.
-    name: &'static str,
-    fault: Fault,
-    /// The list of peers, as the command line has it.
-    peers: String,
-    /// The start of the text that reports the result.
-    message: String,
+fn parse_behaviour(text: &str) -> Result<PeerBehaviour, serde_json::Error> {
+    serde_json::from_value(text.into())
+}
+
+/// What the peers of a fault must be for it to be given.
+#[derive(Clone, Copy)]
+enum Need {
+    /// Nothing, and all are reported.
+    Nothing,
+    /// They have a process.
+    Process,
+    /// They run, and their links can be shaped.
+    Shaping,
+    /// Nothing, but only those that answer are reported.
+    Answer,
 }
 
 pub(super) async fn run(context: &Context, command: FaultCommand) -> Result<(), CommandError> {
     let mut network = context.network()?;
-    let PeerFault { name, fault, peers, message } = match command {
-        FaultCommand::Partition { sides } => return partition(context, &network, &sides).await,
-        FaultCommand::Link { peers, cut, delay, loss } => {
-            let delay_ms = u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
-            let shape = Shape { delay_ms, loss, ..Shape::default() };
-            return link(context, &network, &peers, cut, shape).await;
+    let (name, need, message) = match &command {
+        FaultCommand::Partition { sides } => return partition(context, &mut network, sides).await,
+        FaultCommand::Restart { peers, timeout } => {
+            return restart(context, &mut network, peers, *timeout).await;
         }
         FaultCommand::Show => return show(context, &network).await,
-        FaultCommand::Restart { peers, timeout } => {
-            return restart(context, &mut network, &peers, timeout).await;
-        }
-        FaultCommand::Bandwidth { peers, rate } => PeerFault {
-            name: "bandwidth",
-            // A rate of 0 removes the limit.
-            fault: Fault::Bandwidth(rate.0.unwrap_or(0)),
-            peers,
-            message: "bandwidth limit changed:".to_owned(),
-        },
-        FaultCommand::Delay { peers, delay, jitter } => PeerFault {
-            name: "delay",
-            fault: Fault::Delay { delay, jitter },
-            peers,
-            message: format!("delayed by {}:", format_duration(delay)),
-        },
-        FaultCommand::Heal { peers } => {
-            PeerFault { name: "heal", fault: Fault::Heal, peers, message: "healed".to_owned() }
-        }
-        FaultCommand::Kill { peers } => {
-            PeerFault { name: "kill", fault: Fault::Kill, peers, message: "killed".to_owned() }
-        }
-        FaultCommand::Loss { peers, share } => PeerFault {
-            name: "loss",
-            fault: Fault::Loss(share),
-            peers,
-            message: format!("{} % packet loss:", share * 100.0),
-        },
-        FaultCommand::Pause { peers } => {
-            PeerFault { name: "pause", fault: Fault::Pause, peers, message: "paused".to_owned() }
-        }
-        FaultCommand::Rest { peers } => {
-            let message = if network.manifest().settings.consensus.has_validators() {
-                "no effect, because validators do not mine; use `synod fault pause` to stop"
-            } else {
-                "mining suspended:"
-            };
-            PeerFault {
-                name: "rest",
-                fault: Fault::PauseMining,
-                peers,
-                message: message.to_owned(),
+        other => other.describe(&network),
+    };
+    let action = command.action(&network)?;
+    let mut indices = synod_localnet::faults::indices_in(&action);
+    match need {
+        Need::Nothing => {}
+        Need::Process => {
+            if let Some(index) = indices.iter().find(|it| network.state(**it) == PeerState::Stopped)
+            {
+                let peer = network.peers()[*index].name.clone();
+                return Err(LocalnetError::NotRunning { peer }.into());
             }
         }
-        FaultCommand::Resume { peers } => {
-            PeerFault { name: "resume", fault: Fault::Resume, peers, message: "resumed".to_owned() }
-        }
-    };
-    let indices = network.parse_peers(&peers)?;
-    let changed = network.apply(fault, &indices).await?;
-    report(context, &network, name, &changed, &message);
+        Need::Shaping => network.check_shapeable(&indices)?,
+        Need::Answer => indices = network.ready(&indices),
+    }
+    network.execute(&action).await?;
+    let has_gossipsub = network.manifest().settings.gossip == Gossip::Gossipsub;
+    if has_gossipsub && matches!(action, Action::Omit { .. } | Action::Turn { .. }) {
+        write_remark(
+            "note",
+            "libp2p's gossipsub is not affected; for that, use `synod up --gossip mesh`",
+        );
+    }
+    report(context, &network, name, &indices, &message);
     Ok(())
 }
 
-async fn link(
-    context: &Context,
-    network: &Network,
-    peers: &str,
-    is_cut: bool,
-    shape: Shape,
-) -> Result<(), CommandError> {
-    let ends = <[usize; 2]>::try_from(network.parse_peers(peers)?).map_err(|_| {
-        CommandError::usage(format!("`{peers}`: a link has two peers, such as peer1,peer2"))
-    })?;
-    network.set_link(ends, is_cut, shape).await?;
-    report(context, network, "link", &ends, if is_cut { "link cut:" } else { "link changed:" });
-    Ok(())
+impl FaultCommand {
+    /// The fault's name in JSON, what it needs, and the start of the text that reports it.
+    fn describe(&self, network: &Network) -> (&'static str, Need, String) {
+        let has_validators = network.manifest().settings.consensus.has_validators();
+        let (name, need, message) = match self {
+            Self::Bandwidth { .. } => ("bandwidth", Need::Shaping, "bandwidth limit changed:"),
+            Self::Clock { .. } => ("clock", Need::Nothing, "clock changed:"),
+            Self::Delay { delay, .. } => {
+                return (
+                    "delay",
+                    Need::Shaping,
+                    format!("delayed by {}:", format_duration(*delay)),
+                );
+            }
+            Self::Heal { .. } => ("heal", Need::Answer, "healed"),
+            Self::Kill { .. } => ("kill", Need::Process, "killed"),
+            Self::Link { cut: true, .. } => ("link", Need::Shaping, "link cut:"),
+            Self::Link { .. } => ("link", Need::Shaping, "link changed:"),
+            Self::Loss { share, .. } => {
+                return ("loss", Need::Shaping, format!("{} % packet loss:", share * 100.0));
+            }
+            Self::Omit { .. } => ("omit", Need::Nothing, "omissions changed:"),
+            Self::Pause { .. } => ("pause", Need::Process, "paused"),
+            Self::Rest { .. } if has_validators => (
+                "rest",
+                Need::Answer,
+                "no effect, because validators do not mine; use `synod fault pause` to stop",
+            ),
+            Self::Rest { .. } => ("rest", Need::Answer, "mining suspended:"),
+            Self::Resume { .. } => ("resume", Need::Process, "resumed"),
+            Self::Turn { .. } => ("turn", Need::Nothing, "behaviour changed:"),
+            Self::Wipe { .. } => ("wipe", Need::Nothing, "wiped"),
+            Self::Partition { .. } | Self::Restart { .. } | Self::Show => {
+                unreachable!("{OWN_PATHS}")
+            }
+        };
+        (name, need, message.to_owned())
+    }
+
+    /// The action that the command is another way to write.
+    fn action(&self, network: &Network) -> Result<Action, CommandError> {
+        let at = Span::ZERO;
+        let named = |list: &str| network.parse_peers(list).map(|indices| selection(&indices));
+        let span =
+            |time: Duration| Span::from_nanos(time.as_nanos().try_into().unwrap_or(u64::MAX));
+        Ok(match *self {
+            Self::Bandwidth { ref peers, rate } => Action::Bandwidth {
+                at,
+                peers: named(peers)?,
+                rate: rate.0.and_then(Rate::from_bytes_per_sec),
+            },
+            Self::Clock { ref peers, ahead, behind, drift_ppm } => {
+                let [ahead, behind] = [ahead, behind].map(span);
+                let action = Action::Clock { at, peers: named(peers)?, ahead, behind, drift_ppm };
+                let checked = action.draw(network.peers().len() as u32, 0);
+                checked.map_err(|error| CommandError::usage(error.to_string()))?
+            }
+            Self::Delay { ref peers, delay, jitter } => {
+                Action::Delay { at, peers: named(peers)?, delay: span(delay), jitter: span(jitter) }
+            }
+            Self::Heal { ref peers } => Action::Repair { at, peers: named(peers)? },
+            Self::Kill { ref peers } => {
+                Action::Crash { at, peers: named(peers)?, tail: Tail::Kept }
+            }
+            Self::Link { ref peers, .. } if network.parse_peers(peers)?.len() != 2 => {
+                let message = format!("`{peers}`: a link has two peers, such as peer1,peer2");
+                return Err(CommandError::usage(message));
+            }
+            Self::Link { ref peers, cut, delay, loss } => {
+                Action::Link { at, peers: named(peers)?, cut, delay: span(delay), loss }
+            }
+            Self::Loss { ref peers, share } => Action::Loss { at, peers: named(peers)?, share },
+            Self::Omit { ref peers, sent, received } => {
+                Action::Omit { at, peers: named(peers)?, sent, received }
+            }
+            Self::Pause { ref peers } => Action::Pause { at, peers: named(peers)? },
+            Self::Rest { ref peers } => Action::Rest { at, peers: named(peers)? },
+            Self::Resume { ref peers } => Action::Resume { at, peers: named(peers)? },
+            Self::Turn { ref peers, behaviour } => {
+                Action::Turn { at, peers: named(peers)?, behaviour }
+            }
+            Self::Wipe { ref peers } => Action::Wipe { at, peers: named(peers)? },
+            Self::Partition { .. } | Self::Restart { .. } | Self::Show => {
+                unreachable!("{OWN_PATHS}")
+            }
+        })
+    }
 }
+
+const OWN_PATHS: &str = "`run` handles this command itself";
 
 async fn restart(
     context: &Context,
@@ -233,21 +335,20 @@ async fn restart(
     Ok(())
 }
 
-async fn partition(context: &Context, network: &Network, text: &str) -> Result<(), CommandError> {
+async fn partition(
+    context: &Context,
+    network: &mut Network,
+    text: &str,
+) -> Result<(), CommandError> {
+    let mut members: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
+    for (index, side) in network.parse_sides(text)?.into_iter().enumerate() {
+        members.entry(side).or_default().push(index);
+    }
+    let sides: Vec<PeerSelection> = members.values().map(|side| selection(side)).collect();
+    network.execute(&Action::Partition { at: Span::ZERO, sides }).await?;
     let names = network.names();
-    let side_of_peer = network.parse_sides(text)?;
-    network.partition(&side_of_peer).await?;
-    let side_count = side_of_peer.iter().max().map_or(0, |side| side + 1);
-    let members = |side| {
-        names
-            .iter()
-            .zip(&side_of_peer)
-            .filter(|(_, of)| **of == side)
-            .map(|(name, _)| *name)
-            .collect()
-    };
     let sides: Vec<Vec<&str>> =
-        (0..side_count).map(members).filter(|side: &Vec<&str>| !side.is_empty()).collect();
+        members.values().map(|side| side.iter().map(|index| names[*index]).collect()).collect();
     context.shell.result(&json!({ "fault": "partition", "sides": sides }), || {
         let lists: Vec<String> = sides.iter().map(|side| side.join(", ")).collect();
         format!("partitioned: {}", lists.join("  |  "))
@@ -267,6 +368,7 @@ async fn show(context: &Context, network: &Network) -> Result<(), CommandError> 
             "#BYTES/S",
             "#SHAPED LINKS",
             "MINER",
+            "OTHER",
         ];
         let mut table = context.shell.table(&header);
         for PeerFaults { peer, faults } in &peers {
@@ -282,11 +384,25 @@ async fn show(context: &Context, network: &Network) -> Result<(), CommandError> 
                 bandwidth_bytes_per_s.to_string(),
                 faults.links.len().to_string(),
                 if faults.resting { "suspended" } else { "-" }.to_owned(),
+                other_faults(faults),
             ]);
         }
         render(&table)
     });
     Ok(())
+}
+
+/// The faults that have no column of their own.
+fn other_faults(faults: &Faults) -> String {
+    let has_lost_links = !faults.lost_to.is_empty() || !faults.lost_from.is_empty();
+    let others = [
+        has_lost_links.then_some("silent cut"),
+        (faults.omit_sent + faults.omit_received > 0.0).then_some("omissions"),
+        faults.clock.map(|_| "wrong clock"),
+        faults.behaviour.as_deref(),
+    ];
+    let others: Vec<&str> = others.into_iter().flatten().collect();
+    if others.is_empty() { "-".to_owned() } else { others.join(", ") }
 }
 
 fn report(context: &Context, network: &Network, fault: &str, indices: &[usize], message: &str) {

@@ -9,7 +9,7 @@ struct Group {
 const GROUPS: [Group; 7] = [
     Group {
         heading: "Network",
-        commands: &["up", "down", "status", "view", "logs", "node", "fault", "load"],
+        commands: &["up", "down", "status", "view", "logs", "node", "fault", "load", "scenario"],
     },
     Group {
         heading: "Ledger",

@@ -198,7 +198,8 @@ fn serve(
         .with_ansi(context.shell.color)
         .with_writer(std::io::stderr);
     tracing_subscriber::registry().with(lines).with(log_levels()).init();
-    let mut config = Config::load(config).map_err(StartError::Config)?;
+    let path = config;
+    let mut config = Config::load(path).map_err(StartError::Config)?;
     if light {
         if config.adversary.is_some() {
             return Err(CommandError::Usage {
@@ -210,7 +211,7 @@ fn serve(
         config.light = true;
         config.mining = None;
     }
-    synod_node::run(config, |run| {
+    synod_node::run(config, synod_localnet::scenario::emulation(path)?, |run| {
         if context.shell.json {
             context.shell.json_line(run);
         } else {

@@ -160,6 +160,16 @@ pub(super) fn first_events(
     Ok(ended.world.recorder().map(|recorder| recorder.events().to_vec()).unwrap_or_default())
 }
 
+/// Reads a scenario for real nodes, with other values in some fields.
+pub(super) fn blueprint(
+    path: &std::path::Path,
+    set: &[(String, String)],
+) -> Result<synod_localnet::scenario::Blueprint, CommandError> {
+    let file =
+        file::ScenarioFile::read(path, &Overrides { set: set.to_vec(), ..Overrides::default() })?;
+    file.blueprint(file.scenario.seed)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

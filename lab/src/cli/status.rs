@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use comfy_table::{Cell, Color};
-use synod_localnet::status::{NetworkStatus, PeerStatus};
+use synod_localnet::status::{JoinedNode, NetworkStatus, PeerStatus};
 use synod_localnet::waiting;
 
 use super::context::Context;
@@ -60,7 +60,8 @@ pub(super) async fn run(context: &Context, args: StatusArgs) -> Result<Exit, Com
 /// Formats the network's status as a table, with a line about the chain and the reasons why it does
 /// not grow.
 pub(super) fn table(shell: Shell, network: &NetworkStatus) -> String {
-    let rows: Vec<Vec<Cell>> = network.peers.iter().map(|peer| row(shell, peer, network)).collect();
+    let rows = network.peers.iter().map(|peer| row(shell, peer, network));
+    let rows: Vec<Vec<Cell>> = rows.chain(network.joined.iter().map(joined_row)).collect();
     let table = layout::table(shell, &HEADER, &rows, &OPTIONAL_COLUMNS);
     let agreement = match (network.tip, network.height_max) {
         (Some(_), Some(height)) => format!("all peers agree on the tip at height {height}"),
@@ -101,6 +102,16 @@ const HEADER: [&str; 10] =
     ["PEER", "STATE", "ADDRESS", "API", "#HEIGHT", "TIP", "#PEERS", "#MEMPOOL", "#HASHES/S", "#UP"];
 /// The columns that a narrow terminal does not get, the least important first.
 const OPTIONAL_COLUMNS: [&str; 6] = ["ADDRESS", "UP", "HASHES/S", "API", "MEMPOOL", "PEERS"];
+
+/// A node that has joined on its own is known only by what the peers see of it.
+fn joined_row(node: &JoinedNode) -> Vec<Cell> {
+    let JoinedNode { peer_id, address, height, peers, .. } = node;
+    let name = format!("…{}", &peer_id[peer_id.len().saturating_sub(8)..]);
+    let address = address.split("/p2p/").next().unwrap_or(address);
+    let height = height.map_or("-".to_owned(), |height| height.to_string());
+    let cells = [&name, "joined", address, "-", &height, "-", &peers.to_string(), "-", "-", "-"];
+    cells.map(Cell::new).into()
+}
 
 fn row(shell: Shell, peer: &PeerStatus, network: &NetworkStatus) -> Vec<Cell> {
     let color = match peer.state {
@@ -168,6 +179,7 @@ mod tests {
             error: None,
         };
         let network = NetworkStatus {
+            joined: Vec::new(),
             chain_id: "00".to_owned(),
             consensus: Consensus::Pow,
             agree: false,

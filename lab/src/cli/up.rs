@@ -17,6 +17,7 @@ use synod_localnet::create::miner_wallet;
 use synod_localnet::lifecycle::{PreparedNetwork, StartProgress};
 use synod_localnet::lock::NetworkLock;
 use synod_localnet::network::Network;
+use synod_localnet::scenario::{Blueprint, first_peers};
 use synod_localnet::settings::{Consensus, Gossip, NODES_MAX, Settings, Transport};
 use synod_localnet::status::{NetworkStatus, SafetyViolation};
 use synod_localnet::waiting;
@@ -29,10 +30,10 @@ use tokio::runtime::Handle;
 use super::context::{Context, program};
 use super::signals::{unless_interrupted, wait_for_signal, workers};
 use super::view;
-use super::{choices, layout, status, violation};
+use super::{choices, layout, sim, status, violation};
 use crate::error::CommandError;
 use crate::quote::quote_path;
-use crate::shell::{Shell, path_text, short};
+use crate::shell::{Shell, path_text, short, write_remark};
 use crate::units;
 
 /// `synod up`.
@@ -47,6 +48,8 @@ Example:
   synod up --nodes 20 --dht chord,kademlia --search all
   synod up --nodes 6 --dht kademlia --light-peers 1
   synod up --consensus pbft --nodes 4 --adversary peer1=equivocator
+  synod up --nodes 10 --consensus pbft --regions us-east-1,eu-west-1,ap-northeast-1
+  synod up --scenario mine.toml              # that network, with its faults on schedule
   synod up --dir /tmp/fast --block-time 500ms
   synod up --nodes 1 --seed 7 --mine on-demand --api-port 8001   # for tests; see `synod help mine`
 
@@ -129,6 +132,21 @@ pub(super) struct UpArgs {
     /// three; or none [default: none]
     #[arg(long, value_name = "LIST", value_parser = search)]
     search: Option<KindList<SearchKind>>,
+    /// Regions of Amazon Web Services, which the peers take in turn, or none; links get their
+    /// latencies [default: none]
+    #[arg(long, value_name = "LIST", value_delimiter = ',')]
+    regions: Option<Vec<String>>,
+    /// Create the network of a scenario, from a file or `synod sim list`, and leave it running with
+    /// its payments and its faults on schedule
+    #[arg(long, value_name = "FILE|NAME", conflicts_with_all = [
+        "nodes", "consensus", "light_peers", "prune", "lottery", "no_slasher", "params",
+        "validators", "adversaries", "hash_rate", "block_time", "mine", "seed", "api_port",
+        "copy_of", "transport", "gossip", "payments", "dht", "search", "regions", "config",
+    ])]
+    scenario: Option<PathBuf>,
+    /// With --scenario: set one of its fields, such as chain.block-time=2s; can be repeated
+    #[arg(long, value_name = "FIELD=VALUE", requires = "scenario", value_parser = units::assignment)]
+    set: Vec<(String, String)>,
     /// A TOML file with settings; options override it
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
@@ -173,8 +191,14 @@ pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandEr
         drop(unless_interrupted(copying).await?);
     }
     let parent = std::os::unix::process::parent_id();
-    let PreparedNetwork { mut network, mut lock, created, new_ports } =
-        prepare(context.dir.clone(), program, Arc::clone(&args), from_file)?;
+    let blueprint = args.scenario.as_deref().map(|it| sim::blueprint(it, &args.set)).transpose()?;
+    let PreparedNetwork { mut network, mut lock, created, new_ports } = match blueprint.clone() {
+        Some(blueprint) => {
+            let dir = context.dir.clone();
+            workers::compute(move || Network::prepare_scenario(&dir, &program, &blueprint))??
+        }
+        None => prepare(context.dir.clone(), program, Arc::clone(&args), from_file)?,
+    };
     let interrupt = wait_for_signal();
     let signal = async {
         tokio::select! {
@@ -187,7 +211,7 @@ pub(super) async fn run(context: &Context, args: UpArgs) -> Result<(), CommandEr
     let ready = tokio::select! {
         biased; // After a signal, no further peer starts.
         () = &mut signal => Err(LocalnetError::Interrupted),
-        result = start(context, &mut network, &args) => result,
+        result = start(context, &mut network, &args, blueprint.as_ref()) => result,
     };
     if let Err(error) = ready {
         // Stop the peers that did start. If that fails too, only the first error is reported.
@@ -307,6 +331,8 @@ impl UpArgs {
         }
         settings.transport = self.transport.unwrap_or(settings.transport);
         settings.payments = self.payments.or(settings.payments);
+        settings.regions = self.regions.clone().unwrap_or(settings.regions);
+        settings.regions.retain(|region| region != "none");
         settings.gossip = self.gossip.unwrap_or(settings.gossip);
         settings.dht = self.dht.clone().map_or(settings.dht, |kinds| kinds.0);
         settings.search = self.search.clone().map_or(settings.search, |kinds| kinds.0);
@@ -371,6 +397,7 @@ async fn start(
     context: &Context,
     network: &mut Network,
     args: &UpArgs,
+    blueprint: Option<&Blueprint>,
 ) -> Result<(), LocalnetError> {
     let bar = context.shell.spinner("starting");
     let total = network.peers().len();
@@ -383,9 +410,14 @@ async fn start(
             }
         });
     };
-    network.start_all(!args.detach, args.timeout, show).await?;
+    let peers = blueprint.map_or_else(|| network.indices(), |it| first_peers(it.plan()));
+    network.start_peers(&peers, !args.detach, args.timeout, show).await?;
     bar.finish_and_clear();
-    Ok(())
+    let Some(blueprint) = blueprint else { return Ok(()) };
+    for approximation in blueprint.approximations() {
+        write_remark("note", &format!("real nodes only approximate {approximation}"));
+    }
+    network.start_conductor(!args.detach)
 }
 
 /// The option that suggested commands need to find the network, after a space; nothing for the

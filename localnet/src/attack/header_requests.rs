@@ -65,6 +65,8 @@ impl HeaderRequester {
         getrandom::fill(&mut secret).map_err(|_| LocalnetError::NoRandomness)?;
         let defaults = NetworkConfig::default();
         let config = NetConfig {
+            routes: Default::default(),
+            faults: Default::default(),
             keypair: Identity::from_secret(secret).keypair(),
             listen: Vec::new(),
             bootstrap: addresses.clone(),

@@ -6,35 +6,67 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use synod_ledger::SignatureCount;
 use synod_machine::MessageCount;
+use synod_scenario::Plan;
 
-/// The sum of all peers' counters at one moment of a run.
+/// What peers have done.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Counters {
-    /// The time in seconds, relative to the same origin for all samples of a run.
-    pub(super) at: f64,
+    /// Messages sent, by kind.
+    pub(super) sent: BTreeMap<String, MessageCount>,
+    /// The bytes that all sockets sent.
+    pub(super) wire_bytes: u64,
+    /// The signatures that all processes made and verified.
+    pub(super) signatures: SignatureCount,
+    pub(super) cpu_seconds: f64,
+    /// How long threads have waited for a core, where the system reports it.
+    pub(super) core_wait_seconds: Option<f64>,
+}
+
+impl Counters {
+    pub(super) fn add(&mut self, other: &Self) {
+        for (kind, count) in &other.sent {
+            self.sent.entry(kind.clone()).or_default().add(count.messages, count.bytes);
+        }
+        self.wire_bytes += other.wire_bytes;
+        self.signatures.made += other.signatures.made;
+        self.signatures.checked += other.signatures.checked;
+        self.cpu_seconds += other.cpu_seconds;
+        if let Some(seconds) = other.core_wait_seconds {
+            *self.core_wait_seconds.get_or_insert_default() += seconds;
+        }
+    }
+
+    /// What was added since an earlier reading.
+    pub(super) fn since(mut self, earlier: &Self) -> Self {
+        for (kind, count) in &mut self.sent {
+            let before = earlier.sent.get(kind).copied().unwrap_or_default();
+            count.messages = count.messages.saturating_sub(before.messages);
+            count.bytes = count.bytes.saturating_sub(before.bytes);
+        }
+        self.sent.retain(|_, count| count.messages > 0);
+        self.wire_bytes = self.wire_bytes.saturating_sub(earlier.wire_bytes);
+        self.signatures.made = self.signatures.made.saturating_sub(earlier.signatures.made);
+        self.signatures.checked =
+            self.signatures.checked.saturating_sub(earlier.signatures.checked);
+        self.cpu_seconds -= earlier.cpu_seconds;
+        // A thread that ends takes its waits with it.
+        let waited = earlier.core_wait_seconds.unwrap_or_default();
+        self.core_wait_seconds = self.core_wait_seconds.map(|seconds| (seconds - waited).max(0.0));
+        self
+    }
+}
+
+/// The length of a run, and what it has made.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Extent {
+    pub(super) seconds: f64,
     /// The number of blocks found.
     pub(super) blocks: u64,
     /// The number of payments acknowledged.
     pub(super) payments: u64,
-    /// Messages sent, by kind.
-    pub(super) sent: BTreeMap<String, MessageCount>,
-    /// The bytes that all sockets sent, if known.
-    pub(super) wire_bytes: Option<u64>,
-    /// The signatures that all processes made and verified.
-    pub(super) signatures: SignatureCount,
 }
 
-/// The parameters of a run.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct RunParams {
-    pub(super) peers: u32,
-    /// The chain's target block time, in seconds.
-    pub(super) block_time: f64,
-    /// The scheduled payments per second.
-    pub(super) rate: f64,
-}
-
-/// The measurements of a span of a run.
+/// The measurements of a run.
 #[derive(Clone, Debug, Serialize)]
 pub struct MeasuredSpan {
     /// The number of peers.
@@ -55,6 +87,11 @@ pub struct MeasuredSpan {
     pub wire_bytes: Option<u64>,
     /// The number of messages per block and payment.
     pub costs: MessageCosts,
+    /// The figures that experiments have, by their names.
+    pub figures: BTreeMap<&'static str, f64>,
+    /// Why a check of the scenario has failed, if one has.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failed: Option<String>,
 }
 
 /// The messages of one kind that all peers sent.
@@ -91,40 +128,41 @@ pub struct MessageCosts {
 }
 
 impl MeasuredSpan {
-    /// The measurements of the span between two samples.
-    pub(super) fn between(
-        params: RunParams,
+    /// The measurements of a run in which these messages were sent, without its figures.
+    pub(super) fn new<'a>(
+        plan: &Plan,
         gossip: &'static str,
-        from: &Counters,
-        to: &Counters,
+        extent: Extent,
+        sent: impl Iterator<Item = (&'a str, &'a MessageCount)>,
     ) -> Self {
-        let seconds = to.at - from.at;
-        let blocks = to.blocks - from.blocks;
-        let payments = to.payments - from.payments;
-        let sent = |(kind, count): (&String, &MessageCount)| {
-            let before = from.sent.get(kind).copied().unwrap_or_default();
-            SentMessages {
-                kind: kind.clone(),
-                messages: count.messages - before.messages,
-                bytes: count.bytes - before.bytes,
-            }
-        };
-        let messages: Vec<SentMessages> =
-            to.sent.iter().map(sent).filter(|sent| sent.messages > 0).collect();
-        let wire_bytes = to.wire_bytes.zip(from.wire_bytes).map(|(to, from)| to - from);
-        let costs = MessageCosts::of(params, &messages, seconds, blocks, payments);
-        Self { peers: params.peers, gossip, seconds, blocks, payments, messages, wire_bytes, costs }
+        let messages: Vec<SentMessages> = sent
+            .map(|(kind, &MessageCount { messages, bytes })| SentMessages {
+                kind: kind.to_owned(),
+                messages,
+                bytes,
+            })
+            .collect();
+        let block_time = plan.chain.block_time().as_secs_f64();
+        let Extent { seconds, blocks, payments } = extent;
+        Self {
+            peers: plan.graph.peer_count(),
+            gossip,
+            seconds,
+            blocks,
+            payments,
+            costs: MessageCosts::of(&messages, extent, block_time, plan.load.rate),
+            messages,
+            wire_bytes: None,
+            figures: BTreeMap::new(),
+            failed: None,
+        }
     }
 }
 
 impl MessageCosts {
-    fn of(
-        params: RunParams,
-        messages: &[SentMessages],
-        seconds: f64,
-        blocks: u64,
-        payments: u64,
-    ) -> Self {
+    /// `block_time` is the chain's target in seconds, and `rate` the scheduled payments per second.
+    fn of(messages: &[SentMessages], extent: Extent, block_time: f64, rate: f64) -> Self {
+        let Extent { seconds, blocks, payments } = extent;
         let count = |kinds: &[&str]| {
             let of_kinds = messages.iter().filter(|sent| kinds.contains(&sent.kind.as_str()));
             of_kinds.map(|sent| sent.messages).sum::<u64>() as f64
@@ -136,10 +174,10 @@ impl MessageCosts {
         let are_lists_counted = count(&[GOSSIPSUB_BLOCK, GOSSIPSUB_PAYMENT]) == 0.0;
         let lists_per_second =
             are_lists_counted.then(|| ratio(count(&["ihave", "iwant"]), seconds));
-        let payments_per_block = params.rate * params.block_time;
+        let payments_per_block = rate * block_time;
         let per_block = pushes_per_block
             + payments_per_block * pushes_per_payment
-            + params.block_time * lists_per_second.unwrap_or_default();
+            + block_time * lists_per_second.unwrap_or_default();
         let per_payment = (payments_per_block > 0.0).then(|| per_block / payments_per_block);
         Self { pushes_per_block, pushes_per_payment, lists_per_second, per_block, per_payment }
     }
@@ -158,41 +196,24 @@ pub(super) const GOSSIPSUB_PAYMENT: &str = "gossipsub_payment";
 mod tests {
     use super::*;
 
-    fn sample(at: f64, blocks: u64, payments: u64, sent: &[(&str, u64)]) -> Counters {
-        let count = |messages| MessageCount { messages, bytes: 10 * messages };
-        let sent =
-            sent.iter().map(|(kind, messages)| (kind.to_string(), count(*messages))).collect();
-        Counters {
-            at,
-            blocks,
-            payments,
-            sent,
-            wire_bytes: Some(1_000 * blocks),
-            ..Counters::default()
-        }
+    fn costs(sent: &[(&str, u64)], extent: Extent, rate: f64) -> MessageCosts {
+        let sent = sent.iter().map(|&(kind, messages)| SentMessages {
+            kind: kind.to_owned(),
+            messages,
+            bytes: 0,
+        });
+        MessageCosts::of(&sent.collect::<Vec<_>>(), extent, 2.0, rate)
     }
 
     #[test]
-    fn a_span_has_the_difference_of_two_samples_and_the_costs_per_target_block_time() {
-        let from = sample(10.0, 3, 50, &[("push_block", 100), ("tip", 7)]);
+    fn costs_are_per_target_block_time() {
         let sent = [
-            ("push_block", 220),
+            ("push_block", 120),
             ("push_payment", 1_200),
             ("ihave", 250),
             ("iwant", 50),
             ("tip", 7),
         ];
-        let to = sample(30.0, 15, 150, &sent);
-        let params = RunParams { peers: 12, block_time: 2.0, rate: 4.0 };
-        let span = MeasuredSpan::between(params, "mesh", &from, &to);
-        assert_eq!((span.seconds, span.blocks, span.payments), (20.0, 12, 100));
-        assert_eq!(span.wire_bytes, Some(12_000));
-        let kinds: Vec<(&str, u64)> =
-            span.messages.iter().map(|sent| (sent.kind.as_str(), sent.messages)).collect();
-        assert_eq!(
-            kinds,
-            [("ihave", 250), ("iwant", 50), ("push_block", 120), ("push_payment", 1_200)]
-        );
         let expected = MessageCosts {
             pushes_per_block: 10.0,
             pushes_per_payment: 12.0,
@@ -200,14 +221,16 @@ mod tests {
             per_block: 10.0 + 8.0 * 12.0 + 2.0 * 15.0,
             per_payment: Some(136.0 / 8.0),
         };
-        assert_eq!(span.costs, expected);
+        assert_eq!(
+            costs(&sent, Extent { seconds: 20.0, blocks: 12, payments: 100 }, 4.0),
+            expected
+        );
     }
 
     #[test]
     fn gossipsub_has_no_rate_of_id_lists() {
-        let to = sample(10.0, 5, 0, &[("gossipsub_block", 100)]);
-        let params = RunParams { peers: 12, block_time: 2.0, rate: 0.0 };
-        let costs = MeasuredSpan::between(params, "gossipsub", &Counters::default(), &to).costs;
+        let extent = Extent { seconds: 10.0, blocks: 5, payments: 0 };
+        let costs = costs(&[("gossipsub_block", 100)], extent, 0.0);
         assert_eq!(costs.lists_per_second, None);
         assert_eq!(
             (costs.pushes_per_block, costs.per_block, costs.per_payment),

@@ -16,13 +16,10 @@ use synod_experiment::record::{
 use synod_experiment::summary::{Metric, Platform};
 use synod_machine::MessageCount;
 
-use super::search;
-use super::window::{self, METRICS};
+use super::{Options, metrics, search, window};
 use crate::create::LOG;
 use crate::error::LocalnetError;
-use crate::measure::Options;
-use crate::network::Network;
-use synod_scenario::measure::TRAFFIC_METRICS;
+use crate::scenario::Blueprint;
 
 /// Runs cells with real processes, one at a time.
 #[derive(Clone, Debug)]
@@ -35,9 +32,6 @@ pub struct RealPeers {
     pub logs: Option<PathBuf>,
 }
 
-/// The figures that do not depend on what the peers do, and are also reported for searches.
-const PROCESS_METRICS: [&str; 2] = ["cpu_cores_per_peer", "memory_peak"];
-
 impl Runner for RealPeers {
     fn place(&self) -> Platform {
         Platform::Real
@@ -45,11 +39,8 @@ impl Runner for RealPeers {
 
     fn metrics(&self, experiment: &Experiment) -> Vec<Metric> {
         if experiment.search.is_empty() {
-            let knee = experiment.knee.map(|_| KNEE_METRIC);
-            let own = knee.into_iter().chain(METRICS).map(Metric::from);
-            return own
-                .chain(TRAFFIC_METRICS.iter().map(synod_experiment::record::metric))
-                .collect();
+            let knee = experiment.knee.map(|_| Metric::from(KNEE_METRIC));
+            return knee.into_iter().chain(metrics::of_chains()).collect();
         }
         // The figures of the simulator, without the distribution of load and the messages for
         // publishing, which nodes do not report.
@@ -59,9 +50,7 @@ impl Runner for RealPeers {
             .metrics(experiment)
             .into_iter()
             .filter(|metric| is_reported(&metric.name));
-        let of_processes =
-            METRICS.into_iter().filter(|metric| PROCESS_METRICS.contains(&metric.name));
-        common.chain(of_processes.map(Metric::from)).collect()
+        common.chain(metrics::of_processes()).collect()
     }
 
     /// One, because two networks on one machine would disturb each other's measurements.
@@ -139,23 +128,16 @@ impl RealPeers {
         let runtime =
             tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
         let measured = runtime.map_err(|error| error.to_string())?.block_on(async {
-            let options = Options { program: self.program.clone(), dir: dir.clone(), gossip: None };
+            let options = Options { program: self.program.clone(), dir: dir.clone() };
             let measuring = async {
                 match &cell.workload {
                     Workload::Attack(_) => {
-                        let expected = "none (`synod attack` attacks real peers)".to_owned();
-                        Err(LocalnetError::Unreal { field: "attack".to_owned(), expected })
+                        Err(LocalnetError::unreal("attack", "`synod attack` attacks real peers"))
                     }
                     Workload::Chain(scenario) => {
-                        window::measure(
-                            scenario,
-                            seed,
-                            rate,
-                            cell.window,
-                            &experiment.energy,
-                            &options,
-                        )
-                        .await
+                        let blueprint = Blueprint::new(scenario, seed, |name| cell.read(name))?;
+                        window::measure(&blueprint, rate, cell.window, &experiment.energy, &options)
+                            .await
                     }
                     Workload::Search(config) => search::measure(config, seed, &options).await,
                 }
@@ -206,34 +188,4 @@ pub(super) struct Measured {
     pub(super) sent: BTreeMap<String, MessageCount>,
     /// The processor time of all peers within the window, in seconds.
     pub(super) cpu_seconds: f64,
-}
-
-/// The messages sent between two samples, by kind.
-pub(super) fn difference(
-    from: &BTreeMap<String, MessageCount>,
-    to: &BTreeMap<String, MessageCount>,
-) -> BTreeMap<String, MessageCount> {
-    let difference_of = |(kind, count): (&String, &MessageCount)| {
-        let before = from.get(kind).copied().unwrap_or_default();
-        (
-            kind.clone(),
-            MessageCount {
-                messages: count.messages - before.messages,
-                bytes: count.bytes - before.bytes,
-            },
-        )
-    };
-    to.iter().map(difference_of).filter(|(_, count)| count.messages > 0).collect()
-}
-
-/// The processor time of all peers so far, in seconds.
-pub(super) fn cpu_seconds(network: &Network) -> f64 {
-    network.resource_usage().iter().map(|usage| usage.cpu_seconds).sum()
-}
-
-/// The mean of the peers' memory peaks, in bytes, where the system reports them.
-pub(super) fn memory_peak_mean(network: &Network) -> Option<f64> {
-    let peaks: Vec<u64> =
-        network.resource_usage().iter().filter_map(|usage| usage.memory_peak_bytes).collect();
-    (!peaks.is_empty()).then(|| peaks.iter().sum::<u64>() as f64 / peaks.len() as f64)
 }

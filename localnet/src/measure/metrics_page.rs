@@ -8,13 +8,11 @@ use super::costs::{Counters, GOSSIPSUB_BLOCK, GOSSIPSUB_PAYMENT};
 
 /// Adds a peer's counters to a sample.
 pub(super) fn add(page: &str, sample: &mut Counters) {
-    let mut wire_bytes = 0;
     for Counter { name, labels, value } in page.lines().filter_map(parse_counter) {
         let label = |key: &str| labels.get(key).copied().unwrap_or_default();
         match name {
             "synod_messages_sent_total" => sent_of_kind(sample, label("kind")).messages += value,
             "synod_messages_sent_bytes_total" => sent_of_kind(sample, label("kind")).bytes += value,
-            "synod_submits_total" if label("result") == "accepted" => sample.payments += value,
             "libp2p_gossip_topic_msg_sent_counts_total" => {
                 sent_of_kind(sample, gossipsub_kind(label("hash"))).messages += value;
             }
@@ -32,12 +30,11 @@ pub(super) fn add(page: &str, sample: &mut Counters) {
             "synod_signatures_checked_total" => sample.signatures.checked += value,
             "synod_signatures_made_total" => sample.signatures.made += value,
             "libp2p_bandwidth_bytes_total" if label("direction") == "Outbound" => {
-                wire_bytes += value
+                sample.wire_bytes += value
             }
             _ => {}
         }
     }
-    *sample.wire_bytes.get_or_insert_default() += wire_bytes;
 }
 
 /// The number and size of the messages that a peer has sent, according to its `/metrics` page.
@@ -103,8 +100,7 @@ mod tests {
         let mut sample = Counters::default();
         add(page, &mut sample);
         add(page, &mut sample);
-        assert_eq!(sample.payments, 6);
-        assert_eq!(sample.wire_bytes, Some(2_000));
+        assert_eq!(sample.wire_bytes, 2_000);
         assert_eq!(sample.signatures, SignatureCount { made: 10, checked: 22 });
         let expected = [
             ("gossipsub_block", MessageCount { messages: 8, bytes: 0 }),

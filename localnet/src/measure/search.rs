@@ -4,24 +4,28 @@
 //! Queries are sent at a constant rate, whether or not earlier ones are answered, and latencies are
 //! measured from their due times.
 
+mod churn;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use synod_experiment::search::SearchConfig;
-use synod_machine::{MessageCount, PeerId};
+use synod_machine::{MessageCount, PeerId, Time};
 use synod_node::api::client::Client;
 use synod_node::api::types::{FindAnswer, FindMode, FindQuestion, FindRequest, NewItem};
-use synod_node::config::{DhtKind, SearchKind};
 use synod_scenario::overlay::compare::{
     ComparisonConfig, ComparisonSettings, Mode, Workload, workload,
 };
 
-use super::Options;
-use super::experiment::{Measured, cpu_seconds, difference, memory_peak_mean};
+use super::costs::Counters;
+use super::experiment::Measured;
+use super::figures::{self, percentile, sorted};
+use super::{Meter, Options, START_LIMIT};
 use crate::error::LocalnetError;
 use crate::network::Network;
 use crate::overlays::{search_message_kinds, wait_published};
+use crate::scenario::{Clock, Conductor, Schedule};
 use crate::settings::{NODES_MAX, Settings};
 
 /// Runs the queries of a cell. Its processes end when this function returns or the calling thread
@@ -31,71 +35,46 @@ pub(super) async fn measure(
     seed: u64,
     options: &Options,
 ) -> Result<Measured, LocalnetError> {
-    let refuse = |field: &str, expected: String| {
-        Err(LocalnetError::Unreal { field: field.to_owned(), expected })
-    };
-    if search.churn.is_some() {
-        return refuse("search.churn", "none: real peers do not leave".to_owned());
-    }
-    if search.peers as usize > NODES_MAX {
-        return refuse("search.peers", format!("{NODES_MAX} at most"));
-    }
     let (comparison, settings) = search
         .comparison(seed)
         .map_err(|error| LocalnetError::InvalidRequest { message: error.to_string() })?;
-    if settings != ComparisonSettings::default() {
-        return refuse(
+    let fields = [
+        (search.peers as usize > NODES_MAX, "search.peers", "one machine runs at most 500 nodes"),
+        (
+            settings != ComparisonSettings::default(),
             "search",
-            "no settings of overlays, such as timeout, replicas, redundancy or ttl".to_owned(),
-        );
+            "nodes take no settings of overlays, such as timeout, replicas, redundancy or ttl",
+        ),
+    ];
+    let fields = fields.into_iter().filter(|(is_set, ..)| *is_set);
+    let fields: Vec<_> = fields.map(|(_, field, reason)| (field.to_owned(), reason)).collect();
+    if !fields.is_empty() {
+        return Err(LocalnetError::Unreal { fields });
     }
     let mut settings =
         Settings { nodes: search.peers as usize, hash_rate: 0, ..Settings::default() };
-    let mode = choose_overlay(comparison.mode, &mut settings);
+    settings.join(comparison.mode);
     let network = Network::create(&options.dir, &settings, &options.program)?;
-    network
-        .stop_after(async |network| run_queries(network, mode, &real_workload(&comparison)).await)
-        .await
+    network.stop_after(async |network| run_queries(network, &comparison).await).await
 }
 
-/// Lets the peers run this overlay alone, and returns the mode that searches in it. Kademlia is
-/// synod's own implementation, as in the simulator.
-fn choose_overlay(overlay: Mode, settings: &mut Settings) -> FindMode {
-    settings.dht.clear();
-    settings.search.clear();
+const fn find_mode(overlay: Mode) -> FindMode {
     match overlay {
-        Mode::Chord => {
-            settings.dht.push(DhtKind::Chord);
-            FindMode::Chord
-        }
-        Mode::Flood => {
-            settings.search.push(SearchKind::Flood);
-            FindMode::Flood
-        }
-        Mode::Index => {
-            settings.search.push(SearchKind::Index);
-            FindMode::Index
-        }
-        Mode::Kademlia => {
-            settings.dht.push(DhtKind::KademliaLab);
-            FindMode::KademliaLab
-        }
-        Mode::Other(name) => {
-            settings.search.push(SearchKind::Other(name));
-            FindMode::Other(name)
-        }
-        Mode::Superpeer => {
-            settings.search.push(SearchKind::Superpeer);
-            FindMode::Superpeer
-        }
+        Mode::Chord => FindMode::Chord,
+        Mode::Flood => FindMode::Flood,
+        Mode::Index => FindMode::Index,
+        Mode::Kademlia => FindMode::KademliaLab,
+        Mode::Other(name) => FindMode::Other(name),
+        Mode::Superpeer => FindMode::Superpeer,
     }
 }
 
-async fn run_queries(
+/// Starts the peers, and lets them share their items until all can be found.
+async fn prepare(
     network: &mut Network,
     mode: FindMode,
     workload: &Workload,
-) -> Result<Measured, LocalnetError> {
+) -> Result<Vec<Client>, LocalnetError> {
     network.start_all(true, START_LIMIT, |_| {}).await?;
     let clients: Vec<Client> =
         network.indices().into_iter().map(|index| network.client(index)).collect();
@@ -108,21 +87,41 @@ async fn run_queries(
         }
     }
     wait_published(&clients).await?;
-    wait_superpeers(&clients).await?;
+    wait_superpeers(&clients).await;
     wait_found(mode, &clients, workload).await;
-    // Measure the background traffic, which is not caused by queries, in messages and bytes per
-    // second.
-    let idle_from = traffic_when_idle(mode, &clients).await?;
-    let idle_started_at = Instant::now();
-    tokio::time::sleep(IDLE_TIME).await;
-    let before = sent(&clients).await?;
-    let cpu_before = cpu_seconds(network);
-    let idle = total(&difference(&idle_from, &before), idle_started_at.elapsed().as_secs_f64());
-    let started_at = Instant::now();
-    let answers = send_queries(mode, &clients, workload).await;
-    let after = traffic_when_idle(mode, &clients).await?;
-    let seconds = started_at.elapsed().as_secs_f64();
-    let cpu_seconds = cpu_seconds(network) - cpu_before;
+    Ok(clients)
+}
+
+async fn run_queries(
+    network: &mut Network,
+    comparison: &ComparisonConfig,
+) -> Result<Measured, LocalnetError> {
+    let mode = find_mode(comparison.mode);
+    let churn = churn::schedules(comparison);
+    let idle_from = Time::ZERO + if churn.is_empty() { Duration::ZERO } else { churn::LEAD };
+    let queries_from = idle_from + IDLE_TIME;
+    let due = |number: usize| queries_from + Duration::from_secs(1) * number as u32 / RATE;
+    let workload =
+        &real_workload(comparison, |peer, number| churn::is_up(&churn, peer, due(number)));
+    let clients = prepare(network, mode, workload).await?;
+    let mut meter = Meter::new(super::Traffic::Overlays);
+    total_when_idle(mode, &mut meter, network).await;
+    let clock = Clock::new(Time::ZERO);
+    let mut conductor = Conductor::new(Schedule::new(Vec::new(), &churn), clock, meter, &[]);
+    // The background traffic, which is not caused by queries, in messages and bytes per second.
+    conductor.advance(network, None, idle_from).await?;
+    let first = conductor.meter.total(network).await;
+    conductor.advance(network, None, queries_from).await?;
+    let before = conductor.meter.total(network).await;
+    let idle = total(&before.clone().since(&first).sent, IDLE_TIME.as_secs_f64());
+    let started_at = clock.now();
+    let (advanced, answers) = tokio::join!(
+        conductor.advance(network, None, due(workload.asks.len())),
+        send_queries(mode, &clients, workload)
+    );
+    advanced?;
+    let counters = total_when_idle(mode, &mut conductor.meter, network).await.since(&before);
+    let seconds = clock.now().since(started_at).as_secs_f64();
     let ids: Vec<String> = network.peers().iter().map(|entry| entry.peer_id.to_string()).collect();
     let successful: Vec<SuccessfulQuery> = workload
         .asks
@@ -131,34 +130,32 @@ async fn run_queries(
         .filter_map(|((_, rank), answer)| successful_query(*rank, answer, workload, &ids))
         .collect();
     let mut figures = query_figures(&successful, workload.asks.len());
-    let traffic = difference(&before, &after);
     // Hash tables use the same messages for maintenance; subtract the background traffic.
     let Traffic { messages, bytes } = match mode {
         FindMode::Flood | FindMode::Index | FindMode::Other(_) | FindMode::Superpeer => {
-            let of_queries = traffic
-                .iter()
+            let of_queries = (counters.sent.iter())
                 .filter(|(kind, _)| search_message_kinds(mode).contains(&kind.as_str()));
             total(&of_queries.map(|(kind, count)| (kind.clone(), *count)).collect(), 1.0)
         }
         FindMode::Chord | FindMode::Kademlia | FindMode::KademliaLab => {
-            let all = total(&traffic, 1.0);
+            let all = total(&counters.sent, 1.0);
             Traffic {
                 messages: (all.messages - idle.messages * seconds).max(0.0),
                 bytes: (all.bytes - idle.bytes * seconds).max(0.0),
             }
         }
     };
-    let peers = clients.len() as f64;
+    let is_up = |index: &usize| churn::is_up(&churn, PeerId(*index as u32), queries_from);
+    let peers = network.indices().into_iter().filter(is_up).count() as f64;
     let queries = workload.asks.len().max(1) as f64;
-    let peer_seconds = seconds * peers;
     figures.extend([
         ("messages_per_question", messages / queries),
         ("bytes_per_question", bytes / queries),
         ("upkeep_messages_per_peer_second", idle.messages / peers),
         ("upkeep_bytes_per_peer_second", idle.bytes / peers),
-        ("cpu_cores_per_peer", cpu_seconds / peer_seconds),
     ]);
-    let leaves = leaves_of_superpeers(&clients).await?;
+    figures.extend(figures::of_processes(&counters, seconds * peers));
+    let leaves = leaves_of_superpeers(&clients).await;
     if let Some(most) = leaves.iter().max() {
         let mean = leaves.iter().sum::<usize>() as f64 / leaves.len() as f64;
         figures.extend([
@@ -167,8 +164,8 @@ async fn run_queries(
             ("leaves_max", *most as f64),
         ]);
     }
-    figures.extend(memory_peak_mean(network).map(|peak| ("memory_peak", peak)));
-    Ok(Measured { figures, sent: traffic, cpu_seconds })
+    figures.extend(conductor.meter.memory_peak().map(|peak| ("memory_peak", peak)));
+    Ok(Measured { figures, sent: counters.sent, cpu_seconds: counters.cpu_seconds })
 }
 
 /// An amount of traffic, or its rate.
@@ -196,35 +193,46 @@ fn request(mode: FindMode, rank: u32) -> FindRequest {
 }
 
 /// The workload of the simulator. Its first index server is peer 1, and that of real nodes peer 0,
-/// so these two change places.
-fn real_workload(comparison: &ComparisonConfig) -> Workload {
-    let mut workload = workload(comparison);
-    workload.holdings.swap(0, 1);
-    workload.asks.iter_mut().filter(|(peer, _)| peer.0 == 0).for_each(|(peer, _)| peer.0 = 1);
-    workload
+/// so these two change places. `can_ask` says whether a peer is up for the query with a number.
+fn real_workload(
+    comparison: &ComparisonConfig,
+    can_ask: impl Fn(PeerId, usize) -> bool,
+) -> Workload {
+    let queries = comparison.queries.saturating_mul(DRAWS_PER_QUERY);
+    let Workload { mut holdings, asks: drawn } =
+        workload(&ComparisonConfig { queries, ..comparison.clone() });
+    holdings.swap(0, 1);
+    let mut asks = Vec::new();
+    for (peer, rank) in drawn {
+        let peer = PeerId(peer.0.max(1));
+        if asks.len() < comparison.queries as usize && can_ask(peer, asks.len()) {
+            asks.push((peer, rank));
+        }
+    }
+    Workload { holdings, asks }
 }
 
-/// The number of leaves of each superpeer.
-async fn leaves_of_superpeers(clients: &[Client]) -> Result<Vec<usize>, LocalnetError> {
-    let mut leaves = Vec::new();
-    for overlays in join_all(clients.iter().map(Client::overlays)).await {
-        let overlays = overlays.map_err(|error| LocalnetError::api("a peer", error))?;
-        leaves.extend(overlays.superpeer.filter(|it| it.superpeer).map(|it| it.leaves.len()));
-    }
-    Ok(leaves)
+/// The number of leaves of each superpeer that answers.
+async fn leaves_of_superpeers(clients: &[Client]) -> Vec<usize> {
+    let answers = join_all(clients.iter().map(Client::overlays)).await.into_iter().flatten();
+    answers
+        .filter_map(|it| it.superpeer)
+        .filter(|it| it.superpeer)
+        .map(|it| it.leaves.len())
+        .collect()
 }
 
 /// Waits until the number of superpeers has stopped falling, if there are any. Too many are elected
 /// at first.
-async fn wait_superpeers(clients: &[Client]) -> Result<(), LocalnetError> {
+async fn wait_superpeers(clients: &[Client]) {
     let mut fewest = (usize::MAX, Instant::now());
     loop {
-        let count = leaves_of_superpeers(clients).await?.len();
+        let count = leaves_of_superpeers(clients).await.len();
         if count < fewest.0 {
             fewest = (count, Instant::now());
         }
         if count == 0 || fewest.1.elapsed() > SETTLED_TIME {
-            return Ok(());
+            return;
         }
         tokio::time::sleep(10 * POLL).await;
     }
@@ -312,62 +320,39 @@ fn query_figures(
     }
     let hops: f64 = successful.iter().map(|query| f64::from(query.hops)).sum();
     figures.insert("hops", hops / successful.len() as f64);
-    let mut latencies: Vec<f64> =
-        successful.iter().map(|query| query.latency.as_secs_f64()).collect();
-    latencies.sort_unstable_by(f64::total_cmp);
+    let latencies = sorted(successful.iter().map(|query| query.latency.as_secs_f64()));
     for (name, share) in [("latency_p50", 0.50), ("latency_p95", 0.95), ("latency_p99", 0.99)] {
-        // The nearest-rank percentile, as in the simulator.
-        let rank = (share * latencies.len() as f64).ceil() as usize;
-        figures.insert(name, latencies[rank.clamp(1, latencies.len()) - 1]);
+        figures.extend(percentile(&latencies, share).map(|time| (name, time)));
     }
     figures
 }
 
-/// The overlay messages that all peers have sent, by kind.
-async fn sent(clients: &[Client]) -> Result<BTreeMap<String, MessageCount>, LocalnetError> {
-    let mut sum: BTreeMap<String, MessageCount> = BTreeMap::new();
-    for overlays in join_all(clients.iter().map(Client::overlays)).await {
-        let overlays = overlays.map_err(|error| LocalnetError::api("a peer", error))?;
-        for (kind, sent) in overlays.traffic {
-            let count = sum.entry(kind).or_default();
-            count.messages += sent.messages;
-            count.bytes += sent.bytes;
-        }
-    }
-    Ok(sum)
-}
-
-/// Like [`sent`], after the traffic of earlier queries has ended: a flood continues after its first
-/// hit.
-async fn traffic_when_idle(
-    mode: FindMode,
-    clients: &[Client],
-) -> Result<BTreeMap<String, MessageCount>, LocalnetError> {
-    let search_messages = |sent: &BTreeMap<String, MessageCount>| -> u64 {
-        search_message_kinds(mode)
-            .iter()
-            .filter_map(|kind| sent.get(*kind))
-            .map(|count| count.messages)
-            .sum()
+/// What all peers have done, after the traffic of earlier queries has ended: a flood continues
+/// after its first hit.
+async fn total_when_idle(mode: FindMode, meter: &mut Meter, network: &Network) -> Counters {
+    let search_messages = |counters: &Counters| -> u64 {
+        let kinds = search_message_kinds(mode);
+        let counts = kinds.iter().filter_map(|kind| counters.sent.get(*kind));
+        counts.map(|count| count.messages).sum()
     };
     let started_at = Instant::now();
-    let mut last = sent(clients).await?;
+    let mut last = meter.total(network).await;
     loop {
         tokio::time::sleep(POLL).await;
-        let now = sent(clients).await?;
+        let now = meter.total(network).await;
         if search_messages(&now) == search_messages(&last) || started_at.elapsed() > FOUND_TIMEOUT {
-            return Ok(now);
+            return now;
         }
         last = now;
     }
 }
 
+/// The queries that are drawn for each that is sent. Those of peers that are down are left out.
+const DRAWS_PER_QUERY: u32 = 8;
 /// Queries per second of all peers together, low enough that they do not delay each other.
 const RATE: u32 = 20;
 /// The duration of the measurement of background traffic.
 const IDLE_TIME: Duration = Duration::from_secs(10);
-/// The maximum time for all peers to start and connect.
-const START_LIMIT: Duration = Duration::from_secs(60);
 /// The maximum time to wait for items to be found, and for the traffic of queries to end.
 const FOUND_TIMEOUT: Duration = Duration::from_secs(20);
 /// The time without a demotion after which superpeers have settled: five of their heartbeats.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use synod_node::play::RESTORED_FILE;
+use synod_node::fault_files::RESTORED_FILE;
 
 use super::folder::{ABOUT, remove, sync};
 use super::revert::install;

@@ -13,12 +13,11 @@ use std::time::Duration;
 use serde::Serialize;
 use synod_ledger::TxId;
 use synod_node::api::HISTORY_FILE;
-use synod_node::play::RESTORED_FILE;
+use synod_node::fault_files::RESTORED_FILE;
 
 use super::folder::{faults_name, remove, store_name, sync};
 use super::{FOLDER, STORE, Snapshot};
 use crate::error::LocalnetError;
-use crate::faults::Fault;
 use crate::manifest::PeerEntry;
 use crate::network::{Network, PeerState};
 use crate::reservations::Reservations;
@@ -130,7 +129,7 @@ impl Network {
         // These start alone, so that they exchange no blocks before they are paused again.
         for &index in paused {
             self.start_by_command(index)?;
-            self.apply(Fault::Pause, &[index]).await?;
+            self.pause(&[index]).await?;
         }
         for &index in running {
             self.start(index, false)?;

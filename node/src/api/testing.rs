@@ -259,7 +259,7 @@ impl TestEngine {
                 question(&View::full(host.protocol(), host.counters(), &self.node));
             }
             EngineRequest::SetFaults { faults, mining_paused, reply } => {
-                self.node.faults = faults;
+                self.node.faults = *faults;
                 self.node.mining_paused = mining_paused;
                 reply.send(()).expect("the caller waits");
             }

@@ -28,9 +28,9 @@ pub use discovery::{
 };
 pub use ids::{IdBeginning, MatchingIds, ParseIdBeginningError};
 pub use node::{
-    CertifiedBlock, ChainInfo, ClockWait, ConnectedPeer, Direction, EngineInfo, Faults, FinalBlock,
-    Health, MempoolSize, RefusedPeer, RoundInfo, Shape, Status, ViolationInfo, VoteInfo,
-    WaitingFor, WaitingInfo,
+    CertifiedBlock, ChainInfo, ClockError, ClockWait, ConnectedPeer, Direction, EngineInfo, Faults,
+    FinalBlock, Health, MempoolSize, RefusedPeer, RoundInfo, Shape, Status, ViolationInfo,
+    VoteInfo, WaitingFor, WaitingInfo,
 };
 pub use play::{ChainTime, MineRequest, Mined, MinedBlock};
 pub use transactions::{

@@ -11,7 +11,7 @@ use synod_consensus::Chain;
 use synod_ledger::{BlockId, BlockTree};
 use synod_machine::Time;
 
-use crate::api::types::ClockWait;
+use crate::api::types::{ClockError, ClockWait};
 use crate::net::PeerId;
 
 /// The part of the passed time by which the engine's clock runs slower while it is ahead of the
@@ -28,6 +28,8 @@ const REFUSALS_LOGGED_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Time since the genesis. It never runs backwards and never stands still.
 pub(super) struct Clock {
+    /// An injected error of the wall clock.
+    pub(super) error: Option<ClockError>,
     genesis: SystemTime,
     now: Time,
     read_at: Instant,
@@ -40,6 +42,7 @@ impl Clock {
     pub(super) fn start(genesis_unix_ms: u64) -> Self {
         let genesis = UNIX_EPOCH + Duration::from_millis(genesis_unix_ms);
         Self {
+            error: None,
             genesis,
             now: Time::ZERO,
             read_at: Instant::now(),
@@ -50,7 +53,7 @@ impl Clock {
 
     /// The current time.
     pub(super) fn now(&mut self) -> Time {
-        let lead = self.advance(Instant::now(), SystemTime::now());
+        let lead = self.advance(Instant::now(), self.wall());
         if lead < LOGGED_LEAD_MIN {
             self.is_lead_logged = false;
         } else if !self.is_lead_logged {
@@ -63,6 +66,13 @@ impl Clock {
             );
         }
         self.now
+    }
+
+    fn wall(&self) -> SystemTime {
+        let wall = SystemTime::now();
+        let Some(error) = self.error else { return wall };
+        let unix_ms = wall.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64() * 1e3;
+        UNIX_EPOCH + Duration::from_secs_f64((unix_ms + error.ahead_ms_at(unix_ms)).max(0.0) / 1e3)
     }
 
     /// Logs that a peer's block was refused because its time is too far ahead of this clock.

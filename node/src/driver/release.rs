@@ -265,7 +265,7 @@ impl Engine {
             self.send(NetCommand::Disconnect { peer }).await?;
         }
         if let Some(faults) = self.peer_table.shape.take() {
-            self.send(NetCommand::Shape(faults)).await?;
+            self.send(NetCommand::Shape(Box::new(faults))).await?;
         }
         for reply in std::mem::take(&mut self.peer_table.shape_replies) {
             let _ = reply.send(());

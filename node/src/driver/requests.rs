@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use synod_consensus::Command as ReplicaCommand;
-use synod_peer::{ChainNode, Command};
+use synod_peer::{Behaviour, ChainNode, Command};
 
 use super::{Engine, clock, waiting};
 use crate::api::types::ClockWait;
@@ -52,11 +52,10 @@ impl Engine {
                 query(&View { overlays, waiting: Some(&waiting), ..view });
             }
             EngineRequest::SetFaults { faults, mining_paused, reply } => {
-                self.parts.miner.set_paused(mining_paused);
+                self.peer_table.shape = Some(*faults.clone());
+                let before = std::mem::replace(&mut self.parts.info.faults, *faults);
                 self.parts.info.mining_paused = mining_paused;
-                self.command(Command::Replica(ReplicaCommand::SuspendMinting(mining_paused)));
-                self.peer_table.shape = Some(faults.clone());
-                self.parts.info.faults = faults;
+                self.apply_faults(before.behaviour);
                 self.observe_faults();
                 self.peer_table.shape_replies.push(reply);
             }
@@ -72,6 +71,19 @@ impl Engine {
                     tx,
                 }));
             }
+        }
+    }
+
+    /// Applies those of the faults that concern the engine. `turned_to` is the behaviour that
+    /// earlier faults have given the peer.
+    pub(super) fn apply_faults(&mut self, turned_to: Option<Behaviour>) {
+        let info = &self.parts.info;
+        let (is_resting, behaviour) = (info.mining_paused, info.faults.behaviour);
+        self.clock.error = info.faults.clock;
+        self.parts.miner.set_paused(is_resting);
+        self.command(Command::Replica(ReplicaCommand::SuspendMinting(is_resting)));
+        if behaviour != turned_to {
+            self.command(Command::Behave(behaviour.unwrap_or(self.parts.params.behaviour)));
         }
     }
 

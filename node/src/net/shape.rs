@@ -2,10 +2,9 @@
 //! and a cut.
 //!
 //! Sent bytes wait in a queue until they are due. Received bytes are not delayed, because the
-//! sender delays them. A lost packet delays the stream by a retransmission timeout, which doubles
-//! if the retransmission is lost as well (RFC 6298). A cut stops the stream in both directions
-//! without losing bytes; the stream continues afterwards, unless unanswered pings have closed it. A
-//! link without faults costs one atomic load for each read and write.
+//! sender delays them. A cut stops the stream in both directions without losing bytes; the stream
+//! continues afterwards, unless unanswered pings have closed it. A link without faults costs one
+//! atomic load for each read and write.
 
 use std::collections::VecDeque;
 use std::io;
@@ -20,19 +19,31 @@ use libp2p::core::ConnectedPoint;
 use libp2p::multiaddr::Protocol;
 use libp2p::{Multiaddr, PeerId};
 use synod_machine::Rng;
+use synod_machine::shaping::{random_delay, retransmission_delay};
 use tokio::time::{Instant, Sleep};
 
-use super::{Faults, Shape};
+use super::faults::{Fate, Faults, Path, Routes};
 
 /// The injected faults and the streams they apply to.
 pub(super) struct Links {
     inner: Mutex<Inner>,
+    line: Arc<Line>,
+    /// Whether frames need no draw, and so no lock.
+    spares_frames: AtomicBool,
 }
 
 struct Inner {
     faults: Faults,
     rng: Rng,
     streams: Vec<Stream>,
+}
+
+/// What all streams of a node share.
+#[derive(Default)]
+struct Line {
+    routes: Routes,
+    /// When all queued bytes have been transmitted at the limit of all links together.
+    free_at: Mutex<Option<Instant>>,
 }
 
 /// A TCP stream. It is open as long as its [`Link`] exists.
@@ -53,7 +64,7 @@ pub(super) struct Link {
 }
 
 struct State {
-    shape: Shape,
+    path: Path,
     flow: Flow,
     reader: Option<Waker>,
     writer: Option<Waker>,
@@ -68,34 +79,42 @@ enum Flow {
     Open,
 }
 
-impl Faults {
-    /// Whether the peer is cut off.
-    pub fn is_cut(&self, peer: &PeerId) -> bool {
-        self.cut.contains(peer)
-    }
-
-    /// The faults of the link to a peer.
-    pub fn shape(&self, peer: &PeerId) -> Shape {
-        self.links.get(peer).copied().unwrap_or(self.default)
-    }
-}
-
-impl Shape {
-    /// Whether there are no faults.
-    pub fn has_no_faults(&self) -> bool {
-        *self == Self::default()
+impl std::fmt::Debug for Links {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        self.lock().faults.fmt(f)
     }
 }
 
 impl Links {
-    /// Creates links without faults. `seed` determines jitter and losses.
-    pub(super) fn new(seed: u64) -> Self {
-        let inner = Inner {
-            faults: Faults::default(),
-            rng: Rng::new(seed, 0, "links"),
-            streams: Vec::new(),
-        };
-        Self { inner: Mutex::new(inner) }
+    /// `seed` determines jitter and losses.
+    pub(super) fn new(seed: u64, routes: Routes, faults: Faults) -> Self {
+        Self {
+            spares_frames: AtomicBool::new(!faults.harm_frames(&routes)),
+            inner: Mutex::new(Inner {
+                faults,
+                rng: Rng::new(seed, 0, "links"),
+                streams: Vec::new(),
+            }),
+            line: Arc::new(Line { routes, ..Line::default() }),
+        }
+    }
+
+    /// Draws what happens to a frame for a peer.
+    pub(super) fn draw_fate(&self, to: &PeerId) -> Fate {
+        if self.spares_frames.load(Ordering::Acquire) {
+            return Fate::UNHARMED;
+        }
+        let Inner { faults, rng, .. } = &mut *self.lock();
+        faults.draw_fate(&self.line.routes, to, rng)
+    }
+
+    /// Draws whether a frame from a peer is lost.
+    pub(super) fn draw_loss(&self, from: &PeerId) -> bool {
+        if self.spares_frames.load(Ordering::Acquire) {
+            return false;
+        }
+        let Inner { faults, rng, .. } = &mut *self.lock();
+        faults.draw_loss(from, rng)
     }
 
     /// Wraps a new socket. If the dialled address names the peer, its faults apply at once,
@@ -105,12 +124,12 @@ impl Links {
         let (remote, peer) = split_peer_id(remote(point));
         let link = Arc::new(Link::new());
         if let Some(peer) = peer {
-            link.apply(&inner.faults, &peer);
+            link.apply(&inner.faults, &self.line.routes, &peer);
         }
         inner.streams.retain(|stream| stream.link.strong_count() > 0);
         inner.streams.push(Stream { remote, peer, is_bound: false, link: Arc::downgrade(&link) });
         let rng = Rng::new(inner.rng.next_u64(), 0, "link");
-        ShapedStream { inner: socket, link, pacer: None, rng }
+        ShapedStream { inner: socket, link, line: self.line.clone(), pacer: None, rng }
     }
 
     /// Assigns an established connection to its stream, applies the peer's faults and returns the
@@ -126,7 +145,7 @@ impl Links {
         streams.retain(|stream| stream.link.strong_count() > 0);
         for stream in streams.iter_mut().filter(|stream| stream.remote == remote) {
             stream.peer = Some(*peer);
-            stream.apply(faults);
+            stream.apply(faults, &self.line.routes);
         }
         let stream =
             streams.iter_mut().rfind(|stream| !stream.is_bound && stream.remote == remote)?;
@@ -142,7 +161,7 @@ impl Links {
     /// Whether the link to a peer has any faults.
     pub(super) fn is_shaped(&self, peer: &PeerId) -> bool {
         let inner = self.lock();
-        inner.faults.is_cut(peer) || !inner.faults.shape(peer).has_no_faults()
+        inner.faults.is_cut(peer) || inner.faults.path(&self.line.routes, peer) != Path::default()
     }
 
     /// Whether a connection at this address would bypass the peer's faults, as QUIC does.
@@ -153,7 +172,12 @@ impl Links {
     /// Replaces the faults of all current and future links. Returns the old faults.
     pub(super) fn replace(&self, faults: Faults) -> Faults {
         let mut inner = self.lock();
-        inner.streams.iter().for_each(|stream| stream.apply(&faults));
+        inner.streams.iter().for_each(|stream| stream.apply(&faults, &self.line.routes));
+        self.spares_frames.store(!faults.harm_frames(&self.line.routes), Ordering::Release);
+        if faults.default.bandwidth_bytes_per_s != inner.faults.default.bandwidth_bytes_per_s {
+            // Bytes that were booked at the old rate do not hold up new ones.
+            *self.line.free_at.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        }
         std::mem::replace(&mut inner.faults, faults)
     }
 
@@ -163,9 +187,9 @@ impl Links {
 }
 
 impl Stream {
-    fn apply(&self, faults: &Faults) {
+    fn apply(&self, faults: &Faults, routes: &Routes) {
         if let (Some(peer), Some(link)) = (self.peer, self.link.upgrade()) {
-            link.apply(faults, &peer);
+            link.apply(faults, routes, &peer);
         }
     }
 }
@@ -193,19 +217,19 @@ pub(super) fn split_peer_id(address: &Multiaddr) -> (Multiaddr, Option<PeerId>) 
 
 impl Link {
     fn new() -> Self {
-        let state = State { shape: Shape::default(), flow: Flow::Open, reader: None, writer: None };
+        let state = State { path: Path::default(), flow: Flow::Open, reader: None, writer: None };
         Self { no_faults: AtomicBool::new(true), state: Mutex::new(state) }
     }
 
     /// Applies the faults configured for the peer. A dead link stays dead.
-    fn apply(&self, faults: &Faults, peer: &PeerId) {
+    fn apply(&self, faults: &Faults, routes: &Routes, peer: &PeerId) {
         let flow = if faults.is_cut(peer) { Flow::Cut } else { Flow::Open };
-        self.set(faults.shape(peer), flow);
+        self.set(faults.path(routes, peer), flow);
     }
 
     /// Makes every operation fail, so that closing the connection cannot hang on a stopped stream.
     pub(super) fn kill(&self) {
-        self.set(Shape::default(), Flow::Dead);
+        self.set(Path::default(), Flow::Dead);
     }
 
     /// Whether the link is cut or dead.
@@ -213,14 +237,14 @@ impl Link {
         self.lock().flow != Flow::Open
     }
 
-    fn set(&self, shape: Shape, flow: Flow) {
+    fn set(&self, path: Path, flow: Flow) {
         let mut state = self.lock();
         if state.flow == Flow::Dead {
             return;
         }
-        state.shape = shape;
+        state.path = path;
         state.flow = flow;
-        self.no_faults.store(flow == Flow::Open && shape.has_no_faults(), Ordering::Release);
+        self.no_faults.store(flow == Flow::Open && path == Path::default(), Ordering::Release);
         let wakers = [state.reader.take(), state.writer.take()];
         drop(state);
         wakers.into_iter().flatten().for_each(Waker::wake);
@@ -231,14 +255,14 @@ impl Link {
     }
 
     /// Waits until reads are possible, then returns the current faults.
-    fn poll_reader(&self, cx: &Context<'_>) -> Poll<io::Result<Shape>> {
+    fn poll_reader(&self, cx: &Context<'_>) -> Poll<io::Result<Path>> {
         let mut state = self.lock();
         state.reader = Some(cx.waker().clone());
         state.poll()
     }
 
     /// Waits until writes are possible, then returns the current faults.
-    fn poll_writer(&self, cx: &Context<'_>) -> Poll<io::Result<Shape>> {
+    fn poll_writer(&self, cx: &Context<'_>) -> Poll<io::Result<Path>> {
         let mut state = self.lock();
         state.writer = Some(cx.waker().clone());
         state.poll()
@@ -250,11 +274,11 @@ impl Link {
 }
 
 impl State {
-    fn poll(&self) -> Poll<io::Result<Shape>> {
+    fn poll(&self) -> Poll<io::Result<Path>> {
         match self.flow {
             Flow::Cut => Poll::Pending,
             Flow::Dead => Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into())),
-            Flow::Open => Poll::Ready(Ok(self.shape)),
+            Flow::Open => Poll::Ready(Ok(self.path)),
         }
     }
 }
@@ -263,6 +287,7 @@ impl State {
 pub(super) struct ShapedStream<S> {
     inner: S,
     link: Arc<Link>,
+    line: Arc<Line>,
     pacer: Option<Box<Pacer>>,
     rng: Rng,
 }
@@ -271,7 +296,7 @@ pub(super) struct ShapedStream<S> {
 struct Pacer {
     queue: VecDeque<Segment>,
     queued_bytes: usize,
-    /// When all queued bytes have been transmitted at the limited bandwidth.
+    /// When all queued bytes have been transmitted at the link's bandwidth.
     free_at: Instant,
     timer: Pin<Box<Sleep>>,
 }
@@ -314,16 +339,16 @@ impl<S: AsyncWrite + Unpin> ShapedStream<S> {
             Poll::Ready(Ok(())) => false,
             Poll::Pending => true,
         };
-        let shape = ready!(self.link.poll_writer(cx))?;
-        if !is_queued && shape.has_no_faults() {
+        let path = ready!(self.link.poll_writer(cx))?;
+        if !is_queued && path == Path::default() {
             return Pin::new(&mut self.inner).poll_write(cx, bytes);
         }
         let pacer = self.pacer.get_or_insert_with(Pacer::new);
-        if pacer.queued_bytes >= window_bytes(&shape) {
+        if pacer.queued_bytes >= window_bytes(&path) {
             return Poll::Pending;
         }
         let bytes = &bytes[..bytes.len().min(SEGMENT_BYTES_MAX)];
-        pacer.push(bytes, &shape, &mut self.rng);
+        pacer.push(bytes, &path, &self.line, &mut self.rng);
         // This call sets the timer that wakes the task when the new segment is due.
         match self.poll_drain(cx) {
             Poll::Ready(Err(error)) => Poll::Ready(Err(error)),
@@ -359,11 +384,15 @@ impl Pacer {
         Box::new(Self { queue: VecDeque::new(), queued_bytes: 0, free_at: now, timer })
     }
 
-    fn push(&mut self, bytes: &[u8], shape: &Shape, rng: &mut Rng) {
-        self.free_at = self.free_at.max(Instant::now())
-            + transmission_time(bytes.len(), shape.bandwidth_bytes_per_s);
-        let due =
-            self.free_at + random_delay(shape, rng) + retransmission_delay(bytes.len(), shape, rng);
+    fn push(&mut self, bytes: &[u8], path: &Path, line: &Line, rng: &mut Rng) {
+        let now = Instant::now();
+        self.free_at = self.free_at.max(now) + transmission_time(bytes.len(), path.bandwidth);
+        let sent_at = self.free_at.max(line.transmit(now, bytes.len(), path.upload));
+        let jitter = rng.pick(&line.routes.jitter).filter(|_| path.is_routed).copied();
+        let due = sent_at
+            + jitter.unwrap_or_default()
+            + random_delay(path.delay, path.jitter, rng)
+            + retransmission_delay(bytes.len(), path.delay, path.loss, rng);
         // Segments must not overtake each other.
         let due = self.queue.back().map_or(due, |last| due.max(last.due));
         self.queued_bytes += bytes.len();
@@ -371,55 +400,30 @@ impl Pacer {
     }
 }
 
-fn transmission_time(bytes: usize, bytes_per_s: u64) -> Duration {
-    if bytes_per_s == 0 {
-        return Duration::ZERO;
+impl Line {
+    /// Returns when these bytes have passed the line, after those of all links before them.
+    fn transmit(&self, now: Instant, bytes: usize, bytes_per_s: Option<u64>) -> Instant {
+        if bytes_per_s.is_none() {
+            return now;
+        }
+        let mut free_at = self.free_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let begin = free_at.map_or(now, |free_at| free_at.max(now));
+        *free_at.insert(begin + transmission_time(bytes, bytes_per_s))
     }
-    Duration::from_micros(bytes as u64 * 1_000_000 / bytes_per_s)
 }
 
-fn random_delay(shape: &Shape, rng: &mut Rng) -> Duration {
-    let delay_us = capped_delay(shape.delay_ms) * 1_000;
-    let jitter_us = capped_delay(shape.jitter_ms) * 1_000;
-    Duration::from_micros((delay_us + rng.below(2 * jitter_us + 1)).saturating_sub(jitter_us))
-}
-
-/// How long lost packets delay a segment. Packets are retransmitted independently, so only the one
-/// that is lost most often counts.
-fn retransmission_delay(bytes: usize, shape: &Shape, rng: &mut Rng) -> Duration {
-    if shape.loss <= 0.0 {
-        return Duration::ZERO;
-    }
-    // A packet is lost if a random 64-bit number is below this bound.
-    let lost_below = (shape.loss.min(1.0) * u64::MAX as f64) as u64;
-    let timeout = RETRANSMISSION_MIN + Duration::from_millis(2 * capped_delay(shape.delay_ms));
-    let losses_max = (0..bytes.div_ceil(PACKET_BYTES))
-        .map(|_| {
-            (0..RETRANSMISSIONS_MAX).take_while(|_| rng.next_u64() < lost_below).count() as u32
-        })
-        .max();
-    // The sum of the timeouts, each twice as long as the one before.
-    timeout * ((1 << losses_max.unwrap_or(0)) - 1)
-}
-
-fn capped_delay(ms: u64) -> u64 {
-    ms.min(DELAY_MS_MAX)
+fn transmission_time(bytes: usize, bytes_per_s: Option<u64>) -> Duration {
+    Duration::from_nanos(bytes_per_s.map_or(0, |rate| bytes as u64 * 1_000_000_000 / rate))
 }
 
 /// How many bytes a link queues before it blocks the sender: those transmitted in one round trip,
 /// and a socket's send buffer.
-fn window_bytes(shape: &Shape) -> usize {
-    if shape.bandwidth_bytes_per_s == 0 {
+fn window_bytes(path: &Path) -> usize {
+    let Some(bytes_per_s) = path.bandwidth.into_iter().chain(path.upload).min() else {
         return WINDOW_BYTES_MAX;
-    }
-    let round_trip_bytes = shape
-        .bandwidth_bytes_per_s
-        .saturating_mul(2 * capped_delay(shape.delay_ms + shape.jitter_ms))
-        / 1_000;
-    usize::try_from(round_trip_bytes)
-        .unwrap_or(WINDOW_BYTES_MAX)
-        .saturating_add(SOCKET_BYTES)
-        .min(WINDOW_BYTES_MAX)
+    };
+    let round_trip_bytes = bytes_per_s as f64 * 2.0 * (path.delay + path.jitter).as_secs_f64();
+    (round_trip_bytes as usize).saturating_add(SOCKET_BYTES).min(WINDOW_BYTES_MAX)
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> AsyncRead for ShapedStream<S> {
@@ -486,15 +490,6 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for ShapedStream<S> {
     }
 }
 
-/// The longest delay: an hour.
-const DELAY_MS_MAX: u64 = 3_600_000;
-/// The payload of a TCP packet on Ethernet.
-const PACKET_BYTES: usize = 1_460;
-/// Linux's smallest retransmission timeout (`TCP_RTO_MIN`).
-const RETRANSMISSION_MIN: Duration = Duration::from_millis(200);
-/// The maximum number of retransmissions of a packet. More would delay it until the connection is
-/// closed for unanswered pings.
-const RETRANSMISSIONS_MAX: u32 = 6;
 /// The longest segment. Noise frames can be longer and become several segments.
 const SEGMENT_BYTES_MAX: usize = 16 * 1_024;
 /// The size of a socket's send buffer: four times Linux's default (`tcp_wmem`).

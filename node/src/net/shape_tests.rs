@@ -3,6 +3,7 @@ use tokio::io::{DuplexStream, duplex};
 use tokio::time::timeout;
 
 use super::*;
+use crate::net::Shape;
 
 /// Tokio's in-memory pipe with futures' traits.
 struct Pipe(DuplexStream);
@@ -37,15 +38,20 @@ impl AsyncWrite for Pipe {
     }
 }
 
+fn path(default: Shape) -> Path {
+    Faults { default, ..Faults::default() }.path(&Routes::default(), &PeerId::random())
+}
+
 /// Creates a pipe and returns its near end, which has faults, the near end's link and the far end.
 fn shaped(shape: Shape) -> (ShapedStream<Pipe>, Arc<Link>, Pipe) {
     let (near, far) = duplex(1_000_000);
     let link = Arc::new(Link::new());
-    link.set(shape, Flow::Open);
+    link.set(path(shape), Flow::Open);
     (
         ShapedStream {
             inner: Pipe(near),
             link: link.clone(),
+            line: Arc::default(),
             pacer: None,
             rng: Rng::new(1, 0, "test"),
         },
@@ -96,48 +102,19 @@ async fn delay_and_bandwidth_take_the_configured_time() {
 }
 
 #[test]
-fn jitter_shortens_and_lengthens_the_delay() {
-    let mut rng = Rng::new(1, 0, "jitter");
-    let shape = Shape { delay_ms: 80, jitter_ms: 50, ..Shape::default() };
-    let drawn: Vec<_> = (0..1_000).map(|_| random_delay(&shape, &mut rng).as_millis()).collect();
-    let minimum = drawn.iter().min().expect("it is not empty");
-    let maximum = drawn.iter().max().expect("it is not empty");
-    assert!((30..35).contains(minimum) && (125..=130).contains(maximum), "{minimum} to {maximum}");
-    let less_than_jitter = Shape { delay_ms: 10, ..shape };
-    let has_zero = (0..1_000).any(|_| random_delay(&less_than_jitter, &mut rng) == Duration::ZERO);
-    assert!(has_zero, "a delay that would be negative must be zero");
-}
-
-#[test]
-fn the_delay_doubles_with_each_loss_of_a_packet() {
-    let mut rng = Rng::new(1, 0, "losses");
-    let shape = Shape { loss: 1.0, delay_ms: 10, ..Shape::default() };
-    let timeout_ms = 200 + 2 * 10;
-    let expected = Duration::from_millis(timeout_ms * (1 + 2 + 4 + 8 + 16 + 32));
-    assert_eq!(retransmission_delay(1, &shape, &mut rng), expected);
-}
-
-#[test]
-fn losses_have_the_configured_frequency() {
-    let mut rng = Rng::new(1, 0, "losses");
-    let shape = Shape { loss: 0.1, ..Shape::default() };
-    let delayed_count = (0..10_000)
-        .filter(|_| retransmission_delay(PACKET_BYTES, &shape, &mut rng) > Duration::ZERO)
-        .count();
-    assert!((900..1_100).contains(&delayed_count), "{delayed_count}");
-    let delayed_count = (0..1_000)
-        .filter(|_| {
-            retransmission_delay(PACKET_BYTES, &Shape::default(), &mut rng) > Duration::ZERO
-        })
-        .count();
-    assert_eq!(delayed_count, 0);
+fn all_links_share_the_limit_of_the_line() {
+    let line = Line::default();
+    let now = Instant::now();
+    let passed = [(); 2].map(|()| line.transmit(now, 500, Some(1_000)) - now);
+    assert_eq!(passed, [500, 1_000].map(Duration::from_millis));
+    assert_eq!(line.transmit(now, 500, None), now);
 }
 
 #[tokio::test]
 async fn a_cut_stops_both_directions_and_loses_nothing() {
     let (mut near, link, mut far) = shaped(Shape { delay_ms: 10, ..Shape::default() });
     near.write_all(b"on its way").await.expect("the pipe is open");
-    link.set(Shape::default(), Flow::Cut);
+    link.set(Path::default(), Flow::Cut);
     far.write_all(b"answer").await.expect("the pipe is open");
     let mut received_by_far = [0; 10];
     let mut received_by_near = [0; 6];
@@ -150,7 +127,7 @@ async fn a_cut_stops_both_directions_and_loses_nothing() {
     timeout(Duration::from_millis(100), transfer)
         .await
         .expect_err("a cut link must not transfer bytes");
-    link.set(Shape::default(), Flow::Open);
+    link.set(Path::default(), Flow::Open);
     near.read_exact(&mut received_by_near).await.expect("the pipe is open");
     near.flush().await.expect("the pipe is open");
     far.read_exact(&mut received_by_far).await.expect("the pipe is open");
@@ -171,14 +148,14 @@ async fn killing_a_link_ends_pending_operations() {
         closed.expect_err("closing a dead link must fail").kind(),
         io::ErrorKind::ConnectionAborted
     );
-    link.set(Shape::default(), Flow::Open);
+    link.set(Path::default(), Flow::Open);
     assert!(link.is_stopped(), "a dead link must stay dead");
 }
 
 #[tokio::test]
 async fn a_link_queues_no_more_than_its_window() {
     let shape = Shape { delay_ms: 1_000, bandwidth_bytes_per_s: 10_000, ..Shape::default() };
-    assert_eq!(window_bytes(&shape), 20_000 + SOCKET_BYTES);
+    assert_eq!(window_bytes(&path(shape)), 20_000 + SOCKET_BYTES);
     let (mut near, _, _far) = shaped(shape);
     let fill = vec![0; 1_000_000];
     timeout(Duration::from_millis(50), near.write_all(&fill))
@@ -193,7 +170,7 @@ async fn a_link_queues_no_more_than_its_window() {
 
 #[test]
 fn connections_are_assigned_to_streams_by_their_remote_address() {
-    let links = Links::new(1);
+    let links = Links::new(1, Routes::default(), Faults::default());
     let peer = PeerId::random();
     let cut = Faults { cut: [peer].into(), ..Faults::default() };
     links.replace(cut);
@@ -219,7 +196,7 @@ fn faults_still_apply_after_one_of_two_streams_from_an_address_closes() {
         send_back_addr: "/ip4/127.0.0.1/tcp/7".parse().expect("the address is valid"),
     };
     for remaining in [0, 1] {
-        let links = Links::new(1);
+        let links = Links::new(1, Routes::default(), Faults::default());
         let peer = PeerId::random();
         let mut streams = [0, 1].map(|_| Some(links.wrap((), &point)));
         // The handshakes can end in either order.

@@ -6,16 +6,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
+use futures::future::OptionFuture;
 use libp2p::gossipsub::{MessageAcceptance, MessageId, PublishError};
 use libp2p::swarm::{ConnectionId, DialError};
 use libp2p::{Multiaddr, PeerId, Stream, Swarm};
 use libp2p_stream::{Control, IncomingStreams};
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, MissedTickBehavior, interval};
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep_until};
 
 use super::behaviour::{Behaviour, ProtocolNames};
 use super::event_queue::EventQueue;
+use super::faults::Fate;
 use super::metrics::Metrics;
 use super::peer_discovery::{Bootstrap, RandomWalks, dial, dial_only};
 use super::peers::{Kind, Peer, Peers, is_dialable};
@@ -26,6 +28,9 @@ use super::swarm_events::{dial_error_text, is_over_limit};
 use super::table::{PeerEntry, Table};
 use super::transport::Event;
 use super::{Faults, NetCommand, NetConfig, NetEvent, Topic};
+
+/// A frame, with its receiver.
+type HeldFrame = (PeerId, Arc<[u8]>);
 
 /// The state of the network task.
 pub(super) struct Task {
@@ -54,6 +59,8 @@ pub(super) struct Task {
     pub(super) cut_off_peers: BTreeMap<PeerId, Vec<Multiaddr>>,
     /// Messages whose topic has no subscriber yet, oldest first.
     pub(super) queued_gossip: VecDeque<QueuedGossip>,
+    /// Frames that an emulated link holds back, by the time at which they are sent.
+    pub(super) held_frames: BTreeMap<Instant, Vec<HeldFrame>>,
     /// The engine's lookups in Kademlia.
     pub(super) queries: Queries,
 }
@@ -89,6 +96,7 @@ impl Task {
         let mut acceptor = JoinSet::new();
         acceptor.spawn(forward(accepted, streams_sender));
         loop {
+            let held_until = self.held_frames.keys().next().copied();
             tokio::select! {
                 _ = &mut stop => return,
                 event = self.swarm.select_next_some() => self.on_swarm_event(event),
@@ -102,6 +110,7 @@ impl Task {
                         return;
                     }
                 }
+                Some(()) = OptionFuture::from(held_until.map(sleep_until)) => self.send_held(),
                 _ = ticks.tick() => self.on_tick(Instant::now()),
             }
         }
@@ -122,7 +131,7 @@ impl Task {
                 }
             }
             NetCommand::Send { to, frame } => self.on_send(&to, &frame),
-            NetCommand::Shape(faults) => self.on_shape(faults),
+            NetCommand::Shape(faults) => self.on_shape(&faults),
             NetCommand::Unban { peer } => {
                 self.swarm.behaviour_mut().bans.unblock_peer(peer);
             }
@@ -247,24 +256,52 @@ impl Task {
         while let Ok(peer) = self.up_notifications.1.try_recv() {
             self.on_up(&peer);
         }
-        let fits = frame.len() <= self.config.frame_bytes_max;
-        if !fits {
+        if frame.len() > self.config.frame_bytes_max {
             tracing::error!(bytes = frame.len(), "cannot send: the frame is too long");
+            self.metrics.frames_dropped.inc_by(to.len() as u64);
+            return;
         }
         for peer in to {
-            let session = self.peers.session(peer).filter(|session| session.is_up && fits);
-            if !session.is_some_and(|session| session.send(frame)) {
-                self.metrics.frames_dropped.inc();
+            let Fate { copies, held_for } = self.links.draw_fate(peer);
+            for _ in 0..copies {
+                if held_for.is_zero() {
+                    self.send_frame(peer, frame);
+                } else {
+                    let held = self.held_frames.entry(Instant::now() + held_for).or_default();
+                    held.push((*peer, frame.clone()));
+                }
             }
         }
     }
 
-    fn on_shape(&mut self, faults: Faults) {
+    fn send_held(&mut self) {
+        for (peer, frame) in self.held_frames.pop_first().into_iter().flat_map(|(_, held)| held) {
+            self.send_frame(&peer, &frame);
+        }
+    }
+
+    fn send_frame(&self, peer: &PeerId, frame: &Arc<[u8]>) {
+        let session = self.peers.session(peer).filter(|session| session.is_up);
+        if !session.is_some_and(|session| session.send(frame)) {
+            self.metrics.frames_dropped.inc();
+        }
+    }
+
+    fn on_shape(&mut self, faults: &Faults) {
         let old_faults = self.links.replace(faults.clone());
         let mut to_close = Vec::new();
-        for (id, connection) in &self.peers.connections {
+        for (id, connection) in &mut self.peers.connections {
             if self.links.bypasses_faults(&connection.peer, &connection.address) {
                 to_close.push(*id);
+            }
+            if faults.is_cut(&connection.peer) && !old_faults.is_cut(&connection.peer) {
+                let noticed_at = faults.notice.map(|notice| Instant::now() + notice);
+                connection.close_at = connection.close_at.or(noticed_at);
+            }
+            let is_repaired =
+                old_faults.is_cut(&connection.peer) && !faults.is_cut(&connection.peer);
+            if is_repaired && old_faults.notice.is_some() {
+                connection.close_at = None;
             }
         }
         for id in to_close {

@@ -39,6 +39,8 @@ pub(super) fn config(bootstrap: &[&Node]) -> NetConfig {
         frame_bytes_max: FRAME_BYTES_MAX,
         blocks_bytes_max: 200_000,
         transactions_bytes_max: 1_000,
+        routes: Default::default(),
+        faults: Default::default(),
     }
 }
 

@@ -12,7 +12,7 @@ use synod_ledger::{BLOCK_BYTES_MAX, SecretKey};
 use synod_machine::{Bytes, Rng};
 use synod_peer::{ChainNodeParams, ChainParts, Gossip, GossipParams, Parts};
 
-use super::{StartError, public_key, seed_of, unix_ms};
+use super::{Emulation, StartError, public_key, seed_of, unix_ms};
 use crate::config::{Config, GRINDER, GossipKind, MULTI_MINTER, SABOTEUR, SELFISH_MINER};
 use crate::net::Identity;
 
@@ -21,6 +21,7 @@ pub(super) fn params(
     config: &Config,
     chain: &Arc<Chain>,
     identity: &Identity,
+    emulation: &Emulation,
 ) -> Result<Parts, StartError> {
     let key = public_key(identity);
     let seed = seed_of(identity);
@@ -40,7 +41,12 @@ pub(super) fn params(
         rng: Rng::new(seed, unix_ms(), "neighbours"),
     };
     let gossip = gossip(config.network.gossip, Rng::new(seed, unix_ms(), "gossip"));
-    let keeper = chain_node_params(config, chain, identity)?;
+    let gossip = emulation.gossip.clone().unwrap_or(gossip);
+    let mut keeper = chain_node_params(config, chain, identity)?;
+    if let (ChainNodeParams::Full(params), Some(limits)) = (&mut keeper, &emulation.limits) {
+        params.limits =
+            Limits { bodies_bytes_max: params.limits.bodies_bytes_max, ..limits.clone() };
+    }
     parts.chain = Some(ChainParts::new(keeper, gossip, neighbours));
     Ok(parts)
 }
@@ -132,6 +138,6 @@ fn gossip(kind: GossipKind, rng: Rng) -> Gossip {
 
 /// The parameters of the gossip protocol `mesh`. They equal those of the node's gossipsub, so that
 /// the two can be compared.
-pub fn mesh_params(rng: Rng) -> mesh::Params {
+fn mesh_params(rng: Rng) -> mesh::Params {
     mesh::Params { flood_publish: false, ..mesh::Params::new(rng) }
 }

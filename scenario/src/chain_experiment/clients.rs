@@ -64,12 +64,14 @@ impl Trial {
     /// received a block.
     pub(super) fn on_committed_blocks(&mut self, net: &mut NetOf<Self>, peer: PeerId) {
         let committed = self.observed.take_committed(self.plan.blocks_above());
-        let Some(clients) = self.plan.load.clients else { return };
+        if self.plan.load.clients.is_none() {
+            return;
+        }
         for id in committed {
             let Some(block) = body(net, peer, id) else { continue };
             for tx in block.payments() {
                 let Some(client) = self.waiting.remove(&tx.id()) else { continue };
-                let think_time = clients.think.mul_f64(self.draw_interval());
+                let think_time = self.plan.load.draw_wait(&mut self.rng);
                 net.alarm(net.now() + think_time, Alarm::Client(client));
             }
         }

@@ -1,53 +1,112 @@
-//! Executes a plan's fault actions.
+//! The simulator's executor of actions.
+
+use std::sync::Arc;
+use std::time::Duration;
 
 use synod_consensus::engine::Makers;
 use synod_consensus::{Command as ReplicaCommand, GossipId, GossipItem};
 use synod_ledger::Tx;
 use synod_machine::PeerId;
 use synod_peer::{Behaviour, Command, Message, Peer, Record};
-use synod_sim::{NetOf, UnsyncedWrites};
+use synod_sim::model::{Rate, Span};
+use synod_sim::{Direction, LinkShape, NetOf, Shapes, UnsyncedWrites};
 
 use super::Trial;
 use crate::FaultAction;
+use crate::by_role::{Roles, Standing};
 use crate::chain_experiment::FullPeers;
+use crate::config::{Action, PeerSelection};
 use crate::forge::{
     CheapBranch, Forgery, STRANGER, flood, forge, repeated_greeting, spend_rewards, spend_twice,
 };
+use crate::payer::signer;
+
+/// The time in which a node gives up a connection that has stalled: three pings.
+const PARTITION_NOTICE: Option<Duration> = Some(Duration::from_secs(15));
 
 impl Trial {
     /// Executes a fault action now.
     pub fn act(&mut self, net: &mut NetOf<Self>, action: &FaultAction) {
-        match action {
-            FaultAction::Clock { peers, ahead_ns, drift_ppm } => {
-                peers.iter().for_each(|peer| net.adjust_clock(*peer, *ahead_ns, *drift_ppm));
+        self.execute(net, &Action::of_deed(net.now(), action));
+    }
+
+    /// Executes an action now, whatever its time. Its peers must be listed, as by [`Action::draw`],
+    /// and have no roles among them.
+    pub fn execute(&mut self, net: &mut NetOf<Self>, action: &Action) {
+        let peers = action.peers();
+        let each = peers.iter().copied();
+        let mut shape =
+            |change: &dyn Fn(&mut Shapes)| peers.iter().for_each(|peer| net.shape(*peer, change));
+        match *action {
+            Action::Bandwidth { rate, .. } => {
+                shape(&|shapes| shapes.bandwidth = rate.map(Rate::bytes_per_sec));
             }
-            FaultAction::Crash { peers, tail } => self.crash(net, peers, *tail),
-            FaultAction::Cut { peers, direction, notice } => {
-                net.cut(peers, *direction, *notice);
+            Action::Clock { ahead, behind, drift_ppm, .. } => {
+                let ahead_ns = ahead.nanos() as i64 - behind.nanos() as i64;
+                each.for_each(|peer| net.adjust_clock(peer, ahead_ns, drift_ppm));
+            }
+            Action::Crash { tail, .. } => self.crash(net, &peers, tail.into()),
+            Action::Cut { direction, notice, .. } => {
+                net.cut(&peers, direction.into(), notice.map(Span::duration));
                 self.is_cut = true;
             }
-            FaultAction::Forge { peers, what } => {
-                peers.iter().for_each(|peer| self.forge(net, *peer, *what))
+            Action::Delay { delay, jitter, .. } => shape(&|shapes| {
+                shapes.default.delay = delay.duration();
+                shapes.default.jitter = jitter.duration();
+            }),
+            Action::Forge { what, .. } => each.for_each(|peer| self.forge(net, peer, what)),
+            Action::Heal { .. } => self.heal(net),
+            Action::Link { cut, delay, loss, .. } => {
+                let mut shape = LinkShape::default();
+                shape.delay = delay.duration();
+                shape.loss = loss;
+                // Two roles can mean one peer.
+                if let [one, other] = peers[..] {
+                    self.set_link(net, [one, other], cut, shape);
+                }
             }
-            FaultAction::Heal => self.heal(net),
-            FaultAction::Omit { peers, sent, received } => {
-                peers.iter().for_each(|peer| net.omit(*peer, *sent, *received))
+            Action::Loss { share, .. } => shape(&|shapes| shapes.default.loss = share),
+            Action::Omit { sent, received, .. } => {
+                each.for_each(|peer| net.omit(peer, sent, received));
             }
-            FaultAction::Pause { peers } => peers.iter().for_each(|peer| net.pause(*peer)),
-            FaultAction::Reap { peers, most: max } => {
-                peers.iter().for_each(|peer| self.reap(net, *peer, *max))
+            Action::Partition { ref sides, .. } => self.partition(net, sides),
+            Action::Pause { .. } => each.for_each(|peer| net.pause(peer)),
+            Action::Reap { most, .. } => each.for_each(|peer| self.reap(net, peer, most as usize)),
+            Action::Reconnect { .. } => self.reconnect(net),
+            Action::Repair { .. } => self.repair(net, &peers),
+            Action::Rest { .. } => each.for_each(|peer| self.set_resting(net, peer, true)),
+            Action::Resume { .. } => each.for_each(|peer| net.resume(peer)),
+            Action::Start { .. } => self.start(net, &peers),
+            Action::Turn { behaviour, .. } => {
+                each.for_each(|peer| self.turn(net, peer, behaviour.into()));
             }
-            FaultAction::Reconnect => self.reconnect(net),
-            FaultAction::Resume { peers } => peers.iter().for_each(|peer| net.resume(*peer)),
-            FaultAction::Start { peers } => self.start(net, peers),
-            FaultAction::Turn { peers, behaviour } => {
-                peers.iter().for_each(|peer| self.turn(net, *peer, *behaviour))
-            }
-            FaultAction::Wipe { peers } => {
-                self.crash(net, peers, UnsyncedWrites::Lost);
-                peers.iter().for_each(|peer| self.wipe(net, *peer));
+            Action::Wipe { .. } => {
+                self.crash(net, &peers, UnsyncedWrites::Lost);
+                each.for_each(|peer| self.wipe(net, peer));
             }
         }
+    }
+
+    /// Executes the plan's action with this number.
+    pub(super) fn on_action_due(&mut self, net: &mut NetOf<Self>, number: usize) {
+        let mut action = self.plan.action(number);
+        let has_roles = Roles::are_in(&action);
+        let standing = |peer| {
+            let replica = net.full_peer(peer)?.replica();
+            let stake = match self.plan.chain.about().makers() {
+                Makers::Stakers => replica.state().stake_of(&signer(peer).address()),
+                _ => Default::default(),
+            };
+            let leader = replica.engine_state().leader.map(|leader| PeerId(leader.0.into()));
+            Some((peer, Standing { stake, leader }))
+        };
+        let online: Vec<_> = net.peers().take_while(|_| has_roles).filter_map(standing).collect();
+        self.roles.resolve(&mut action, &self.plan, &online);
+        // The oracles and reports then read who was meant.
+        if has_roles {
+            Arc::make_mut(&mut self.plan).replace_action(number, action.clone());
+        }
+        self.execute(net, &action);
     }
 
     /// Creates two payments of one coin that is confirmed on a peer's chain, and submits neither.
@@ -179,20 +238,66 @@ impl Trial {
         }
     }
 
+    fn partition(&mut self, net: &mut NetOf<Self>, sides: &[PeerSelection]) {
+        self.reconnect(net);
+        let sides: Vec<Vec<PeerId>> = sides.iter().map(|side| side.listed().collect()).collect();
+        // If all peers are listed, the last side is the rest.
+        let has_all = sides.iter().map(Vec::len).sum::<usize>() == net.len();
+        for side in &sides[..sides.len() - usize::from(has_all)] {
+            net.cut(side, Direction::Both, PARTITION_NOTICE);
+            self.is_cut = true;
+        }
+    }
+
+    fn set_link(&mut self, net: &mut NetOf<Self>, ends: [PeerId; 2], cut: bool, shape: LinkShape) {
+        let [one, other] = ends;
+        if cut {
+            net.cut_link(one, other, PARTITION_NOTICE);
+            self.is_cut = true;
+        } else {
+            net.heal_link(one, other);
+        }
+        for (from, to) in [(one, other), (other, one)] {
+            net.shape(from, |shapes| match shape == LinkShape::default() {
+                true => _ = shapes.links.remove(&to),
+                false => _ = shapes.links.insert(to, shape),
+            });
+        }
+    }
+
+    fn set_resting(&mut self, net: &mut NetOf<Self>, peer: PeerId, is_resting: bool) {
+        let has_changed =
+            if is_resting { self.resting.insert(peer) } else { self.resting.remove(&peer) };
+        if has_changed && net.is_up(peer) {
+            let command = ReplicaCommand::SuspendMinting(is_resting);
+            net.command(net.now(), peer, Command::Replica(command));
+        }
+    }
+
+    fn repair(&mut self, net: &mut NetOf<Self>, peers: &[PeerId]) {
+        for peer in peers.iter().filter(|it| self.dishonest.contains_key(it)).collect::<Vec<_>>() {
+            self.turn(net, *peer, Behaviour::Honest);
+        }
+        if peers.len() == net.len() {
+            self.reconnect(net);
+        } else {
+            peers.iter().for_each(|peer| net.heal_end(*peer));
+        }
+        for &peer in peers {
+            net.omit(peer, 0.0, 0.0);
+            net.reset_clock(peer);
+            net.shape(peer, |shapes| *shapes = Shapes::default());
+            self.set_resting(net, peer, false);
+        }
+    }
+
     /// Ends all faults and churn, and starts all offline peers.
     fn heal(&mut self, net: &mut NetOf<Self>) {
         self.churn.clear();
         self.twins.stop();
-        for peer in self.dishonest.keys().copied().collect::<Vec<_>>() {
-            self.turn(net, peer, Behaviour::Honest);
-        }
-        self.reconnect(net);
-        for peer in net.peers() {
-            net.resume(peer);
-            net.omit(peer, 0.0, 0.0);
-            net.reset_clock(peer);
-        }
         let all: Vec<PeerId> = net.peers().collect();
+        self.repair(net, &all);
+        all.iter().for_each(|peer| net.resume(*peer));
         self.start(net, &all);
     }
 }

@@ -24,14 +24,7 @@ impl Trial {
             let params = light::Params::new(plan.chain.clone(), light::Limits::default());
             chain.keeper = ChainNodeParams::Light(params.expect("the scenario was checked"));
         }
-        if let Some(tree) = &plan.tree {
-            chain.gossip = tree.clone();
-            match &mut chain.gossip {
-                Gossip::Broadcast(params) => params.rng = self.rng_of(peer, "gossip"),
-                Gossip::Plumtree(params) => params.rng = self.rng_of(peer, "gossip"),
-                _ => {}
-            }
-        }
+        chain.gossip = plan.gossip_of(peer);
         parts
     }
 
@@ -41,7 +34,10 @@ impl Trial {
         Params {
             behaviour: self.dishonest.get(&peer).copied().unwrap_or_default(),
             discovery: None,
-            gossip: gossip_of(&plan.gossip, peer, self.rng_of(peer, "gossip")),
+            gossip: match plan.gossip_of(peer) {
+                Gossip::Plain(params) => params,
+                _ => GossipParams::Host,
+            },
             neighbours: neighbours::Params {
                 own: Identity(Bytes([0; 32])),
                 kept: BTreeSet::new(),
@@ -66,19 +62,4 @@ impl Trial {
     fn rng_of(&self, peer: PeerId, role: &str) -> Rng {
         Rng::new(self.plan.seed, u64::from(peer.0), role)
     }
-}
-
-/// The plan's gossip parameters with a peer's own number and random stream.
-fn gossip_of(params: &GossipParams, peer: PeerId, rng: Rng) -> GossipParams {
-    let mut params = params.clone();
-    match &mut params {
-        GossipParams::Flood(flood) => flood.rng = rng,
-        GossipParams::Host => {}
-        GossipParams::Mesh(mesh) => mesh.rng = rng,
-        GossipParams::Rumour(rumour) => {
-            rumour.rng = rng;
-            rumour.own = peer;
-        }
-    }
-    params
 }

@@ -1,7 +1,6 @@
 //! The payments of the open loop, and the submission of all payments to peers.
 
 use std::collections::btree_map::Entry;
-use std::time::Duration;
 
 use synod_consensus::{Command as ReplicaCommand, SubmitError};
 use synod_ledger::{Tx, TxId};
@@ -11,22 +10,15 @@ use synod_sim::NetOf;
 
 use super::{Acknowledged, Alarm, Trial};
 use crate::chain_experiment::FullPeers;
-use crate::config::Arrivals;
 use crate::forge::spend_confirmed;
-use crate::payer::PaymentOrder;
-
-/// The delay between the two conflicting payments of a double spend.
-const CONFLICT_DELAY: Duration = Duration::from_millis(1);
-/// The longest time between two payments. It is 200 years, which no run lasts.
-const WAIT_SECS_MAX: f64 = 200.0 * 365.0 * 86_400.0;
+use crate::payer::{CONFLICT_DELAY, PaymentOrder, SUBMISSION_DRAWS};
 
 impl Trial {
     pub(super) fn on_pay(&mut self, net: &mut NetOf<Self>) {
         if net.now() > self.plan.load.until || self.is_over {
             return;
         }
-        let wait_secs = self.draw_interval() / self.plan.load.rate;
-        let wait = Duration::from_secs_f64(wait_secs.min(WAIT_SECS_MAX));
+        let wait = self.plan.load.draw_wait(&mut self.rng);
         net.alarm(net.now() + wait, Alarm::Pay);
         let Some(PaymentOrder { tx, conflicting }) = self.payer.next_payment(&self.plan.chain)
         else {
@@ -35,16 +27,6 @@ impl Trial {
         self.submit(net, tx);
         if let Some(conflicting) = conflicting {
             net.alarm(net.now() + CONFLICT_DELAY, Alarm::Rival(conflicting));
-        }
-    }
-
-    /// Draws the time between two payments as a multiple of the mean time.
-    pub(super) fn draw_interval(&mut self) -> f64 {
-        match self.plan.load.arrivals {
-            Arrivals::Constant => 1.0,
-            Arrivals::Poisson => {
-                -(((self.rng.next_u64() >> 11) + 1) as f64 / (1_u64 << 53) as f64).ln()
-            }
         }
     }
 
@@ -59,10 +41,11 @@ impl Trial {
     }
 
     /// Submits a payment to a random full peer that is online. Returns the payment's ticket, or
-    /// `None` if eight random draws find no online peer.
+    /// `None` if the random draws find no online peer.
     pub(super) fn submit(&mut self, net: &mut NetOf<Self>, tx: Tx) -> Option<u64> {
-        let draws: Vec<PeerId> =
-            (0..8).map(|_| PeerId(self.rng.below(net.len() as u64) as u32)).collect();
+        let draws: Vec<PeerId> = (0..SUBMISSION_DRAWS)
+            .map(|_| PeerId(self.rng.below(net.len() as u64) as u32))
+            .collect();
         let Some(peer) = draws.into_iter().find(|peer| net.full_peer(*peer).is_some()) else {
             self.payer.on_refused(&tx.id());
             return None;

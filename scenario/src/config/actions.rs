@@ -1,15 +1,15 @@
-//! The actions of a scenario: faults and other changes at set times.
+//! Actions: faults and other changes at set times. Scenario files, `synod fault` and the page's
+//! buttons all write this type, and both hosts execute it.
 
-use std::time::Duration;
+mod deeds;
+mod draw;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use synod_machine::{PeerId, Time};
-use synod_peer::Behaviour;
-use synod_sim::model::Span;
+use synod_machine::PeerId;
+use synod_sim::model::{Rate, Span};
 
-use super::{PeerSelection, ScenarioError};
-use crate::FaultAction;
+use super::PeerSelection;
 use crate::forge::Forgery;
 
 /// A fault or another change at a set time.
@@ -21,6 +21,16 @@ use crate::forge::Forgery;
     deny_unknown_fields
 )]
 pub enum Action {
+    /// Limits what each peer sends, over all its links together.
+    Bandwidth {
+        /// The time since the beginning.
+        at: Span,
+        /// The peers.
+        peers: PeerSelection,
+        /// The limit. Without it, an earlier limit ends.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        rate: Option<Rate>,
+    },
     /// Changes clocks and their speed.
     Clock {
         /// The time since the beginning.
@@ -63,6 +73,18 @@ pub enum Action {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         notice: Option<Span>,
     },
+    /// Delays what peers send, in addition to the delays of their links.
+    Delay {
+        /// The time since the beginning.
+        at: Span,
+        /// The peers.
+        peers: PeerSelection,
+        /// The delay, up to an hour. It replaces an earlier one.
+        delay: Span,
+        /// The largest random deviation from it, up or down.
+        #[serde(default, skip_serializing_if = "is_zero")]
+        jitter: Span,
+    },
     /// Sends forged blocks and payments to peers, which must refuse them.
     Forge {
         /// The time since the beginning.
@@ -72,11 +94,36 @@ pub enum Action {
         /// The rule that the forgery breaks.
         what: Forgery,
     },
-    /// Ends all cuts, omissions, pauses, wrong clocks, dishonest behaviour and churn, and starts
-    /// all peers that are offline.
+    /// Does what `repair` does, resumes and starts all peers, and ends churn.
     Heal {
         /// The time since the beginning.
         at: Span,
+    },
+    /// Cuts the link between two peers, or gives it a delay and a loss in both directions, in place
+    /// of those of `delay` and `loss`. Without any of these, it repairs the link.
+    Link {
+        /// The time since the beginning.
+        at: Span,
+        /// The two peers.
+        peers: PeerSelection,
+        /// Whether the link is cut, as by a `partition`.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        cut: bool,
+        /// The added delay, up to an hour.
+        #[serde(default, skip_serializing_if = "is_zero")]
+        delay: Span,
+        /// The share of lost packets, from 0 to 1.
+        #[serde(default)]
+        loss: f64,
+    },
+    /// Loses a share of the packets that peers send. TCP sends them again, so messages only stall.
+    Loss {
+        /// The time since the beginning.
+        at: Span,
+        /// The peers.
+        peers: PeerSelection,
+        /// The share, from 0 to 1.
+        share: f64,
     },
     /// Makes peers lose a share of their messages.
     Omit {
@@ -90,6 +137,14 @@ pub enum Action {
         /// The share of received messages that are lost, from 0 to 1.
         #[serde(default)]
         received: f64,
+    },
+    /// Divides the network, in place of all earlier cuts. Peers notice it after 15 seconds without
+    /// an answer to their pings.
+    Partition {
+        /// The time since the beginning.
+        at: Span,
+        /// The peers of each side. Those that are on none form one more side.
+        sides: Vec<PeerSelection>,
     },
     /// Pauses peers. Their messages and timers wait until a `resume` or `heal`.
     Pause {
@@ -111,6 +166,22 @@ pub enum Action {
     Reconnect {
         /// The time since the beginning.
         at: Span,
+    },
+    /// Ends the cuts, delays, losses, limits, omissions, wrong clocks, rests and turns of peers, as
+    /// `synod fault heal` does. Peers that are down or paused stay so.
+    Repair {
+        /// The time since the beginning.
+        at: Span,
+        /// The peers. A cut ends when both its ends are repaired.
+        #[serde(default = "PeerSelection::all_peers")]
+        peers: PeerSelection,
+    },
+    /// Suspends mining and minting until a `repair` or `heal`. Validators go on voting.
+    Rest {
+        /// The time since the beginning.
+        at: Span,
+        /// The peers.
+        peers: PeerSelection,
     },
     /// Resumes paused peers.
     Resume {
@@ -184,6 +255,8 @@ pub enum PeerBehaviour {
     /// Withholds its blocks and publishes them when that costs others the most: selfish mining.
     /// Honest on chains without proof of work.
     Selfish,
+    /// Stays in the overlays, but answers no searches and forges the records that it passes on.
+    Sabotage,
 }
 
 /// The direction in which a cut loses messages.
@@ -203,15 +276,22 @@ impl Action {
     /// The time of the action.
     pub const fn at(&self) -> Span {
         match self {
-            Self::Clock { at, .. }
+            Self::Bandwidth { at, .. }
+            | Self::Clock { at, .. }
             | Self::Crash { at, .. }
             | Self::Cut { at, .. }
+            | Self::Delay { at, .. }
             | Self::Forge { at, .. }
             | Self::Heal { at }
+            | Self::Link { at, .. }
+            | Self::Loss { at, .. }
             | Self::Omit { at, .. }
+            | Self::Partition { at, .. }
             | Self::Pause { at, .. }
             | Self::Reap { at, .. }
             | Self::Reconnect { at }
+            | Self::Repair { at, .. }
+            | Self::Rest { at, .. }
             | Self::Resume { at, .. }
             | Self::Start { at, .. }
             | Self::Turn { at, .. }
@@ -219,120 +299,90 @@ impl Action {
         }
     }
 
-    /// The peers that the action names.
-    pub(super) const fn peers(&self) -> Option<&PeerSelection> {
+    /// The same action at another time.
+    #[must_use]
+    pub const fn with_time(mut self, time: Span) -> Self {
+        match &mut self {
+            Self::Bandwidth { at, .. }
+            | Self::Clock { at, .. }
+            | Self::Crash { at, .. }
+            | Self::Cut { at, .. }
+            | Self::Delay { at, .. }
+            | Self::Forge { at, .. }
+            | Self::Heal { at }
+            | Self::Link { at, .. }
+            | Self::Loss { at, .. }
+            | Self::Omit { at, .. }
+            | Self::Partition { at, .. }
+            | Self::Pause { at, .. }
+            | Self::Reap { at, .. }
+            | Self::Reconnect { at }
+            | Self::Repair { at, .. }
+            | Self::Rest { at, .. }
+            | Self::Resume { at, .. }
+            | Self::Start { at, .. }
+            | Self::Turn { at, .. }
+            | Self::Wipe { at, .. } => *at = time,
+        }
+        self
+    }
+
+    /// The peers that the action lists by their numbers. After [`Action::draw`], these are all that
+    /// it names.
+    pub fn peers(&self) -> Vec<PeerId> {
+        self.selections().iter().flat_map(PeerSelection::listed).collect()
+    }
+
+    /// The groups of peers that the action names.
+    pub(crate) fn selections(&self) -> &[PeerSelection] {
         match self {
-            Self::Clock { peers, .. }
+            Self::Bandwidth { peers, .. }
+            | Self::Clock { peers, .. }
             | Self::Crash { peers, .. }
             | Self::Cut { peers, .. }
+            | Self::Delay { peers, .. }
             | Self::Forge { peers, .. }
+            | Self::Link { peers, .. }
+            | Self::Loss { peers, .. }
             | Self::Omit { peers, .. }
             | Self::Pause { peers, .. }
             | Self::Reap { peers, .. }
+            | Self::Repair { peers, .. }
+            | Self::Rest { peers, .. }
             | Self::Resume { peers, .. }
             | Self::Start { peers, .. }
             | Self::Turn { peers, .. }
-            | Self::Wipe { peers, .. } => Some(peers),
-            Self::Heal { .. } | Self::Reconnect { .. } => None,
+            | Self::Wipe { peers, .. } => std::slice::from_ref(peers),
+            Self::Heal { .. } | Self::Reconnect { .. } => &[],
+            Self::Partition { sides, .. } => sides,
         }
     }
 
-    /// Returns the time of the action, and the action with its peers drawn, for a network of this
-    /// many peers.
-    pub(super) fn fault_action(
-        &self,
-        peers: u32,
-        seed: u64,
-    ) -> Result<(Time, FaultAction), ScenarioError> {
-        let draw = |selection: &PeerSelection| -> Result<Vec<PeerId>, ScenarioError> {
-            selection.draw_with_roles(peers, seed, "peers")
-        };
-        let action = match self {
-            Self::Clock { peers, ahead, behind, drift_ppm, .. } => {
-                if !(-DRIFT_PPM_MAX..=DRIFT_PPM_MAX).contains(drift_ppm) {
-                    let expected =
-                        format!("from -{DRIFT_PPM_MAX} to {DRIFT_PPM_MAX} parts per million");
-                    return Err(ScenarioError::field("drift-ppm", expected, drift_ppm));
-                }
-                let ahead_ns = ahead.nanos() as i64 - behind.nanos() as i64;
-                FaultAction::Clock { peers: draw(peers)?, ahead_ns, drift_ppm: *drift_ppm }
-            }
-            Self::Crash { peers, tail, .. } => {
-                FaultAction::Crash { peers: draw(peers)?, tail: (*tail).into() }
-            }
-            Self::Cut { peers, direction, notice, .. } => {
-                let notice: Option<Duration> = notice.map(Span::duration);
-                FaultAction::Cut { peers: draw(peers)?, direction: (*direction).into(), notice }
-            }
-            Self::Forge { peers, what, .. } => {
-                FaultAction::Forge { peers: draw(peers)?, what: *what }
-            }
-            Self::Heal { .. } => FaultAction::Heal,
-            Self::Omit { peers, sent, received, .. } => {
-                for (field, share) in [("sent", *sent), ("received", *received)] {
-                    if !(0.0..=1.0).contains(&share) {
-                        return Err(ScenarioError::field(field, "a share from 0 to 1", share));
-                    }
-                }
-                FaultAction::Omit { peers: draw(peers)?, sent: *sent, received: *received }
-            }
-            Self::Pause { peers, .. } => FaultAction::Pause { peers: draw(peers)? },
-            Self::Reap { peers, most: max, .. } => {
-                FaultAction::Reap { peers: draw(peers)?, most: *max as usize }
-            }
-            Self::Reconnect { .. } => FaultAction::Reconnect,
-            Self::Resume { peers, .. } => FaultAction::Resume { peers: draw(peers)? },
-            Self::Start { peers, .. } => FaultAction::Start { peers: draw(peers)? },
-            Self::Turn { peers, behaviour, .. } => {
-                FaultAction::Turn { peers: draw(peers)?, behaviour: (*behaviour).into() }
-            }
-            Self::Wipe { peers, .. } => FaultAction::Wipe { peers: draw(peers)? },
-        };
-        Ok((Time(self.at().nanos()), action))
+    pub(crate) fn selections_mut(&mut self) -> &mut [PeerSelection] {
+        match self {
+            Self::Bandwidth { peers, .. }
+            | Self::Clock { peers, .. }
+            | Self::Crash { peers, .. }
+            | Self::Cut { peers, .. }
+            | Self::Delay { peers, .. }
+            | Self::Forge { peers, .. }
+            | Self::Link { peers, .. }
+            | Self::Loss { peers, .. }
+            | Self::Omit { peers, .. }
+            | Self::Pause { peers, .. }
+            | Self::Reap { peers, .. }
+            | Self::Repair { peers, .. }
+            | Self::Rest { peers, .. }
+            | Self::Resume { peers, .. }
+            | Self::Start { peers, .. }
+            | Self::Turn { peers, .. }
+            | Self::Wipe { peers, .. } => std::slice::from_mut(peers),
+            Self::Heal { .. } | Self::Reconnect { .. } => &mut [],
+            Self::Partition { sides, .. } => sides,
+        }
     }
 }
-
-/// The largest error of a clock's speed: 50 per cent too fast or too slow. Quartz clocks are within
-/// 100 ppm.
-const DRIFT_PPM_MAX: i64 = 500_000;
 
 fn is_zero(span: &Span) -> bool {
     *span == Span::ZERO
-}
-
-impl From<Tail> for synod_sim::UnsyncedWrites {
-    fn from(tail: Tail) -> Self {
-        match tail {
-            Tail::Kept => Self::Kept,
-            Tail::Lost => Self::Lost,
-        }
-    }
-}
-
-impl From<PeerBehaviour> for Behaviour {
-    fn from(behaviour: PeerBehaviour) -> Self {
-        match behaviour {
-            PeerBehaviour::Accuse => Self::Accuse,
-            PeerBehaviour::Corrupt => Self::Corrupt,
-            PeerBehaviour::Deny => Self::Deny,
-            PeerBehaviour::Exaggerate => Self::Exaggerate,
-            PeerBehaviour::Grind => Self::Grind,
-            PeerBehaviour::Hoard => Self::Hoard,
-            PeerBehaviour::Honest => Self::Honest,
-            PeerBehaviour::MultiMint => Self::MultiMint,
-            PeerBehaviour::Mute => Self::Mute,
-            PeerBehaviour::Repeat => Self::Repeat,
-            PeerBehaviour::Selfish => Self::Selfish,
-        }
-    }
-}
-
-impl From<Direction> for synod_sim::Direction {
-    fn from(direction: Direction) -> Self {
-        match direction {
-            Direction::Both => Self::Both,
-            Direction::In => Self::In,
-            Direction::Out => Self::Out,
-        }
-    }
 }

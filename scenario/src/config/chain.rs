@@ -3,15 +3,14 @@
 use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
-use std::time::Duration;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use synod_consensus::engine::{self, About};
 use synod_consensus::{BlockRelay, Chain, ChainError, RelayMode, pow};
 use synod_ledger::{
-    Amount, Balance, Engine, Genesis, LedgerParams, PbftParams, PosParams, PowParams,
-    VALIDATORS_MAX, Validator, VersionedGenesis,
+    Address, Amount, Balance, Engine, EngineFields, Genesis, LedgerParams, PbftParams, PosParams,
+    PowParams, VALIDATORS_MAX, Validator, VersionedGenesis,
 };
 use synod_machine::PeerId;
 use synod_sim::model::{Span, number_or_text};
@@ -291,36 +290,10 @@ impl ChainConfig {
             let expected = "whole milliseconds, at least one";
             return Err(ScenarioError::field("block-time", expected, self.block_time));
         }
-        let target = pow::target_for(NOMINAL_HASH_RATE, Duration::from_millis(block_time_ms));
-        let retarget = match self.retarget {
-            Retarget::Lwma { window } => synod_ledger::Retarget::Lwma { window },
-            Retarget::Off => synod_ledger::Retarget::Off,
-        };
-        let ledger = LedgerParams {
-            subsidy: self.subsidy.0,
-            halving_interval: self.halving_interval,
-            maturity: self.maturity,
-            block_bytes_max: self.block_bytes_max,
-            fee_min: self.fee_min.0,
-        };
         self.engine.check(peers)?;
-        let genesis = Genesis {
-            name: "simulated".to_owned(),
-            time_unix_ms: if matches!(
-                self.engine,
-                EngineConfig::Other(_) | EngineConfig::Pos { .. }
-            ) {
-                seed
-            } else {
-                0
-            },
-            engine: self
-                .engine
-                .engine(peers, PowParams { target, block_time_ms, retarget, declared: true }),
-            ledger,
-            balances: [balances(self.coins, self.balance.0), self.engine.stakes()].concat(),
-        };
-        let genesis = VersionedGenesis::newest(genesis).with_lottery(self.lottery.into());
+        let has_lots = matches!(self.engine, EngineConfig::Other(_) | EngineConfig::Pos { .. });
+        let founders = Founders { peers, users: &[], nodes: &[], real_hash_rate: None };
+        let genesis = self.genesis("simulated", if has_lots { seed } else { 0 }, &founders);
         let chain = Chain::simulated_with_relay(genesis, self.block_relay()?);
         let chain = chain.map_err(|error| match error {
             ChainError::Engine(error) => {
@@ -337,6 +310,38 @@ impl ChainConfig {
         })
     }
 
+    /// The genesis of a chain whose fields were checked.
+    pub(crate) fn genesis(
+        &self,
+        name: &str,
+        time_unix_ms: u64,
+        founders: &Founders<'_>,
+    ) -> VersionedGenesis {
+        let hash_rate = founders.real_hash_rate.unwrap_or(NOMINAL_HASH_RATE);
+        let pow_params = PowParams {
+            target: pow::target_for(hash_rate, self.block_time.duration()),
+            block_time_ms: self.block_time.nanos() / NANOS_PER_MILLI,
+            retarget: match self.retarget {
+                Retarget::Lwma { window } => synod_ledger::Retarget::Lwma { window },
+                Retarget::Off => synod_ledger::Retarget::Off,
+            },
+            declared: founders.real_hash_rate.is_none(),
+        };
+        let ledger = LedgerParams {
+            subsidy: self.subsidy.0,
+            halving_interval: self.halving_interval,
+            maturity: self.maturity,
+            block_bytes_max: self.block_bytes_max,
+            fee_min: self.fee_min.0,
+        };
+        let mut balances = balances(self.coins, self.balance.0);
+        balances.iter_mut().zip(founders.users).for_each(|(it, user)| it.address = *user);
+        balances.extend(self.engine.stakes(founders));
+        let engine = self.engine.engine(founders, pow_params);
+        let genesis = Genesis { name: name.to_owned(), time_unix_ms, engine, ledger, balances };
+        VersionedGenesis::newest(genesis).with_lottery(self.lottery.into())
+    }
+
     fn block_relay(&self) -> Result<BlockRelay, ScenarioError> {
         if self.block_bytes_min > self.block_bytes_max {
             let expected = format!("at most block-bytes-max, which is {}", self.block_bytes_max);
@@ -349,6 +354,25 @@ impl ChainConfig {
             Relay::Push => RelayMode::Push,
         };
         Ok(BlockRelay { mode, bytes_min: self.block_bytes_min })
+    }
+}
+
+/// Who has a part in a genesis. Those that are not listed have the simulator's keys.
+pub(crate) struct Founders<'a> {
+    pub(crate) peers: u32,
+    /// The owners of the eight wallets.
+    pub(crate) users: &'a [Address],
+    /// The names and keys of the first peers.
+    pub(crate) nodes: &'a [Validator],
+    /// The hashes per second of all miners, unless proofs of work are simulated.
+    pub(crate) real_hash_rate: Option<u64>,
+}
+
+impl Founders<'_> {
+    fn peer(&self, peer: u32) -> Validator {
+        let simulated =
+            || Validator { name: format!("peer{peer}"), key: signer(PeerId(peer)).public() };
+        self.nodes.get(peer as usize).cloned().unwrap_or_else(simulated)
     }
 }
 
@@ -393,10 +417,9 @@ impl EngineConfig {
 
     /// The engine and its parameters in the genesis. Proof of stake has the block time and the
     /// retarget rule of `pow_params`.
-    fn engine(&self, peers: u32, pow_params: PowParams) -> Engine {
-        let validator =
-            |peer| Validator { name: format!("peer{peer}"), key: signer(PeerId(peer)).public() };
-        let validators = (0..self.validator_count(peers)).map(validator).collect();
+    fn engine(&self, founders: &Founders<'_>, pow_params: PowParams) -> Engine {
+        let count = self.validator_count(founders.peers);
+        let validators = (0..count).map(|peer| founders.peer(peer)).collect();
         match *self {
             Self::Other(OtherEngine { engine, ref params, .. }) => {
                 Engine::Other(engine.genesis(params.clone(), validators, pow_params.block_time_ms))
@@ -417,7 +440,7 @@ impl EngineConfig {
                 watermark_window,
             }),
             Self::Pos { stake_depth, unbonding, slasher, finder_share, .. } => {
-                let stakes = self.stakes();
+                let stakes = self.stakes(founders);
                 let total_stake: u128 =
                     stakes.iter().map(|balance| u128::from(balance.stake.0)).sum();
                 let difficulty = total_stake * u128::from(pow_params.block_time_ms) / 1_000;
@@ -448,6 +471,11 @@ impl EngineConfig {
         engine::find(name).expect("the engine is built in")
     }
 
+    /// The parameters of an engine that the program has added.
+    pub const fn added_params(&self) -> Option<&EngineFields> {
+        if let Self::Other(other) = self { Some(&other.params) } else { None }
+    }
+
     /// The number of validators in a network of this many peers. They are the first peers.
     pub fn validator_count(&self, peers: u32) -> u32 {
         match self {
@@ -458,13 +486,10 @@ impl EngineConfig {
     }
 
     /// The stakes in the genesis.
-    fn stakes(&self) -> Vec<Balance> {
-        let balance = |peer: u32, amount: Amount| Balance {
-            name: format!("peer{peer}"),
-            address: signer(PeerId(peer)).address(),
-            amount,
-            stake: amount,
-            coins: 1,
+    fn stakes(&self, founders: &Founders<'_>) -> Vec<Balance> {
+        let balance = |peer: u32, amount: Amount| {
+            let Validator { name, key } = founders.peer(peer);
+            Balance { name, address: key.address(), amount, stake: amount, coins: 1 }
         };
         let Self::Pos { minters, stake, shares, .. } = self else { return Vec::new() };
         let share = |peer: u32| u64::from(shares.get(peer as usize).copied().unwrap_or(1));

@@ -77,6 +77,12 @@ impl PeerSelection {
         Self::Listed(ranges)
     }
 
+    /// The peers that are listed by their numbers.
+    pub fn listed(&self) -> impl Iterator<Item = PeerId> + '_ {
+        let ranges = if let Self::Listed(ranges) = self { &ranges[..] } else { &[] };
+        ranges.iter().flat_map(|range| range.first..=range.last).map(PeerId)
+    }
+
     /// The number of selected peers in a network with `peers` peers. A peer counts as often as it
     /// is listed.
     pub(super) fn count(&self, peers: u32) -> u64 {

@@ -47,7 +47,7 @@ impl Scenario {
         let selections = [&self.absent, &self.light, &self.mining.miners]
             .into_iter()
             .chain(self.churn.iter().map(|churn| &churn.peers))
-            .chain(self.actions.iter().filter_map(super::Action::peers))
+            .chain(self.actions.iter().flat_map(super::Action::selections))
             .chain(self.adversaries.iter().map(|adversary| &adversary.peers))
             .chain(self.places.iter().map(|place| &place.peers));
         let visited: u64 = selections.map(|selection| selection.visited(self.peers)).sum();

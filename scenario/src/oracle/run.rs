@@ -38,6 +38,7 @@ pub(crate) use self::tolerance::{STRETCH_FACTOR, STRETCH_TIMEOUT_MIN, STRETCH_TI
 use super::votes::faulty_max;
 use super::{CheckResult, Oracle, Oracles, Verdict, is_idle, never_rests};
 use crate::chain_experiment::FullPeers;
+use crate::config::Action;
 use crate::payer::signer;
 use crate::{Broken, FaultAction, Plan, RunPlan, Trial, advance};
 
@@ -273,12 +274,9 @@ fn time_unit(chain: &Chain) -> Duration {
 
 impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> OracleRun<'_, G> {
     fn run(&mut self) -> CheckResult {
-        let healed_at = self
-            .plan
-            .deeds
-            .last()
-            .filter(|(_, action)| *action == FaultAction::Heal)
-            .map(|(at, _)| *at);
+        let last = self.world.experiment().plan.actions().pop();
+        let heal = last.filter(|action| matches!(action, Action::Heal { .. }));
+        let healed_at = heal.map(|action| Time(action.at().nanos()));
         let has_chain = self.world.experiment().plan.has_chain;
         if let Some(healed_at) = healed_at.filter(|_| has_chain) {
             self.check_progress_under_faults(healed_at)?;

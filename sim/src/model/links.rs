@@ -1,10 +1,11 @@
 //! The properties of links: latency, bandwidth, and lost, duplicated and reordered messages.
 //!
 //! The delay of a message has two parts. The *latency* belongs to the link, that is to the route
-//! between two peers. It is a hash of the seed and the two peers, so it never changes and is the
-//! same in both directions. The *jitter* belongs to the message: it is the time spent in queues
-//! along the route. If each message drew its whole delay from a heavy tail, the fastest of many
-//! copies would arrive unrealistically early, and almost all messages would be reordered.
+//! between two peers. It is a hash of the seed and the two peers, so it never changes. It is the
+//! same in both directions, unless measurements say otherwise. The *jitter* belongs to the message:
+//! it is the time spent in queues along the route. If each message drew its whole delay from a
+//! heavy tail, the fastest of many copies would arrive unrealistically early, and almost all
+//! messages would be reordered.
 
 use std::io;
 
@@ -13,9 +14,10 @@ use serde::{Deserialize, Serialize};
 use synod_machine::Rng;
 
 use super::quantiles::{NANOS_MAX, to_nanos};
-use super::topology::file_error;
+use super::regions::Atlas;
 use super::{
-    Chance, CounterRng, Distribution, ModelError, Place, QuantileTable, Rate, Region, Regions, Span,
+    Chance, CounterRng, Distribution, LatencyKind, ModelError, Place, QuantileTable, Rate, Region,
+    Regions, Span,
 };
 
 /// The properties of all links. One of `delay` and `regions` is required, and all other fields are
@@ -27,11 +29,20 @@ pub struct Links {
     /// once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub delay: Option<Distribution>,
-    /// Latencies and bandwidths by region, instead of `delay`. Either `bitcoin` (built-in data from
-    /// published measurements of Bitcoin's peers), `bitcoin-2015` (the data of Gervais et al.
-    /// 2016), or the path of a data file, relative to the scenario's folder.
+    /// Latencies by region, instead of `delay`. Either `aws` (measured between the regions of
+    /// Amazon Web Services), `bitcoin` (latencies and bandwidths of Bitcoin's peers),
+    /// `bitcoin-2015` (those of Gervais et al. 2016), or the path of a file, relative to the
+    /// scenario's folder. The file has milliseconds as a square table, a list of pairs or
+    /// cloudping's JSON, or is a TOML file with regions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub regions: Option<String>,
+    /// Only with `regions`: the names of those that the peers take in turn, so that peer 0 is in
+    /// the first. By default, peers are spread at random over the regions, by their shares.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub locations: Vec<String>,
+    /// Only with a table, pairs or JSON in `regions`: what was measured. Default: `round-trip`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub latency_is: Option<LatencyKind>,
     /// Only with `regions`: how much the latencies of links between the same two regions differ.
     /// Each link's latency is multiplied by a log-normal factor with mean 1; this is the standard
     /// deviation of its logarithm, from 0 to 2. Default: 0, because measurements are published as
@@ -72,6 +83,11 @@ impl Links {
             (None, None) => return Err(ModelError::value("delay", ONE_OF, "neither")),
             (Some(_), Some(_)) => return Err(ModelError::value("delay", ONE_OF, "both")),
         }
+        let needs_regions =
+            [("locations", !self.locations.is_empty()), ("latency-is", self.latency_is.is_some())];
+        if let Some((field, _)) = needs_regions.iter().find(|it| it.1 && self.regions.is_none()) {
+            return Err(ModelError::value(field, "no value without `regions`", "one"));
+        }
         if let Some(spread) = self.spread {
             if self.regions.is_none() {
                 let expected = "no value without `regions` (to vary `delay`, use a distribution)";
@@ -108,23 +124,22 @@ impl Links {
         read: impl FnOnce(&str) -> io::Result<String>,
     ) -> Result<LinkModel, ModelError> {
         self.check()?;
-        let regions = self.regions.as_deref().map(|path| read_regions(path, read)).transpose()?;
-        let jitter = self.jitter.as_ref().or(regions.as_ref().map(|regions| &regions.jitter));
-        let latency = match (&self.delay, &regions) {
+        let atlas = self.regions.as_deref().map(|it| Atlas::read(it, self, read)).transpose()?;
+        let jitter = self.jitter.as_ref().or(atlas.as_ref().map(|atlas| &atlas.regions.jitter));
+        let latency = match (&self.delay, &atlas) {
             (Some(delay), _) => Latency::Global(QuantileTable::new(delay)?),
-            (None, Some(regions)) => self.regional_latency(regions, jitter)?,
+            (None, Some(atlas)) => self.regional_latency(atlas, jitter)?,
             (None, None) => unreachable!("`check` requires one of them"),
         };
-        let region_count = regions.as_ref().map_or(1, |regions| regions.regions.len());
+        let region_count = atlas.as_ref().map_or(1, |atlas| atlas.regions.regions.len());
+        let with_lines = atlas.as_ref().filter(|atlas| !atlas.is_measured);
         let bandwidths =
-            |for_all: Option<Rate>, of_region: fn(&Region) -> Rate| match (for_all, &regions) {
-                (Some(rate), _) => vec![Some(rate.bytes_per_sec()); region_count],
-                (None, Some(data)) => data
-                    .regions
-                    .iter()
-                    .map(|region| Some(of_region(region).bytes_per_sec()))
-                    .collect(),
-                (None, None) => vec![None],
+            |for_all: Option<Rate>, of_region: fn(&Region) -> Rate| match (for_all, with_lines) {
+                (None, Some(atlas)) => {
+                    let regions = atlas.regions.regions.iter();
+                    regions.map(|region| Some(of_region(region).bytes_per_sec())).collect()
+                }
+                (rate, _) => vec![rate.map(Rate::bytes_per_sec); region_count],
             };
         Ok(LinkModel {
             rng: CounterRng::new(seed, STREAM),
@@ -135,7 +150,7 @@ impl Links {
             loss: Chance::new(self.loss),
             duplicate: Chance::new(self.duplicate),
             reorder: Chance::new(self.reorder),
-            regions,
+            atlas,
             places: Vec::new(),
         })
     }
@@ -144,19 +159,17 @@ impl Links {
     /// added for each message. The mean jitter is therefore subtracted here.
     fn regional_latency(
         &self,
-        regions: &Regions,
+        atlas: &Atlas,
         jitter: Option<&Distribution>,
     ) -> Result<Latency, ModelError> {
         let mean_jitter = jitter.map_or(0.0, Distribution::mean_secs);
         if !mean_jitter.is_finite() {
             return Err(ModelError::infinite_mean("jitter"));
         }
-        let count = regions.regions.len() as u8;
+        let count = atlas.regions.regions.len() as u8;
         let nanos = (0..count)
             .flat_map(|from| (0..count).map(move |to| (from, to)))
-            .map(|(from, to)| {
-                regions.mean_latency(from, to).nanos().saturating_sub(to_nanos(mean_jitter))
-            })
+            .map(|(from, to)| atlas.latency(from, to).nanos().saturating_sub(to_nanos(mean_jitter)))
             .collect();
         let spread = self.spread.filter(|&spread| spread > 0.0).map(|sigma| {
             // With this median, the mean of the factor is 1.
@@ -169,20 +182,6 @@ impl Links {
 }
 
 const ONE_OF: &str = "exactly one of `delay` and `regions`";
-
-fn read_regions(
-    path: &str,
-    read: impl FnOnce(&str) -> io::Result<String>,
-) -> Result<Regions, ModelError> {
-    if let Some(regions) = Regions::builtin(path) {
-        return Ok(regions);
-    }
-    let text = read(path).map_err(|error| {
-        let names: Vec<_> = Regions::builtin_names().collect();
-        file_error(path, &format!("{error} (built-in regions are `{}`)", names.join("`, `")))
-    })?;
-    Regions::parse(&text).map_err(|error| file_error(path, &error))
-}
 
 /// One end of a link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -214,7 +213,7 @@ pub struct LinkModel {
     loss: Chance,
     duplicate: Chance,
     reorder: Chance,
-    regions: Option<Regions>,
+    atlas: Option<Atlas>,
     places: Vec<Place>,
 }
 
@@ -241,16 +240,37 @@ impl LinkModel {
         &self.places
     }
 
-    /// Assigns a region to each peer: that of its place, or else a random one. Without regions, all
-    /// are in region 0.
+    /// Assigns a region to each peer: that of its place, or else its location or a random one.
+    /// Without regions, all are in region 0.
     pub fn assign_regions(&self, peers: u32, rng: &mut Rng) -> Vec<u8> {
-        let Some(regions) = &self.regions else { return vec![0; peers as usize] };
-        let mut assigned = regions.assign(peers, rng);
+        let Some(atlas) = &self.atlas else { return vec![0; peers as usize] };
+        let mut assigned = match atlas.turns.is_empty() {
+            true => atlas.regions.assign(peers, rng),
+            false => atlas.turns.iter().copied().cycle().take(peers as usize).collect(),
+        };
         for place in &self.places {
             let Some(region) = place.region else { continue };
             place.peers.iter().for_each(|&peer| assigned[peer as usize] = region);
         }
         assigned
+    }
+
+    /// The region of each peer in a run with this seed.
+    pub fn regions_of(&self, peers: u32, seed: u64) -> Vec<u8> {
+        self.assign_regions(peers, &mut Rng::new(seed, 0, "regions"))
+    }
+
+    /// Checks that latencies were measured between all regions that have peers in such a run.
+    pub fn check_gaps(&self, peers: u32, seed: u64) -> Result<(), ModelError> {
+        let mut measured = self.atlas.iter().filter(|atlas| atlas.is_measured);
+        measured.try_for_each(|atlas| atlas.check_gaps(&self.regions_of(peers, seed)))
+    }
+
+    /// The upload and download bandwidth of each peer in bytes per second, given the regions of
+    /// all. `None` is unlimited.
+    pub fn bandwidths(&self, regions: &[u8]) -> Vec<(Option<u64>, Option<u64>)> {
+        let lines = self.lines(regions).into_iter().map(|line| (line.upload, line.download));
+        lines.chain(std::iter::repeat((None, None))).take(regions.len()).collect()
     }
 
     /// The line of each peer, given its region. Empty if no line has a limit.
@@ -274,11 +294,13 @@ impl LinkModel {
 
     /// The regions, if `regions` was given.
     pub const fn regions(&self) -> Option<&Regions> {
-        self.regions.as_ref()
+        match &self.atlas {
+            Some(atlas) => Some(&atlas.regions),
+            None => None,
+        }
     }
 
-    /// The one-way latency of a link in nanoseconds, without jitter. It never changes and is the
-    /// same in both directions.
+    /// The latency of a link from one end to the other in nanoseconds, without jitter.
     #[inline]
     pub fn base_latency(&self, one: LinkEnd, other: LinkEnd) -> u64 {
         let sample = |quantiles: &QuantileTable| {

@@ -1,10 +1,14 @@
 //! [`Regions`]: regions of the world with their shares of the peers, their bandwidths and the
 //! latencies between them.
 
+mod atlas;
+mod measured;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use synod_machine::Rng;
 
+pub(super) use self::atlas::Atlas;
 use super::{Distribution, ModelError, Rate, Span};
 
 /// The content of a data file with regions.
@@ -57,13 +61,18 @@ impl Regions {
     /// The built-in regions called `name`, if they exist. The files in `sim/data` name the sources
     /// of their data.
     pub fn builtin(name: &str) -> Option<Self> {
-        let (_, text) = BUILTIN.iter().find(|(known, _)| *known == name)?;
-        Some(Self::parse(text).expect("a test parses all built-in data files"))
+        let links = super::Links::default();
+        let no_file = |_: &str| Err(std::io::ErrorKind::NotFound.into());
+        Atlas::read(name, &links, no_file).ok().map(|atlas| atlas.regions)
     }
 
     /// The names that [`Self::builtin`] accepts.
     pub fn builtin_names() -> impl Iterator<Item = &'static str> {
-        BUILTIN.iter().map(|(name, _)| *name)
+        BUILTIN.iter().map(|(name, _)| *name).chain([atlas::AWS])
+    }
+
+    fn builtin_text(name: &str) -> Option<&'static str> {
+        BUILTIN.iter().find(|(known, _)| *known == name).map(|(_, text)| *text)
     }
 
     /// Parses and checks a data file.
@@ -134,7 +143,11 @@ impl Regions {
     /// The mean one-way latency between two regions.
     pub fn mean_latency(&self, from: u8, to: u8) -> Span {
         let [from, to] = [from, to].map(usize::from);
-        let millis = f64::midpoint(self.latency_ms[from][to], self.latency_ms[to][from]);
+        self.one_way(f64::midpoint(self.latency_ms[from][to], self.latency_ms[to][from]))
+    }
+
+    /// The time in one direction for a value of the matrix.
+    fn one_way(&self, millis: f64) -> Span {
         let directions = match self.latency_is {
             LatencyKind::OneWay => 1.0,
             LatencyKind::RoundTrip => 2.0,

@@ -117,6 +117,14 @@ const NANOS_MAX: u64 = 100 * 365 * 86_400 * 1_000_000_000;
 pub struct Rate(u64);
 
 impl Rate {
+    /// The largest bandwidth.
+    pub(super) const MAX: Self = Self(RATE_MAX as u64);
+
+    /// A bandwidth in bytes per second, if it is in range.
+    pub fn from_bytes_per_sec(rate: u64) -> Option<Self> {
+        (1..=Self::MAX.0).contains(&rate).then_some(Self(rate))
+    }
+
     /// The bandwidth in bytes per second.
     pub const fn bytes_per_sec(self) -> u64 {
         self.0

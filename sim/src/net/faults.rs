@@ -1,5 +1,6 @@
 //! Faults other than crashes: cuts, omissions, pauses and wrong clocks.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use synod_machine::{PeerId, Protocol, Time};
@@ -24,23 +25,30 @@ pub enum Direction {
     Out,
 }
 
-/// A network partition between a group of peers and all others.
+/// A network partition between a group of peers and others.
 pub(crate) struct Cut {
     id: CutId,
-    /// For each peer, whether it belongs to the group.
-    group: Vec<bool>,
+    /// For each peer, whether it belongs to the group. `None` if the cut does not concern it.
+    group: Vec<Option<bool>>,
     direction: Direction,
     /// Whether the cut closes connections. Otherwise messages are lost without notice.
     closes_connections: bool,
+    /// The peers that have lifted their end of the cut. It holds unless both ends have.
+    lifted_ends: BTreeSet<u32>,
+    /// The links for which the cut has ended, the lower peer first.
+    lifted_links: BTreeSet<(u32, u32)>,
 }
 
 impl Cut {
     fn blocks(&self, from: u32, to: u32) -> bool {
-        match (self.group[from as usize], self.group[to as usize]) {
-            (true, false) => self.direction != Direction::In,
-            (false, true) => self.direction != Direction::Out,
-            (true, true) | (false, false) => false,
-        }
+        let is_across = match (self.group[from as usize], self.group[to as usize]) {
+            (Some(true), Some(false)) => self.direction != Direction::In,
+            (Some(false), Some(true)) => self.direction != Direction::Out,
+            _ => false,
+        };
+        is_across
+            && !(self.lifted_ends.contains(&from) && self.lifted_ends.contains(&to))
+            && !self.lifted_links.contains(&(from.min(to), from.max(to)))
     }
 }
 
@@ -56,20 +64,50 @@ impl<P: Protocol, A> Net<P, A> {
         direction: Direction,
         notice: Option<Duration>,
     ) -> CutId {
+        let mut is_member = vec![Some(false); self.peer_states.len()];
+        group.iter().for_each(|peer| is_member[peer.0 as usize] = Some(true));
+        self.notify(NetEvent::Cut(CutId(self.next_cut), group));
+        self.add_cut(is_member, direction, notice)
+    }
+
+    /// Like [`cut`](Self::cut), but only between two peers, and in both directions.
+    pub fn cut_link(&mut self, one: PeerId, other: PeerId, notice: Option<Duration>) -> CutId {
+        let mut is_member = vec![None; self.peer_states.len()];
+        is_member[one.0 as usize] = Some(true);
+        is_member[other.0 as usize] = Some(false);
+        self.add_cut(is_member, Direction::Both, notice)
+    }
+
+    /// Ends all present cuts between two peers.
+    pub fn heal_link(&mut self, one: PeerId, other: PeerId) {
+        let link = (one.0.min(other.0), one.0.max(other.0));
+        self.cuts.iter_mut().for_each(|cut| _ = cut.lifted_links.insert(link));
+        self.open(one.0, other.0);
+    }
+
+    /// Lifts a peer's end of all present cuts. A link works again when both its ends have done so.
+    pub fn heal_end(&mut self, peer: PeerId) {
+        self.cuts.iter_mut().for_each(|cut| _ = cut.lifted_ends.insert(peer.0));
+        self.open_all(peer.0);
+    }
+
+    fn add_cut(
+        &mut self,
+        group: Vec<Option<bool>>,
+        direction: Direction,
+        notice: Option<Duration>,
+    ) -> CutId {
         self.has_faults = true;
         let id = CutId(self.next_cut);
         self.next_cut += 1;
-        let mut is_member = vec![false; self.peer_states.len()];
-        for peer in group {
-            is_member[peer.0 as usize] = true;
-        }
-        self.notify(NetEvent::Cut(id, group));
-        let across = self.links_across(&is_member);
+        let across = self.links_across(&group);
         self.cuts.push(Cut {
             id,
-            group: is_member,
+            group,
             direction,
             closes_connections: notice.is_some(),
+            lifted_ends: BTreeSet::new(),
+            lifted_links: BTreeSet::new(),
         });
         if notice.is_some() {
             for (one, other) in across {
@@ -166,13 +204,14 @@ impl<P: Protocol, A> Net<P, A> {
             .any(|cut| cut.closes_connections && (cut.blocks(one, other) || cut.blocks(other, one)))
     }
 
-    /// The links between a group and all other peers.
-    fn links_across(&self, is_member: &[bool]) -> Vec<(u32, u32)> {
+    /// The links between a group and the others whom a cut concerns.
+    fn links_across(&self, is_member: &[Option<bool>]) -> Vec<(u32, u32)> {
         let mut across = Vec::new();
         for (one, state) in (0..).zip(&self.peer_states) {
             let others = state.links.iter().map(|link| link.to);
+            let Some(is_inside) = is_member[one as usize] else { continue };
             let others =
-                others.filter(|&to| one < to && is_member[one as usize] != is_member[to as usize]);
+                others.filter(|&to| one < to && is_member[to as usize] == Some(!is_inside));
             across.extend(others.map(|to| (one, to)));
         }
         across

@@ -68,6 +68,8 @@ impl<P: Protocol, A> Net<P, A> {
         let is_duplicated =
             self.happens(self.link_model.duplicate(), Purpose::Duplicate, to, sequence);
         let sent_at = if self.lines.is_empty() { self.now } else { self.pass_uplink(from, len) };
+        let sent_at =
+            if self.shaped.is_empty() { sent_at } else { self.pass_shapes(from, to, len, sent_at) };
         let jitter = self.link_model.jitter(self.random(Purpose::Jitter, to, sequence));
         let mut at = match self.peer_states[from as usize].link_mut(to) {
             Some(link) if is_reordered => Time(sent_at.0 + link.latency + jitter),
@@ -249,7 +251,7 @@ impl<P: Protocol, A> Net<P, A> {
 
 /// How long a message takes to pass an uplink or downlink, in nanoseconds. Without a limit it takes
 /// no time.
-fn transfer_nanos(len: u32, bytes_per_second: Option<u64>) -> u64 {
+pub(super) fn transfer_nanos(len: u32, bytes_per_second: Option<u64>) -> u64 {
     bytes_per_second.map_or(0, |rate| u64::from(len) * 1_000_000_000 / rate.max(1))
 }
 

@@ -13,9 +13,10 @@ use synod_dht::search::Question;
 use synod_machine::Bytes;
 use synod_node::api::types::FindMode;
 use synod_peer::observation::{ShortId, short_id};
+use synod_sim::model::Span;
 
 use super::{RealNetwork, lock, modes};
-use crate::command::Command;
+use crate::command::{Command, actions_text, behaviour_name};
 use crate::paths::Path;
 use crate::record::{Note, Search};
 
@@ -52,22 +53,30 @@ impl RealNetwork {
         let text = command.text(name);
         let line = Some((self.command_line)(&arguments));
         let time_ms = self.now_ms();
-        let action = command.action(self.now_ms());
-        let note = Note::Command { text, line, action };
+        let action = actions_text(&command.actions(Span::from_millis(time_ms as u64)));
+        let note = || {
+            let (text, line, action) = (text.clone(), line.clone(), action.clone());
+            Note::Command { text, line, action, scenario: self.scenario().ok() }
+        };
         // These take a while, and the page shows them meanwhile. Others are shown if they have
         // worked.
         let takes_long = matches!(command, Command::Attack { .. } | Command::Search { .. });
         if takes_long {
-            self.note(&note);
+            self.note(&note());
         }
         if let Command::Search { node, words } = &command {
             return self.search(*node, words, &arguments).await.map(|()| None);
         }
         let answer = self.run(&arguments).await?;
         if !takes_long {
-            self.feed.note(time_ms, &note);
+            self.feed.note(time_ms, &note());
         }
         Ok(answer["id"].as_str().and_then(|id| id.parse::<Bytes<32>>().ok()).map(short_id))
+    }
+
+    /// What `synod scenario export` writes.
+    pub(crate) fn scenario(&self) -> Result<String, String> {
+        self.network.export().map(|scenario| scenario.to_toml()).map_err(|error| error.to_string())
     }
 
     /// Runs the program, and returns its JSON.
@@ -168,9 +177,7 @@ fn arguments(command: &Command, peers: &str) -> Result<Vec<OsString>, String> {
             [words("attack double-spend"), vec![format!("--strategy={strategy}")], words(&options)]
                 .concat()
         }
-        Command::Behave { .. } => {
-            return Err("real peers get their behaviour by `synod up --adversary`".to_owned());
-        }
+        Command::Behave { behaviour, .. } => fault("turn", &[behaviour_name(*behaviour)]),
         Command::Cut { .. } => fault("partition", &[]),
         Command::Delay { delay_ms, .. } => fault("delay", &[format!("{delay_ms}ms")]),
         Command::Heal => words("fault heal"),

@@ -7,15 +7,17 @@ use std::time::{Duration, Instant};
 use synod_dht::search::Question;
 use synod_machine::{PeerId, Time};
 use synod_peer::observation::{ShortId, short_id};
+use synod_scenario::config::Check;
 use synod_scenario::oracle::Oracles;
-use synod_scenario::{FaultAction, Plan, RunPlan, Trial, advance};
-use synod_sim::{Direction, RunStatus, UnsyncedWrites, World};
+use synod_scenario::{Plan, RunPlan, Scenario, Trial, advance};
+use synod_sim::model::Span;
+use synod_sim::{RunStatus, World};
 use tokio::sync::oneshot;
 
 use super::attack::Attack;
-use super::{BEHAVIOURS, Recorder, millis, modes, name, speed};
+use super::{Recorder, millis, modes, name, speed};
 use crate::Feed;
-use crate::command::Command;
+use crate::command::{Command, actions_text};
 use crate::record::Note;
 
 /// The real time between two steps of the simulation.
@@ -42,14 +44,16 @@ struct Simulation {
     oracles: Option<Oracles>,
     /// The number of their checks so far.
     checks: u64,
-    /// The links that were cut by clicks.
-    cut_links: Vec<[PeerId; 2]>,
+    /// The run's scenario, with the actions that were pressed.
+    scenario: Scenario,
     has_ended: bool,
 }
 
 impl LiveRun {
     /// Starts the thread. The run advances while the recorder's feed has readers.
-    pub fn start(plan: RunPlan, has_oracles: bool, recorder: Recorder) -> Self {
+    pub fn start(scenario: &Scenario, plan: RunPlan, recorder: Recorder) -> Self {
+        let has_oracles = scenario.checks.contains(&Check::Oracles);
+        let scenario = Scenario { seed: plan.seed, ..scenario.clone() };
         let (commands, received) = mpsc::channel::<(Command, oneshot::Sender<Answer>)>();
         let feed = recorder.feed().clone();
         std::thread::spawn(move || {
@@ -66,7 +70,7 @@ impl LiveRun {
                 attack: None,
                 oracles,
                 checks: 0,
-                cut_links: Vec::new(),
+                scenario,
                 has_ended: false,
             };
             let mut stepped_at = Instant::now();
@@ -157,6 +161,13 @@ impl Simulation {
             return Err("the run has ended".to_owned());
         }
         let payment = self.act(command)?;
+        let actions = command.actions(Span::from_millis(millis(self.now()) as u64));
+        let (trial, net) = self.world.parts_mut();
+        for action in &actions {
+            let drawn = action.draw(self.scenario.peers, self.scenario.seed);
+            trial.execute(net, &drawn.map_err(|error| error.to_string())?);
+            self.scenario.actions.push(action.clone());
+        }
         if !matches!(command, Command::Pay { .. } | Command::Search { .. }) {
             self.oracles = None;
         }
@@ -167,63 +178,29 @@ impl Simulation {
         self.note(&Note::Command {
             text: command.text(name),
             line: None,
-            action: command.action(millis(self.now())),
+            action: actions_text(&actions),
+            scenario: Some(self.scenario.to_toml()),
         });
         Ok(payment)
     }
 
+    /// Does what a command means besides its actions.
     fn act(&mut self, command: &Command) -> Answer {
         let peers: Vec<PeerId> = command.nodes().iter().map(|node| PeerId(*node as u32)).collect();
         let (trial, net) = self.world.parts_mut();
-        let crash = FaultAction::Crash { peers: peers.clone(), tail: UnsyncedWrites::Kept };
-        let actions = match command {
+        match command {
             Command::Attack { .. } if self.attack.is_some() => {
                 return Err("an attack is running".to_owned());
             }
             Command::Attack { strategy, share, confirmations, tries } => {
                 self.attack =
                     Some(Attack::new(trial.plan(), net, strategy, *share, *confirmations, *tries)?);
-                Vec::new()
-            }
-            Command::Behave { behaviour, .. } => {
-                let known = BEHAVIOURS
-                    .iter()
-                    .find(|choice| choice.name == behaviour)
-                    .ok_or("no such behaviour")?;
-                vec![FaultAction::Turn { peers, behaviour: known.behaviour }]
-            }
-            Command::Cut { .. } => {
-                let cut = FaultAction::Cut {
-                    peers,
-                    direction: Direction::Both,
-                    notice: Some(Duration::ZERO),
-                };
-                vec![FaultAction::Reconnect, cut]
             }
             Command::Link { cut: true, .. }
                 if net.neighbours(peers[0]).all(|other| other != peers[1]) =>
             {
                 return Err("these two nodes have no link".to_owned());
             }
-            Command::Link { cut: true, .. } => {
-                net.disconnect(peers[0], peers[1]);
-                self.cut_links.push([peers[0], peers[1]]);
-                Vec::new()
-            }
-            Command::Delay { .. } | Command::Link { .. } => {
-                return Err("a simulated link keeps the delay and loss that its scenario gives it"
-                    .to_owned());
-            }
-            Command::Heal => {
-                self.cut_links.drain(..).for_each(|[one, other]| net.connect(one, other));
-                vec![FaultAction::Heal]
-            }
-            Command::Kill { .. } => vec![crash],
-            Command::Lose { loss, .. } => {
-                vec![FaultAction::Omit { peers, sent: *loss, received: 0.0 }]
-            }
-            Command::Pace { .. } => Vec::new(),
-            Command::Pause { .. } => vec![FaultAction::Pause { peers }],
             Command::Pay { .. } => {
                 let payment = trial
                     .pay_at(net, peers[0])
@@ -231,8 +208,6 @@ impl Simulation {
                 self.recorder.lock().traced.insert(short_id(payment.id().0));
                 return Ok(Some(short_id(payment.id().0)));
             }
-            Command::Restart { .. } => vec![crash, FaultAction::Start { peers }],
-            Command::Resume { .. } => vec![FaultAction::Resume { peers }],
             Command::Search { node, words } => {
                 let question = Question::words(words).map_err(|error| error.to_string())?;
                 let overlays = modes(trial.run_plan()).to_vec();
@@ -246,10 +221,9 @@ impl Simulation {
                     let query = query.ok_or_else(|| format!("{} is not running", name(*node)))?;
                     self.recorder.lock().searches.prefer(query, words);
                 }
-                Vec::new()
             }
-        };
-        actions.iter().for_each(|action| trial.act(net, action));
+            _ => {}
+        }
         Ok(None)
     }
 }

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use synod_experiment::grid::put;
 use synod_experiment::memory::{MemoryBound, MemoryNeed};
+use synod_localnet::scenario::Blueprint;
 use synod_machine::text;
 use synod_scenario::RunPlan;
 use synod_scenario::overlay::Overlay;
@@ -154,6 +155,14 @@ impl ScenarioFile {
             // The links of an edge list are known only now.
             .and_then(|plan| check(plan.graph.link_count()).map(|()| plan));
         plan.map_err(|source| CommandError::Scenario { path: self.path.clone(), source })
+    }
+
+    /// The network of real nodes for a seed.
+    pub(super) fn blueprint(&self, seed: u64) -> Result<Blueprint, CommandError> {
+        // These errors are the same for both hosts.
+        self.plan(seed)?;
+        let folder = self.path.parent().unwrap_or(Path::new(""));
+        Ok(Blueprint::new(&self.scenario, seed, |name| input::read_data(&folder.join(name)))?)
     }
 
     /// Checks that `runs` runs like that of `plan` fit into the memory up to their ends, and

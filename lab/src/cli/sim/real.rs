@@ -1,20 +1,36 @@
-//! `synod sim run --real`: runs a scenario with real peers and in the simulator, and compares their
-//! messages.
+//! `synod sim run --real`: runs a scenario with real peers and in the simulator, and shows both
+//! results side by side.
 
 use std::fs;
 use std::time::Duration;
 
 use serde::Serialize;
+use synod_experiment::escape;
+use synod_experiment::record::{CORE_WAIT_METRIC, CORE_WAIT_SHARE_MAX};
+use synod_localnet::measure::{self, MeasuredSpan, Options};
+use synod_localnet::settings::Gossip;
 
 use super::file::ScenarioFile;
 use crate::cli::context::program;
 use crate::cli::signals::{is_interrupted, unless_interrupted, workers};
 use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::shell::{Shell, render};
+use crate::shell::{Shell, render, write_remark};
 use crate::units::format_duration;
-use synod_localnet::measure::{self, MeasuredSpan, Options};
-use synod_localnet::settings::Gossip;
+
+/// A simulated run that is longer than this gets a warning before the real one.
+const PATIENCE: Duration = Duration::from_secs(600);
+
+/// The figures in the table: the label, the name, and the factor for the label's unit.
+const FIGURES: [(&str, &str, f64); 7] = [
+    ("median latency, ms", "latency_p50", 1e3),
+    ("median latency of clients, ms", "client_latency_p50", 1e3),
+    ("99th percentile of clients, ms", "client_latency_p99", 1e3),
+    ("recovery, s", "recovery_time", 1.0),
+    ("unconfirmed, %", "unconfirmed_share", 100.0),
+    ("stale blocks, %", "stale_rate", 100.0),
+    ("all messages per payment", "messages_per_payment", 1.0),
+];
 
 /// The measurements of the simulated and the real run.
 #[derive(Debug, Serialize)]
@@ -23,22 +39,42 @@ struct RunComparison {
     seed: u64,
     simulated: MeasuredSpan,
     real: MeasuredSpan,
+    /// The region of each peer, if the scenario has regions.
+    locations: Vec<String>,
+    /// The ways in which the real nodes only approximate the scenario.
+    approximations: Vec<&'static str>,
+    /// Whether the real nodes waited for cores so long that their times are not to be trusted.
+    lacked_cores: bool,
 }
 
-/// Runs a seed with real peers and in the simulator, and prints the measurements side by side.
+/// Runs a seed in the simulator and with real peers, and prints the measurements side by side.
 pub(super) async fn run(
     shell: Shell,
     file: &ScenarioFile,
     seed: u64,
     gossip: Option<Gossip>,
 ) -> Result<Exit, CommandError> {
-    let plan = file.plan(seed)?;
+    let mut blueprint = file.blueprint(seed)?;
+    if let Some(gossip) = gossip {
+        blueprint = blueprint.with_gossip(gossip)?;
+    }
+    let copy = blueprint.clone();
+    let simulated = workers::compute(move || measure::simulate(&copy, workers::watch))?;
+    let expected = Duration::from_secs_f64(simulated.seconds);
+    if expected > PATIENCE {
+        let advice =
+            "shorten it with --set, such as `--set chain.block-time=2s --set stop.time=2min`";
+        write_remark(
+            "warning",
+            &format!("the real run takes about {}; {advice}", format_duration(expected)),
+        );
+    }
     let folder = std::env::temp_dir().join(format!("synod-real-{}", std::process::id()));
-    let options = Options { program: program()?, dir: folder.clone(), gossip };
+    let options = Options { program: program()?, dir: folder.clone() };
     let spinner = shell.spinner("starting real peers");
     let on_stage = |stage| spinner.set_message(stage);
-    let measuring = async { Ok(measure::run(&file.scenario, &plan, &options, on_stage).await?) };
-    let measured = unless_interrupted(measuring).await;
+    let measured =
+        unless_interrupted(async { Ok(measure::run(&blueprint, &options, on_stage).await?) }).await;
     spinner.finish_and_clear();
     // After a failure the folder stays, because the error refers to the logs in it.
     if measured.is_ok() || is_interrupted() {
@@ -46,50 +82,69 @@ pub(super) async fn run(
         let _ = fs::remove_dir_all(&folder);
     }
     let real = measured?;
-    let simulated = workers::compute(move || measure::simulate(&plan))??;
-    let comparison = RunComparison { file: file.path.display().to_string(), seed, simulated, real };
+    let comparison = RunComparison {
+        file: file.path.display().to_string(),
+        seed,
+        locations: blueprint.locations(),
+        approximations: blueprint.approximations(),
+        lacked_cores: real.figures.get(CORE_WAIT_METRIC.name) > Some(&CORE_WAIT_SHARE_MAX),
+        simulated,
+        real,
+    };
     shell.result(&comparison, || text(shell, &comparison));
-    Ok(Exit::Ok)
+    let has_failed = comparison.simulated.failed.is_some() || comparison.real.failed.is_some();
+    Ok(if has_failed { Exit::Check } else { Exit::Ok })
 }
 
 fn text(shell: Shell, comparison: &RunComparison) -> String {
-    let RunComparison { simulated, real, .. } = comparison;
+    let RunComparison { file, seed, simulated, real, .. } = comparison;
     let mut table = shell.table(&["", "#SIMULATED", "#REAL", "#REAL/SIMULATED"]);
-    let mut row = |name: &str, simulated: Option<f64>, real: Option<f64>| {
-        let show = |value: Option<f64>| {
-            value.map_or_else(|| "-".to_owned(), |value| format!("{value:.2}"))
-        };
+    let mut row = |name: &str, figure: &dyn Fn(&MeasuredSpan) -> Option<f64>| {
+        let (simulated, real) = (figure(simulated), figure(real));
+        let show = |value: Option<f64>| value.map_or("-".to_owned(), |value| format!("{value:.2}"));
         let ratio = simulated.zip(real).filter(|(simulated, _)| *simulated > 0.0);
         let ratio = ratio.map(|(simulated, real)| real / simulated);
-        table.add_row([name.to_owned(), show(simulated), show(real), show(ratio)]);
+        if [simulated, real].into_iter().flatten().any(|value| value != 0.0) {
+            table.add_row([name.to_owned(), show(simulated), show(real), show(ratio)]);
+        }
     };
-    let simulated_costs = &simulated.costs;
-    let real_costs = &real.costs;
-    row(
-        "pushes per block",
-        Some(simulated_costs.pushes_per_block),
-        Some(real_costs.pushes_per_block),
-    );
-    row(
-        "pushes per payment",
-        Some(simulated_costs.pushes_per_payment),
-        Some(real_costs.pushes_per_payment),
-    );
-    row("lists per second", simulated_costs.lists_per_second, real_costs.lists_per_second);
-    row("messages per block", Some(simulated_costs.per_block), Some(real_costs.per_block));
-    row("messages per payment", simulated_costs.per_payment, real_costs.per_payment);
+    for (label, name, factor) in FIGURES {
+        row(label, &|span| Some(span.figures.get(name)? * factor));
+    }
+    row("pushes per block", &|span| Some(span.costs.pushes_per_block));
+    row("pushes per payment", &|span| Some(span.costs.pushes_per_payment));
+    row("lists per second", &|span| span.costs.lists_per_second);
+    row("gossip messages per block", &|span| Some(span.costs.per_block));
+    row("gossip messages per payment", &|span| span.costs.per_payment);
     let totals = |span: &MeasuredSpan| {
         let duration = format_duration(Duration::from_secs_f64(span.seconds));
-        format!("{} blocks and {} payments in {duration}", span.blocks, span.payments)
+        let failure = span.failed.as_ref().map(|it| format!("; FAILED: {it}")).unwrap_or_default();
+        format!("{} blocks and {} payments in {duration}{failure}", span.blocks, span.payments)
     };
-    format!(
-        "{}, seed {}, {} peers, gossip by {}\nsimulated  {}\nreal       {}\n\n{}",
-        comparison.file,
-        comparison.seed,
+    let mut text = format!(
+        "{file}, seed {seed}, {} peers, gossip by {}\nsimulated  {}\nreal       {}\n\n{}",
         real.peers,
         real.gossip,
         totals(simulated),
         totals(real),
         render(&table)
-    )
+    );
+    if !comparison.locations.is_empty() {
+        text +=
+            &format!("\n\nThe peers are in {}.", escape::line(&comparison.locations.join(", ")));
+    }
+    if comparison.lacked_cores {
+        text += &format!(
+            "\n\nDo not trust the real times: the machine lacked processor time, and nodes waited \
+             for a core for {:.0} % of the run. Use fewer peers or an idle machine.",
+            100.0 * real.figures[CORE_WAIT_METRIC.name]
+        );
+    }
+    if !comparison.approximations.is_empty() {
+        text += &format!(
+            "\n\nReal nodes only approximate\n  {}",
+            comparison.approximations.join("\n  ")
+        );
+    }
+    text
 }

@@ -9,7 +9,6 @@ use std::time::Duration;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use synod_scenario::checked_run::{RunOptions, TraceOptions, blocks_csv, examine_observed};
-use synod_scenario::config::Check;
 use synod_scenario::{Progress, RunPlan, Watch};
 use synod_view::{LiveRun, Recorder, Source};
 
@@ -35,6 +34,7 @@ Example:
   synod sim run pow-small
   synod sim run forks --seed-range 1..=20 --json > forks.json
   synod sim run partition --view
+  synod sim run pbft-faults --real
   synod sim run my-scenario.toml --trace trace.json --out results
 
 Runs are deterministic: the same scenario, seed and program version give the same trace hash on
@@ -56,8 +56,7 @@ pub(in crate::cli) struct RunArgs {
     /// Write the files that the scenario's `outputs` section selects to this folder
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Also run the scenario with real peers on this machine, and compare the messages that they
-    /// send
+    /// Also run the scenario with real peers on this machine, in real time, and show both results
     #[arg(long, conflicts_with_all = ["seed_range", "jobs", "out", "trace"])]
     real: bool,
     /// Show the run as a live page in the browser while it is computed, with buttons for faults,
@@ -72,7 +71,7 @@ pub(in crate::cli) struct RunArgs {
     spread: Option<PathBuf>,
     #[command(flatten)]
     page: PageArgs,
-    /// With --real: the gossip protocol for blocks and payments [default: the scenario's]
+    /// With --real: gossipsub, for libp2p's in place of the scenario's gossip
     #[arg(long, value_name = "KIND", requires = "real", value_parser = choices::gossip())]
     gossip: Option<Gossip>,
     #[command(flatten)]
@@ -109,8 +108,7 @@ pub(super) async fn run_viewed(shell: Shell, args: &RunArgs) -> Result<Exit, Com
     let plan = file.plan(args.seed.unwrap_or(file.scenario.seed))?;
     let recorder = Recorder::new(&file.scenario, &plan)?;
     let record = args.record.as_deref().map(|path| (path, recorder.feed()));
-    let run =
-        LiveRun::start(plan, file.scenario.checks.contains(&Check::Oracles), recorder.clone());
+    let run = LiveRun::start(&file.scenario, plan, recorder.clone());
     view::show(shell, Source::Simulation(run), &args.page, record).await?;
     Ok(Exit::Ok)
 }

@@ -1,18 +1,20 @@
 //! Injected faults: reading them, and replacing them if the node's configuration allows it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
+use synod_peer::Behaviour;
 
 use crate::api::Api;
 use crate::api::error::Failure;
 use crate::api::extract::Body;
-use crate::api::types::{ErrorBody, Faults, Shape};
+use crate::api::types::{ClockError, ErrorBody, Faults, Shape};
+use crate::fault_files;
 use crate::handle::View;
 use crate::net::{self, PeerId};
-use crate::play;
 
 /// Returns the injected faults of this peer.
 #[utoipa::path(
@@ -28,7 +30,8 @@ pub(in crate::api) async fn faults(State(api): State<Api>) -> Result<Json<Faults
     Ok(Json(api.handle.query(|view| to_api(&view.node.faults, view.node.mining_paused)).await?))
 }
 
-/// Replaces the injected faults of this peer. An empty object removes all faults.
+/// Replaces the injected faults of this peer, also for its next starts. An empty object removes all
+/// faults.
 #[utoipa::path(
     put,
     path = "/v1/faults",
@@ -76,14 +79,12 @@ pub(in crate::api) async fn set_faults(
         .hint("add a TCP address to `listen`; `cut` works with QUIC, too"));
     }
     api.handle.set_faults(faults.clone(), requested.resting).await?;
-    let faults = to_api(&faults, requested.resting);
-    let is_play = api.handle.query(|view| view.chain.genesis().is_play()).await?;
-    if let Some(data) = api.handle.archive().folder().filter(|_| is_play)
-        && let Err(error) = play::record_faults(&data, &faults)
+    if let Some(data) = api.handle.archive().folder()
+        && let Err(error) = fault_files::record(&data, &requested)
     {
-        tracing::warn!(%error, "the faults cannot be written down, so snapshots will lack them");
+        tracing::warn!(%error, "the faults cannot be written down, so a restart will end them");
     }
-    Ok(Json(faults))
+    Ok(Json(to_api(&faults, requested.resting)))
 }
 
 fn has_link_shaping(faults: &net::Faults) -> bool {
@@ -92,13 +93,47 @@ fn has_link_shaping(faults: &net::Faults) -> bool {
 }
 
 pub(crate) fn parse(requested: &Faults) -> Result<net::Faults, Failure> {
-    let cut: Result<BTreeSet<_>, _> = requested.cut.iter().map(|text| peer_id(text)).collect();
+    let ids = |texts: &[String]| -> Result<BTreeSet<_>, _> {
+        texts.iter().map(|text| peer_id(text)).collect()
+    };
     let links: Result<BTreeMap<_, _>, Failure> = requested
         .links
         .iter()
         .map(|(text, shape)| Ok((peer_id(text)?, parse_shape(shape)?)))
         .collect();
-    Ok(net::Faults { cut: cut?, default: parse_shape(&requested.default)?, links: links? })
+    Ok(net::Faults {
+        cut: ids(&requested.cut)?,
+        notice: requested.notice_ms.map(|ms| Duration::from_millis(ms.min(DELAY_MS_MAX))),
+        default: parse_shape(&requested.default)?,
+        links: links?,
+        lost_to: ids(&requested.lost_to)?,
+        lost_from: ids(&requested.lost_from)?,
+        omit_sent: share("omit_sent", requested.omit_sent)?,
+        omit_received: share("omit_received", requested.omit_received)?,
+        clock: requested.clock.map(check_clock).transpose()?,
+        behaviour: requested.behaviour.as_deref().map(behaviour).transpose()?,
+    })
+}
+
+fn share(name: &str, share: f64) -> Result<f64, Failure> {
+    let wrong = || invalid(format!("expected {name} from 0 to 1, got {share}"));
+    (0.0..=1.0).contains(&share).then_some(share).ok_or_else(wrong)
+}
+
+fn check_clock(clock: ClockError) -> Result<ClockError, Failure> {
+    let ClockError { ahead_ms, drift_ppm, since_unix_ms } = clock;
+    let is_valid = ahead_ms.unsigned_abs().max(since_unix_ms) <= CLOCK_MS_MAX
+        && drift_ppm.unsigned_abs() <= DRIFT_PPM_MAX;
+    let expected = format!("times within 100 years, and a drift within {DRIFT_PPM_MAX} ppm");
+    is_valid.then_some(clock).ok_or_else(|| invalid(format!("expected a clock with {expected}")))
+}
+
+fn behaviour(name: &str) -> Result<Behaviour, Failure> {
+    let found = BEHAVIOURS.iter().find(|(known, _)| *known == name);
+    found.map(|(_, behaviour)| *behaviour).ok_or_else(|| {
+        let names = BEHAVIOURS.map(|(name, _)| name).join(", ");
+        invalid(format!("expected one of the behaviours {names}, got {name:?}"))
+    })
 }
 
 fn peer_id(text: &str) -> Result<PeerId, Failure> {
@@ -107,9 +142,7 @@ fn peer_id(text: &str) -> Result<PeerId, Failure> {
 
 fn parse_shape(shape: &Shape) -> Result<net::Shape, Failure> {
     let Shape { delay_ms, jitter_ms, loss, bandwidth_bytes_per_s } = *shape;
-    if !(0.0..=1.0).contains(&loss) {
-        return Err(invalid(format!("expected a loss from 0 to 1, got {loss}")));
-    }
+    share("a loss", loss)?;
     for (name, value) in [("delay_ms", delay_ms), ("jitter_ms", jitter_ms)] {
         if value > DELAY_MS_MAX {
             return Err(invalid(format!("expected {name} up to {DELAY_MS_MAX}, got {value}")));
@@ -120,10 +153,31 @@ fn parse_shape(shape: &Shape) -> Result<net::Shape, Failure> {
 
 /// The maximum of a delay and of its jitter: an hour.
 const DELAY_MS_MAX: u64 = 3_600_000;
+/// A hundred years. The engine's time does not overflow with such errors.
+const CLOCK_MS_MAX: u64 = 3_155_760_000_000;
+/// As in scenarios: half as fast, or half as fast again.
+const DRIFT_PPM_MAX: u64 = 500_000;
+/// The behaviours by their names in scenarios.
+const BEHAVIOURS: [(&str, Behaviour); 12] = [
+    ("accuse", Behaviour::Accuse),
+    ("corrupt", Behaviour::Corrupt),
+    ("deny", Behaviour::Deny),
+    ("exaggerate", Behaviour::Exaggerate),
+    ("grind", Behaviour::Grind),
+    ("hoard", Behaviour::Hoard),
+    ("honest", Behaviour::Honest),
+    ("multi-mint", Behaviour::MultiMint),
+    ("mute", Behaviour::Mute),
+    ("repeat", Behaviour::Repeat),
+    ("sabotage", Behaviour::Sabotage),
+    ("selfish", Behaviour::Selfish),
+];
 
 fn to_api(faults: &net::Faults, mining_paused: bool) -> Faults {
+    let ids = |peers: &BTreeSet<PeerId>| peers.iter().map(ToString::to_string).collect();
+    let behaviour = BEHAVIOURS.iter().find(|(_, known)| Some(*known) == faults.behaviour);
     Faults {
-        cut: faults.cut.iter().map(ToString::to_string).collect(),
+        cut: ids(&faults.cut),
         default: to_api_shape(faults.default),
         links: faults
             .links
@@ -131,6 +185,13 @@ fn to_api(faults: &net::Faults, mining_paused: bool) -> Faults {
             .map(|(peer, &shape)| (peer.to_string(), to_api_shape(shape)))
             .collect(),
         resting: mining_paused,
+        notice_ms: faults.notice.map(|notice| notice.as_millis() as u64),
+        lost_to: ids(&faults.lost_to),
+        lost_from: ids(&faults.lost_from),
+        omit_sent: faults.omit_sent,
+        omit_received: faults.omit_received,
+        clock: faults.clock,
+        behaviour: behaviour.map(|(name, _)| (*name).to_owned()),
     }
 }
 

@@ -322,7 +322,7 @@ pub struct Shape {
     pub jitter_ms: u64,
     /// The share of lost packets, from 0 to 1. Losses show as stalls, because TCP retransmits.
     pub loss: f64,
-    /// The bandwidth limit; 0 is unlimited.
+    /// The bandwidth limit; 0 is unlimited. That of `default` is for all links together.
     pub bandwidth_bytes_per_s: u64,
 }
 
@@ -338,4 +338,51 @@ pub struct Faults {
     pub links: BTreeMap<String, Shape>,
     /// Whether mining and minting are suspended. Voting continues.
     pub resting: bool,
+    /// The time after which the connections to newly cut peers close. By default, they stall until
+    /// three pings are unanswered.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub notice_ms: Option<u64>,
+    /// The ids of peers to which all messages are lost, while the connections stay open. Like the
+    /// next three fields, it does not affect gossipsub.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub lost_to: Vec<String>,
+    /// The ids of peers from which all messages are lost.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub lost_from: Vec<String>,
+    /// The share of sent messages that are lost, from 0 to 1.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub omit_sent: f64,
+    /// The share of received messages that are lost, from 0 to 1.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub omit_received: f64,
+    /// The error of the peer's clock.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub clock: Option<ClockError>,
+    /// How the peer misbehaves: a behaviour of a scenario's action `turn`, such as `mute`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub behaviour: Option<String>,
+}
+
+/// How much a peer's clock differs from its machine's.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct ClockError {
+    /// How far it was ahead at `since_unix_ms`; negative if it was behind.
+    pub ahead_ms: i64,
+    /// By how many parts per million it is too fast; negative if it is too slow.
+    pub drift_ppm: i64,
+    /// When the drift began, in milliseconds since the Unix epoch.
+    pub since_unix_ms: u64,
+}
+
+impl ClockError {
+    /// How far the clock is ahead at a time, in milliseconds.
+    pub fn ahead_ms_at(&self, unix_ms: f64) -> f64 {
+        self.ahead_ms as f64 + (unix_ms - self.since_unix_ms as f64) * self.drift_ppm as f64 / 1e6
+    }
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+fn is_zero(share: &f64) -> bool {
+    *share == 0.0
 }

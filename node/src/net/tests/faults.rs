@@ -13,7 +13,7 @@ fn everywhere(shape: Shape) -> Faults {
 #[tokio::test]
 async fn peers_disconnected_by_a_long_cut_reconnect_after_it() {
     let (mut first, mut second) = pair().await;
-    first.command(NetCommand::Shape(cut(second.peer()))).await;
+    first.command(NetCommand::Shape(Box::new(cut(second.peer())))).await;
     first.finish_commands().await;
     second.send(&first, b"never delivered").await;
     let down = |node: &'static str| {
@@ -41,7 +41,7 @@ async fn peers_disconnected_by_a_long_cut_reconnect_after_it() {
         .await;
     assert!(error.contains("cut"), "{error}");
 
-    first.command(NetCommand::Shape(Faults::default())).await;
+    first.command(NetCommand::Shape(Box::default())).await;
     both_up(&mut first, &mut second).await;
     second.send(&first, b"and back").await;
     assert_eq!(first.wait_frame().await, b"and back");
@@ -51,9 +51,9 @@ async fn peers_disconnected_by_a_long_cut_reconnect_after_it() {
 async fn a_short_cut_only_delays_frames() {
     let (mut first, second) = pair().await;
     for number in 0..10 {
-        first.command(NetCommand::Shape(cut(second.peer()))).await;
+        first.command(NetCommand::Shape(Box::new(cut(second.peer())))).await;
         second.send(&first, &[number]).await;
-        first.command(NetCommand::Shape(Faults::default())).await;
+        first.command(NetCommand::Shape(Box::default())).await;
         // This panics if the peer disconnects in the meantime.
         assert_eq!(first.wait_frame().await, [number]);
     }
@@ -65,7 +65,7 @@ async fn a_ping_has_the_delays_of_both_ends() {
     let mut second = Node::new(&[]).await;
     for node in [&first, &second] {
         let shape = Shape { delay_ms: 60, ..Shape::default() };
-        node.command(NetCommand::Shape(everywhere(shape))).await;
+        node.command(NetCommand::Shape(Box::new(everywhere(shape)))).await;
     }
     second.dial(&first).await;
     both_up(&mut first, &mut second).await;
@@ -86,7 +86,7 @@ async fn a_link_with_all_faults_delivers_everything_in_order_and_with_the_expect
     let (first, mut second) = pair().await;
     let shape = Shape { delay_ms: 5, jitter_ms: 5, loss: 0.01, bandwidth_bytes_per_s: 400_000 };
     let links = BTreeMap::from([(second.peer(), shape)]);
-    first.command(NetCommand::Shape(Faults { links, ..Faults::default() })).await;
+    first.command(NetCommand::Shape(Box::new(Faults { links, ..Faults::default() }))).await;
     let started_at = Instant::now();
     for number in 0..20 {
         first.send(&second, &[number; 10_000]).await;
@@ -117,7 +117,9 @@ async fn tcp_replaces_quic_on_links_with_faults() {
     second.wait_up(first.peer()).await;
     assert!(shape::is_quic(&second.network.peers()[0].address));
 
-    second.command(NetCommand::Shape(everywhere(Shape { delay_ms: 1, ..Shape::default() }))).await;
+    second
+        .command(NetCommand::Shape(Box::new(everywhere(Shape { delay_ms: 1, ..Shape::default() }))))
+        .await;
     second
         .wait("a disconnection", |event| matches!(event, NetEvent::Down { .. }).then_some(()))
         .await;

@@ -84,7 +84,11 @@ async fn nodes_that_dial_each_other_at_the_same_time_exchange_gossip() {
         let (mut first, mut second) = tokio::join!(Node::new(&[]), Node::new(&[]));
         let slow = Shape { delay_ms: 20, ..Shape::default() };
         for node in [&first, &second] {
-            node.command(NetCommand::Shape(Faults { default: slow, ..Faults::default() })).await;
+            node.command(NetCommand::Shape(Box::new(Faults {
+                default: slow,
+                ..Faults::default()
+            })))
+            .await;
         }
         first.dial(&second).await;
         tokio::time::sleep(Duration::from_millis(4 * number)).await;

@@ -8,13 +8,13 @@ use synod_consensus::Replica;
 use synod_consensus::engine::{Faults, Role};
 use synod_ledger::TxId;
 use synod_machine::{PeerId, Time};
-use synod_peer::Behaviour;
 use synod_sim::{RunStatus, World};
 
 use super::OracleRun;
 use crate::chain_experiment::FullPeers;
+use crate::config::{Action, PeerBehaviour};
 use crate::oracle::{CheckResult, Verdict};
-use crate::{Broken, FaultAction, Plan, Trial};
+use crate::{Broken, RunPlan, Trial};
 
 /// The last faults must stay for this many of the engine's timeouts, and for this many times as
 /// long as all earlier ones took, because timeouts may have doubled meanwhile.
@@ -28,7 +28,9 @@ impl<G: FnMut(&mut World<Trial>, Time) -> Result<Option<RunStatus>, Broken>> Ora
     /// half of that stretch, the chain of each healthy validator must grow unless it has no reason
     /// to.
     pub(super) fn check_progress_under_faults(&mut self, healed_at: Time) -> CheckResult {
-        let Some(start) = stretch_start(&self.plan, healed_at) else { return Ok(()) };
+        let Some(start) = stretch_start(self.world.experiment().run_plan(), healed_at) else {
+            return Ok(());
+        };
         let middle = start + healed_at.since(start) / 2;
         if self.check_safety(middle)? == RunStatus::Stopped {
             return Ok(());
@@ -63,11 +65,11 @@ fn replica_of(world: &World<Trial>, peer: PeerId) -> Option<&Replica> {
 }
 
 /// When the last faults before the healing begin, if they stay long enough to demand progress.
-fn stretch_start(plan: &Plan, healed_at: Time) -> Option<Time> {
+fn stretch_start(plan: &RunPlan, healed_at: Time) -> Option<Time> {
     let chain = &plan.chain;
     let pace = (!chain.about().is_final()).then(|| chain.block_time());
     let timeout = chain.rule().leader_timeout().max(pace)?.max(STRETCH_TIMEOUT_MIN);
-    let start = plan.deeds.iter().rev().nth(1).map_or(Time::ZERO, |(at, _)| *at);
+    let start = Time(plan.actions().iter().rev().nth(1).map_or(0, |action| action.at().nanos()));
     let length_min = timeout * STRETCH_TIMEOUTS + start.since(Time::ZERO) * STRETCH_FACTOR;
     (healed_at.since(start) >= length_min && plan.stop.blocks == u64::MAX).then_some(start)
 }
@@ -76,7 +78,7 @@ fn stretch_start(plan: &Plan, healed_at: Time) -> Option<Time> {
 /// claims to do without the others.
 fn healthy_validators(world: &World<Trial>) -> Option<Vec<PeerId>> {
     let trial = world.experiment();
-    let plan = trial.plan();
+    let plan = trial.run_plan();
     let faulty = faulty_peers(plan);
     let validators = world.net().peers().take(plan.chain.genesis().engine.validators().len());
     let (faulty, mut healthy): (Vec<PeerId>, Vec<PeerId>) =
@@ -96,27 +98,36 @@ fn healthy_validators(world: &World<Trial>) -> Option<Vec<PeerId>> {
 }
 
 /// The peers that have any fault after all actions but the last.
-fn faulty_peers(plan: &Plan) -> BTreeSet<PeerId> {
+fn faulty_peers(plan: &RunPlan) -> BTreeSet<PeerId> {
     let mut lasting: BTreeSet<PeerId> = plan.adversaries.keys().copied().collect();
     lasting.extend(plan.churn.iter().map(|(peer, _)| *peer));
     let mut down: BTreeSet<PeerId> = plan.absent.iter().copied().collect();
     let mut paused = BTreeSet::new();
     let mut cut = BTreeSet::new();
-    for (_, action) in &plan.deeds[..plan.deeds.len() - 1] {
+    let actions = plan.actions();
+    for action in &actions[..actions.len() - 1] {
+        let peers = action.peers();
         match action {
-            FaultAction::Crash { peers, .. } => down.extend(peers),
-            FaultAction::Start { peers } => down.retain(|peer| !peers.contains(peer)),
-            FaultAction::Pause { peers } => paused.extend(peers),
-            FaultAction::Resume { peers } => paused.retain(|peer| !peers.contains(peer)),
-            FaultAction::Cut { peers, .. } => cut.extend(peers),
-            FaultAction::Heal | FaultAction::Reconnect => cut.clear(),
-            FaultAction::Forge { .. }
-            | FaultAction::Reap { .. }
-            | FaultAction::Turn { behaviour: Behaviour::Honest, .. } => {}
-            FaultAction::Clock { peers, .. }
-            | FaultAction::Omit { peers, .. }
-            | FaultAction::Turn { peers, .. }
-            | FaultAction::Wipe { peers } => lasting.extend(peers),
+            Action::Crash { .. } => down.extend(peers),
+            Action::Start { .. } => down.retain(|peer| !peers.contains(peer)),
+            Action::Pause { .. } => paused.extend(peers),
+            Action::Resume { .. } => paused.retain(|peer| !peers.contains(peer)),
+            Action::Cut { .. } => cut.extend(peers),
+            Action::Partition { .. } => cut = peers.into_iter().collect(),
+            Action::Heal { .. } | Action::Reconnect { .. } => cut.clear(),
+            Action::Forge { .. }
+            | Action::Reap { .. }
+            | Action::Repair { .. }
+            | Action::Rest { .. }
+            | Action::Turn { behaviour: PeerBehaviour::Honest, .. } => {}
+            Action::Bandwidth { .. }
+            | Action::Clock { .. }
+            | Action::Delay { .. }
+            | Action::Link { .. }
+            | Action::Loss { .. }
+            | Action::Omit { .. }
+            | Action::Turn { .. }
+            | Action::Wipe { .. } => lasting.extend(peers),
         }
     }
     [lasting, down, paused, cut].into_iter().flatten().collect()

@@ -171,7 +171,7 @@ fn invalid_and_contradictory_fields_are_rejected() {
     let missing = links("regions = 'x.toml'")
         .compile(0, |_| Err(io::Error::other("no such file")))
         .map(|_| ());
-    let message = "x.toml: no such file (built-in regions are `bitcoin`, `bitcoin-2015`)";
+    let message = "x.toml: no such file (built-in regions are `bitcoin`, `bitcoin-2015`, `aws`)";
     assert_eq!(missing.map_err(|error| error.to_string()), Err(message.to_owned()));
     let unknown =
         toml::from_str::<Links>("dealy = '1 s'").map_err(|error| error.message().to_owned());
@@ -182,7 +182,7 @@ fn invalid_and_contradictory_fields_are_rejected() {
 fn the_schema_describes_every_field() {
     let schema = schemars::schema_for!(Links).to_value();
     let properties = schema["properties"].as_object().expect("links have fields");
-    assert_eq!(properties.len(), 9);
+    assert_eq!(properties.len(), 11);
     for (name, property) in properties {
         assert!(property["description"].is_string(), "{name} must have a description");
     }

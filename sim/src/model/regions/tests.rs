@@ -133,7 +133,7 @@ fn invalid_data_files_are_rejected_with_the_field() {
 
 #[test]
 fn built_in_regions_are_valid() {
-    assert_eq!(Regions::builtin_names().collect::<Vec<_>>(), ["bitcoin", "bitcoin-2015"]);
+    assert_eq!(Regions::builtin_names().collect::<Vec<_>>(), ["bitcoin", "bitcoin-2015", "aws"]);
     for name in Regions::builtin_names() {
         let regions = Regions::builtin(name).expect("the name is listed");
         assert_eq!(regions.check(), Ok(()));

@@ -1,0 +1,71 @@
+//! The files that the scenarios of an experiment name: latencies and lists of edges. The folder of
+//! the results has a copy of each, so that it stays complete wherever it goes.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+
+use synod_scenario::{RunPlan, input};
+
+use crate::ExperimentError;
+use crate::definition::digest;
+use crate::folder::ExperimentFolder;
+use crate::grid::GridCell;
+
+/// The subdirectory with the copies.
+const INPUTS: &str = "inputs";
+
+/// Gives the cells the texts of their files. `folder` is that of the experiment's file. A copy in
+/// it counts before the original.
+pub fn load(cells: &mut [GridCell], folder: &Path) -> Result<(), ExperimentError> {
+    let mut texts: BTreeMap<String, Arc<str>> = BTreeMap::new();
+    for cell in cells {
+        let Some(mut scenario) = cell.scenario().cloned() else { continue };
+        for name in scenario.files_mut() {
+            if !texts.contains_key(name) {
+                let copy = folder.join(copy_name(name));
+                let path = if copy.exists() { copy } else { folder.join(&name) };
+                let text = input::read_data(&path);
+                let text = text.map_err(|error| ExperimentError::file(path, "reading", error))?;
+                texts.insert(name.clone(), text.into());
+            }
+            cell.files.insert(name.clone(), Arc::clone(&texts[name]));
+        }
+    }
+    Ok(())
+}
+
+/// Checks the files of all cells with a seed, so that a mistake in one is found before any run.
+pub fn check(cells: &[GridCell], seed: u64) -> Result<(), ExperimentError> {
+    let mut with_files = cells.iter().filter(|cell| !cell.files.is_empty());
+    with_files.try_for_each(|cell| cell.plan(seed).map(drop).map_err(ExperimentError::Empty))
+}
+
+/// Copies the cells' files into the folder of the results.
+pub fn save(cells: &[GridCell], folder: &ExperimentFolder) -> Result<(), ExperimentError> {
+    let files: BTreeMap<&String, &Arc<str>> = cells.iter().flat_map(|cell| &cell.files).collect();
+    files.into_iter().try_for_each(|(name, text)| {
+        folder.create_dir(INPUTS)?;
+        folder.write(&copy_name(name), text.as_bytes())
+    })
+}
+
+/// Files of the same name in different folders get different copies.
+fn copy_name(name: &str) -> String {
+    let file = Path::new(name).file_name().unwrap_or_default().display();
+    format!("{INPUTS}/{}-{file}", &digest(name)[..8])
+}
+
+impl GridCell {
+    /// The text of a file that the cell's scenario names.
+    pub fn read(&self, name: &str) -> io::Result<String> {
+        Ok(self.files.get(name).ok_or(io::ErrorKind::NotFound)?.to_string())
+    }
+
+    /// The plan of the cell's scenario.
+    pub(crate) fn plan(&self, seed: u64) -> Result<RunPlan, String> {
+        let scenario = self.scenario().ok_or("the cell has no scenario")?;
+        scenario.run_plan(seed, |name| self.read(name)).map_err(|it| it.unplaced().to_string())
+    }
+}

@@ -1,0 +1,215 @@
+//! The episode of a network: what has happened to it since it was started, and the scenario that
+//! repeats it in either host.
+//!
+//! Actions are in `episode.jsonl`. Faults that were set through a peer's API are in that peer's own
+//! file, and signals that were sent by hand show in the state of its process.
+
+mod changes;
+mod description;
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use synod_node::fault_files::{CHANGES_FILE, FaultChange};
+use synod_scenario::Scenario;
+use synod_scenario::config::{Action, Tail};
+use synod_scenario::real::START_SPREAD;
+use synod_sim::model::Span;
+
+use crate::create;
+use crate::error::LocalnetError;
+use crate::faults::{indices_in, selection};
+use crate::network::{Network, PeerState};
+
+/// The file in a network's directory, with an [`Entry`] in each line.
+const EPISODE: &str = "episode.jsonl";
+/// How long a scenario goes on after its last action.
+const AFTERMATH: Span = Span::from_millis(30_000);
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(untagged)]
+enum Entry {
+    /// An action was executed. Its own time means nothing.
+    Action { time_unix_ms: u64, action: Action },
+    /// All peers but these were connected. In a scenario, that is so after [`START_SPREAD`].
+    Connected { time_unix_ms: u64, absent: Vec<usize> },
+}
+
+/// The time in milliseconds since the Unix epoch.
+pub(crate) fn now_unix_ms() -> u64 {
+    unix_ms(SystemTime::now())
+}
+
+fn unix_ms(time: SystemTime) -> u64 {
+    time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_millis() as u64
+}
+
+impl Network {
+    /// A scenario of this network with all faults since it was last started, at their times.
+    pub fn export(&self) -> Result<Scenario, LocalnetError> {
+        let mut scenario = description::of(self)?;
+        let mut timed = Vec::new();
+        let mut origin = None;
+        for entry in read_lines(&self.episode_path())? {
+            match entry {
+                Entry::Action { time_unix_ms, action } => timed.push((time_unix_ms, action)),
+                Entry::Connected { time_unix_ms, absent } => {
+                    origin = Some(time_unix_ms);
+                    scenario.absent = selection(&absent);
+                }
+            }
+        }
+        for index in self.indices() {
+            for change in read_lines::<FaultChange>(&self.data_path(index).join(CHANGES_FILE))? {
+                let actions = changes::actions(self.peers(), index, &change);
+                timed.extend(actions.into_iter().map(|action| (change.time_unix_ms, action)));
+            }
+        }
+        timed.sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
+        timed.extend(self.signals_by_hand(&timed));
+        timed.sort_by_key(|(time_unix_ms, _)| *time_unix_ms);
+        let origin = origin.or(timed.first().map(|(time, _)| *time)).unwrap_or_default();
+        let spread_ms = START_SPREAD.as_millis() as u64;
+        // A repair gives a real adversary its configured behaviour back, and a simulated one none.
+        let configured = scenario.actions.clone();
+        for (time_unix_ms, action) in timed {
+            let at = Span::from_millis((time_unix_ms + spread_ms).saturating_sub(origin));
+            let is_repaired = |turn: &&Action| match action {
+                Action::Repair { .. } => action.peers().contains(&turn.peers()[0]),
+                _ => matches!(action, Action::Heal { .. }),
+            };
+            let actions = [&action].into_iter().chain(configured.iter().filter(is_repaired));
+            scenario.actions.extend(actions.map(|action| action.clone().with_time(at)));
+        }
+        let last = scenario.actions.last().map_or(Span::ZERO, Action::at);
+        let load_from = scenario.load.as_ref().map_or(Span::ZERO, |load| load.from);
+        scenario.stop.time = Span::from_nanos(last.max(load_from).nanos() + AFTERMATH.nanos());
+        scenario.stop.blocks = None;
+        match scenario.check() {
+            Ok(()) => Ok(scenario),
+            Err(error) => Err(LocalnetError::Check {
+                what: format!("no scenario describes this network: {error}"),
+            }),
+        }
+    }
+
+    /// Forgets the last episode.
+    pub(crate) fn begin_episode(&self) -> Result<(), LocalnetError> {
+        for index in self.indices() {
+            // Most peers have no such file.
+            let _ = fs::remove_file(self.data_path(index).join(CHANGES_FILE));
+        }
+        let path = self.episode_path();
+        fs::write(&path, "").map_err(|error| LocalnetError::io(&path, error))
+    }
+
+    /// Notes that the peers at `indices` are connected.
+    pub(crate) fn note_connected(&self, indices: &[usize]) -> Result<(), LocalnetError> {
+        let mut absent = self.indices();
+        absent.retain(|index| !indices.contains(index));
+        self.append(&Entry::Connected { time_unix_ms: now_unix_ms(), absent })
+    }
+
+    /// When the peers were connected, in milliseconds since the Unix epoch.
+    pub(crate) fn connected_unix_ms(&self) -> Result<Option<u64>, LocalnetError> {
+        Ok(read_lines(&self.episode_path())?.into_iter().find_map(|entry| match entry {
+            Entry::Action { .. } => None,
+            Entry::Connected { time_unix_ms, .. } => Some(time_unix_ms),
+        }))
+    }
+
+    /// Notes an action that was executed at this time.
+    pub(crate) fn note(&self, time_unix_ms: u64, action: &Action) -> Result<(), LocalnetError> {
+        self.append(&Entry::Action { time_unix_ms, action: action.clone() })
+    }
+
+    fn append(&self, entry: &Entry) -> Result<(), LocalnetError> {
+        let path = self.episode_path();
+        let line = serde_json::to_string(entry).expect("all keys are strings") + "\n";
+        let file = File::options().create(true).append(true).open(&path);
+        let written = file.and_then(|mut file| file.write_all(line.as_bytes()));
+        written.map_err(|error| LocalnetError::io(&path, error))
+    }
+
+    fn episode_path(&self) -> PathBuf {
+        self.dir().join(EPISODE)
+    }
+
+    /// The peers that are dead or paused without an action. The time is that of their last write.
+    fn signals_by_hand(&self, timed: &[(u64, Action)]) -> Vec<(u64, Action)> {
+        let mut explained = BTreeSet::new();
+        for (_, action) in timed {
+            match action {
+                Action::Crash { .. } | Action::Pause { .. } | Action::Wipe { .. } => {
+                    explained.extend(indices_in(action));
+                }
+                Action::Heal { .. } => explained.clear(),
+                Action::Resume { .. } | Action::Start { .. } => {
+                    indices_in(action).iter().for_each(|index| _ = explained.remove(index));
+                }
+                _ => {}
+            }
+        }
+        let signal = |index: usize| {
+            let (at, peers, data) = (Span::ZERO, selection(&[index]), self.data_path(index));
+            let action = match self.state(index) {
+                PeerState::Paused { .. } => Action::Pause { at, peers },
+                // A peer that has stopped in order leaves no run file.
+                PeerState::Stopped if create::run_file(&data).is_some() => {
+                    Action::Crash { at, peers, tail: Tail::Kept }
+                }
+                PeerState::Ready(_) | PeerState::Starting { .. } | PeerState::Stopped => {
+                    return None;
+                }
+            };
+            let files = fs::read_dir(data).ok()?.flatten();
+            let written = files.filter_map(|file| file.metadata().ok()?.modified().ok()).max()?;
+            Some((unix_ms(written), action))
+        };
+        self.indices().into_iter().filter(|it| !explained.contains(it)).filter_map(signal).collect()
+    }
+}
+
+/// The values in a file with one in each line. A line that a crash has cut short is left out.
+fn read_lines<T: DeserializeOwned>(path: &Path) -> Result<Vec<T>, LocalnetError> {
+    let bytes = match fs::read(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+        read => read.map_err(|error| LocalnetError::io(path, error))?,
+    };
+    let lines = bytes.split(|byte| *byte == b'\n');
+    Ok(lines.filter_map(|line| serde_json::from_slice(line).ok()).collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::settings::Settings;
+
+    #[test]
+    fn actions_are_timed_from_when_the_peers_were_connected() {
+        let base = tempfile::tempdir().expect("a directory");
+        let network = Network::create(&base.path().join("net"), &Settings::default(), "-".as_ref())
+            .expect("the directory is new");
+        let pause = Action::Pause { at: Span::ZERO, peers: selection(&[1]) };
+        network.note(1, &pause).expect("written");
+        network.begin_episode().expect("written");
+        network
+            .append(&Entry::Connected { time_unix_ms: 50_000, absent: vec![4] })
+            .expect("written");
+        network.note(62_500, &pause).expect("written");
+        network.note(40_000, &Action::Heal { at: Span::ZERO }).expect("written");
+        let mut file = File::options().append(true).open(network.episode_path()).expect("a file");
+        file.write_all(b"{\"time_unix").expect("written");
+        let scenario = network.export().expect("a scenario");
+        let expected =
+            [Action::Heal { at: Span::ZERO }, pause.with_time(Span::from_millis(13_500))];
+        assert_eq!(scenario.actions, expected);
+        assert_eq!(scenario.absent, selection(&[4]));
+        assert_eq!(scenario.stop.time, Span::from_millis(43_500));
+    }
+}

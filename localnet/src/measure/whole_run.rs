@@ -1,0 +1,108 @@
+//! Runs a scenario on real peers from its beginning to its end, with its checks.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use synod_machine::PeerId;
+use synod_scenario::config::Check;
+use synod_scenario::energy::EnergyModel;
+
+use super::costs::{Extent, MeasuredSpan};
+use super::{Options, figures, on_network};
+use crate::error::LocalnetError;
+use crate::lifecycle::StartProgress;
+use crate::scenario::{Blueprint, Performance};
+use crate::status::SafetyViolation;
+
+/// The interval at which a run looks whether it has ended.
+const LOOK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Runs a scenario with real processes on this machine until its stop rule is met. `on_stage`
+/// receives progress messages. The processes end when this function returns or the calling thread
+/// ends.
+pub async fn run(
+    blueprint: &Blueprint,
+    options: &Options,
+    on_stage: impl Fn(String),
+) -> Result<MeasuredSpan, LocalnetError> {
+    let plan = blueprint.plan();
+    let on_start = |progress| {
+        if let StartProgress::Starting { ready } = progress {
+            on_stage(format!("{ready} of {} peers are connected", plan.graph.peer_count()));
+        }
+    };
+    on_network(blueprint, options, on_start, async |network| {
+        // Peers make blocks while the others start.
+        let first_height = network.status().await.height_max.map_or(0, |height| height.0);
+        let mut run = Performance::begin(network, plan)?;
+        let before = run.conductor.meter.total(run.network).await;
+        let from = run.now();
+        let shortfall = loop {
+            run.advance(plan.stop.time.min(run.now() + LOOK_INTERVAL)).await?;
+            run.check_running()?;
+            let height = run.seen().height().saturating_sub(first_height);
+            let seconds = run.now().0 / 1_000_000_000;
+            on_stage(format!(
+                "{seconds} of at most {} s, {height} blocks",
+                plan.stop.time.0 / 1_000_000_000
+            ));
+            let shortfall = shortfall(&run, height).await;
+            if shortfall.is_none() || run.now() >= plan.stop.time {
+                break shortfall;
+            }
+        };
+        let window = from..run.now();
+        let counters = run.conductor.meter.total(run.network).await.since(&before);
+        let violation = violation(&run).await;
+        let seen = run.seen();
+        let extent = Extent {
+            seconds: window.end.since(window.start).as_secs_f64(),
+            blocks: seen.blocks.values().filter(|block| block.height > first_height).count() as u64,
+            payments: seen.payments.len() as u64,
+        };
+        let checks = &blueprint.scenario().checks;
+        let has_height = checks.contains(&Check::Agreement) && plan.stop.blocks != u64::MAX;
+        let gossip = run.network.manifest().settings.gossip.name();
+        let sent = counters.sent.iter().map(|(kind, count)| (kind.as_str(), count));
+        Ok(MeasuredSpan {
+            wire_bytes: Some(counters.wire_bytes),
+            figures: figures::of_chain(plan, &seen, (&window, &counters), &EnergyModel::default()),
+            failed: violation.filter(|_| !checks.is_empty()).or(shortfall.filter(|_| has_height)),
+            ..MeasuredSpan::new(plan, gossip, extent, sent)
+        })
+    })
+    .await
+}
+
+/// Why the run has not reached its height with all honest peers on one tip, if it has not. At that
+/// height the payments end. Where blocks are made for payments only, the last get theirs first.
+async fn shortfall(run: &Performance<'_>, height: u64) -> Option<String> {
+    let expected = run.plan.stop.blocks;
+    if height < expected {
+        return Some(format!("no progress: the chain has height {height}, expected {expected}"));
+    }
+    run.end_load();
+    let status = run.network.status().await;
+    let honest = status.peers.iter().enumerate().filter(|(index, _)| is_honest(run, *index));
+    let running: Vec<_> = honest.map(|(_, peer)| peer).filter(|peer| peer.pid.is_some()).collect();
+    let full =
+        || running.iter().map(|it| it.status.as_ref()).filter(|it| it.is_none_or(|it| !it.light));
+    let tips: BTreeSet<_> = full().map(|status| status.map(|status| status.tip)).collect();
+    let has_work = run.plan.chain.about().is_final()
+        && run.now() < run.plan.stop.time
+        && full().flatten().any(|status| status.mempool.payments > 0);
+    (tips.len() > 1 || has_work)
+        .then(|| format!("no agreement: peers have several tips, the highest at height {height}"))
+}
+
+async fn violation(run: &Performance<'_>) -> Option<String> {
+    let status = run.network.status().await;
+    let honest = status.peers.iter().enumerate().filter(|(index, _)| is_honest(run, *index));
+    let violation = SafetyViolation::find(honest.filter_map(|(_, peer)| peer.status.as_ref()))?;
+    Some(violation.error().to_string())
+}
+
+fn is_honest(run: &Performance<'_>, index: usize) -> bool {
+    !run.plan.adversaries.contains_key(&PeerId(index as u32))
+        && !run.conductor.turned.contains(&index)
+}

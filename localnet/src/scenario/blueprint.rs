@@ -1,0 +1,254 @@
+//! Translates a scenario into the settings, the genesis and the files of a network.
+
+use std::io;
+use std::path::Path;
+
+use synod_ledger::{Address, Balance, Validator, VersionedGenesis};
+use synod_machine::PeerId;
+use synod_node::config::{DhtKind, SearchKind};
+use synod_scenario::config::{GossipConfig, Retarget};
+use synod_scenario::overlay::Overlay;
+use synod_scenario::payer::PEOPLE;
+use synod_scenario::{RunPlan, Scenario, real};
+
+use super::{Layout, SCENARIO};
+use crate::episode::now_unix_ms;
+use crate::error::LocalnetError;
+use crate::files;
+use crate::settings::{Consensus, Gossip, LedgerSettings, Settings, WalletSettings, peer_name};
+
+/// The mean hashes per second of a peer. A hundred such peers use a sixth of a core.
+const HASH_RATE: u64 = 20_000;
+/// The folder in a network's directory with the files that its scenario names.
+const INPUTS: &str = "inputs";
+
+/// A scenario that real nodes can run, for one seed.
+#[derive(Clone, Debug)]
+pub struct Blueprint {
+    /// The scenario as a network stores it.
+    scenario: Scenario,
+    /// The path and text of each file that it names.
+    inputs: Vec<(String, String)>,
+    plan: RunPlan,
+    gossip: Gossip,
+}
+
+impl Blueprint {
+    /// Checks a scenario. `read` returns the text of a file that it names.
+    ///
+    /// # Errors
+    /// [`LocalnetError::Unreal`] names all fields that real nodes cannot run.
+    pub fn new(
+        scenario: &Scenario,
+        seed: u64,
+        read: impl Fn(&str) -> io::Result<String>,
+    ) -> Result<Self, LocalnetError> {
+        let plan =
+            scenario.run_plan(seed, &read).map_err(|error| LocalnetError::InvalidRequest {
+                message: format!("{}: {}", scenario.name, error.unplaced()),
+            })?;
+        let fields = real::refusals(scenario, &plan);
+        if !fields.is_empty() {
+            return Err(LocalnetError::Unreal { fields });
+        }
+        let mut scenario = Scenario { seed, ..scenario.clone() };
+        let mut inputs = Vec::new();
+        for (number, name) in scenario.files_mut().enumerate() {
+            let path = Path::new(name);
+            let text = read(name).map_err(|error| LocalnetError::io(path, error))?;
+            *name = format!("{INPUTS}/{number}-{}", path.file_name().unwrap_or_default().display());
+            inputs.push((name.clone(), text));
+        }
+        Ok(Self { gossip: gossip_of(&scenario), scenario, inputs, plan })
+    }
+
+    /// Lets the nodes use libp2p's gossipsub, which the simulator lacks, if `gossip` names it. Any
+    /// other protocol must be the scenario's.
+    pub fn with_gossip(self, gossip: Gossip) -> Result<Self, LocalnetError> {
+        if gossip != self.gossip && gossip != Gossip::Gossipsub {
+            let reason = "`--gossip` names another; `--set gossip.kind=…` changes both hosts";
+            return Err(LocalnetError::unreal("gossip", reason));
+        }
+        Ok(Self { gossip, ..self })
+    }
+
+    /// The scenario's plan.
+    pub const fn plan(&self) -> &RunPlan {
+        &self.plan
+    }
+
+    /// The ways in which real nodes only approximate the scenario.
+    pub fn approximations(&self) -> Vec<&'static str> {
+        let gossipsub = "gossipsub: none of its messages is lost, and cuts stall its connections";
+        let mut approximations = real::approximations(&self.scenario);
+        approximations.extend((self.gossip == Gossip::Gossipsub).then_some(gossipsub));
+        approximations
+    }
+
+    /// The region of each peer, if the scenario has regions.
+    pub fn locations(&self) -> Vec<String> {
+        let links = &self.plan.links;
+        let Some(known) = links.regions() else { return Vec::new() };
+        let regions = links.regions_of(self.scenario.peers, self.plan.seed).into_iter();
+        regions.map(|region| known.regions[usize::from(region)].name.clone()).collect()
+    }
+
+    pub(crate) const fn scenario(&self) -> &Scenario {
+        &self.scenario
+    }
+
+    /// The settings of the network. The genesis has the engine's further parameters.
+    pub(crate) fn settings(&self) -> Settings {
+        let Self { scenario, plan, gossip, .. } = self;
+        let chain = &scenario.chain;
+        let wallet = |user| WalletSettings {
+            name: wallet_name(user),
+            amount: chain.balance.0,
+            coins: chain.coins,
+            key: None,
+        };
+        let adversaries = plan.adversaries.iter();
+        let mut settings = Settings {
+            name: scenario.name.clone(),
+            nodes: scenario.peers as usize,
+            light: (0..scenario.peers).filter(|peer| !plan.is_full(PeerId(*peer))).count(),
+            validators: chain.engine.validator_count(scenario.peers) as usize,
+            consensus: Consensus::named(plan.chain.about().name)
+                .expect("the chain has this engine"),
+            params: chain.engine.added_params().cloned().unwrap_or_default(),
+            hash_rate: HASH_RATE,
+            block_time: chain.block_time.duration(),
+            lottery: chain.lottery.into(),
+            retarget_window: if let Retarget::Lwma { window } = chain.retarget {
+                window
+            } else {
+                0
+            },
+            gossip: *gossip,
+            payments: chain.payments.map(Into::into),
+            adversaries: adversaries
+                .map(|(peer, behaviour)| (peer_name(peer.0 as usize), behaviour.name().to_owned()))
+                .collect(),
+            ledger: LedgerSettings {
+                subsidy: chain.subsidy.0,
+                halving_interval: chain.halving_interval,
+                maturity: chain.maturity,
+                block_bytes_max: chain.block_bytes_max,
+                fee_min: chain.fee_min.0,
+            },
+            wallets: (0..PEOPLE).map(wallet).collect(),
+            ..Settings::default()
+        };
+        let overlays = plan.overlays().filter(|_| scenario.overlays.is_some());
+        overlays.iter().flat_map(|it| it.modes()).for_each(|overlay| settings.join(*overlay));
+        settings
+    }
+
+    /// The genesis for nodes with these keys. `balances` begins with those of the wallets.
+    pub(crate) fn genesis(&self, nodes: &[Validator], balances: &[Balance]) -> VersionedGenesis {
+        let users: Vec<Address> = balances.iter().map(|balance| balance.address).collect();
+        let hash_rate = HASH_RATE * nodes.len() as u64;
+        real::genesis(&self.scenario, (nodes, &users), hash_rate, now_unix_ms())
+    }
+
+    pub(crate) fn layout(&self) -> Layout {
+        let plan = &self.plan;
+        let peers = plan.graph.peer_count();
+        let neighbours = |peer| plan.graph.neighbours(peer).iter().map(|it| *it as usize).collect();
+        let hash_rate = (HASH_RATE * u64::from(peers)) as f64 * plan.hash_rate;
+        let per_power = hash_rate / plan.power.iter().sum::<u64>().max(1) as f64;
+        let round_ms = |round: synod_sim::model::Span| round.duration().as_millis() as u64;
+        Layout {
+            neighbours: (0..peers).map(neighbours).collect(),
+            hash_rates: plan
+                .power
+                .iter()
+                .map(|it| (per_power * *it as f64).ceil() as u64)
+                .collect(),
+            round_ms: self.scenario.overlays.as_ref().map(|overlays| round_ms(overlays.round)),
+        }
+    }
+
+    /// Writes the scenario and its files to a network's directory.
+    pub(crate) fn save(&self, dir: &Path) -> Result<(), LocalnetError> {
+        for (name, text) in &self.inputs {
+            files::create_dir(&dir.join(INPUTS))?;
+            files::write(&dir.join(name), text.as_bytes())?;
+        }
+        files::write(&dir.join(SCENARIO), self.scenario.to_toml().as_bytes())
+    }
+}
+
+impl Settings {
+    /// Lets all peers join an overlay of the simulator. Kademlia is synod's own.
+    pub(crate) fn join(&mut self, overlay: Overlay) {
+        match overlay {
+            Overlay::Chord => self.dht.push(DhtKind::Chord),
+            Overlay::Flood => self.search.push(SearchKind::Flood),
+            Overlay::Index => self.search.push(SearchKind::Index),
+            Overlay::Kademlia => self.dht.push(DhtKind::KademliaLab),
+            Overlay::Other(name) => self.search.push(SearchKind::Other(name)),
+            Overlay::Superpeer => self.search.push(SearchKind::Superpeer),
+        }
+    }
+}
+
+/// The name of a user's wallet.
+pub(super) fn wallet_name(user: u8) -> String {
+    format!("person{user}")
+}
+
+pub(super) const fn gossip_of(scenario: &Scenario) -> Gossip {
+    match scenario.gossip {
+        GossipConfig::Chord {} => Gossip::Chord,
+        GossipConfig::Flood(_) => Gossip::Flood,
+        GossipConfig::Kadcast(_) => Gossip::Kadcast,
+        // Rumours are refused.
+        GossipConfig::Mesh(_) | GossipConfig::Rumour(_) => Gossip::Mesh,
+        GossipConfig::Plumtree(_) => Gossip::Plumtree,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use synod_ledger::Engine;
+    use synod_node::config::{Config, load_genesis};
+
+    use super::*;
+    use crate::network::Network;
+    use crate::scenario::emulation;
+
+    const SCENARIO: &str = "
+        name = 'ring'
+        peers = 5
+        topology = { kind = 'ring', neighbours = 1 }
+        links = { regions = 'far.csv', locations = ['here', 'there'], upload = '8 Mbit/s' }
+        chain.engine = { kind = 'pbft', validators = 4, view-timeout = '700 ms' }
+        mining.power = { kind = 'listed', shares = [6, 1, 1, 1, 1] }
+        stop.time = '1 min'";
+
+    #[test]
+    fn nodes_get_the_links_and_parameters_of_their_scenario() {
+        let base = tempfile::tempdir().expect("a directory");
+        let scenario = Scenario::parse(SCENARIO).expect("a valid scenario");
+        let read = |_: &str| Ok(",here,there\nhere,1,81\nthere,90,1\n".to_owned());
+        let blueprint = Blueprint::new(&scenario, 3, read).expect("real nodes can run it");
+        let prepared =
+            Network::prepare_scenario(&base.path().join("net"), "-".as_ref(), &blueprint);
+        let network = prepared.expect("the directory is new").network;
+        let genesis = load_genesis(&network.genesis_path()).expect("a genesis");
+        let Engine::Pbft(params) = &genesis.engine else { panic!("{genesis:?}") };
+        assert_eq!((params.view_timeout_ms, &*params.validators[3].name), (700, "peer4"));
+        let config = Config::load(&network.config_path(0)).expect("a configuration");
+        let neighbours = [1, 4].map(|index| network.peers()[index].addresses(Default::default()));
+        assert_eq!(config.bootstrap, neighbours.concat());
+        assert_eq!(config.mining.map(|mining| mining.hash_rate), Some(60_000));
+        let routes = emulation(&network.config_path(0)).expect("the files are whole").routes;
+        let delay =
+            |index: usize| routes.to[&network.peers()[index].peer_id.parse().expect("an id")].delay;
+        assert_eq!([delay(1), delay(2)], [40_500, 500].map(Duration::from_micros));
+        assert_eq!(routes.upload, Some(1_000_000));
+    }
+}

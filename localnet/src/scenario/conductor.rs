@@ -1,0 +1,116 @@
+//! Executes a schedule on a real network, each action at its time.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures::future::join_all;
+use synod_machine::{PeerId, Time};
+use synod_scenario::Plan;
+use synod_scenario::config::Action;
+use synod_scenario::payer::signer;
+use synod_scenario::real::{Roles, Standing};
+use tokio::time::Instant;
+
+use super::schedule::{Due, Schedule};
+use crate::error::LocalnetError;
+use crate::faults::indices_in;
+use crate::measure::Meter;
+use crate::network::Network;
+
+/// A scenario's time, which passes as fast as the machine's.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Clock {
+    set_at: Instant,
+    set_to: Time,
+}
+
+impl Clock {
+    /// A clock that shows this time now.
+    pub(crate) fn new(now: Time) -> Self {
+        Self { set_at: Instant::now(), set_to: now }
+    }
+
+    pub(crate) fn now(self) -> Time {
+        self.set_to + self.set_at.elapsed()
+    }
+
+    pub(crate) async fn sleep_until(self, time: Time) {
+        let wait = Duration::from_nanos(time.0.saturating_sub(self.set_to.0));
+        tokio::time::sleep_until(self.set_at + wait).await;
+    }
+}
+
+/// A schedule that is being executed.
+pub(crate) struct Conductor {
+    pub(crate) clock: Clock,
+    /// It is read before peers are stopped, so that nothing that they have done is missed.
+    pub(crate) meter: Meter,
+    /// The peers whose behaviour an action has changed.
+    pub(crate) turned: BTreeSet<usize>,
+    /// The peers that were started, and that no action has stopped.
+    pub(crate) started: BTreeSet<usize>,
+    schedule: Schedule,
+    roles: Roles,
+}
+
+impl Conductor {
+    /// `started` are the peers that run.
+    pub(crate) fn new(schedule: Schedule, clock: Clock, meter: Meter, started: &[usize]) -> Self {
+        let started = started.iter().copied().collect();
+        Self { clock, meter, turned: BTreeSet::new(), started, schedule, roles: Roles::default() }
+    }
+
+    pub(crate) fn is_finished(&mut self) -> bool {
+        self.schedule.is_finished()
+    }
+
+    /// Executes all that is due up to a time, and returns then. `plan` is that of the actions, if
+    /// there are any besides churn.
+    pub(crate) async fn advance(
+        &mut self,
+        network: &mut Network,
+        plan: Option<&Plan>,
+        until: Time,
+    ) -> Result<(), LocalnetError> {
+        while let Some(due) = self.schedule.take(until) {
+            let plan = plan.filter(|_| matches!(due, Due::Action(_)));
+            let (Due::Action(mut action) | Due::Churn(mut action)) = due;
+            self.clock.sleep_until(Time(action.at().nanos())).await;
+            if let Some(plan) = plan {
+                let has_roles = Roles::are_in(&action);
+                let online = if has_roles { standings(network, plan).await } else { Vec::new() };
+                self.roles.resolve(&mut action, plan, &online);
+                self.schedule.on_action(&action);
+            }
+            let indices = indices_in(&action);
+            match action {
+                Action::Crash { .. } | Action::Wipe { .. } => {
+                    self.meter.read(network, &indices).await;
+                    self.started.retain(|index| !indices.contains(index));
+                }
+                Action::Heal { .. } => self.started.extend(network.indices()),
+                Action::Pause { .. } => _ = self.meter.read(network, &indices).await,
+                Action::Start { .. } => self.started.extend(indices),
+                Action::Turn { .. } => self.turned.extend(indices),
+                _ => {}
+            }
+            network.execute(&action).await?;
+        }
+        self.clock.sleep_until(until).await;
+        Ok(())
+    }
+}
+
+/// The full peers that answer, with their stakes in the genesis and the leaders that they name.
+async fn standings(network: &Network, plan: &Plan) -> Vec<(PeerId, Standing)> {
+    let standings = network.ready(&network.indices()).into_iter().map(async |index| {
+        let status = network.client(index).status().await.ok().filter(|status| !status.light)?;
+        let leader = status.engine.and_then(|engine| network.find(&engine.leader?).ok());
+        let peer = PeerId(index as u32);
+        let mut standing = Standing::default();
+        standing.leader = leader.map(|index| PeerId(index as u32));
+        standing.stake = plan.chain.state().stake_of(&signer(peer).address());
+        Some((peer, standing))
+    });
+    join_all(standings).await.into_iter().flatten().collect()
+}

@@ -1,0 +1,148 @@
+//! A scenario that is being played on its network: for a measurement, or by a process of its own.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use synod_machine::{PeerId, Rng, Time};
+use synod_scenario::real::START_SPREAD;
+use synod_scenario::{Plan, RunPlan};
+use tokio::task::{AbortHandle, JoinSet};
+
+use super::sightings::{self, Sightings, lock};
+use super::users::Users;
+use super::{Clock, Conductor, SCENARIO, Schedule};
+use crate::episode::now_unix_ms;
+use crate::error::LocalnetError;
+use crate::files;
+use crate::measure::{Meter, Traffic};
+use crate::network::Network;
+use crate::process::{self, PeerProcess};
+
+/// The id of the process that plays a network's scenario, in the network's directory.
+const CONDUCTOR_PID: &str = "scenario.pid";
+/// What that process reports.
+const CONDUCTOR_LOG: &str = "scenario.log";
+/// The interval at which it looks whether the network is still there.
+const LOOK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The actions and the payments of a plan, under way.
+pub(crate) struct Performance<'a> {
+    pub(crate) network: &'a mut Network,
+    pub(crate) plan: &'a RunPlan,
+    pub(crate) conductor: Conductor,
+    seen: Arc<Mutex<Sightings>>,
+    /// They are aborted when this is dropped.
+    tasks: JoinSet<()>,
+    load: AbortHandle,
+}
+
+/// The indices of the peers that start at the beginning, in a random order.
+pub fn first_peers(plan: &Plan) -> Vec<usize> {
+    let offline = plan.churn.iter().filter(|(_, it)| !it.starts_online()).map(|(peer, _)| peer);
+    let late: BTreeSet<&PeerId> = offline.chain(&plan.absent).collect();
+    let peers = (0..plan.graph.peer_count()).filter(|peer| !late.contains(&PeerId(*peer)));
+    let mut order: Vec<usize> = peers.map(|peer| peer as usize).collect();
+    let mut rng = Rng::new(plan.seed, 0, "starts");
+    for index in (1..order.len()).rev() {
+        order.swap(index, rng.below(index as u64 + 1) as usize);
+    }
+    order
+}
+
+impl<'a> Performance<'a> {
+    /// Begins on a network whose [`first_peers`] are connected. The simulator's are so after
+    /// [`START_SPREAD`], which is therefore the time of that moment.
+    pub(crate) fn begin(
+        network: &'a mut Network,
+        plan: &'a RunPlan,
+    ) -> Result<Self, LocalnetError> {
+        let late_ms = network.connected_unix_ms()?.map_or(0, |it| now_unix_ms().saturating_sub(it));
+        let clock = Clock::new(Time::ZERO + START_SPREAD + Duration::from_millis(late_ms));
+        let full_peers = network.manifest().settings.full_count();
+        let seen = Arc::new(Mutex::new(Sightings::new(full_peers, plan.blocks_above())));
+        let mut tasks = JoinSet::new();
+        for peer in 0..full_peers {
+            tasks.spawn(sightings::follow(Arc::clone(&seen), peer, network.client(peer), clock));
+        }
+        let users = Arc::new(Users::new(network, plan, Arc::clone(&seen), clock)?);
+        let load = tasks.spawn(users.pay());
+        let schedule = Schedule::new(plan.actions(), &plan.churn);
+        let conductor =
+            Conductor::new(schedule, clock, Meter::new(Traffic::All), &first_peers(plan));
+        Ok(Self { network, plan, conductor, seen, tasks, load })
+    }
+
+    pub(crate) fn now(&self) -> Time {
+        self.conductor.clock.now()
+    }
+
+    pub(crate) fn seen(&self) -> MutexGuard<'_, Sightings> {
+        lock(&self.seen)
+    }
+
+    /// Goes on until a time.
+    pub(crate) async fn advance(&mut self, until: Time) -> Result<(), LocalnetError> {
+        self.conductor.advance(self.network, Some(self.plan), until).await
+    }
+
+    pub(crate) fn end_load(&self) {
+        self.load.abort();
+    }
+
+    /// Fails if a full peer has ended without an action.
+    pub(crate) fn check_running(&mut self) -> Result<(), LocalnetError> {
+        let is_silent = |index: &usize| self.seen().tips.get(*index) == Some(&None);
+        let silent: Vec<usize> = self.conductor.started.iter().copied().filter(is_silent).collect();
+        match silent.into_iter().find(|index| self.network.has_ended(*index)) {
+            Some(index) => Err(LocalnetError::PeerStopped {
+                peer: self.network.peers()[index].name.clone(),
+                log: self.network.log_tail(index),
+            }),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Plays the scenario of a network that was just started, for as long as the network runs. An
+/// action that fails, such as for a peer that was removed by hand, goes to `on_error`.
+pub async fn play(
+    network: &mut Network,
+    mut on_error: impl FnMut(LocalnetError),
+) -> Result<(), LocalnetError> {
+    let (_, plan) = super::stored_plan(network.dir())?;
+    let mut performance = Performance::begin(network, &plan)?;
+    loop {
+        performance.advance(performance.now() + LOOK_INTERVAL).await.unwrap_or_else(&mut on_error);
+        if performance.load.is_finished() {
+            performance.tasks.abort_all();
+        }
+        // A paused child would be hung up if this process ended before it.
+        let network = &mut *performance.network;
+        let has_ended = network.indices().into_iter().all(|index| network.has_ended(index));
+        let is_gone = network.conductor().is_none_or(|it| it.pid != std::process::id());
+        if is_gone || has_ended && performance.conductor.is_finished() {
+            return Ok(());
+        }
+    }
+}
+
+impl Network {
+    /// Starts a process that runs [`play`]. It ends with the network.
+    pub fn start_conductor(&self, attached: bool) -> Result<(), LocalnetError> {
+        let supervisor = attached.then(std::process::id);
+        let [scenario, log] = [SCENARIO, CONDUCTOR_LOG].map(|name| self.dir().join(name));
+        let child =
+            process::spawn(self.program(), &["scenario", "play"], &scenario, &log, supervisor);
+        let pid = child.map_err(|error| LocalnetError::io(self.program(), error))?.id();
+        files::write(&self.dir().join(CONDUCTOR_PID), format!("{pid}\n").as_bytes())
+    }
+
+    /// That process, if it runs.
+    pub(crate) fn conductor(&self) -> Option<PeerProcess> {
+        let pid = fs::read_to_string(self.dir().join(CONDUCTOR_PID)).ok()?.trim().parse().ok()?;
+        let config = self.dir().join(SCENARIO);
+        process::activity(pid, &config).map(|_| PeerProcess { pid, config })
+    }
+}

@@ -1,0 +1,206 @@
+//! Follows the tips of all full peers, to know when each has committed which payments.
+
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use synod_ledger::{BlockId, TxId};
+use synod_machine::Time;
+use synod_node::api::client::{Client, ClientError};
+use synod_node::api::types::{ApiEvent, BlockRef};
+use tokio::sync::oneshot;
+
+use super::Clock;
+
+/// The wait before a peer that does not answer is asked again.
+const RETRY: Duration = Duration::from_millis(50);
+
+/// What the peers and the users have shown of a run.
+#[derive(Debug, Default)]
+pub(crate) struct Sightings {
+    /// As [`Plan::blocks_above`](synod_scenario::Plan::blocks_above).
+    blocks_above: Option<usize>,
+    /// The tip of each full peer, while it answers.
+    pub(crate) tips: Vec<Option<BlockId>>,
+    /// All blocks that have been on a peer's chain.
+    pub(crate) blocks: HashMap<BlockId, SeenBlock>,
+    /// The payments that a peer has accepted.
+    pub(crate) payments: HashMap<TxId, Payment>,
+    /// The number of payments that a peer has refused.
+    pub(crate) refused: u64,
+    /// The depth of the deepest reorganisation.
+    pub(crate) reorganisation_depth: u64,
+    /// The clients that wait until half of the peers have committed their payments.
+    pub(super) waiting: HashMap<TxId, oneshot::Sender<()>>,
+}
+
+#[derive(Debug)]
+pub(crate) struct SeenBlock {
+    parent: BlockId,
+    pub(crate) height: u64,
+    pub(crate) payments: Vec<TxId>,
+    /// When the first peer had it.
+    pub(crate) found_at: Time,
+    /// When each peer had it final, or with all its confirmations.
+    pub(crate) committed_at: BTreeMap<usize, Time>,
+    /// When half of the full peers had.
+    pub(crate) half_at: Option<Time>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Payment {
+    /// The peer that has accepted it.
+    pub(crate) peer: usize,
+    pub(crate) due_at: Time,
+    pub(crate) accepted_at: Time,
+}
+
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Sightings {
+    pub(super) fn new(full_peers: usize, blocks_above: Option<usize>) -> Self {
+        Self { blocks_above, tips: vec![None; full_peers], ..Self::default() }
+    }
+
+    /// The height of the highest block.
+    pub(crate) fn height(&self) -> u64 {
+        self.tips.iter().flatten().map(|tip| self.blocks[tip].height).max().unwrap_or(0)
+    }
+
+    /// The chain of the highest tip that most peers have, from there down.
+    pub(crate) fn main_chain(&self) -> impl Iterator<Item = &SeenBlock> {
+        let holders = |tip: &BlockId| self.tips.iter().filter(|it| **it == Some(*tip)).count();
+        let tip =
+            self.tips.iter().flatten().max_by_key(|tip| (self.blocks[tip].height, holders(tip)));
+        self.ancestors(tip.copied()).map(|(_, block)| block)
+    }
+
+    fn ancestors(&self, tip: Option<BlockId>) -> impl Iterator<Item = (BlockId, &SeenBlock)> {
+        let entry = |id: BlockId| Some((id, self.blocks.get(&id)?));
+        std::iter::successors(tip.and_then(entry), move |(_, block)| entry(block.parent))
+    }
+
+    /// Notes a peer's tip and its last final block. The blocks up to them are known.
+    fn on_tip(&mut self, peer: usize, tip: BlockId, last_final: Option<BlockId>, at: Time) {
+        self.tips[peer] = Some(tip);
+        let mut next = match self.blocks_above {
+            Some(count) => self.ancestors(Some(tip)).nth(count).map(|(id, _)| id),
+            None => last_final,
+        };
+        while let Some(block) = next.and_then(|id| self.blocks.get_mut(&id)) {
+            if block.committed_at.contains_key(&peer) {
+                break;
+            }
+            block.committed_at.insert(peer, at);
+            if block.half_at.is_none() && 2 * block.committed_at.len() >= self.tips.len() {
+                block.half_at = Some(at);
+                // A client goes on when its sender is dropped.
+                block.payments.iter().for_each(|id| drop(self.waiting.remove(id)));
+            }
+            next = Some(block.parent);
+        }
+    }
+}
+
+/// Follows a peer through its restarts, until the task is aborted.
+pub(super) async fn follow(seen: Arc<Mutex<Sightings>>, peer: usize, client: Client, clock: Clock) {
+    let follower = Follower { seen, peer, client, clock };
+    loop {
+        // An error means that the peer is down.
+        let _ = follower.follow_events().await;
+        lock(&follower.seen).tips[peer] = None;
+        tokio::time::sleep(RETRY).await;
+    }
+}
+
+struct Follower {
+    seen: Arc<Mutex<Sightings>>,
+    peer: usize,
+    client: Client,
+    clock: Clock,
+}
+
+impl Follower {
+    async fn follow_events(&self) -> Result<(), ClientError> {
+        let mut events = self.client.events().await?;
+        self.on_tip(None).await?;
+        while let Some(event) = events.next().await? {
+            match event {
+                ApiEvent::Lagged { .. } => self.on_tip(None).await?,
+                ApiEvent::Tip { id, reorg_depth, .. } => {
+                    self.on_tip(Some(id)).await?;
+                    let mut seen = lock(&self.seen);
+                    seen.reorganisation_depth = seen.reorganisation_depth.max(reorg_depth);
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads what is unknown of a tip, or of the present one.
+    async fn on_tip(&self, tip: Option<BlockId>) -> Result<(), ClientError> {
+        let at = self.clock.now();
+        let has_checkpoints = lock(&self.seen).blocks_above.is_none();
+        let (tip, last_final) = match tip {
+            Some(tip) if !has_checkpoints => (tip, None),
+            _ => {
+                let status = self.client.status().await?;
+                (status.tip, status.last_final.map(|block| block.id))
+            }
+        };
+        let mut new_blocks = Vec::new();
+        let mut next = Some(tip);
+        while let Some(id) = next.filter(|id| !lock(&self.seen).blocks.contains_key(id)) {
+            let block = self.client.block(BlockRef::Id(id)).await?;
+            let (parent, height) = (block.summary.parent, block.summary.height.0);
+            let payments = block.transactions.iter().map(|tx| tx.id).collect();
+            let committed_at = BTreeMap::new();
+            new_blocks.push((
+                id,
+                SeenBlock { parent, height, payments, found_at: at, committed_at, half_at: None },
+            ));
+            next = (height > 0).then_some(parent);
+        }
+        let mut seen = lock(&self.seen);
+        new_blocks.into_iter().for_each(|(id, block)| _ = seen.blocks.entry(id).or_insert(block));
+        seen.on_tip(self.peer, tip, last_final, at);
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use synod_machine::Bytes;
+
+    use super::*;
+
+    #[test]
+    fn a_block_is_committed_when_half_of_the_peers_have_its_confirmations() {
+        let id = |number: u8| BlockId(Bytes([number; 32]));
+        let mut seen = Sightings::new(4, Some(1));
+        // The chain 1, 2, 3, 4, and the stale block 5 on top of 2.
+        for (number, parent, height) in [(1, 0, 0), (2, 1, 1), (3, 2, 2), (4, 3, 3), (5, 2, 2)] {
+            let (payments, committed_at) = (Vec::new(), BTreeMap::new());
+            let block = SeenBlock {
+                parent: id(parent),
+                height,
+                payments,
+                found_at: Time::ZERO,
+                committed_at,
+                half_at: None,
+            };
+            seen.blocks.insert(id(number), block);
+        }
+        let tips = [(0, 2), (1, 2), (0, 5), (1, 3), (0, 4), (2, 4)];
+        for (second, (peer, tip)) in (1..).zip(tips) {
+            seen.on_tip(peer, id(tip), None, Time::from_secs(second));
+        }
+        let times: Vec<Option<Time>> = seen.main_chain().map(|block| block.half_at).collect();
+        assert_eq!(times, [None, Some(6), Some(4), Some(2)].map(|it| it.map(Time::from_secs)));
+        assert_eq!(seen.blocks[&id(2)].committed_at[&0], Time::from_secs(3));
+        assert_eq!(seen.height(), 3);
+    }
+}

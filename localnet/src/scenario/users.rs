@@ -1,0 +1,159 @@
+//! Submits a scenario's payments to real peers. The payments and their times come from the same
+//! models as in the simulator.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use synod_consensus::Chain;
+use synod_ledger::Tx;
+use synod_machine::{Rng, Time};
+use synod_node::api::client::Client;
+use synod_node::config::load_genesis;
+use synod_scenario::payer::{CONFLICT_DELAY, PEOPLE, Payer, PaymentOrder, SUBMISSION_DRAWS};
+use synod_scenario::real::START_SPREAD;
+use synod_scenario::{Clients, Load, Plan};
+use tokio::sync::oneshot;
+use tokio::task::JoinSet;
+
+use super::Clock;
+use super::blueprint::wallet_name;
+use super::sightings::{Payment, Sightings, lock};
+use crate::error::LocalnetError;
+use crate::network::Network;
+use crate::wallets::Wallets;
+
+/// The payments that wait for an answer at most, each on a connection of its own. Further ones are
+/// late, which counts as their latency.
+const UNANSWERED_MAX: usize = 4_096;
+/// A paused peer answers when it goes on.
+const ANSWER_TIME_MAX: Duration = Duration::from_secs(120);
+
+pub(super) struct Users {
+    load: Load,
+    chain: Arc<Chain>,
+    payer: Mutex<Payer>,
+    rng: Mutex<Rng>,
+    /// The clients of the peers' APIs.
+    apis: Vec<Client>,
+    seen: Arc<Mutex<Sightings>>,
+    clock: Clock,
+}
+
+impl Users {
+    pub(super) fn new(
+        network: &Network,
+        plan: &Plan,
+        seen: Arc<Mutex<Sightings>>,
+        clock: Clock,
+    ) -> Result<Self, LocalnetError> {
+        let chain = Chain::real(load_genesis(&network.genesis_path())?)
+            .map_err(|error| LocalnetError::Genesis { reason: error.to_string() })?;
+        let wallets = Wallets::of(network.dir());
+        let mut keys = Vec::new();
+        for name in (0..PEOPLE).map(wallet_name) {
+            keys.push(
+                wallets.unlock_test(&name)?.ok_or(LocalnetError::UnknownWallet { name })?.secret,
+            );
+        }
+        let keys = keys.try_into().unwrap_or_else(|_| unreachable!("each user has a key"));
+        let apis = network.peers().iter();
+        Ok(Self {
+            load: plan.load.clone(),
+            payer: Mutex::new(Payer::with_keys(keys, plan.seed, &chain, &plan.load)),
+            chain,
+            rng: Mutex::new(Rng::new(plan.seed, 0, "load")),
+            apis: apis.map(|it| Client::with_timeout(&it.api_address(), ANSWER_TIME_MAX)).collect(),
+            seen,
+            clock,
+        })
+    }
+
+    /// Pays until the load ends or the task is aborted.
+    pub(super) async fn pay(self: Arc<Self>) {
+        let mut tasks = JoinSet::new();
+        let mut due_at = self.load.from.max(self.clock.now());
+        if let Some(clients) = self.load.clients {
+            for _ in 0..clients.count {
+                let delay = lock(&self.rng).below(START_SPREAD.as_nanos() as u64);
+                tasks.spawn(Arc::clone(&self).pay_in_turn(clients, Time(due_at.0 + delay)));
+            }
+        }
+        while self.load.rate > 0.0 && due_at <= self.load.until {
+            self.clock.sleep_until(due_at).await;
+            let order = lock(&self.payer).next_payment(&self.chain);
+            if let Some(PaymentOrder { tx, conflicting, .. }) = order {
+                let conflicting = conflicting.map(|tx| (tx, due_at + CONFLICT_DELAY));
+                for (tx, due_at) in [(tx, due_at)].into_iter().chain(conflicting) {
+                    let users = Arc::clone(&self);
+                    tasks.spawn(async move { _ = users.submit(tx, due_at).await });
+                }
+            }
+            while tasks.try_join_next().is_some() {}
+            if tasks.len() >= UNANSWERED_MAX {
+                tasks.join_next().await;
+            }
+            due_at = due_at + self.load.draw_wait(&mut lock(&self.rng));
+        }
+        tasks.join_all().await;
+    }
+
+    /// A client of the closed loop.
+    async fn pay_in_turn(self: Arc<Self>, clients: Clients, mut due_at: Time) {
+        while due_at <= self.load.until {
+            self.clock.sleep_until(due_at).await;
+            let retry_at = due_at + clients.retry;
+            let Some(PaymentOrder { tx, .. }) = lock(&self.payer).next_payment(&self.chain) else {
+                due_at = retry_at;
+                continue;
+            };
+            let (sender, committed) = oneshot::channel();
+            let id = tx.id();
+            lock(&self.seen).waiting.insert(id, sender);
+            let is_accepted = tokio::select! {
+                is_accepted = self.submit(tx, due_at) => is_accepted,
+                () = self.clock.sleep_until(retry_at) => false,
+            };
+            due_at = if is_accepted {
+                // The sender is dropped at the commit.
+                let _ = committed.await;
+                self.clock.now() + self.load.draw_wait(&mut lock(&self.rng))
+            } else {
+                lock(&self.seen).waiting.remove(&id);
+                retry_at
+            };
+        }
+    }
+
+    /// Submits a payment to a random full peer that is online, and returns whether it was accepted.
+    async fn submit(&self, tx: Tx, due_at: Time) -> bool {
+        if due_at > self.clock.now() {
+            self.clock.sleep_until(due_at).await;
+        }
+        let Some(peer) = self.draw_peer() else {
+            lock(&self.payer).on_refused(&tx.id());
+            return false;
+        };
+        let answer = self.apis[peer].submit(&tx).await;
+        match &answer {
+            Ok(_) => {
+                let payment = Payment { peer, due_at, accepted_at: self.clock.now() };
+                lock(&self.seen).payments.entry(tx.id()).or_insert(payment);
+                lock(&self.payer).on_accepted(&tx);
+            }
+            // It may be confirmed, so its coins stay reserved.
+            Err(error) if error.leaves_result_unknown() => {}
+            Err(_) => {
+                lock(&self.seen).refused += 1;
+                lock(&self.payer).on_refused(&tx.id());
+            }
+        }
+        answer.is_ok()
+    }
+
+    fn draw_peer(&self) -> Option<usize> {
+        let count = self.apis.len() as u64;
+        let draws = [(); SUBMISSION_DRAWS].map(|()| lock(&self.rng).below(count) as usize);
+        let seen = lock(&self.seen);
+        draws.into_iter().find(|peer| seen.tips.get(*peer).is_some_and(Option::is_some))
+    }
+}

@@ -1,0 +1,193 @@
+//! What is injected into a node: faults, which come and go, and the routes of an emulated network,
+//! which stay.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use libp2p::PeerId;
+use synod_machine::Rng;
+
+use crate::api::types::ClockError;
+
+/// Injected faults of one link. They apply to what this node *sends*, so that a round trip has the
+/// delays of both ends. They work on TCP only, so a link with faults never uses QUIC.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub struct Shape {
+    /// The delay of every byte.
+    pub delay_ms: u64,
+    /// The maximum random deviation from the delay, up or down. Bytes never overtake each other.
+    pub jitter_ms: u64,
+    /// The share of lost packets, from 0 to 1. Losses show as stalls, because the stream waits for
+    /// retransmissions.
+    pub loss: f64,
+    /// The bandwidth limit in bytes per second; 0 is unlimited.
+    pub bandwidth_bytes_per_s: u64,
+}
+
+/// All injected faults of a node. [`api::types::Faults`](crate::api::types::Faults) explains them.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Faults {
+    /// Peers that are cut off in both directions.
+    pub cut: BTreeSet<PeerId>,
+    /// The time after which the connections to those are closed.
+    pub notice: Option<Duration>,
+    /// Faults of all links that are not in `links`. Its bandwidth is that of all links together.
+    pub default: Shape,
+    /// Faults of the links to single peers.
+    pub links: BTreeMap<PeerId, Shape>,
+    /// Peers to which all frames are lost.
+    pub lost_to: BTreeSet<PeerId>,
+    /// Peers from which all frames are lost.
+    pub lost_from: BTreeSet<PeerId>,
+    /// The share of sent frames that are lost.
+    pub omit_sent: f64,
+    /// The share of received frames that are lost.
+    pub omit_received: f64,
+    /// The error of the engine's clock.
+    pub clock: Option<ClockError>,
+    /// The behaviour, in place of the configured one.
+    pub behaviour: Option<synod_peer::Behaviour>,
+}
+
+/// The links of a node in an emulated network. The default is loopback as it is.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Routes {
+    /// The route to each peer of the network.
+    pub to: BTreeMap<PeerId, Route>,
+    /// Equally likely delays, one of which is added to each transmission.
+    pub jitter: Vec<Duration>,
+    /// The limit of all links together, in bytes per second.
+    pub upload: Option<u64>,
+    /// The share of frames that are lost.
+    pub loss: f64,
+    /// The share of frames that arrive twice.
+    pub duplicate: f64,
+    /// The share of frames that later ones may overtake.
+    pub reorder: f64,
+}
+
+/// The way to one peer.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Route {
+    /// The time that a byte takes.
+    pub delay: Duration,
+    /// The limit in bytes per second.
+    pub bandwidth: Option<u64>,
+}
+
+/// What happens to the bytes for one peer: its route and its faults together.
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
+pub(super) struct Path {
+    pub(super) delay: Duration,
+    /// The maximum deviation from the delay.
+    pub(super) jitter: Duration,
+    /// Whether a delay of [`Routes::jitter`] is added.
+    pub(super) is_routed: bool,
+    pub(super) loss: f64,
+    /// The limit of this link, in bytes per second.
+    pub(super) bandwidth: Option<u64>,
+    /// The limit of all links together.
+    pub(super) upload: Option<u64>,
+}
+
+/// What happens to a frame that is sent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Fate {
+    /// How often it arrives.
+    pub(super) copies: usize,
+    /// How long it is held back, while later frames pass.
+    pub(super) held_for: Duration,
+}
+
+impl Fate {
+    pub(super) const UNHARMED: Self = Self { copies: 1, held_for: Duration::ZERO };
+}
+
+impl Faults {
+    /// Whether the peer is cut off.
+    pub fn is_cut(&self, peer: &PeerId) -> bool {
+        self.cut.contains(peer)
+    }
+
+    pub(super) fn path(&self, routes: &Routes, peer: &PeerId) -> Path {
+        let own = self.links.get(peer);
+        let shape = own.unwrap_or(&self.default);
+        let route = routes.to.get(peer);
+        let narrower = |fault: u64, route: Option<u64>| {
+            route.into_iter().chain((fault > 0).then_some(fault)).min()
+        };
+        let own_bandwidth = own.map_or(0, |shape| shape.bandwidth_bytes_per_s);
+        Path {
+            delay: Duration::from_millis(shape.delay_ms)
+                + route.map_or(Duration::ZERO, |it| it.delay),
+            jitter: Duration::from_millis(shape.jitter_ms),
+            is_routed: route.is_some() && !routes.jitter.is_empty(),
+            loss: shape.loss,
+            bandwidth: narrower(own_bandwidth, route.and_then(|route| route.bandwidth)),
+            upload: narrower(self.default.bandwidth_bytes_per_s, routes.upload),
+        }
+    }
+
+    /// Whether any frame may be lost, repeated or held back.
+    pub(super) fn harm_frames(&self, routes: &Routes) -> bool {
+        let shares =
+            [self.omit_sent, self.omit_received, routes.loss, routes.duplicate, routes.reorder];
+        shares.iter().any(|share| *share > 0.0)
+            || !self.lost_to.is_empty()
+            || !self.lost_from.is_empty()
+    }
+
+    pub(super) fn draw_fate(&self, routes: &Routes, to: &PeerId, rng: &mut Rng) -> Fate {
+        if self.lost_to.contains(to) || happens(self.omit_sent, rng) || happens(routes.loss, rng) {
+            return Fate { copies: 0, ..Fate::UNHARMED };
+        }
+        let held_for = happens(routes.reorder, rng).then(|| rng.pick(&routes.jitter).copied());
+        Fate {
+            copies: 1 + usize::from(happens(routes.duplicate, rng)),
+            held_for: held_for.flatten().unwrap_or_default(),
+        }
+    }
+
+    pub(super) fn draw_loss(&self, from: &PeerId, rng: &mut Rng) -> bool {
+        self.lost_from.contains(from) || happens(self.omit_received, rng)
+    }
+}
+
+fn happens(share: f64, rng: &mut Rng) -> bool {
+    ((rng.next_u64() >> 11) as f64) < share * (1_u64 << 53) as f64
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn faults_add_to_a_route_and_a_links_own_replace_the_default() {
+        let [near, far, stranger] = [(); 3].map(|()| PeerId::random());
+        let route = Route { delay: Duration::from_micros(2_500), bandwidth: Some(900) };
+        let to = [(near, route), (far, route)].into();
+        let routes = Routes { to, upload: Some(700), ..Routes::default() };
+        let default = Shape { delay_ms: 10, bandwidth_bytes_per_s: 500, ..Shape::default() };
+        let links = [(far, Shape { delay_ms: 40, ..Shape::default() })].into();
+        let faults = Faults { default, links, ..Faults::default() };
+        let paths = [near, far, stranger].map(|peer| faults.path(&routes, &peer));
+        assert_eq!(paths.map(|path| path.delay.as_micros()), [12_500, 42_500, 10_000]);
+        assert_eq!(paths.map(|path| path.bandwidth), [Some(900), Some(900), None]);
+        assert_eq!(paths.map(|path| path.upload), [Some(500); 3]);
+        assert_eq!(Faults::default().path(&Routes::default(), &near), Path::default());
+    }
+
+    #[test]
+    fn frames_are_lost_and_repeated_as_often_as_configured() {
+        let [peer, lost] = [(); 2].map(|()| PeerId::random());
+        let routes = Routes { loss: 0.5, duplicate: 0.2, ..Routes::default() };
+        let faults = Faults { omit_sent: 0.5, lost_to: [lost].into(), ..Faults::default() };
+        let mut rng = Rng::new(1, 0, "frames");
+        let mut arrivals = |to| -> usize {
+            (0..10_000).map(|_| faults.draw_fate(&routes, &to, &mut rng).copies).sum()
+        };
+        assert!((2_800..3_200).contains(&arrivals(peer)), "a quarter arrives, a fifth of it twice");
+        assert_eq!(arrivals(lost), 0);
+        assert!(!faults.draw_loss(&lost, &mut rng), "the other direction works");
+    }
+}

@@ -1,0 +1,209 @@
+//! What real nodes make of a scenario: the fields that they refuse, and those that they only
+//! approximate. `synod-localnet` runs the rest.
+
+use synod_ledger::{Address, Validator, VersionedGenesis};
+use synod_machine::PeerId;
+
+pub use crate::by_role::{Roles, Standing};
+pub use crate::chain_experiment::START_SPREAD;
+use crate::config::{
+    Action, Check, Founders, GossipConfig, OverlaysConfig, PeerBehaviour, Relay, Tail,
+    ValidatorBehaviour,
+};
+use crate::twins::TWINS;
+use crate::{RunPlan, Scenario};
+
+/// The maximum number of peers on one machine. Each needs about 40 MB of memory.
+pub const PEERS_MAX: usize = 500;
+
+/// The genesis of a scenario's real nodes. `nodes` has the names and keys of all peers, `users` the
+/// addresses of the eight wallets, and `hash_rate` the hashes per second of all miners.
+pub fn genesis(
+    scenario: &Scenario,
+    (nodes, users): (&[Validator], &[Address]),
+    hash_rate: u64,
+    time_unix_ms: u64,
+) -> VersionedGenesis {
+    let founders =
+        Founders { peers: scenario.peers, users, nodes, real_hash_rate: Some(hash_rate) };
+    scenario.chain.genesis(&scenario.name, time_unix_ms, &founders)
+}
+
+/// All fields of a scenario that real nodes cannot run, each with the reason. `plan` is the
+/// scenario's.
+pub fn refusals(scenario: &Scenario, plan: &RunPlan) -> Vec<(String, &'static str)> {
+    let chain = &scenario.chain;
+    let light_from = plan.full_count();
+    let is_tuned = |overlays: &OverlaysConfig| {
+        let OverlaysConfig { kinds, round, .. } = overlays.clone();
+        *overlays != OverlaysConfig { kinds, round, ..OverlaysConfig::default() }
+    };
+    let fields = [
+        (scenario.peers as usize > PEERS_MAX, "peers", "one machine runs at most 500 nodes"),
+        (!chain.enabled, "chain.enabled", "every node has a chain"),
+        (
+            !(0.1..=86_400.0).contains(&chain.block_time.secs()),
+            "chain.block-time",
+            "nodes take from 100 ms to 24 h",
+        ),
+        (chain.relay != Relay::Push, "chain.relay", "nodes push whole blocks"),
+        (chain.block_bytes_min > 0, "chain.block-bytes-min", "nodes do not pad blocks"),
+        (
+            matches!(scenario.gossip, GossipConfig::Rumour(_)),
+            "gossip.kind",
+            "rumours need connections between all peers",
+        ),
+        (
+            chain.enabled && (0..light_from).any(|peer| !plan.is_full(PeerId(peer))),
+            "light",
+            "light nodes must be the last peers",
+        ),
+        (
+            scenario.overlays.as_ref().is_some_and(is_tuned),
+            "overlays",
+            "nodes take only `kinds` and `round`",
+        ),
+        (scenario.searches.is_some(), "searches", "`synod compare search --real` measures them"),
+    ];
+    let fields = fields.into_iter().filter(|(is_set, ..)| *is_set);
+    let mut refusals: Vec<_> =
+        fields.map(|(_, field, reason)| (field.to_owned(), reason)).collect();
+    for (index, adversary) in scenario.adversaries.iter().enumerate() {
+        if adversary.behaviour == ValidatorBehaviour::Other(TWINS) {
+            refusals.push((format!("adversaries[{index}]"), "two nodes cannot share a key"));
+        }
+    }
+    for (index, action) in scenario.actions.iter().enumerate() {
+        let reason = match action {
+            Action::Forge { .. } => "forged blocks are made from a simulated peer's memory",
+            Action::Reap { .. } => "rewards are reaped from a simulated peer's memory",
+            _ => continue,
+        };
+        refusals.push((format!("actions[{index}]"), reason));
+    }
+    refusals
+}
+
+/// The ways in which real nodes only approximate a scenario. Each begins with the field or action.
+pub fn approximations(scenario: &Scenario) -> Vec<&'static str> {
+    let has = |is_it: fn(&Action) -> bool| scenario.actions.iter().any(is_it);
+    let has_processors =
+        scenario.processor.is_some() || scenario.places.iter().any(|it| it.processor.is_some());
+    let has_downloads = scenario.links.download.is_some()
+        || scenario.places.iter().any(|place| place.download.is_some())
+        || scenario
+            .links
+            .regions
+            .as_ref()
+            .is_some_and(|it| it.starts_with("bitcoin") || it.ends_with(".toml"));
+    let approximations = [
+        (
+            has(|action| matches!(action, Action::Crash { tail: Tail::Lost, .. })),
+            "crash: a killed process loses none of the writes that the system has taken",
+        ),
+        (
+            has(|action| matches!(action, Action::Cut { notice: Some(_), .. })),
+            "cut with a notice: it holds in both directions, and is noticed after 15 s at the \
+             latest",
+        ),
+        (
+            has(|action| {
+                matches!(action, Action::Link { cut: true, .. } | Action::Partition { .. })
+            }),
+            "partition and cut links: what was sent arrives after all if they end within 15 s",
+        ),
+        (
+            has(|action| matches!(action, Action::Pause { .. })),
+            "pause: the others close their connections to a paused node after 15 s",
+        ),
+        (
+            has(|action| matches!(action, Action::Clock { .. })),
+            "clock: a clock that is set back runs a quarter slower, instead of standing still",
+        ),
+        (
+            has(|it| {
+                matches!(
+                    it,
+                    Action::Turn { behaviour: PeerBehaviour::Accuse | PeerBehaviour::Corrupt, .. }
+                )
+            }),
+            "turn: nodes disconnect from a peer after ten invalid messages, until it dials again",
+        ),
+        (
+            has(|action| action.at().duration() < START_SPREAD),
+            "actions before 1 s: they take place at 1 s, when all nodes run and are connected",
+        ),
+        (
+            has(is_stalling),
+            "long delays, heavy losses and narrow lines: nodes close connections that stall for \
+             15 s",
+        ),
+        (
+            !scenario.adversaries.is_empty(),
+            "adversaries: which peers get which of two messages depends on the order of connections",
+        ),
+        (has_downloads, "download: the limit holds for each link of a peer, not for all together"),
+        (
+            scenario.links.reorder > 0.0,
+            "links.reorder: such a message is held back by a second draw of the jitter",
+        ),
+        (
+            has_processors || scenario.disk.sync.nanos() > 0,
+            "processor and disk: nodes have those of this machine",
+        ),
+        (
+            scenario.checks.contains(&Check::Oracles),
+            "oracles: the run fails only if honest nodes have conflicting final blocks",
+        ),
+    ];
+    approximations.into_iter().filter_map(|(applies, text)| applies.then_some(text)).collect()
+}
+
+/// Whether an action may keep a node's pings from being answered in time.
+fn is_stalling(action: &Action) -> bool {
+    match *action {
+        Action::Bandwidth { rate, .. } => rate.is_some_and(|rate| rate.bytes_per_sec() < 20_000),
+        Action::Delay { delay, jitter, .. } => delay.secs() + jitter.secs() > 2.0,
+        Action::Link { delay, loss, .. } => delay.secs() > 2.0 || loss > 0.3,
+        Action::Loss { share, .. } => share > 0.3,
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::bundled;
+
+    fn refused_fields(text: &str) -> Vec<String> {
+        let scenario = Scenario::parse(text).expect("a valid scenario");
+        let plan = scenario.run_plan_in(1, ".".as_ref()).expect("a valid scenario");
+        refusals(&scenario, &plan).into_iter().map(|(field, _)| field).collect()
+    }
+
+    #[test]
+    fn real_nodes_take_every_shipped_scenario_with_up_to_25_peers() {
+        for (name, text) in bundled::all() {
+            if Scenario::parse(text).expect("a valid scenario").peers <= 25 {
+                assert_eq!(refused_fields(text), [""; 0], "{name}");
+            }
+        }
+    }
+
+    #[test]
+    fn all_fields_that_real_nodes_cannot_run_are_named_at_once() {
+        let text = "
+            name = 'unreal'
+            peers = 4
+            light = [2]
+            gossip.kind = 'rumour'
+            topology.kind = 'complete'
+            links.delay = '1 ms'
+            stop.time = '1 min'
+            actions = [
+                { at = '1 s', do = 'heal' },
+                { at = '2 s', do = 'reap', peers = [0], most = 1 },
+            ]";
+        assert_eq!(refused_fields(text), ["gossip.kind", "light", "actions[1]"]);
+    }
+}
