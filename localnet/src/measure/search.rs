@@ -22,6 +22,7 @@ use super::costs::Counters;
 use super::experiment::Measured;
 use super::figures::{self, percentile, sorted};
 use super::{Meter, Options, START_LIMIT};
+use crate::create::overlays_config;
 use crate::error::LocalnetError;
 use crate::network::Network;
 use crate::overlays::{search_message_kinds, wait_published};
@@ -87,7 +88,7 @@ async fn prepare(
         }
     }
     wait_published(&clients).await?;
-    wait_superpeers(&clients).await;
+    wait_superpeers(&clients, overlays_config(network.manifest()).round()).await;
     wait_found(mode, &clients, workload).await;
     Ok(clients)
 }
@@ -224,14 +225,14 @@ async fn leaves_of_superpeers(clients: &[Client]) -> Vec<usize> {
 
 /// Waits until the number of superpeers has stopped falling, if there are any. Too many are elected
 /// at first.
-async fn wait_superpeers(clients: &[Client]) {
+async fn wait_superpeers(clients: &[Client], round: Duration) {
     let mut fewest = (usize::MAX, Instant::now());
     loop {
         let count = leaves_of_superpeers(clients).await.len();
         if count < fewest.0 {
             fewest = (count, Instant::now());
         }
-        if count == 0 || fewest.1.elapsed() > SETTLED_TIME {
+        if count == 0 || fewest.1.elapsed() > SETTLED_ROUNDS * round {
             return;
         }
         tokio::time::sleep(10 * POLL).await;
@@ -355,7 +356,7 @@ const RATE: u32 = 20;
 const IDLE_TIME: Duration = Duration::from_secs(10);
 /// The maximum time to wait for items to be found, and for the traffic of queries to end.
 const FOUND_TIMEOUT: Duration = Duration::from_secs(20);
-/// The time without a demotion after which superpeers have settled: five of their heartbeats.
-const SETTLED_TIME: Duration = Duration::from_secs(10);
+/// The rounds without a demotion after which superpeers have settled: five of their heartbeats.
+const SETTLED_ROUNDS: u32 = 10;
 /// The interval between requests while waiting.
 const POLL: Duration = Duration::from_millis(100);

@@ -232,6 +232,12 @@ impl Superpeer {
         free: u16,
         out: &mut Out<Self>,
     ) {
+        // This peer has stepped down and become a leaf of the sender, whom it must not leave.
+        if let Role::Leaf(attachments) = &self.role
+            && attachments.iter().any(|attachment| attachment.node.peer == from)
+        {
+            return;
+        }
         let Some(neighbour) =
             self.superpeer_state().and_then(|superpeer| superpeer.neighbour(from))
         else {

@@ -294,6 +294,12 @@ fn no_peer_is_both_a_leaf_and_a_neighbour() {
 }
 
 #[test]
+fn a_peer_that_has_stepped_down_stays_with_a_superpeer_that_answers_its_last_link() {
+    let late = message_from(1, Message::Linked { capacity: 9, free: 1 });
+    assert!(step(&mut leaf(&[1]), NOW, late).is_empty());
+}
+
+#[test]
 fn silent_leaves_and_neighbours_are_dropped() {
     let mut peer = superpeer(&[5, 6], &[1, 2]);
     let later = NOW + Duration::from_secs(20);
