@@ -1,8 +1,8 @@
 //! Scenarios on real nodes: each peer is a process, with the links, the load and the actions that
 //! the simulator would give it.
 //!
-//! A [`Blueprint`] becomes a network's files. Each node finds its routes there ([`emulation`]). A
-//! [`Performance`] then submits the payments and executes the actions, on the scenario's clock.
+//! A [`Blueprint`] becomes a network's files. Each node finds its routes there ([`emulation()`]). A
+//! `Performance` then submits the payments and executes the actions, on the scenario's clock.
 
 mod blueprint;
 mod conductor;
