@@ -81,9 +81,10 @@ impl SearchNeighbours {
         cache_lines(&self.connections)
     }
 
-    /// The neighbours, without `except`.
+    /// The neighbours, without `except`. A shuffle takes its partner out of the view, and in a tiny
+    /// network brings nobody new. The connections stand in for a view that is left empty.
     pub(super) fn peers(&self, except: Option<PeerId>) -> Vec<PeerId> {
-        match &self.sampled {
+        match self.sampled.as_ref().filter(|sampled| !sampled.view.is_empty()) {
             Some(sampled) => sampled
                 .view
                 .peers()
@@ -101,10 +102,7 @@ impl SearchNeighbours {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        match &self.sampled {
-            Some(sampled) => sampled.view.is_empty(),
-            None => self.connections.is_empty(),
-        }
+        self.connections.is_empty() && self.sampled.as_ref().is_none_or(|it| it.view.is_empty())
     }
 
     pub(super) fn on_peer_up(&mut self, peer: PeerId) {

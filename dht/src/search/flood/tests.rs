@@ -288,6 +288,18 @@ fn the_number_of_waiting_walkers_is_bounded_and_old_ones_are_dropped() {
 }
 
 #[test]
+fn a_shuffle_with_the_only_other_peer_leaves_it_a_neighbour() {
+    let sampling = Some(Sampling::new(vec![node(1)]));
+    let params = Params { sampling, ..Params::new(node(0), Rng::new(1, 0, "flood")) };
+    let mut peer = FloodSearch::restore(params, core::iter::empty());
+    step(&mut peer, NOW, Input::PeerUp(PeerId(1)));
+    for _ in 0..3 {
+        step(&mut peer, NOW, Input::Timer(Timer::Shuffle));
+        assert_eq!(peer.neighbours(), [PeerId(1)]);
+    }
+}
+
+#[test]
 fn sampled_neighbours_begin_with_the_bootstrap_nodes_and_are_shuffled() {
     let sampling = Sampling::new(vec![node(0), node(1)]);
     let params =
