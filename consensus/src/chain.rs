@@ -39,14 +39,25 @@ pub enum PaymentRoute {
     Gossip,
     /// They are sent to the leader.
     Leader,
+    /// They go from neighbour to neighbour, many in one message.
+    Batches,
 }
 
 impl PaymentRoute {
     /// Its name in commands and files.
     pub const fn name(self) -> &'static str {
         match self {
+            Self::Batches => "batches",
             Self::Gossip => "gossip",
             Self::Leader => "leader",
+        }
+    }
+
+    /// Whether all peers learn of a payment before it is in a block.
+    pub(crate) const fn reaches_all(self) -> bool {
+        match self {
+            Self::Batches | Self::Gossip => true,
+            Self::Leader => false,
         }
     }
 }

@@ -55,7 +55,7 @@ pub enum Message {
     Headers(Vec<SharedHeader>),
     /// A response to `GetBlocks`: the sender does not have these blocks.
     Missing(Vec<BlockId>),
-    /// The response to `GetPayments`.
+    /// A batch of payments, or the response to `GetPayments`.
     Payments(Vec<Tx>),
     /// The payments in the sender's mempool. Sent on a new connection, and again for the sender's
     /// own payments.

@@ -5,6 +5,7 @@
 //! it is confirmed or conflicts with a confirmed payment.
 
 mod arrivals;
+mod batches;
 mod local_txs;
 mod relay;
 #[cfg(test)]
@@ -19,12 +20,13 @@ use synod_ledger::{Block, Height, Mempool, MempoolLimits, OutPoint, Tx, TxError,
 use synod_machine::{Out, Time};
 
 use self::arrivals::Arrivals;
+use self::batches::Batch;
 pub(crate) use self::local_txs::LocalTxs;
 pub use self::local_txs::TxStatus;
 pub(crate) use self::relay::send_payments;
 use crate::engine::HeaderProof;
 use crate::store::ChainStore;
-use crate::{Event, PaymentRoute, Record, Replica, SubmitError, Timer};
+use crate::{Event, Record, Replica, SubmitError, Timer};
 
 /// The maximum number of accepted payments that are not yet final. Further payments are refused.
 const LOCAL_TXS_MAX: usize = 100_000;
@@ -56,8 +58,12 @@ pub(crate) struct PaymentPool {
     /// The payments of disconnected blocks, the last of the chain first. They return to the
     /// mempool.
     disconnected: Vec<Tx>,
-    /// Whether [`Timer::Offer`] is set.
-    is_offer_timer_set: bool,
+    /// Empty unless payments travel in batches.
+    batch: Batch,
+    /// When the payments of this peer's user are offered again.
+    offer_at: Option<Time>,
+    /// The deadline of [`Timer::Offer`]: the next offer or the next batch.
+    timer_at: Option<Time>,
     /// The payments that the current offer has yet to name, the last one first.
     unoffered: Vec<TxId>,
     /// While the payments of this peer's user are held back ([`play`](crate::play)): all others.
@@ -74,7 +80,9 @@ impl PaymentPool {
             has_all_open: false,
             arrivals: Arrivals::new(),
             disconnected: Vec::new(),
-            is_offer_timer_set: false,
+            batch: Batch::default(),
+            offer_at: None,
+            timer_at: None,
             unoffered: Vec::new(),
             released: None,
         }
@@ -337,8 +345,10 @@ impl PaymentPool {
         }
     }
 
-    pub(crate) fn clear_offer_timer(&mut self) {
-        self.is_offer_timer_set = false;
+    /// [`Timer::Offer`] has fired. Returns whether it is time for an offer.
+    pub(crate) fn on_timer(&mut self) -> bool {
+        let fired_for = self.timer_at.take();
+        self.offer_at.take_if(|at| Some(*at) == fired_for).is_some()
     }
 
     /// Sets the timer of the next offer, if a payment of this peer's user has to be offered.
@@ -348,24 +358,32 @@ impl PaymentPool {
         store: &ChainStore,
         out: &mut Out<Replica>,
     ) {
-        if !self.is_offer_timer_set && self.has_offers(store) {
-            self.is_offer_timer_set = true;
+        if self.offer_at.is_none() && self.has_offers(store) {
             let interval =
                 if self.unoffered.is_empty() { OFFER_INTERVAL } else { OFFER_PART_INTERVAL };
-            out.set(Timer::Offer, now + interval);
+            self.offer_at = Some(now + interval);
+        }
+        self.set_timer(out);
+    }
+
+    fn set_timer(&mut self, out: &mut Out<Replica>) {
+        let next = self.offer_at.into_iter().chain(self.batch.deadline()).min();
+        if let Some(at) = next.filter(|at| self.timer_at.is_none_or(|set| *at < set)) {
+            self.timer_at = Some(at);
+            out.set(Timer::Offer, at);
         }
     }
 
     /// Payments that go to the leader are [forwarded](crate::committee::forwarding) again instead.
     fn has_offers(&self, store: &ChainStore) -> bool {
-        let is_gossiped = store.headers.chain.payment_route() == PaymentRoute::Gossip;
-        self.local.has_open() && is_gossiped && !store.headers.is_halted()
+        let reaches_all = store.headers.chain.payment_route().reaches_all();
+        self.local.has_open() && reaches_all && !store.headers.is_halted()
     }
 
     /// Asserts that the payments of this peer's user will be offered again until they are decided.
     pub(crate) fn check(&self, store: &ChainStore) {
         assert!(
-            self.is_offer_timer_set || !store.is_settled() || !self.has_offers(store),
+            self.timer_at.is_some() || !store.is_settled() || !self.has_offers(store),
             "an open payment must have a timer"
         );
         // One payment is checked, because this runs after each step.

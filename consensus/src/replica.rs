@@ -315,6 +315,7 @@ impl Replica {
                 break;
             }
         }
+        self.pool.send_batch(now, &self.store, &self.downloader.neighbours, out);
         if self.committee.is_some() {
             self.finish_committee_step(now, out);
         }
@@ -363,6 +364,7 @@ impl Replica {
             Command::Submit { ticket, tx } => {
                 let result = self.submit(now, tx, out);
                 out.emit(Event::Submitted { ticket, result });
+                self.pool.send_batch(now, &self.store, &self.downloader.neighbours, out);
                 self.pool.set_offer_timer(now, &self.store, out);
             }
             Command::SuspendMinting(is_suspended) => {
@@ -396,7 +398,9 @@ impl Replica {
     fn spread(&mut self, now: Time, tx: Tx, from: Option<PeerId>, out: &mut Out<Self>) {
         self.tell(now, ChainEvent::Pooled(&tx), out);
         match self.chain().payment_route() {
-            PaymentRoute::Gossip => out.emit(Event::Publish(GossipItem::Payment(tx))),
+            PaymentRoute::Batches | PaymentRoute::Gossip => {
+                self.pool.pass_on(&self.store, tx, from, out);
+            }
             PaymentRoute::Leader => self.forward(&tx, from, out),
         }
     }
@@ -475,7 +479,7 @@ impl Replica {
         if let Some(committee) = &mut self.committee {
             committee.links.on_peer_up(now);
         }
-        if self.chain().payment_route() == PaymentRoute::Gossip && !self.pool.is_holding() {
+        if self.chain().payment_route().reaches_all() && !self.pool.is_holding() {
             self.pool.on_peer_up(peer, out);
         }
     }
@@ -507,11 +511,11 @@ impl Replica {
     /// Offers the pending payments of this peer's user again. It sends their ids to the neighbours,
     /// because gossip would drop a repeated item.
     fn on_offer(&mut self, now: Time, out: &mut Out<Self>) {
-        self.pool.clear_offer_timer();
-        if !self.pool.is_holding() {
+        if self.pool.on_timer() && !self.pool.is_holding() {
             self.pool.offer(self.peers(), out);
             self.publish_open_payments(out);
         }
+        self.pool.send_batch(now, &self.store, &self.downloader.neighbours, out);
         self.pool.set_offer_timer(now, &self.store, out);
     }
 }

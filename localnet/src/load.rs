@@ -3,7 +3,11 @@
 //! The load is an open loop: the schedule is fixed in advance, and latencies are measured from the
 //! time at which a payment was due. If a payment was sent but not answered, its result is unknown.
 //! A peer that does not answer gets no more payments for a short time.
+//!
+//! Without a rate, the loop is closed: a client pays whenever it has a coin and its backlog
+//! is short.
 
+mod batches;
 mod client;
 mod coins;
 mod follow;
@@ -17,10 +21,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use nix::sys::resource::{UsageWho, getrusage};
+use nix::sys::time::TimeValLike as _;
 use serde::Serialize;
+use synod_consensus::engine;
 use synod_ledger::{Address, Amount, BlockId, ChainId, SecretKey, TxId};
 use synod_node::api::client::Client;
-use synod_node::api::types::CoinInfo;
+use synod_node::api::types::{CoinInfo, Status};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -31,15 +38,20 @@ use crate::reach::ReachablePeer;
 use crate::reservations::Reservations;
 use crate::wallets::UnlockedWallet;
 
+pub use batches::BATCH_MAX;
 pub use coins::{CoinPool, CreatedCoins, DEPTH_MAX, OwnCoin, SelectedCoins, distribute, group};
-pub use report::{Latencies, Latency, LoadReport};
+pub use report::{Latencies, Latency, LoadLimit, LoadReport};
 pub use schedule::Schedule;
 
 /// The parameters of a load.
 #[derive(Clone, Debug)]
 pub struct LoadPlan {
-    /// Payments per second, of all clients together.
-    pub rate: f64,
+    /// Payments per second, of all clients together. `None` is as many as the network takes.
+    pub rate: Option<f64>,
+    /// The maximum number of payments in one request, from 1 to [`BATCH_MAX`].
+    pub batch_max: usize,
+    /// The number of coins that the payers should have at the start; see [`coins_for`].
+    pub coins: usize,
     /// The time during which payments become due.
     pub duration: Duration,
     /// The number of clients, which submit payments in parallel. They are fewer if the payers have
@@ -55,6 +67,24 @@ pub struct LoadPlan {
     /// Whether a payment counts as confirmed only when it is final, if the engine makes blocks
     /// final.
     pub waits_for_finality: bool,
+}
+
+/// The number of coins with which a load keeps its rate if blocks take up to five seconds. Each
+/// pays [`DEPTH_MAX`] times before it needs one.
+pub fn coins_for(rate: Option<f64>) -> usize {
+    let coins = rate.map_or(COINS_MAX, |rate| (5.0 * rate) as usize / DEPTH_MAX as usize);
+    coins.min(COINS_MAX)
+}
+
+/// The payments of more coins could fill a mempool.
+const COINS_MAX: usize = 2_000;
+
+/// The number of payments that a load without a rate leaves unconfirmed. Nodes accept payments
+/// faster than they confirm them, and a longer backlog only slows them down.
+fn backlog_max(status: &Status) -> usize {
+    // These engines make a block as soon as payments wait. The others take seconds.
+    let is_final = engine::all().any(|it| it.name == status.chain.engine && it.is_final());
+    if is_final { 4_000 } else { 32_000 }
 }
 
 /// A peer that payments are sent to.
@@ -111,10 +141,14 @@ pub struct LoadProgress {
 /// The state that all clients share.
 struct LoadContext {
     plan: LoadPlan,
-    schedule: Schedule,
+    schedule: Option<Schedule>,
+    /// See [`backlog_max`].
+    backlog_max: usize,
     start: Instant,
     chain: ChainId,
     targets: Vec<Target>,
+    /// For each target, the payments that wait for its next request.
+    queues: Vec<mpsc::UnboundedSender<batches::Queued>>,
     payers: Vec<(Address, SecretKey)>,
     /// For each target, the time until which it gets no payments, in milliseconds after the start.
     down_until_ms: Vec<AtomicU64>,
@@ -141,8 +175,11 @@ pub async fn run(
     let (claim, groups) = unless_stopped(reserving, stop.clone()).await??;
     plan.clients = plan.clients.min(groups.len());
     let pools = distribute(groups, plan.clients);
-    let common = LoadContext {
-        schedule: Schedule::new(plan.rate, plan.duration),
+    let (queues, queued): (_, Vec<_>) = targets.iter().map(|_| mpsc::unbounded_channel()).unzip();
+    let common = Arc::new(LoadContext {
+        schedule: plan.rate.map(|rate| Schedule::new(rate, plan.duration)),
+        backlog_max: backlog_max(&peer.status),
+        queues,
         // Start slightly later, so that the first payment is not late.
         start: Instant::now() + START_DELAY,
         chain: peer.status.chain.id,
@@ -150,9 +187,14 @@ pub async fn run(
         payers: payers.into_iter().map(|payer| (payer.secret.address(), payer.secret)).collect(),
         targets,
         plan,
-    };
+    });
+    // These tasks end when the set is dropped.
+    let mut senders = JoinSet::new();
+    for (peer, queue) in queued.into_iter().enumerate() {
+        senders.spawn(batches::run(Arc::clone(&common), peer, queue));
+    }
     let tip = follow::followed_tip(&common.plan, &peer.status);
-    let clients = run_clients(Arc::new(common), tip, pools, out, stop, on_progress);
+    let clients = run_clients(common, tip, pools, out, stop, on_progress);
     let report = tokio::select! {
         report = clients => report,
         never = reservations.renew(&claim) => match never {},
@@ -192,6 +234,7 @@ async fn run_clients(
     drop(outcome_sender);
     let follower = tokio::spawn(follow::run(Arc::clone(&common), tip, listeners));
     let mut tally = tally::LoadTally::new(common.start);
+    let processor_time = processor_time_used();
     let mut tick = tokio::time::interval(TICK);
     let mut settle_until = None;
     while settle_until
@@ -209,11 +252,19 @@ async fn run_clients(
     }
     follower.abort();
     on_progress(tally.progress());
-    Ok(tally.report(
-        &common.plan,
-        common.schedule.count(),
-        stop.borrow().then(|| common.start.elapsed()),
-    ))
+    let times = tally::Times {
+        interrupted_after: stop.borrow().then(|| common.start.elapsed()),
+        processor: processor_time_used().saturating_sub(processor_time),
+    };
+    Ok(tally.report(&common.plan, common.schedule.map(|schedule| schedule.count()), times))
+}
+
+/// The processor time that this process has used.
+fn processor_time_used() -> Duration {
+    let Ok(usage) = getrusage(UsageWho::RUSAGE_SELF) else { return Duration::ZERO };
+    Duration::from_micros(
+        (usage.user_time() + usage.system_time()).num_microseconds().unsigned_abs(),
+    )
 }
 
 impl LoadContext {

@@ -119,6 +119,7 @@ fn routes() -> Vec<(&'static str, MethodRouter<Api>)> {
         ("/v1/addresses/{address}", get(transactions::address)),
         ("/v1/addresses/{address}/transactions", get(transactions::history)),
         ("/v1/blocks/{block}", get(chain::block)),
+        ("/v1/blocks/{block}/ids", get(chain::block_ids)),
         ("/v1/chain", get(chain::chain)),
         ("/v1/events", get(events::events)),
         ("/v1/fetch", post(discovery::fetch)),

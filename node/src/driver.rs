@@ -31,7 +31,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use synod_consensus::{
-    Command as ReplicaCommand, Event as ReplicaEvent, GossipId, Message as ReplicaMessage, Solution,
+    Command as ReplicaCommand, Event as ReplicaEvent, GossipId, GossipItem,
+    Message as ReplicaMessage, Solution,
 };
 use synod_dht::overlay::ProviderKey;
 use synod_ledger::{State, Tx};
@@ -46,6 +47,7 @@ use self::dialler::Dialler;
 use self::disk::{Batch, Disk};
 use self::downloads::Downloads;
 use self::early_reads::EarlyReads;
+use self::network::Gossiped;
 use self::peer_table::PeerTable;
 pub(crate) use self::play::Play;
 pub use self::release::writes;
@@ -140,6 +142,7 @@ enum EngineInput {
     Durable(Result<Batch, StoreError>),
     FollowUp(Command),
     Found(Found),
+    Gossip(Gossiped),
     InvalidBytes { peer: PeerId, reason: Reject },
     Message { peer: PeerId, message: Message },
     Net(NetEvent),
@@ -156,7 +159,8 @@ fn received_payments(input: &EngineInput) -> &[Tx] {
             ReplicaMessage::Request(tx) => std::slice::from_ref(tx),
             _ => &[],
         },
-        EngineInput::Request(EngineRequest::Submit { tx, .. }) => std::slice::from_ref(tx),
+        EngineInput::Gossip(Gossiped { item: Ok(GossipItem::Payment(tx)), .. })
+        | EngineInput::Request(EngineRequest::Submit { tx, .. }) => std::slice::from_ref(tx),
         _ => &[],
     }
 }
@@ -374,7 +378,7 @@ impl Engine {
         }
     }
 
-    /// Decodes the input if it is a frame from a peer. Returns other inputs unchanged.
+    /// Decodes the input if it is a frame or gossip. Returns other inputs unchanged.
     fn decode(&mut self, input: EngineInput) -> EngineInput {
         match input {
             EngineInput::Net(NetEvent::Frame { peer, .. })
@@ -398,6 +402,9 @@ impl Engine {
                     Err(reason) => EngineInput::InvalidBytes { peer, reason },
                 }
             }
+            EngineInput::Net(NetEvent::Gossip { id, source, topic, bytes }) => {
+                EngineInput::Gossip(Gossiped::decode(id, source, topic, &bytes))
+            }
             other => other,
         }
     }
@@ -411,6 +418,7 @@ impl Engine {
                     seen: Solution::Nonce(nonce),
                 }));
             }
+            EngineInput::Gossip(gossiped) => self.on_gossip(gossiped),
             EngineInput::InvalidBytes { peer, reason } => self.reject_bytes(peer, reason),
             EngineInput::Message { peer, message } => {
                 if let Message::Replica(ReplicaMessage::Missing(missing)) = &message {
@@ -484,12 +492,17 @@ impl Engine {
     /// Carries out the effects of a durable batch, in order.
     async fn release_all(&mut self, batch: Batch) -> Result<(), EngineError> {
         let mut to_load = Vec::new();
+        let mut pooled = Vec::new();
         for effect in batch {
+            if let Effect::Emit(Event::Replica(ReplicaEvent::Pooled(id))) = effect {
+                pooled.push(id);
+            }
             match effect {
                 Effect::Emit(Event::Replica(ReplicaEvent::Load(key))) => to_load.push(key),
                 effect => self.release(effect).await?,
             }
         }
+        self.show_payments_to_strangers(&pooled).await?;
         self.load(to_load)?;
         self.release_queued().await
     }

@@ -177,8 +177,8 @@ pub enum NetCommand {
     PublishForStrangers {
         /// The topic.
         topic: Topic,
-        /// The content.
-        bytes: Vec<u8>,
+        /// The content of each message.
+        messages: Vec<Vec<u8>>,
     },
     /// Send a frame to several peers. If a peer is not connected or its queue is full, the frame to
     /// it is dropped and counted.

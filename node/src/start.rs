@@ -210,10 +210,11 @@ impl StartError {
 
 /// Runs the node that the configuration describes until SIGTERM or Ctrl-C. Calls `on_ready` as soon
 /// as the node has read its chain from disk.
+// If this were generic, libp2p's swarm would be compiled in the caller's crate, for size.
 pub fn run(
     config: Config,
     emulation: Emulation,
-    on_ready: impl FnOnce(&RunFile),
+    on_ready: &mut dyn FnMut(&RunFile),
 ) -> Result<(), StartError> {
     synod_ledger::verify_every_signature();
     let runtime = tokio::runtime::Builder::new_multi_thread()
@@ -242,7 +243,7 @@ fn open_data(
 async fn serve(
     config: Config,
     emulation: Emulation,
-    on_ready: impl FnOnce(&RunFile),
+    on_ready: &mut dyn FnMut(&RunFile),
 ) -> Result<(), StartError> {
     let genesis = load_genesis(&config.genesis)?;
     let chain = Chain::real(genesis)
@@ -310,7 +311,6 @@ async fn serve(
     }));
     let run_file = run_file(&config, &chain, &network, api_address);
     let mut ready = Some(ready);
-    let mut on_ready = Some(on_ready);
     let data_gone = data_gone(&key_path, &identity);
     tokio::pin!(data_gone);
     let result = loop {
@@ -328,9 +328,7 @@ async fn serve(
                 if let Err(source) = run_file.write(&config.data) {
                     break Err(StartError::Data { path: config.data.clone(), source });
                 }
-                if let Some(on_ready) = on_ready.take() {
-                    on_ready(&run_file);
-                }
+                on_ready(&run_file);
             }
         }
     };

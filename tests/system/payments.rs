@@ -5,9 +5,10 @@ use std::process::Output;
 use std::time::Duration;
 
 use serde_json::Value;
+use synod_consensus::PaymentRoute;
 use synod_localnet::settings::{Consensus, Settings};
 
-use crate::support::{Net, json, wait};
+use crate::support::{Net, json, metric, wait};
 
 /// Gives each wallet this number of coins.
 fn set_coins(settings: &mut Settings, coins: u32) {
@@ -153,6 +154,34 @@ async fn a_load_combines_small_coins_and_divides_large_ones() {
         "tx", "send", "--from", "alice", "--to", "frank", "--amount", "50", "--wait", "1",
     ]);
     load(&["--wallets", "frank", "--passphrase-file", passphrase_file(&net).as_str()]);
+}
+
+/// Four peers confirm all that a saturating load sends, in far fewer messages than payments.
+async fn check_batches(consensus: Consensus) {
+    let net = Net::up(4, |settings| {
+        settings.consensus = consensus;
+        settings.payments = Some(PaymentRoute::Batches);
+        settings.wallets.truncate(2);
+    })
+    .await;
+    let load = ["load", "--rate", "max", "--duration", "500ms", "--settle", "5m"];
+    let report = net.synod_json(&load);
+    let accepted = report["accepted"].as_f64().expect("a count");
+    assert!(accepted > 0.0 && report["rate"].is_null(), "{report:#}");
+    assert_eq!(report["confirmed"], report["accepted"], "{report:#}");
+    let url = format!("http://{}", net.api_address(0));
+    let batches = metric(&url, "synod_messages_received_total", "kind=\"payments\"").await;
+    assert!(0.0 < batches && batches < accepted, "{batches} batches for {accepted} payments");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn miners_confirm_payments_that_travel_in_batches() {
+    check_batches(Consensus::Pow).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn validators_confirm_payments_that_travel_in_batches() {
+    check_batches(Consensus::Pbft).await;
 }
 
 fn passphrase_file(net: &Net) -> String {

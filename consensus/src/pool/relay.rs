@@ -1,10 +1,10 @@
-//! Payments of other peers: gossiped ones, and those that new neighbours exchange.
+//! Payments of other peers: gossiped ones, batches, and those that new neighbours exchange.
 
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
 use synod_ledger::{TX_BYTES_MAX, Tx, TxId};
-use synod_machine::{Out, PeerId, Protocol, Reject};
+use synod_machine::{Out, PeerId, Protocol, Reject, Time};
 
 use super::PaymentPool;
 use crate::message::{INVENTORY_MAX, PAYMENTS_BYTES_MAX};
@@ -15,7 +15,11 @@ use crate::{Event, GossipItem, GossipVerdict, Message, PaymentRoute, Replica};
 /// Whether payments are exchanged between neighbours now. On some chains they are sent to those who
 /// make blocks.
 fn is_exchanging(store: &ChainStore) -> bool {
-    store.is_settled() && store.headers.chain.payment_route() == PaymentRoute::Gossip
+    store.is_settled() && store.headers.chain.payment_route().reaches_all()
+}
+
+fn is_batching(store: &ChainStore) -> bool {
+    store.headers.chain.payment_route() == PaymentRoute::Batches
 }
 
 impl PaymentPool {
@@ -32,6 +36,39 @@ impl PaymentPool {
         match self.add(store, tx, false, out) {
             Ok(()) => GossipVerdict::Accept,
             Err(error) => GossipVerdict::refuse(from, error.reason(), out),
+        }
+    }
+
+    /// Passes on a payment that is new in the mempool, on a route that reaches all peers.
+    pub(crate) fn pass_on(
+        &mut self,
+        store: &ChainStore,
+        tx: Tx,
+        from: Option<PeerId>,
+        out: &mut Out<Replica>,
+    ) {
+        if is_batching(store) {
+            self.batch.push(tx, from);
+        } else {
+            out.emit(Event::Publish(GossipItem::Payment(tx)));
+        }
+    }
+
+    /// Sends the next batch if it is due. Only full peers get it, and only they have a tip.
+    pub(crate) fn send_batch(
+        &mut self,
+        now: Time,
+        store: &ChainStore,
+        neighbours: &Neighbours,
+        out: &mut Out<Replica>,
+    ) {
+        match self.batch.deadline() {
+            Some(at) if at <= now => {
+                let full = neighbours.iter().filter(|it| it.best_tip(store.tree()).is_some());
+                self.batch.send(now, full.map(|it| it.peer), out);
+            }
+            Some(_) => self.set_timer(out),
+            None => {}
         }
     }
 
@@ -83,6 +120,7 @@ impl PaymentPool {
         neighbour.set_requested_payments(missing);
     }
 
+    /// Takes a batch, or the answer to a request.
     pub(crate) fn on_payments(
         &mut self,
         store: &ChainStore,
@@ -93,9 +131,12 @@ impl PaymentPool {
     ) {
         let bytes: usize = payments.iter().map(Tx::len).sum();
         let Some(neighbour) = neighbours.get_mut(from) else { return };
+        let takes_batches = is_batching(store) && store.is_settled();
+        let may_be_batch = is_batching(store) && !payments.is_empty();
         let mut is_unsolicited = false;
         for tx in payments {
-            if !neighbour.rare_mut().requested_payments.remove(&tx.id()) {
+            let is_requested = neighbour.rare_mut().requested_payments.remove(&tx.id());
+            if !is_requested && !takes_batches {
                 // The request may have been replaced by a newer one. The other payments of the
                 // answer are still processed.
                 is_unsolicited = true;
@@ -106,7 +147,7 @@ impl PaymentPool {
             }
             match self.add(store, tx.clone(), false, out) {
                 // Other neighbours may have missed the payment too.
-                Ok(()) => out.emit(Event::Publish(GossipItem::Payment(tx))),
+                Ok(()) => self.pass_on(store, tx, Some(from), out),
                 Err(error) if error.reason().is_fault() => return out.reject(from, error.reason()),
                 Err(_) => {}
             }
@@ -118,7 +159,10 @@ impl PaymentPool {
         // the peer has no others; and a peer that sends payments one by one must not cause a new
         // request each time.
         if bytes + TX_BYTES_MAX <= PAYMENTS_BYTES_MAX {
-            neighbour.set_requested_payments(BTreeSet::new());
+            // After a batch, the answer is still to come.
+            if !may_be_batch {
+                neighbour.set_requested_payments(BTreeSet::new());
+            }
         } else if !neighbour.rare().requested_payments.is_empty() {
             out.send(
                 from,

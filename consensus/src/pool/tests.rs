@@ -2,16 +2,20 @@
 //! keeps.
 
 use std::string::String;
+use std::time::Duration;
 use std::vec;
 use std::vec::Vec;
 
 use synod_ledger::{Amount, Height, PaymentBuilder, Tx, payment_bytes_max};
+use synod_machine::Bytes;
 
 use crate::message::INVENTORY_MAX;
 use crate::pbft::tests::validators;
-use crate::testing::test_peer::{P1, P2, TestReplica};
+use crate::testing::test_peer::{P1, P2, P3, TestReplica};
 use crate::testing::{Branch, address, chain, chain_with, coin, key, output_coin, params, pay};
-use crate::{Chain, Message, Params, Solution, Timer, ValidatorTimer, pbft};
+use crate::{
+    Chain, ChainTip, Message, Params, PaymentRoute, Solution, Timer, ValidatorTimer, pbft,
+};
 
 fn replica_and_branch() -> (TestReplica, Branch) {
     let chain = chain();
@@ -114,6 +118,59 @@ fn a_new_neighbour_learns_the_mempool_and_requests_the_missing_payments() {
     let expected = ["pooled t0", "publish t0", "pooled t2", "publish t2"];
     assert_eq!(receiver.receive(P2, Message::Payments(answer.clone())), expected);
     assert_eq!(receiver.receive(P2, Message::Payments(answer)), ["reject p2 unsolicited"]);
+}
+
+/// A replica whose payments travel in batches, with two full neighbours and a light one, and four
+/// payments.
+fn batching_replica() -> (TestReplica, Vec<Tx>) {
+    let chain = chain().with_payment_route(Some(PaymentRoute::Batches)).expect("it needs nothing");
+    let branch = Branch::new(&chain);
+    let mut node = TestReplica::on(&chain);
+    node.connect_all(&[P1, P2, P3]);
+    let tip = ChainTip { tip: branch.state.tip(), height: Height(0), work: Bytes::ZERO };
+    node.receive(P1, Message::Tip(tip));
+    node.receive(P2, Message::Tip(tip));
+    let txs: Vec<Tx> =
+        (0..4).map(|index| pay(&chain, 1, coin(&branch.state, 1, index), 2, 10)).collect();
+    for (index, tx) in txs.iter().enumerate() {
+        node.name(&std::format!("t{index}"), tx.id().0);
+    }
+    (node, txs)
+}
+
+#[test]
+fn a_payment_leaves_at_once_when_the_peer_is_idle_and_otherwise_in_a_batch() {
+    let (mut node, txs) = batching_replica();
+    let expected = [
+        "pooled t0",
+        "persist payment t0",
+        "accepted t0",
+        "to [p1, p2]: payments t0",
+        "set Offer +15000 ms",
+    ];
+    assert_eq!(node.submit(&txs[0]), expected);
+    let expected = ["pooled t1", "persist payment t1", "accepted t1", "set Offer +10 ms"];
+    assert_eq!(node.submit(&txs[1]), expected);
+    assert_eq!(node.receive(P1, Message::Payments(txs[1..3].to_vec())), ["pooled t2"]);
+    node.wait(Duration::from_millis(10));
+    let expected = ["to p1: payments t1", "to [p2]: payments t1 t2", "set Offer +14990 ms"];
+    assert_eq!(node.fire(Timer::Offer), expected);
+}
+
+#[test]
+fn a_batch_is_refused_for_a_false_signature_but_not_for_an_unknown_coin() {
+    let (mut node, txs) = batching_replica();
+    let changed = |change: fn(&mut synod_ledger::Payment)| {
+        let mut payment = (*txs[3]).clone();
+        change(&mut payment);
+        Tx::from(payment)
+    };
+    let early = changed(|tx| tx.inputs[0].coin.index = 999);
+    let effects = node.receive(P1, Message::Payments(vec![early, txs[0].clone()]));
+    assert_eq!(effects, ["pooled t0", "to [p2]: payments t0"]);
+    let forged = changed(|tx| tx.inputs[0].signature.0.0[3] ^= 1);
+    let effects = node.receive(P1, Message::Payments(vec![forged, txs[1].clone()]));
+    assert_eq!(effects, ["reject p1 tx_signature"]);
 }
 
 #[test]

@@ -217,7 +217,7 @@ pub enum Timer {
     Announce,
     /// Mint a block: this peer's stake wins the current second.
     Mint,
-    /// Send the unconfirmed payments of this peer's user again.
+    /// Send the next batch of payments, or the unconfirmed payments of this peer's user again.
     Offer,
     /// The earliest deadline of an added engine.
     Other,

@@ -269,8 +269,10 @@ fn route(scenario: &Scenario) -> &'static str {
     // To build a chain derives a key for each stake, and only validators can have a leader.
     let has_validators = scenario.chain.engine.about().makers() == Makers::Validators;
     let chain = has_validators.then(|| scenario.chain().ok()).flatten();
-    match chain.map(|chain| chain.payment_route()) {
+    let route = chain.map(|chain| chain.payment_route());
+    match scenario.chain.payments.map(PaymentRoute::from).or(route) {
         _ if scenario.load.is_none() => "",
+        Some(PaymentRoute::Batches) => "; they travel in batches",
         Some(PaymentRoute::Leader) => "; they are sent to the leader",
         _ => "; they are gossiped",
     }

@@ -93,7 +93,12 @@ pub(super) fn simulated_gossip() -> PossibleValuesParser {
 
 pub(super) fn payments() -> impl TypedValueParser<Value = PaymentRoute> {
     choice(&[
-        Choice { value: PaymentRoute::Gossip, name: "gossip", help: "To all peers" },
+        Choice {
+            value: PaymentRoute::Batches,
+            name: "batches",
+            help: "To all peers, many in one message",
+        },
+        Choice { value: PaymentRoute::Gossip, name: "gossip", help: "To all peers, one by one" },
         Choice {
             value: PaymentRoute::Leader,
             name: "leader",

@@ -3,12 +3,13 @@
 use std::fs::File;
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use clap::Args;
 use synod_ledger::Amount;
-use synod_localnet::load::{self, Latencies, LoadPlan, LoadReport, Target};
+use synod_localnet::load::{self, Latencies, LoadLimit, LoadPlan, LoadReport, Target};
 use synod_localnet::wallets::UnlockedWallet;
+use synod_sim::model::ModelError;
 use tokio::sync::watch;
 
 use super::context::{Context, PeerArg};
@@ -24,16 +25,21 @@ use crate::units;
 #[command(after_help = "\
 Example:
   synod load --rate 50 --duration 60s
+  synod load --rate max --duration 60s
   synod load --rate 200 --duration 5m --clients 16 --wallets alice,bob --out acknowledged.jsonl
 
 Payments are scheduled at a fixed rate, even if the network is slow. A latency is measured from
 the scheduled time. A payment without an answer counts as `unknown`, not as `accepted`. Small
-coins are combined. If a wallet has fewer coins than there are clients, a payment divides them
-first.")]
+coins are combined. If the wallets have fewer coins than the clients and the rate need, payments
+divide them first.")]
 pub(super) struct LoadArgs {
-    /// The number of payments per second
-    #[arg(long, value_parser = units::rate, allow_negative_numbers = true)]
-    rate: f64,
+    /// The number of payments per second, or `max` for as many as the network takes
+    #[arg(long, value_parser = rate, allow_negative_numbers = true)]
+    rate: Rate,
+    /// The maximum number of payments in one request; payments never wait for a request to fill
+    #[arg(long, value_name = "N", default_value_t = load::BATCH_MAX as u16)]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..=load::BATCH_MAX as i64))]
+    batch: u16,
     /// How long to send payments, such as 60s or 5m
     #[arg(long, value_name = "TIME", value_parser = units::positive_duration)]
     duration: Duration,
@@ -62,6 +68,14 @@ pub(super) struct LoadArgs {
     passphrase: PassphraseArg,
 }
 
+/// Payments per second; `None` is `max`.
+#[derive(Clone, Copy, Debug)]
+struct Rate(Option<f64>);
+
+fn rate(text: &str) -> Result<Rate, ModelError> {
+    if text == "max" { Ok(Rate(None)) } else { units::rate(text).map(|rate| Rate(Some(rate))) }
+}
+
 pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, CommandError> {
     let targets = targets(context, &args.peer)?;
     let payers = payers(context, &args)?;
@@ -70,7 +84,9 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
         None => context.reach(&args.peer).await?.status.chain.fee_min,
     };
     let plan = LoadPlan {
-        rate: args.rate,
+        rate: args.rate.0,
+        batch_max: usize::from(args.batch),
+        coins: load::coins_for(args.rate.0),
         duration: args.duration,
         clients: usize::from(args.clients),
         amount: args.amount,
@@ -81,9 +97,13 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
     let mut file = args.out.as_deref().map(create).transpose()?;
     let out = file.as_mut().map(|file| file as &mut (dyn Write + Send));
     let (stop_sender, stop) = watch::channel(false);
-    let bar = context.shell.bar(load::Schedule::new(plan.rate, plan.duration).count());
+    // Without a schedule, the bar counts seconds.
+    let scheduled = plan.rate.map(|rate| load::Schedule::new(rate, plan.duration).count());
+    let bar = context.shell.bar(scheduled.unwrap_or(plan.duration.as_secs()));
+    let mut start = None;
     let on_progress = |progress: load::LoadProgress| {
-        bar.set_position(progress.done);
+        let seconds = start.get_or_insert_with(Instant::now).elapsed().as_secs();
+        bar.set_position(scheduled.map_or(seconds, |_| progress.done));
         bar.set_message(format!(
             "{} accepted, {} confirmed",
             progress.accepted, progress.confirmed
@@ -155,6 +175,10 @@ fn text(context: &Context, report: &LoadReport) -> String {
     ));
     lines.push(format!("not sent    {}", report.not_sent));
     lines.push(format!("confirmed   {}", report.confirmed));
+    if report.rate.is_none() {
+        lines.push(format!("capacity    {:.0} confirmed per second", report.confirmed_rate));
+    }
+    lines.extend(report.limit.map(|limit| limit_text(limit).to_owned()));
     lines.extend(report.interrupted.then(|| "interrupted before the load's end".to_owned()));
     let mut table = context.shell.table(&["LATENCY (ms)", "#P50", "#P95", "#P99", "#MAX", "#MEAN"]);
     for (name, latency) in
@@ -163,6 +187,18 @@ fn text(context: &Context, report: &LoadReport) -> String {
         table.add_row(row(name, latency));
     }
     format!("{}\n\n{}", lines.join("\n"), render(&table))
+}
+
+const fn limit_text(limit: LoadLimit) -> &'static str {
+    match limit {
+        LoadLimit::Coins => {
+            "payments waited for blocks to confirm their coins; use a smaller --amount, more \
+             --wallets, or a network with faster or larger blocks"
+        }
+        LoadLimit::Processor => {
+            "the load itself took most of a core, so the network may carry more than this"
+        }
+    }
 }
 
 fn row(name: &str, latency: Latencies) -> Vec<String> {

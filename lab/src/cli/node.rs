@@ -211,7 +211,7 @@ fn serve(
         config.light = true;
         config.mining = None;
     }
-    synod_node::run(config, synod_localnet::scenario::emulation(path)?, |run| {
+    synod_node::run(config, synod_localnet::scenario::emulation(path)?, &mut |run| {
         if context.shell.json {
             context.shell.json_line(run);
         } else {

@@ -201,7 +201,9 @@ async fn pay(
     // An honest client raises its fee above that of a flood.
     let fee = Amount(fee.0.saturating_mul(HONEST_FEE_FACTOR));
     let plan = LoadPlan {
-        rate: params.honest_rate,
+        rate: Some(params.honest_rate),
+        batch_max: 1,
+        coins: 1,
         duration: params.duration,
         clients: 1,
         amount: Amount(Amount::COIN / 100),
@@ -224,7 +226,9 @@ async fn spend(
 ) -> Result<(u64, u64), LocalnetError> {
     let fee = target.status(target.merchant_peer).await?.chain.fee_min;
     let plan = LoadPlan {
-        rate: params.rate,
+        rate: Some(params.rate),
+        batch_max: 1,
+        coins: CLIENTS,
         duration: params.duration,
         clients: CLIENTS,
         amount: Amount(Amount::COIN / 100),

@@ -109,6 +109,7 @@ fn chain(settings: &Settings, genesis: &VersionedGenesis) -> ChainConfig {
         block_time: Span::from_millis(settings.block_time.as_millis() as u64),
         block_bytes_max: ledger.block_bytes_max,
         payments: settings.payments.map(|route| match route {
+            Route::Batches => PaymentRoute::Batches,
             Route::Leader => PaymentRoute::Leader,
             _ => PaymentRoute::Gossip,
         }),

@@ -1,26 +1,30 @@
 //! A client of a load: submits its share of the payments when they are due, several in parallel if
 //! answers are slow.
 
-use std::collections::VecDeque;
+use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
+use std::time::Duration;
 
-use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
+use futures::{FutureExt as _, StreamExt as _};
 use synod_ledger::{Amount, Coin, Height, OutPoint, Output, PaymentBuilder, Tx, TxId};
-use synod_node::api::client::{ClientError, ErrorCode};
-use tokio::sync::{mpsc, watch};
+use synod_node::api::client::{ApiError, ClientError, ErrorCode};
+use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
+use super::batches::Queued;
 use super::coins::{CoinPool, CreatedCoins, OwnCoin, SelectedCoins};
 use super::follow::ChainStep;
-use super::{LoadContext, unless_stopped};
+use super::{LoadContext, Schedule, unless_stopped};
 
 /// A payment's due time and result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct PaymentOutcome {
     /// The time at which it was due.
     pub(super) due: Instant,
+    /// Whether it waited for a block, because the client had no coin.
+    pub(super) lacked_coin: bool,
     /// The result.
     pub(super) result: SubmissionResult,
 }
@@ -69,10 +73,17 @@ enum Answer {
     Unreachable,
 }
 
+/// A payment that is due.
+#[derive(Clone, Copy)]
+struct Due {
+    /// Its number in the load.
+    number: u64,
+    at: Instant,
+}
+
 /// A submitted payment with its answer.
 struct Submission {
-    /// The payment's number on the schedule.
-    number: u64,
+    due: Due,
     selected: SelectedCoins,
     created: CreatedCoins,
     answer: Answer,
@@ -82,99 +93,174 @@ struct Sender {
     common: Arc<LoadContext>,
     pool: CoinPool,
     /// Due payments that wait for a coin or for an earlier payment's answer.
-    waiting: VecDeque<u64>,
+    waiting: VecDeque<Due>,
+    /// When the client last had no coin although all its payments were answered.
+    lacked_coin_at: Option<Instant>,
+    /// When a peer last refused a payment.
+    refused_at: Option<Instant>,
     in_flight: FuturesUnordered<BoxFuture<'static, Submission>>,
+    /// For each payment in flight, whether its block has come before its answer.
+    is_confirmed: HashMap<TxId, bool>,
+    steps: mpsc::UnboundedReceiver<Arc<ChainStep>>,
     outcomes: mpsc::UnboundedSender<PaymentOutcome>,
     stop: watch::Receiver<bool>,
 }
 
-/// The maximum number of a client's payments in flight. Further payments wait, which counts as
-/// latency.
+/// The maximum number of a client's payments in flight, unless one request holds more. Further
+/// payments wait, which counts as latency.
 const IN_FLIGHT_MAX: usize = 64;
+/// For this long after it had no coin, a client without a rate counts as short of coins.
+const CATCH_UP: Duration = Duration::from_secs(1);
+/// How long a client without a rate pauses after a refusal.
+const PAUSE: Duration = Duration::from_millis(50);
 
 /// Sends the payments of the client with this index.
 pub(super) async fn run(
     common: Arc<LoadContext>,
     client_index: usize,
     pool: CoinPool,
-    mut steps: mpsc::UnboundedReceiver<Arc<ChainStep>>,
+    steps: mpsc::UnboundedReceiver<Arc<ChainStep>>,
     outcomes: mpsc::UnboundedSender<PaymentOutcome>,
-    mut stop: watch::Receiver<bool>,
+    stop: watch::Receiver<bool>,
 ) {
-    // The numbers of the payments that are not due yet.
-    let mut upcoming = common.schedule.of_client(client_index, common.plan.clients).peekable();
-    let deadline = common.start + common.plan.duration + common.plan.settle;
-    let mut sender = Sender {
-        common: Arc::clone(&common),
+    let (schedule, clients) = (common.schedule, common.plan.clients);
+    let sender = Sender {
+        common,
         pool,
         waiting: VecDeque::new(),
+        lacked_coin_at: None,
+        refused_at: None,
         in_flight: FuturesUnordered::new(),
+        is_confirmed: HashMap::new(),
+        steps,
         outcomes,
-        stop: stop.clone(),
+        stop,
     };
-    loop {
-        let is_done =
-            upcoming.peek().is_none() && sender.waiting.is_empty() && sender.in_flight.is_empty();
-        if is_done {
-            return;
-        }
-        let next_due = upcoming.peek().map(|number| common.start + common.schedule.due(*number));
-        tokio::select! {
-            biased;
-            _ = stop.wait_for(|stop| *stop) => break,
-            Some(submission) = sender.in_flight.next(), if !sender.in_flight.is_empty() => {
-                sender.on_answer(submission);
-            }
-            Some(step) = steps.recv() => sender.on_step(&step),
-            () = tokio::time::sleep_until(next_due.unwrap_or(deadline)) => match upcoming.next() {
-                Some(number) => sender.waiting.push_back(number),
-                None => break,
-            },
-        }
-        sender.send_waiting();
+    match schedule {
+        Some(schedule) => sender.follow(schedule, schedule.of_client(client_index, clients)).await,
+        None => sender.saturate((client_index as u64..).step_by(clients)).await,
     }
-    sender.give_up(upcoming).await;
 }
 
 impl Sender {
+    /// Sends the payments with these numbers when the schedule says so.
+    async fn follow(mut self, schedule: Schedule, numbers: impl Iterator<Item = u64>) {
+        let start = self.common.start;
+        let deadline = start + self.common.plan.duration + self.common.plan.settle;
+        let due = |number| Due { number, at: start + schedule.due(number) };
+        let mut upcoming = numbers.map(due).peekable();
+        while upcoming.peek().is_some() || !self.waiting.is_empty() || !self.in_flight.is_empty() {
+            let next = upcoming.peek().map_or(deadline, |due| due.at);
+            if !self.wait_until(next).await {
+                break;
+            }
+            let now = Instant::now();
+            self.waiting.extend(std::iter::from_fn(|| upcoming.next_if(|due| due.at <= now)));
+            if now >= deadline && next == deadline {
+                break;
+            }
+            self.send_waiting();
+        }
+        self.await_answers().await;
+        let mut rest = self.waiting.iter().copied().chain(upcoming);
+        // The schedule knows its length without going through it.
+        let count = rest.size_hint().0 as u64;
+        if let Some(first) = rest.next() {
+            self.report(first, SubmissionResult::NotSent { count });
+        }
+    }
+
+    /// Sends as many payments as it can, for the load's duration.
+    async fn saturate(mut self, mut numbers: impl Iterator<Item = u64>) {
+        let end = self.common.start + self.common.plan.duration;
+        let mut next = self.common.start;
+        while self.wait_until(next).await && Instant::now() < end {
+            let at = Instant::now();
+            let paused_until = self.refused_at.map(|at| at + PAUSE).filter(|until| at < *until);
+            next = paused_until.unwrap_or(end);
+            while paused_until.is_none() && self.wants_more() {
+                self.waiting.extend(numbers.next().map(|number| Due { number, at }));
+                self.send_waiting();
+            }
+            self.send_waiting();
+        }
+        self.await_answers().await;
+    }
+
+    /// Handles the next answer or block, if it comes before `time`. Returns whether the load goes
+    /// on.
+    async fn wait_until(&mut self, time: Instant) -> bool {
+        tokio::select! {
+            biased;
+            _ = self.stop.wait_for(|stop| *stop).map(drop) => return false,
+            Some(submission) = self.in_flight.next(), if !self.in_flight.is_empty() => {
+                self.on_answer(submission);
+                // Answers come by the hundred.
+                while let Some(Some(submission)) = self.in_flight.next().now_or_never() {
+                    self.on_answer(submission);
+                }
+            }
+            Some(step) = self.steps.recv() => self.on_step(&step),
+            () = tokio::time::sleep_until(time) => {}
+        }
+        true
+    }
+
+    /// Whether a client without a schedule makes another payment.
+    fn wants_more(&self) -> bool {
+        let backlog = self.pool.unconfirmed_payments() + self.in_flight.len();
+        let is_short = backlog * self.common.plan.clients < self.common.backlog_max;
+        is_short && self.waiting.is_empty() && self.has_room()
+    }
+
+    fn has_room(&self) -> bool {
+        self.in_flight.len() < IN_FLIGHT_MAX.max(self.common.plan.batch_max / 2)
+    }
+
     /// Sends due payments, as far as there are coins and the limit of payments in flight allows.
     fn send_waiting(&mut self) {
-        while self.in_flight.len() < IN_FLIGHT_MAX {
-            let Some(&number) = self.waiting.front() else { return };
+        while self.has_room() {
+            let Some(&due) = self.waiting.front() else { return };
             let needed = Amount(self.common.plan.amount.0 + self.common.plan.fee.0);
-            let peer = (number % self.common.targets.len() as u64) as usize;
+            let peer = (due.number % self.common.targets.len() as u64) as usize;
             let Some(selected) = self.pool.take(needed, peer, |peer| self.common.is_up(peer))
             else {
+                if self.in_flight.is_empty() {
+                    self.lacked_coin_at = Some(Instant::now());
+                }
                 return;
             };
             self.waiting.pop_front();
-            let (tx, created) = self.common.payment(number, &selected);
+            let (tx, created) = self.common.payment(due.number, &selected);
+            self.is_confirmed.insert(tx.id(), false);
             let common = Arc::clone(&self.common);
             let stop = self.stop.clone();
             let sending = async move {
                 let answer = unless_stopped(common.send(&tx, &selected), stop).await;
                 let answer = answer.unwrap_or(Answer::Unknown);
-                Submission { number, selected, created, answer }
+                Submission { due, selected, created, answer }
             };
             self.in_flight.push(Box::pin(sending));
         }
     }
 
     fn on_answer(&mut self, submission: Submission) {
-        let Submission { number, selected, created, answer } = submission;
+        let Submission { due, selected, created, answer } = submission;
         let id = created.change.point.tx;
+        let is_confirmed = self.is_confirmed.remove(&id) == Some(true);
         let result = match answer {
             Answer::Accepted { peer, at } => {
                 self.pool.accepted(&selected, created, peer);
                 SubmissionResult::Accepted { id, peer, at }
             }
             Answer::Refused { code } => {
+                self.refused_at = Some(Instant::now());
                 self.on_refusal(&code, selected);
                 SubmissionResult::Refused { code }
             }
             Answer::Taken => {
                 self.pool.set_aside(selected);
-                return self.waiting.push_front(number);
+                return self.waiting.push_front(due);
             }
             Answer::Unknown => {
                 self.pool.add_uncertain(created);
@@ -182,10 +268,13 @@ impl Sender {
             }
             Answer::Unreachable => {
                 self.pool.returned(selected);
-                return self.waiting.push_front(number);
+                return self.waiting.push_front(due);
             }
         };
-        self.report(number, result);
+        if is_confirmed {
+            self.pool.confirmed(&id);
+        }
+        self.report(due, result);
     }
 
     /// Returns the coin of a refused payment to the pool if another payment may spend it.
@@ -208,28 +297,26 @@ impl Sender {
     fn on_step(&mut self, step: &ChainStep) {
         if let ChainStep::Connected { ids, .. } = step {
             for id in ids {
-                self.pool.confirmed(id);
+                match self.is_confirmed.get_mut(id) {
+                    Some(is_confirmed) => *is_confirmed = true,
+                    None => self.pool.confirmed(id),
+                }
             }
         }
     }
 
-    /// Waits for the answers to payments in flight and records the other payments as not sent.
-    async fn give_up(mut self, upcoming: impl Iterator<Item = u64>) {
+    async fn await_answers(&mut self) {
         while let Some(submission) = self.in_flight.next().await {
             self.on_answer(submission);
         }
-        let mut rest = self.waiting.iter().copied().chain(upcoming);
-        // The schedule knows its length without going through it.
-        let count = rest.size_hint().0 as u64;
-        if let Some(first) = rest.next() {
-            self.report(first, SubmissionResult::NotSent { count });
-        }
     }
 
-    fn report(&self, number: u64, result: SubmissionResult) {
-        let due = self.common.start + self.common.schedule.due(number);
+    fn report(&self, due: Due, result: SubmissionResult) {
+        // Without a schedule, the payments that would have waited are made afterwards.
+        let after = if self.common.schedule.is_some() { Duration::ZERO } else { CATCH_UP };
+        let lacked_coin = self.lacked_coin_at.is_some_and(|at| due.at <= at + after);
         // The receiver is dropped only if the whole load was cancelled.
-        let _ = self.outcomes.send(PaymentOutcome { due, result });
+        let _ = self.outcomes.send(PaymentOutcome { due: due.at, lacked_coin, result });
     }
 }
 
@@ -302,7 +389,16 @@ impl LoadContext {
     }
 
     async fn send_to(&self, tx: &Tx, peer: usize) -> Answer {
-        match self.targets[peer].client.submit(tx).await {
+        let result = if self.plan.batch_max > 1 {
+            let (reply, answer) = oneshot::channel();
+            // The queue is closed only if the whole load was cancelled.
+            let _ = self.queues[peer].send(Queued { tx: tx.clone(), reply });
+            let Ok(result) = answer.await else { return Answer::Unreachable };
+            result
+        } else {
+            self.targets[peer].client.submit(tx).await
+        };
+        match result {
             // Another program has made the same payment with the same key.
             Ok(submitted) if submitted.known => Answer::Taken,
             Ok(_) => Answer::Accepted { peer, at: Instant::now() },
@@ -311,7 +407,7 @@ impl LoadContext {
                 Answer::Unknown
             }
             Err(ClientError::Api(error)) if error.is(ErrorCode::TxConflict) => Answer::Taken,
-            Err(ClientError::Api(error)) if error.status != SERVICE_UNAVAILABLE => {
+            Err(ClientError::Api(error)) if !is_unavailable(&error) => {
                 Answer::Refused { code: error.code }
             }
             Err(_) => {
@@ -328,10 +424,14 @@ impl LoadContext {
         let peer = (first_peer + 1) % self.targets.len();
         if self.is_up(peer) {
             // Ignore the answer: the result stays unknown until the payment is confirmed.
-            let _ = self.targets[peer].client.submit(tx).await;
+            self.send_to(tx, peer).await;
         }
     }
 }
 
-/// The HTTP status of a node that is starting or stopping.
-const SERVICE_UNAVAILABLE: u16 = 503;
+/// Whether the node takes no payments at all.
+fn is_unavailable(error: &ApiError) -> bool {
+    [ErrorCode::Halted, ErrorCode::Stopping, ErrorCode::Unsettled]
+        .into_iter()
+        .any(|it| error.is(it))
+}

@@ -7,7 +7,7 @@
 //! maximum chain length, because mempools limit chains of unconfirmed payments. A confirmed coin
 //! can be spent at any peer.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
 use synod_ledger::{Amount, INPUTS_MAX, OutPoint, TxId};
 
@@ -73,9 +73,11 @@ pub struct CoinPool {
     /// The confirmed coins that are too small for a payment, by wallet.
     small: BTreeMap<usize, SmallCoins>,
     /// The change of unconfirmed payments, by payment id.
-    unconfirmed: BTreeMap<TxId, Unconfirmed>,
+    unconfirmed: HashMap<TxId, Unconfirmed>,
+    /// Those of them that can be spent, by peer and depth.
+    spendable: BTreeMap<usize, BTreeSet<(u32, TxId)>>,
     /// What unconfirmed payments paid to a wallet of the load, by payment id.
-    received: BTreeMap<TxId, OwnCoin>,
+    received: HashMap<TxId, OwnCoin>,
 }
 
 /// The small coins of one wallet.
@@ -152,15 +154,15 @@ impl CoinPool {
             }
             self.small.entry(coin.wallet).or_default().add(coin);
         }
-        let usable =
-            |u: &Unconfirmed| u.depth < DEPTH_MAX && u.coin.amount >= amount && is_up(u.peer);
-        let best = self
-            .unconfirmed
-            .iter()
-            .filter(|(_, u)| usable(u))
-            .min_by_key(|(_, u)| (u.peer != peer, u.depth));
-        if let Some((&id, &Unconfirmed { coin, peer, depth })) = best {
-            self.unconfirmed.remove(&id);
+        let shallowest = |(&at, coins): (&usize, &BTreeSet<(u32, TxId)>)| {
+            let suffices = |(_, id): &&(u32, TxId)| self.unconfirmed[id].coin.amount >= amount;
+            let (depth, id) = coins.iter().find(suffices)?;
+            Some((at != peer, *depth, *id))
+        };
+        let best = self.spendable.iter().filter(|(at, _)| is_up(**at)).filter_map(shallowest).min();
+        if let Some(Unconfirmed { coin, peer, depth }) =
+            best.and_then(|(_, _, id)| self.remove_unconfirmed(&id))
+        {
             return Some(SelectedCoins { coins: vec![coin], peer, depth });
         }
         let (&wallet, small) = self.small.iter_mut().max_by_key(|(_, small)| small.sum)?;
@@ -171,8 +173,7 @@ impl CoinPool {
     /// Records that `peer` accepted the payment of `spent`, which leaves `created`.
     pub fn accepted(&mut self, spent: &SelectedCoins, created: CreatedCoins, peer: usize) {
         let CreatedCoins { received, change } = created;
-        self.unconfirmed
-            .insert(change.point.tx, Unconfirmed { coin: change, peer, depth: spent.depth + 1 });
+        self.add_unconfirmed(Unconfirmed { coin: change, peer, depth: spent.depth + 1 });
         self.received.insert(received.point.tx, received);
     }
 
@@ -183,7 +184,24 @@ impl CoinPool {
     }
 
     fn add_uncertain_coin(&mut self, coin: OwnCoin) {
-        self.unconfirmed.insert(coin.point.tx, Unconfirmed { coin, peer: 0, depth: UNCERTAIN });
+        self.add_unconfirmed(Unconfirmed { coin, peer: 0, depth: UNCERTAIN });
+    }
+
+    fn add_unconfirmed(&mut self, unconfirmed: Unconfirmed) {
+        let Unconfirmed { coin, peer, depth } = unconfirmed;
+        self.remove_unconfirmed(&coin.point.tx);
+        self.unconfirmed.insert(coin.point.tx, unconfirmed);
+        if depth < DEPTH_MAX {
+            self.spendable.entry(peer).or_default().insert((depth, coin.point.tx));
+        }
+    }
+
+    fn remove_unconfirmed(&mut self, id: &TxId) -> Option<Unconfirmed> {
+        let removed = self.unconfirmed.remove(id)?;
+        if let Some(coins) = self.spendable.get_mut(&removed.peer) {
+            coins.remove(&(removed.depth, *id));
+        }
+        Some(removed)
     }
 
     /// Puts back the coins of a payment that was refused or not sent.
@@ -193,7 +211,7 @@ impl CoinPool {
             return self.confirmed.extend(coins);
         }
         for coin in coins {
-            self.unconfirmed.insert(coin.point.tx, Unconfirmed { coin, peer, depth });
+            self.add_unconfirmed(Unconfirmed { coin, peer, depth });
         }
     }
 
@@ -207,8 +225,14 @@ impl CoinPool {
 
     /// Records that payment `id` is confirmed: its outputs can be spent at any peer.
     pub fn confirmed(&mut self, id: &TxId) {
-        self.confirmed.extend(self.unconfirmed.remove(id).map(|found| found.coin));
+        let change = self.remove_unconfirmed(id);
+        self.confirmed.extend(change.map(|found| found.coin));
         self.confirmed.extend(self.received.remove(id));
+    }
+
+    /// The number of this client's payments that wait for a block.
+    pub fn unconfirmed_payments(&self) -> usize {
+        self.received.len()
     }
 }
 

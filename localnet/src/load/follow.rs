@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use synod_ledger::{BlockId, TxId};
-use synod_node::api::client::{Client, Events};
-use synod_node::api::types::{ApiEvent, BlockInfo, BlockRef, Status};
+use synod_node::api::client::{Client, ClientError, Events};
+use synod_node::api::types::{ApiEvent, BlockIds, BlockInfo, BlockRef, Status};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
@@ -82,6 +82,19 @@ pub(super) async fn run(
     }
 }
 
+/// Nodes of earlier releases serve only whole blocks.
+async fn block_ids(client: &Client, id: BlockId) -> Option<BlockIds> {
+    match client.block_ids(BlockRef::Id(id)).await {
+        Err(ClientError::Api(_)) => {
+            let BlockInfo { summary, transactions, .. } =
+                client.block(BlockRef::Id(id)).await.ok()?;
+            let transactions = transactions.iter().map(|tx| tx.id).collect();
+            Some(BlockIds { id, parent: summary.parent, height: summary.height, transactions })
+        }
+        answer => answer.ok(),
+    }
+}
+
 /// Waits for the peer's next tip event. Returns whether the subscription is still open.
 async fn next_tip(events: &mut Option<Events>) -> bool {
     let Some(events) = events else { return false };
@@ -125,15 +138,15 @@ impl FollowedChain {
             return Some(Vec::new());
         }
         // Read blocks from the new tip down to a known one.
-        let mut new_blocks: Vec<BlockInfo> = Vec::new();
+        let mut new_blocks: Vec<BlockIds> = Vec::new();
         let kept = loop {
             if let Some(kept) = self.height_above_base(&next) {
                 break kept;
             }
-            let block = client.block(BlockRef::Id(next)).await.ok()?;
-            let is_lowest = block.summary.height.0 == 0
-                || new_blocks.len() > self.blocks.len() + BELOW_BASE_MAX;
-            next = block.summary.parent;
+            let block = block_ids(client, next).await?;
+            let is_lowest =
+                block.height.0 == 0 || new_blocks.len() > self.blocks.len() + BELOW_BASE_MAX;
+            next = block.parent;
             new_blocks.push(block);
             if is_lowest {
                 self.base = next;
@@ -146,8 +159,8 @@ impl FollowedChain {
         }
         let at = Instant::now();
         for block in new_blocks.into_iter().rev() {
-            let ids: Vec<TxId> = block.transactions.iter().map(|tx| tx.id).collect();
-            self.blocks.push((block.summary.id, ids.clone()));
+            let ids = block.transactions;
+            self.blocks.push((block.id, ids.clone()));
             steps.push(ChainStep::Connected { ids, at });
         }
         Some(steps)

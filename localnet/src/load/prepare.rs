@@ -20,8 +20,8 @@ use crate::spending::{COINS_MAX, Spender, is_spendable, outpoint, take_until, to
 use crate::wallets::UnlockedWallet;
 
 /// Reserves the payers' coins, in groups that each suffice for a payment. If they are fewer than
-/// the clients, one payer first makes more, and the load waits for the block that confirms them. It
-/// is an error if `stop` becomes true meanwhile.
+/// the plan wants, the payers first make more, and the load waits for the block that confirms them.
+/// It is an error if `stop` becomes true meanwhile.
 pub(super) async fn reserve_coins(
     plan: &LoadPlan,
     peer: &ReachablePeer,
@@ -54,17 +54,31 @@ pub(super) async fn reserve_coins(
         };
         reservations.reserve_for_load(choose).await
     };
-    let richest = match reserve(plan.clients).await {
-        Err(LocalnetError::Funds { wallet, .. }) => {
-            payers.iter().find(|payer| payer.name == wallet)
-        }
+    let wanted = plan.coins.max(plan.clients);
+    let richest = match reserve(wanted).await {
+        Err(LocalnetError::Funds { wallet, .. }) => wallet,
         reserved => return reserved,
     };
-    if let Some(wallet) = richest {
-        let spender = Spender { peer, wallet, reservations, fee: plan.fee };
-        match divide(spender, plan.clients * COINS_PER_CLIENT, needed, stop).await {
+    let is_for_rate = wanted > plan.clients;
+    let count_min = plan.clients * COINS_PER_CLIENT;
+    let division = if is_for_rate {
+        // A tenth of the coins is left to others.
+        let count = (wanted * 10 / 9).div_ceil(payers.len()).max(count_min);
+        Division { count, amount_min: needed, amount: Amount::MAX }
+    } else {
+        Division { count: count_min, amount_min: needed, amount: needed }
+    };
+    let dividing =
+        payers.iter().filter(|payer| is_for_rate || payer.name == richest).map(|wallet| {
+            divide(Spender { peer, wallet, reservations, fee: plan.fee }, division, stop.clone())
+        });
+    for result in join_all(dividing).await {
+        match result {
             // The wallet cannot pay for this, but perhaps for some payments of the load.
             Ok(()) | Err(LocalnetError::Funds { .. }) => {}
+            Err(error @ LocalnetError::Interrupted) => return Err(error),
+            // The load can run with fewer coins, and reports if it lacked them.
+            Err(_) if is_for_rate && !*stop.borrow() => {}
             Err(error) => return Err(error),
         }
     }
@@ -109,12 +123,20 @@ fn shortage(coins: &[OwnCoin], payers: &[UnlockedWallet], expected: Amount) -> L
     LocalnetError::Funds { wallet, expected, got }
 }
 
-/// Pays a wallet's coins to itself in up to `count` equal ones, each worth at least `needed`, and
-/// waits until they are confirmed.
+/// The equal coins that a wallet makes.
+#[derive(Clone, Copy)]
+struct Division {
+    count: usize,
+    /// A poor wallet makes fewer coins rather than smaller ones.
+    amount_min: Amount,
+    /// What each is worth if the wallet has enough.
+    amount: Amount,
+}
+
+/// Pays a wallet's coins to itself, and waits until the new ones are confirmed.
 async fn divide(
     spender: Spender<'_>,
-    count: usize,
-    needed: Amount,
+    Division { count, amount_min: needed, amount }: Division,
     mut stop: watch::Receiver<bool>,
 ) -> Result<(), LocalnetError> {
     let Spender { peer, wallet, fee, .. } = spender;
@@ -124,7 +146,9 @@ async fn divide(
         let sum = Amount::checked_sum(spendable().map(|coin| coin.amount)).unwrap_or(Amount::MAX);
         let shares = (sum.0.saturating_sub(fee.0) / needed.0.max(1))
             .clamp(1, count.min(OUTPUTS_MAX - 1) as u64);
-        let expected = Amount(needed.0.saturating_mul(shares).saturating_add(fee.0));
+        let cost = |each: Amount| Amount(each.0.saturating_mul(shares).saturating_add(fee.0));
+        // The rest of a rich wallet stays for its other payments.
+        let expected = cost(amount).min(Amount(sum.0 / 2)).max(cost(needed));
         let chosen = take_until(spendable(), expected).map_err(|got| LocalnetError::Funds {
             wallet: wallet.name.clone(),
             expected,

@@ -10,8 +10,8 @@ use serde::Serialize;
 /// `refused`, `unknown` and `not_sent`.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LoadReport {
-    /// The scheduled payments per second.
-    pub rate: f64,
+    /// The scheduled payments per second; `None` for as many as the network takes.
+    pub rate: Option<f64>,
     /// The duration of the schedule.
     pub duration_ms: u64,
     /// The number of clients.
@@ -36,12 +36,26 @@ pub struct LoadReport {
     pub elapsed_ms: u64,
     /// The accepted payments per second of that time.
     pub accepted_rate: f64,
+    /// The payments per second that were confirmed within the schedule's duration.
+    pub confirmed_rate: f64,
+    /// What the load itself lacked, if the network could have taken more.
+    pub limit: Option<LoadLimit>,
     /// Latencies from the scheduled time to the acknowledgement.
     pub acceptance: Latencies,
     /// Latencies from the scheduled time until the payment was observed in a block.
     pub confirmation: Latencies,
     /// Whether the load was stopped early.
     pub interrupted: bool,
+}
+
+/// Why a load, and not the network, was the limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum LoadLimit {
+    /// Its payments waited for blocks that confirm their coins.
+    Coins,
+    /// It took most of a core for itself.
+    Processor,
 }
 
 /// A distribution of latencies. Without measurements, all fields but `count` are [`f64::NAN`],

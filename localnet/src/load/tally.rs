@@ -1,6 +1,6 @@
 //! Counts the results of a running load.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::io::Write;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use super::client::{PaymentOutcome, SubmissionResult};
 use super::follow::ChainStep;
-use super::report::{Latency, LoadReport};
+use super::report::{Latency, LoadLimit, LoadReport};
 use super::{Acknowledged, LoadPlan, LoadProgress, Target};
 use crate::error::LocalnetError;
 
@@ -21,32 +21,48 @@ pub(super) struct LoadTally {
     /// The time from the start to the last acknowledgement.
     accepted_until: Duration,
     /// The due time of each accepted payment.
-    accepted: BTreeMap<TxId, Instant>,
+    accepted: HashMap<TxId, Instant>,
     /// The accepted payments that are not on the active chain.
-    unconfirmed: BTreeSet<TxId>,
+    unconfirmed: HashSet<TxId>,
     /// All payments in the blocks that were connected since the start, including those of others,
     /// with the time at which they were confirmed.
-    in_chain: BTreeMap<TxId, Instant>,
+    in_chain: HashMap<TxId, Instant>,
     /// The number of refused payments by error code.
     refused: BTreeMap<String, u64>,
     /// The payments that were sent but not answered.
-    unknown: BTreeSet<TxId>,
+    unknown: HashSet<TxId>,
     not_sent: u64,
+    /// The number of payments that waited for a coin.
+    lacked_coin: u64,
     /// The latencies of acknowledgements.
     acceptance: Latency,
 }
+
+/// How long a load has run.
+#[derive(Clone, Copy)]
+pub(super) struct Times {
+    pub(super) interrupted_after: Option<Duration>,
+    /// The processor time that the load itself has used.
+    pub(super) processor: Duration,
+}
+
+/// A load was short of coins if one in this many payments waited for one.
+const LACKING_ONE_IN: u64 = 20;
+/// A load was short of processor time if it used this share of a core.
+const PROCESSOR_SHARE_MAX: f64 = 0.8;
 
 impl LoadTally {
     pub(super) fn new(start: Instant) -> Self {
         Self {
             start,
             accepted_until: Duration::ZERO,
-            accepted: BTreeMap::new(),
-            unconfirmed: BTreeSet::new(),
-            in_chain: BTreeMap::new(),
+            accepted: HashMap::new(),
+            unconfirmed: HashSet::new(),
+            in_chain: HashMap::new(),
             refused: BTreeMap::new(),
-            unknown: BTreeSet::new(),
+            unknown: HashSet::new(),
             not_sent: 0,
+            lacked_coin: 0,
             acceptance: Latency::new(),
         }
     }
@@ -58,6 +74,11 @@ impl LoadTally {
         targets: &[Target],
         out: &mut Option<&mut (dyn Write + Send)>,
     ) -> Result<(), LocalnetError> {
+        self.lacked_coin += match outcome.result {
+            _ if !outcome.lacked_coin => 0,
+            SubmissionResult::NotSent { count } => count,
+            _ => 1,
+        };
         match outcome.result {
             SubmissionResult::Accepted { id, peer, at } => {
                 if let Some(out) = out {
@@ -125,19 +146,27 @@ impl LoadTally {
     pub(super) fn report(
         &self,
         plan: &LoadPlan,
-        scheduled: u64,
-        interrupted_after: Option<Duration>,
+        scheduled: Option<u64>,
+        Times { interrupted_after, processor }: Times,
     ) -> LoadReport {
         let scheduled_for = interrupted_after
             .map_or(plan.duration, |time| time.max(super::TICK).min(plan.duration));
         let elapsed = scheduled_for.max(self.accepted_until);
         let mut confirmation = Latency::new();
+        let mut confirmed_in_time = 0;
         for (id, due) in &self.accepted {
             if let Some(at) = self.in_chain.get(id) {
+                confirmed_in_time += u32::from(*at <= self.start + scheduled_for);
                 confirmation.record(at.saturating_duration_since(*due));
             }
         }
         let accepted = self.accepted.len() as u64;
+        let scheduled = scheduled.unwrap_or(self.progress().done);
+        let limit = if processor > elapsed.mul_f64(PROCESSOR_SHARE_MAX) {
+            Some(LoadLimit::Processor)
+        } else {
+            (self.lacked_coin * LACKING_ONE_IN > scheduled).then_some(LoadLimit::Coins)
+        };
         LoadReport {
             rate: plan.rate,
             duration_ms: u64::try_from(plan.duration.as_millis()).unwrap_or(u64::MAX),
@@ -154,6 +183,8 @@ impl LoadTally {
                 .count() as u64,
             elapsed_ms: u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX),
             accepted_rate: accepted as f64 / elapsed.as_secs_f64(),
+            confirmed_rate: f64::from(confirmed_in_time) / scheduled_for.as_secs_f64(),
+            limit,
             acceptance: self.acceptance.summary(),
             confirmation: confirmation.summary(),
             refused: self.refused.clone(),
@@ -189,7 +220,9 @@ mod tests {
         let duration = Duration::from_secs(2);
         let settle = Duration::ZERO;
         LoadPlan {
-            rate: 2.0,
+            rate: Some(2.0),
+            batch_max: 1,
+            coins: 1,
             duration,
             clients: 1,
             amount: Amount(5),
@@ -199,10 +232,14 @@ mod tests {
         }
     }
 
+    fn times(interrupted_after: Option<Duration>) -> Times {
+        Times { interrupted_after, processor: Duration::ZERO }
+    }
+
     fn count(tally: &mut LoadTally, due: Instant, result: SubmissionResult) {
         let targets = [Target { name: "peer1".into(), client: Client::new("127.0.0.1:1") }];
         tally
-            .count_outcome(PaymentOutcome { due, result }, &targets, &mut None)
+            .count_outcome(PaymentOutcome { due, lacked_coin: false, result }, &targets, &mut None)
             .expect("nothing is written");
     }
 
@@ -222,14 +259,14 @@ mod tests {
         });
         assert!(tally.is_settled());
         assert_eq!(tally.progress(), LoadProgress { done: 4, accepted: 1, confirmed: 1 });
-        let report = tally.report(&plan(), 4, None);
+        let report = tally.report(&plan(), Some(4), times(None));
         assert_eq!((report.accepted, report.unknown, report.not_sent), (1, 1, 1));
         assert_eq!((report.confirmed, report.unknown_confirmed), (1, 1));
         assert_eq!(report.refused, BTreeMap::from([("tx_pool_full".to_owned(), 1)]));
         assert!((report.acceptance.p50_ms - 30.0).abs() < 0.1);
         assert!((report.confirmation.max_ms - 1000.0).abs() < 1.0);
         assert!((report.accepted_rate - 0.5).abs() < 1e-9);
-        let interrupted = tally.report(&plan(), 4, Some(Duration::from_millis(500)));
+        let interrupted = tally.report(&plan(), Some(4), times(Some(Duration::from_millis(500))));
         assert!((interrupted.accepted_rate - 2.0).abs() < 1e-9);
     }
 
@@ -242,10 +279,27 @@ mod tests {
             count(&mut tally, due, SubmissionResult::Accepted { id: id(number), peer: 0, at });
         }
         for interrupted_after in [None, Some(Duration::from_secs(9))] {
-            let report = tally.report(&plan(), 4, interrupted_after);
+            let report = tally.report(&plan(), Some(4), times(interrupted_after));
             assert_eq!((report.duration_ms, report.elapsed_ms), (2_000, 8_000));
             assert_eq!(report.accepted_rate, 0.5);
         }
+    }
+
+    #[test]
+    fn a_load_without_a_rate_reports_what_was_confirmed_in_time_and_what_it_lacked() {
+        let due = Instant::now();
+        let mut tally = LoadTally::new(due);
+        for (number, seconds) in [(1, 1), (2, 2), (3, 3)] {
+            count(&mut tally, due, SubmissionResult::Accepted { id: id(number), peer: 0, at: due });
+            let at = due + Duration::from_secs(seconds);
+            tally.apply_step(&ChainStep::Connected { ids: vec![id(number)], at });
+        }
+        let report = tally.report(&plan(), None, times(None));
+        assert_eq!((report.scheduled, report.confirmed_rate, report.limit), (3, 1.0, None));
+        tally.lacked_coin = 1;
+        assert_eq!(tally.report(&plan(), None, times(None)).limit, Some(LoadLimit::Coins));
+        let busy = Times { processor: Duration::from_millis(1_900), ..times(None) };
+        assert_eq!(tally.report(&plan(), None, busy).limit, Some(LoadLimit::Processor));
     }
 
     #[test]
@@ -260,7 +314,7 @@ mod tests {
         );
         tally.apply_step(&ChainStep::Disconnected { ids: vec![id(1)] });
         assert!(!tally.is_settled());
-        assert_eq!(tally.report(&plan(), 1, None).confirmed, 0);
+        assert_eq!(tally.report(&plan(), Some(1), times(None)).confirmed, 0);
     }
 
     #[test]

@@ -23,10 +23,10 @@ use tokio::time::Instant;
 use self::http::{ConnectionPool, HttpError, Response};
 use super::hex;
 use super::types::{
-    AddressInfo, AddressQuery, BatchOutcome, BatchRequest, BlockInfo, BlockRef, BlockSummary,
-    ChainQuery, ChainTime, CheckedPayment, CoinPage, ConnectedPeer, ErrorBody, Faults, Health,
-    HistoryPage, HistoryQuery, IdBeginning, MatchingIds, MempoolInfo, MempoolQuery, MineRequest,
-    Mined, Status, SubmitRequest, Submitted, TransactionInfo, TreeNode, TreeQuery,
+    AddressInfo, AddressQuery, BatchOutcome, BatchRequest, BlockIds, BlockInfo, BlockRef,
+    BlockSummary, ChainQuery, ChainTime, CheckedPayment, CoinPage, ConnectedPeer, ErrorBody,
+    Faults, Health, HistoryPage, HistoryQuery, IdBeginning, MatchingIds, MempoolInfo, MempoolQuery,
+    MineRequest, Mined, Status, SubmitRequest, Submitted, TransactionInfo, TreeNode, TreeQuery,
 };
 
 pub use super::error_code::ErrorCode;
@@ -181,6 +181,11 @@ impl Client {
         self.read(&format!("/v1/blocks/{block}"), &()).await
     }
 
+    /// `GET /v1/blocks/{block}/ids`.
+    pub async fn block_ids(&self, block: BlockRef) -> Result<BlockIds, ClientError> {
+        self.read(&format!("/v1/blocks/{block}/ids"), &()).await
+    }
+
     /// `GET /v1/ids/{beginning}`: the ids of blocks, transactions and shared items that begin so.
     pub async fn ids(&self, beginning: &IdBeginning) -> Result<MatchingIds, ClientError> {
         self.read(&format!("/v1/ids/{beginning}"), &()).await
@@ -227,7 +232,7 @@ impl Client {
     pub async fn submit_batch(
         &self,
         txs: &[Tx],
-    ) -> Result<Vec<Result<TxId, ApiError>>, ClientError> {
+    ) -> Result<Vec<Result<Submitted, ApiError>>, ClientError> {
         let request = BatchRequest {
             transactions: txs.iter().map(|tx| hex::encode(&wire::encode(tx))).collect(),
         };
@@ -238,7 +243,7 @@ impl Client {
             return Err(ClientError::Protocol { url: self.url(path), reason });
         }
         let results = outcomes.into_iter().map(|outcome| match outcome {
-            BatchOutcome::Accepted(Submitted { id, .. }) => Ok(id),
+            BatchOutcome::Accepted(submitted) => Ok(submitted),
             BatchOutcome::Refused(body) => Err(ApiError::new(0, body)),
         });
         Ok(results.collect())

@@ -86,7 +86,7 @@ impl IntoResponse for Failure {
 
 impl From<Stopped> for Failure {
     fn from(stopped: Stopped) -> Self {
-        Self::new(StatusCode::SERVICE_UNAVAILABLE, "stopping", stopped.to_string())
+        Self::new(StatusCode::SERVICE_UNAVAILABLE, ErrorCode::Stopping.name(), stopped.to_string())
     }
 }
 

@@ -13,6 +13,8 @@ pub enum ErrorCode {
     NoPayments,
     /// The peer has deleted the old block.
     Pruned,
+    /// The node is stopping.
+    Stopping,
     /// The payment has too many unconfirmed ancestors.
     TooMany,
     /// Too many submitted payments wait for their result.
@@ -48,6 +50,7 @@ impl ErrorCode {
             Self::Halted => "halted",
             Self::NoPayments => "no_payments",
             Self::Pruned => "pruned",
+            Self::Stopping => "stopping",
             Self::TooMany => Reject::TooMany.name(),
             Self::TooManyPending => "too_many_pending",
             Self::TxConflict => Reject::TxConflict.name(),
@@ -61,11 +64,12 @@ impl ErrorCode {
         }
     }
 
-    const ALL: [Self; 14] = [
+    const ALL: [Self; 15] = [
         Self::AlreadySigned,
         Self::Halted,
         Self::NoPayments,
         Self::Pruned,
+        Self::Stopping,
         Self::TooMany,
         Self::TooManyPending,
         Self::TxConflict,

@@ -33,6 +33,7 @@ pub(super) static DOCUMENT: LazyLock<utoipa::openapi::OpenApi> = LazyLock::new(D
     ),
     paths(
         chain::block,
+        chain::block_ids,
         chain::chain,
         chain::tree,
         discovery::add_item,

@@ -17,9 +17,9 @@ use synod_ledger::{BlockId, Height, TxId};
 use utoipa::ToSchema;
 
 pub use chain::{
-    BlockInfo, BlockRef, BlockSummary, BlockTransaction, ChainEvent, ChainQuery, ChangedBlock,
-    CoinbaseInfo, EventsQuery, EvidenceInfo, NodeStatus, ParseBlockRefError, SealInfo, SealKind,
-    StakeHeader, TreeNode, TreeQuery,
+    BlockIds, BlockInfo, BlockRef, BlockSummary, BlockTransaction, ChainEvent, ChainQuery,
+    ChangedBlock, CoinbaseInfo, EventsQuery, EvidenceInfo, NodeStatus, ParseBlockRefError,
+    SealInfo, SealKind, StakeHeader, TreeNode, TreeQuery,
 };
 pub use discovery::{
     BucketInfo, ChordInfo, CostInfo, FetchRequest, FindAnswer, FindMode, FindQuestion, FindRequest,

@@ -2,11 +2,11 @@
 
 use std::time::Instant;
 
-use synod_consensus::{Command as ReplicaCommand, GossipItem};
+use synod_consensus::{Command as ReplicaCommand, GossipItem, PaymentRoute};
 use synod_dht::content_routing::Command as DiscoveryCommand;
 use synod_dht::neighbours::Command as NeighboursCommand;
 use synod_ledger::{Block, PublicKey};
-use synod_machine::{Input, Reject};
+use synod_machine::{Input, Reject, WireError};
 use synod_peer::observation::Observation;
 use synod_peer::{ChainNode, Command, codec};
 
@@ -17,6 +17,26 @@ use crate::net::{
     FrameRefusal, GossipRefusal, MessageAcceptance, MessageId, Multiaddr, NetCommand, NetEvent,
     PeerId, Topic,
 };
+
+/// A message from gossipsub.
+pub(super) struct Gossiped {
+    id: MessageId,
+    /// The peer that forwarded it.
+    source: PeerId,
+    pub(super) item: Result<GossipItem, WireError>,
+    /// The length of its encoding.
+    bytes: usize,
+}
+
+impl Gossiped {
+    pub(super) fn decode(id: MessageId, source: PeerId, topic: Topic, bytes: &[u8]) -> Self {
+        let item = match topic {
+            Topic::Blocks => codec::decode_block(bytes).map(GossipItem::Block),
+            Topic::Transactions => codec::decode_payment(bytes).map(GossipItem::Payment),
+        };
+        Self { id, source, item, bytes: bytes.len() }
+    }
+}
 
 impl Engine {
     pub(super) fn on_net(&mut self, event: NetEvent) {
@@ -43,8 +63,8 @@ impl Engine {
                 self.deliver_downloads_from(peer);
                 self.on_down(peer);
             }
-            // `Engine::decode` has turned frames into messages.
-            NetEvent::Frame { .. } => {}
+            // `Engine::decode` has turned these into other inputs.
+            NetEvent::Frame { .. } | NetEvent::Gossip { .. } => {}
             NetEvent::FrameRefused { peer, reason } => self.reject_bytes(
                 peer,
                 match reason {
@@ -52,9 +72,6 @@ impl Engine {
                     FrameRefusal::Oversized => Reject::Oversized,
                 },
             ),
-            NetEvent::Gossip { id, source, topic, bytes } => {
-                self.on_gossip(id, source, topic, &bytes)
-            }
             NetEvent::GossipRefused { source, reason: GossipRefusal::Oversized } => {
                 self.reject_bytes(source, Reject::Oversized);
             }
@@ -165,11 +182,7 @@ impl Engine {
         }
     }
 
-    pub(super) fn on_gossip(&mut self, id: MessageId, source: PeerId, topic: Topic, bytes: &[u8]) {
-        let item = match topic {
-            Topic::Blocks => codec::decode_block(bytes).map(GossipItem::Block),
-            Topic::Transactions => codec::decode_payment(bytes).map(GossipItem::Payment),
-        };
+    pub(super) fn on_gossip(&mut self, Gossiped { id, source, item, bytes }: Gossiped) {
         let item = match item {
             Ok(item) => item,
             Err(error) => {
@@ -181,24 +194,34 @@ impl Engine {
         };
         if let GossipItem::Block(block) = &item {
             self.measure_delay(block);
-            if self.is_for_strangers(block) {
-                let acceptance = MessageAcceptance::Accept;
-                return self.peer_table.verdicts.push(Verdict { id, source, acceptance });
-            }
+        }
+        if self.is_for_strangers(&item) {
+            let acceptance = MessageAcceptance::Accept;
+            return self.peer_table.verdicts.push(Verdict { id, source, acceptance });
         }
         let Some(gossip_id) = peer_table::gossip_id(&id) else { return };
-        self.observe_gossip(gossip_id, source, &item, bytes.len());
+        self.observe_gossip(gossip_id, source, &item, bytes);
         self.gossip.insert(gossip_id, (id, source));
         self.dialler.on_used(Instant::now(), &source);
         let from = self.peer_table.handle_or_unknown(&source);
         self.command(Command::Replica(ReplicaCommand::Gossip { id: gossip_id, from, item }));
     }
 
-    /// Whether this peer has already decided a gossiped block. A peer has then published it for
-    /// another libp2p program. It is passed on, because gossipsub lets nobody publish it again.
-    fn is_for_strangers(&self, block: &Block) -> bool {
+    /// Whether a gossiped item has already come by votes or in a batch. A peer has then published
+    /// it for another libp2p program. It is passed on, because gossipsub lets nobody publish it
+    /// again.
+    fn is_for_strangers(&self, item: &GossipItem) -> bool {
         let ChainNode::Full(replica) = self.host.protocol().chain_node() else { return false };
-        replica.chain().rule().voters_decide() && replica.block(&block.id()).as_ref() == Some(block)
+        let chain = replica.chain();
+        match item {
+            GossipItem::Block(block) => {
+                chain.rule().voters_decide() && replica.block(&block.id()).as_ref() == Some(block)
+            }
+            GossipItem::Payment(tx) => {
+                chain.payment_route() == PaymentRoute::Batches
+                    && replica.mempool().get(&tx.id()) == Some(tx)
+            }
+        }
     }
 
     /// Records how long a gossiped or fed block has taken, if it is new and extends a known one.

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use synod_consensus::engine::EngineEvent;
 use synod_consensus::{
-    Command as ReplicaCommand, Event as ReplicaEvent, GossipItem, GossipVerdict,
+    Command as ReplicaCommand, Event as ReplicaEvent, GossipItem, GossipVerdict, PaymentRoute,
     Record as ReplicaRecord, SafetyViolation,
 };
 use synod_dht::neighbours;
-use synod_ledger::{Block, BlockId, Height, Tx};
+use synod_ledger::{Block, BlockId, Height, Tx, TxId};
 use synod_machine::{Effect, Key, PeerId as Handle, Reject, wire};
-use synod_peer::{Command, Event, Message, Peer, Record, codec};
+use synod_peer::{ChainNode, Command, Event, Message, Peer, Record, codec};
 
 use super::peer_table::Verdict;
 use super::{Engine, EngineError, peer_table};
@@ -180,8 +180,23 @@ impl Engine {
         if !chain_node.chain().rule().voters_decide() || block.height().0 + NEW_BLOCKS < best.0 {
             return Ok(());
         }
-        let bytes = wire::encode(block);
-        self.send(NetCommand::PublishForStrangers { topic: Topic::Blocks, bytes }).await
+        let messages = vec![wire::encode(block)];
+        self.send(NetCommand::PublishForStrangers { topic: Topic::Blocks, messages }).await
+    }
+
+    /// Payments in batches are not gossiped either, so other libp2p programs get those that have
+    /// entered the mempool.
+    pub(super) async fn show_payments_to_strangers(&self, ids: &[TxId]) -> Result<(), EngineError> {
+        let ChainNode::Full(replica) = self.host.protocol().chain_node() else { return Ok(()) };
+        if ids.is_empty() || replica.chain().payment_route() != PaymentRoute::Batches {
+            return Ok(());
+        }
+        // A chain to play with may hold back the payments of this peer's user.
+        let may_hold = replica.chain().genesis().is_play() && replica.chain().about().is_final();
+        let shown = ids.iter().filter(|id| !may_hold || replica.tx_status(id).is_none());
+        let payments = shown.filter_map(|id| replica.mempool().get(id));
+        let messages = payments.map(wire::encode).collect();
+        self.send(NetCommand::PublishForStrangers { topic: Topic::Transactions, messages }).await
     }
 
     fn on_stuck(&self, height: Height, reason: Reject) {

@@ -125,9 +125,9 @@ impl Task {
             NetCommand::Dial { peer, addresses } => self.on_dial(peer, addresses),
             NetCommand::Disconnect { peer } => self.disconnect(&peer),
             NetCommand::Publish { topic, bytes } => self.on_publish(topic, bytes),
-            NetCommand::PublishForStrangers { topic, bytes } => {
+            NetCommand::PublishForStrangers { topic, messages } => {
                 if self.has_stranger_on(topic) {
-                    self.on_publish(topic, bytes);
+                    messages.into_iter().for_each(|bytes| self.on_publish(topic, bytes));
                 }
             }
             NetCommand::Send { to, frame } => self.on_send(&to, &frame),

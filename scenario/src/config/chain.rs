@@ -242,11 +242,14 @@ pub enum PaymentRoute {
     Gossip,
     /// They are sent to the leader. Proof of work and proof of stake have none.
     Leader,
+    /// They go from neighbour to neighbour, many in one message.
+    Batches,
 }
 
 impl From<PaymentRoute> for synod_consensus::PaymentRoute {
     fn from(route: PaymentRoute) -> Self {
         match route {
+            PaymentRoute::Batches => Self::Batches,
             PaymentRoute::Gossip => Self::Gossip,
             PaymentRoute::Leader => Self::Leader,
         }

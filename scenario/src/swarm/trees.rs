@@ -1,14 +1,17 @@
-//! Gives some of the swarm's scenarios gossip on a tree, and some light peers.
+//! Gives some of the swarm's scenarios gossip on a tree, some light peers, and some batches of
+//! payments.
 
 use synod_consensus::engine::Makers;
 use synod_machine::PeerId;
 use synod_sim::model::Span;
 
 use super::pow::Sampler;
-use crate::config::{GossipConfig, OverlaysConfig, PeerSelection, Scenario};
+use crate::config::{GossipConfig, OverlaysConfig, PaymentRoute, PeerSelection, Scenario};
 
 /// One in this many scenarios has a tree, and one in this many has a light peer.
 const ONE_IN: u64 = 8;
+/// One in this many scenarios sends its payments in batches.
+const BATCHES_ONE_IN: u64 = 4;
 /// A shorter round of a table would only cost time.
 const ROUND_MIN: Span = Span::from_millis(2_000);
 
@@ -19,6 +22,9 @@ pub(super) fn vary(mut scenario: Scenario, gossip: Option<&GossipConfig>) -> Sce
     let drawn = drawn.filter(|_| sampler.one_in(ONE_IN));
     if sampler.one_in(ONE_IN) {
         add_light_peer(&mut scenario);
+    }
+    if Sampler::new(scenario.seed, "batches").one_in(BATCHES_ONE_IN) {
+        scenario.chain.payments = Some(PaymentRoute::Batches);
     }
     let Some(mut gossip) = gossip.cloned().or(drawn) else { return scenario };
     match &mut gossip {

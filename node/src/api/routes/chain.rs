@@ -1,16 +1,19 @@
 //! Blocks: the main chain, the tree of all branches, single blocks.
 
+use std::sync::Arc;
+
 use axum::Json;
 use axum::extract::State;
 use axum::http::HeaderMap;
-use synod_ledger::Height;
+use synod_consensus::Chain;
+use synod_ledger::{Block, Height, Tx};
 
 use crate::api::client::ErrorCode;
 use crate::api::error::Failure;
 use crate::api::extract::{PathParam, QueryParams};
 use crate::api::lookup::BlockPosition;
 use crate::api::types::{
-    BlockInfo, BlockRef, BlockSummary, ChainQuery, ErrorBody, TreeNode, TreeQuery,
+    BlockIds, BlockInfo, BlockRef, BlockSummary, ChainQuery, ErrorBody, TreeNode, TreeQuery,
 };
 use crate::api::{Api, remote, views};
 use crate::handle::{ChainView, View};
@@ -121,6 +124,65 @@ pub(in crate::api) async fn block(
     State(api): State<Api>,
     PathParam(block_ref): PathParam<BlockRef>,
 ) -> Result<Json<BlockInfo>, Failure> {
+    let FoundBlock { block, position, chain, is_remote } = find_block(&api, block_ref).await?;
+    let archive = api.handle.archive();
+    let info = api.read(move || {
+        let undo = if is_remote { None } else { archive.undo(&position.id)? };
+        Ok(views::block_info(&chain, &block, undo.as_deref(), &position))
+    });
+    Ok(Json(info.await?))
+}
+
+/// Returns the ids of a block's payments, which takes far less time than the whole block.
+#[utoipa::path(
+    get,
+    path = "/v1/blocks/{block}/ids",
+    tag = "chain",
+    params(("block" = String, Path, description = "The block's id or height")),
+    responses(
+        (status = 200, description = "The ids", body = BlockIds),
+        (status = 400, description = "Neither an id nor a height", body = ErrorBody),
+        (
+            status = 404,
+            description = "No such block: `unknown_block`; or no peer has sent it to this light \
+                peer: `unread`",
+            body = ErrorBody
+        ),
+        (
+            status = 409,
+            description = "A light peer without an overlay to find blocks: `no_overlay`",
+            body = ErrorBody
+        ),
+        (
+            status = 410,
+            description = "This peer has deleted the old block: `pruned`",
+            body = ErrorBody
+        ),
+        (status = 503, description = "The node is stopping", body = ErrorBody)
+    )
+)]
+pub(in crate::api) async fn block_ids(
+    State(api): State<Api>,
+    PathParam(block_ref): PathParam<BlockRef>,
+) -> Result<Json<BlockIds>, Failure> {
+    let block = find_block(&api, block_ref).await?.block;
+    let ids = api.read(move || {
+        let transactions = block.payments().iter().map(Tx::id).collect();
+        let parent = block.header().parent;
+        Ok(BlockIds { id: block.id(), parent, height: block.height(), transactions })
+    });
+    Ok(Json(ids.await?))
+}
+
+struct FoundBlock {
+    block: Block,
+    position: BlockPosition,
+    chain: Arc<Chain>,
+    /// Whether this light peer has fetched it from another peer.
+    is_remote: bool,
+}
+
+async fn find_block(api: &Api, block_ref: BlockRef) -> Result<FoundBlock, Failure> {
     let read_view = move |view: &View<'_>| {
         (
             BlockPosition::find(view, block_ref),
@@ -132,17 +194,16 @@ pub(in crate::api) async fn block(
     let unknown = move || Failure::unknown_block(block_ref);
     let position = position.ok_or_else(unknown)?;
     if is_light && position.height > Height::GENESIS {
-        let (block, inclusion) = remote::block(&api, position.id).await?;
+        let (block, inclusion) = remote::block(api, position.id).await?;
         let position = position.with_confirmations(inclusion.confirmations);
-        return Ok(Json(views::block_info(&chain, &block, None, &position)));
+        return Ok(FoundBlock { block, position, chain, is_remote: true });
     }
     let archive = api.handle.archive();
-    let info = api.read(move || {
+    let found = api.read(move || {
         let block = position.body(&*archive)?.ok_or_else(|| position.missing(unknown))?;
-        let undo = archive.undo(&position.id)?;
-        Ok(views::block_info(&chain, &block, undo.as_deref(), &position))
+        Ok(FoundBlock { block, position, chain, is_remote: false })
     });
-    Ok(Json(info.await?))
+    found.await
 }
 
 /// The default number of blocks in the list, which fill one screen.

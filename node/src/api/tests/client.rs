@@ -51,7 +51,8 @@ async fn the_client_reads_the_answers_of_all_routes_that_need_no_overlay() {
         .submit_batch(&[txs[1].clone(), conflicting, txs[2].clone()])
         .await
         .expect("an answer");
-    assert_eq!((results[0].as_ref(), results[2].as_ref()), (Ok(&txs[1].id()), Ok(&txs[2].id())));
+    let id = |index: usize| results[index].as_ref().map(|submitted| submitted.id);
+    assert_eq!((id(0), id(2)), (Ok(txs[1].id()), Ok(txs[2].id())));
     assert_eq!(results[1].as_ref().map_err(|error| error.code.as_str()), Err("tx_conflict"));
     assert_eq!(events.next().await, Ok(Some(ApiEvent::Transaction { id: txs[0].id() })));
 

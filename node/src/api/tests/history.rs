@@ -15,8 +15,8 @@ use crate::api::testing::{
     ALICE, BOB, Disk, MINER, Node, address, app, call, chain, code, coin, node_info, pay,
 };
 use crate::api::types::{
-    AbandonedBlock, ApiEvent, BlockInfo, BlockSummary, MatchingIds, NodeStatus, SealKind, Status,
-    TransactionInfo, TransactionStatus, TreeNode,
+    AbandonedBlock, ApiEvent, BlockIds, BlockInfo, BlockSummary, MatchingIds, NodeStatus, SealKind,
+    Status, TransactionInfo, TransactionStatus, TreeNode,
 };
 use crate::handle::{ChainView, EngineRequest, FullChainView, NodeHandle, RecentBlocks, View};
 
@@ -82,6 +82,9 @@ async fn a_block_is_found_by_id_and_by_height_in_memory_and_on_disk() {
             (block.summary.height.0, block.confirmations, block.active),
             (height, confirmations, true)
         );
+        let ids: BlockIds = node.read(&format!("/v1/blocks/{height}/ids")).await;
+        assert_eq!((ids.id, ids.parent), (block.summary.id, block.summary.parent));
+        assert!(block.transactions.iter().map(|tx| tx.id).eq(ids.transactions));
         let same: BlockInfo = node.read(&format!("/v1/blocks/{}", block.summary.id)).await;
         assert_eq!(same, block);
     }

@@ -229,6 +229,23 @@ impl FromStr for BlockRef {
     }
 }
 
+/// The answer of `GET /v1/blocks/{id or height}/ids`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct BlockIds {
+    /// The block's id.
+    #[schema(value_type = String)]
+    pub id: BlockId,
+    /// The id of its parent.
+    #[schema(value_type = String)]
+    pub parent: BlockId,
+    /// Its height.
+    #[schema(value_type = u64)]
+    pub height: Height,
+    /// The ids of its payments, in the block's order.
+    #[schema(value_type = Vec<String>)]
+    pub transactions: Vec<TxId>,
+}
+
 /// The answer of `GET /v1/blocks/{id or height}`: a whole block.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct BlockInfo {
