@@ -279,8 +279,8 @@ impl Scenario {
         base_of(self.run_plan_in(seed, folder)?)
     }
 
-    /// Like [`Scenario::run_plan`], with the files in `folder`, in any form that [`text::decode`]
-    /// reads.
+    /// Like [`Scenario::run_plan`], with the files in `folder`, in any form that
+    /// [`text::decode`](synod_machine::text::decode) reads.
     pub fn run_plan_in(&self, seed: u64, folder: &Path) -> Result<RunPlan, ScenarioError> {
         self.run_plan(seed, |name| input::read_data(&folder.join(name)))
     }
