@@ -94,18 +94,28 @@ async fn nodes_that_dial_each_other_at_the_same_time_exchange_gossip() {
         tokio::time::sleep(Duration::from_millis(4 * number)).await;
         second.dial(&first).await;
         both_up(&mut first, &mut second).await;
-        let publish = |node: &Node| {
-            let bytes = node.peer().to_bytes();
-            node.network
-                .commands()
-                .try_send(NetCommand::Publish { topic: Topic::Transactions, bytes })
-        };
-        publish(&first).and(publish(&second)).expect("the command queue has room");
-        assert_eq!(first.wait_gossip().await.2, second.peer().to_bytes());
-        assert_eq!(second.wait_gossip().await.2, first.peer().to_bytes());
+        assert_eq!(gossip_until_heard(&first, &mut second).await, first.peer());
+        assert_eq!(gossip_until_heard(&second, &mut first).await, second.peer());
     });
     // All pairs share this thread. Together, their handshakes would time out on a busy machine.
     stream::iter(pairs).buffer_unordered(4).collect::<()>().await;
+}
+
+/// Publishes one message after another, because those on a connection that closes are lost. Returns
+/// the source of the first that arrives.
+async fn gossip_until_heard(speaker: &Node, listener: &mut Node) -> PeerId {
+    let speaking = async {
+        let mut ticks = tokio::time::interval(Duration::from_millis(100));
+        for number in 0_u32.. {
+            ticks.tick().await;
+            let bytes = [&speaker.peer().to_bytes()[..], &number.to_le_bytes()].concat();
+            speaker.command(NetCommand::Publish { topic: Topic::Transactions, bytes }).await;
+        }
+    };
+    tokio::select! {
+        (_, source, _) = listener.wait_gossip() => source,
+        () = speaking => unreachable!("the listener gives up first"),
+    }
 }
 
 /// The second dial is later in each pair, by up to the time that the first one takes.
