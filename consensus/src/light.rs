@@ -237,7 +237,9 @@ impl Light {
             Message::Agreement(_) => {}
             Message::Other(signal) if signal.is_signal() => {}
             // A light peer never requests blocks or payments.
-            Message::Block(_) | Message::Payments(_) => out.reject(from, Reject::Unsolicited),
+            Message::Batch(_) | Message::Block(_) | Message::Payments(_) => {
+                out.reject(from, Reject::Unsolicited)
+            }
             // These messages are for validators only.
             Message::Client(_) | Message::Other(_) => out.reject(from, Reject::Unsolicited),
             Message::Evidence(_) => out.reject(from, Reject::BlockEvidenceOff),

@@ -25,7 +25,7 @@ pub const BLOCKS_MAX: usize = 16;
 pub const LOCATOR_MAX: usize = 80;
 /// The maximum number of payments in one `Pool` or `GetPayments` message.
 pub const INVENTORY_MAX: usize = 2_000;
-/// The maximum number of bytes of payments in one `Payments` message.
+/// The maximum number of bytes of payments in one `Payments` or `Batch` message.
 pub const PAYMENTS_BYTES_MAX: usize = 512 * 1024;
 
 /// The tip of a peer's best chain, as the peer announces it.
@@ -38,6 +38,22 @@ pub struct ChainTip {
     /// The total weight of the chain, as a big-endian number.
     pub work: Bytes<32>,
 }
+
+/// Payments that a peer passes on together.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Batch {
+    /// The payments, each after its parents.
+    pub payments: Vec<Tx>,
+    /// The beginnings of the keys of the sender's neighbours. These have the payments, too.
+    pub(crate) served: Vec<KeyBeginning>,
+}
+
+/// The first bytes of a peer's public key.
+pub(crate) type KeyBeginning = Bytes<8>;
+
+/// The maximum number of neighbours that a batch names.
+pub(crate) const SERVED_MAX: usize = 256;
 
 /// A message between replicas. The order of the variants determines their tags on the wire.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -55,7 +71,7 @@ pub enum Message {
     Headers(Vec<SharedHeader>),
     /// A response to `GetBlocks`: the sender does not have these blocks.
     Missing(Vec<BlockId>),
-    /// A batch of payments, or the response to `GetPayments`.
+    /// The response to `GetPayments`.
     Payments(Vec<Tx>),
     /// The payments in the sender's mempool. Sent on a new connection, and again for the sender's
     /// own payments.
@@ -75,13 +91,26 @@ pub enum Message {
     Reply(Signed<Reply>),
     /// A message between the validators of an added engine.
     Other(OtherMessage),
+    /// Payments that are new in the sender's mempool, on the route `batches`.
+    Batch(Box<Batch>),
 }
 
 impl Message {
+    /// The payments that the receiver is to add to its mempool.
+    pub fn payments(&self) -> &[Tx] {
+        match self {
+            Self::Batch(batch) => &batch.payments,
+            Self::Payments(payments) => payments,
+            Self::Request(tx) => core::slice::from_ref(tx),
+            _ => &[],
+        }
+    }
+
     /// Whether the message has a longer list than the protocol allows. Too many headers are counted
     /// as an answer first.
     pub(crate) fn is_too_long(&self) -> bool {
         match self {
+            Self::Batch(batch) => batch.served.len() > SERVED_MAX,
             Self::GetBlocks(ids) | Self::Missing(ids) => ids.len() > BLOCKS_MAX,
             Self::GetHeaders(locator) => locator.len() > LOCATOR_MAX,
             Self::GetPayments(ids) | Self::Pool(ids) => ids.len() > INVENTORY_MAX,
@@ -97,6 +126,7 @@ impl Wire for Message {
     fn kind(&self) -> &'static str {
         match self {
             Self::Agreement(message) => message.kind(),
+            Self::Batch(_) => "batch",
             Self::Block(_) => "block",
             Self::Client(_) => "client",
             Self::Evidence(_) => "evidence",

@@ -20,7 +20,7 @@ use synod_ledger::{Block, Height, Mempool, MempoolLimits, OutPoint, Tx, TxError,
 use synod_machine::{Out, Time};
 
 use self::arrivals::Arrivals;
-use self::batches::Batch;
+use self::batches::Batches;
 pub(crate) use self::local_txs::LocalTxs;
 pub use self::local_txs::TxStatus;
 pub(crate) use self::relay::send_payments;
@@ -28,10 +28,14 @@ use crate::engine::HeaderProof;
 use crate::store::ChainStore;
 use crate::{Event, Record, Replica, SubmitError, Timer};
 
-/// The maximum number of accepted payments that are not yet final. Further payments are refused.
-const LOCAL_TXS_MAX: usize = 100_000;
+/// The maximum number of accepted payments that are not in a block. Further payments are refused.
+const UNCONFIRMED_MAX: usize = 100_000;
+/// The maximum number of confirmed payments that are kept. If there are more, the oldest go before
+/// they are [deep enough](FINAL_DEPTH), and a reorganisation stores them again.
+const CONFIRMED_MAX: usize = if cfg!(test) { 30 } else { 10_000 };
 // The status of all of them fits into one record.
-const _: () = assert!(45 * LOCAL_TXS_MAX < <Record as synod_machine::Wire>::BYTES_MAX);
+const _: () =
+    assert!(45 * (UNCONFIRMED_MAX + CONFIRMED_MAX) < <Record as synod_machine::Wire>::BYTES_MAX);
 /// A payment is removed from disk when the block that confirms it, or conflicts with it, lies this
 /// deep below the tip. A deeper reorganisation stores a confirmed payment again. It does not bring
 /// back a conflicting one: the user was told of the conflict, and may have paid again.
@@ -53,13 +57,15 @@ pub(crate) struct PaymentPool {
     /// Whether the mempool is known to contain all open payments of `local`. Then a new tip need
     /// not look at them.
     has_all_open: bool,
+    /// Whether confirmed payments may have left `local` before they were deep enough.
+    has_forgotten: bool,
     /// Empty unless the chain has validators, because only they propose in order of arrival.
     arrivals: Arrivals,
     /// The payments of disconnected blocks, the last of the chain first. They return to the
     /// mempool.
     disconnected: Vec<Tx>,
     /// Empty unless payments travel in batches.
-    batch: Batch,
+    batches: Batches,
     /// When the payments of this peer's user are offered again.
     offer_at: Option<Time>,
     /// The deadline of [`Timer::Offer`]: the next offer or the next batch.
@@ -76,11 +82,12 @@ impl PaymentPool {
     pub(crate) fn restore(limits: MempoolLimits, local: LocalTxs) -> Self {
         Self {
             mempool: Mempool::new(limits),
+            has_forgotten: local.len() >= CONFIRMED_MAX,
             local,
             has_all_open: false,
-            arrivals: Arrivals::new(),
+            arrivals: Arrivals::default(),
             disconnected: Vec::new(),
-            batch: Batch::default(),
+            batches: Batches::default(),
             offer_at: None,
             timer_at: None,
             unoffered: Vec::new(),
@@ -224,8 +231,9 @@ impl PaymentPool {
         if let Some(violation) = &store.headers.violation {
             return Err(SubmitError::Halted { height: violation.height });
         }
-        if self.local.len() >= LOCAL_TXS_MAX {
-            return Err(SubmitError::TooMany { expected: LOCAL_TXS_MAX, got: self.local.len() });
+        let got = self.local.unconfirmed_count();
+        if got >= UNCONFIRMED_MAX {
+            return Err(SubmitError::TooMany { expected: UNCONFIRMED_MAX, got });
         }
         let was_in_mempool = self.mempool.contains(&tx.id());
         self.add(store, tx.clone(), true, out)?;
@@ -265,9 +273,20 @@ impl PaymentPool {
             }
         }
         self.local.on_connected(block, &conflicted);
+        for id in self.local.remove_oldest_confirmed(CONFIRMED_MAX) {
+            self.has_forgotten = true;
+            out.forget(Record::payment_key(id));
+        }
     }
 
-    pub(crate) fn on_disconnected(&mut self, block: &Block) {
+    pub(crate) fn on_disconnected(&mut self, block: &Block, out: &mut Out<Replica>) {
+        // Any of them may be this user's, so the next blocks have to decide them again.
+        for tx in block.payments().iter().filter(|_| self.has_forgotten) {
+            if !self.local.contains(&tx.id()) {
+                out.persist(Record::payment_key(tx.id()), Record::Payment(tx.clone()));
+                self.local.insert(tx.clone());
+            }
+        }
         self.disconnected.extend(block.payments().iter().rev().cloned());
         self.local.on_disconnected(block);
         self.has_all_open = false;
@@ -314,19 +333,13 @@ impl PaymentPool {
 
     /// Returns the payments of disconnected blocks to the mempool, and writes them to disk. A
     /// restart would lose them otherwise. The user may have seen them confirmed, and accepted
-    /// payments may depend on them. Some may be accepted payments that were removed from disk at
-    /// [`FINAL_DEPTH`].
+    /// payments may depend on them. Any of them may be an accepted payment that was removed from
+    /// disk, so none is dropped for want of room.
     fn return_disconnected(&mut self, store: &ChainStore, out: &mut Out<Replica>) {
         let txs = core::mem::take(&mut self.disconnected).into_iter().rev();
-        // An accepted payment may not be in the mempool yet, because a disconnected block
-        // conflicted with it. Its parents must be there when it returns.
-        let is_needed = |id: &TxId| self.local.contains(id) || self.local.has_open_child(id);
-        for id in self.mempool.revalidate(store.state(), store.rules(), txs, is_needed).returned {
+        for id in self.mempool.revalidate(store.state(), store.rules(), txs, |_| true).returned {
             self.note_arrival(store, id);
-            if let Some(tx) = self.mempool.get(&id).cloned()
-                && self.local.len() < LOCAL_TXS_MAX
-                && self.add(store, tx.clone(), true, out).is_ok()
-            {
+            if let Some(tx) = self.mempool.get(&id).cloned() {
                 self.persist_with_parents(tx, out);
             }
         }
@@ -367,7 +380,7 @@ impl PaymentPool {
     }
 
     fn set_timer(&mut self, out: &mut Out<Replica>) {
-        let next = self.offer_at.into_iter().chain(self.batch.deadline()).min();
+        let next = self.offer_at.into_iter().chain(self.batches.deadline()).min();
         if let Some(at) = next.filter(|at| self.timer_at.is_none_or(|set| *at < set)) {
             self.timer_at = Some(at);
             out.set(Timer::Offer, at);
@@ -389,7 +402,7 @@ impl PaymentPool {
         // One payment is checked, because this runs after each step.
         let is_pooled = |tx: &Tx| self.mempool.contains(&tx.id());
         assert!(
-            !self.has_all_open || self.local.open().take(1).all(is_pooled),
+            !self.has_all_open || self.local.any_open().is_none_or(is_pooled),
             "an open payment must be in the mempool"
         );
     }

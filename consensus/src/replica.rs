@@ -345,6 +345,7 @@ impl Replica {
         match command {
             Command::Authenticated { peer, key } => {
                 if self.downloader.neighbours.contains(peer) {
+                    self.pool.on_authenticated(&self.store, peer, key);
                     self.on_authenticated(now, peer, key, out);
                 }
             }
@@ -422,6 +423,7 @@ impl Replica {
             | Message::Other(_)
             | Message::Reply(_)
             | Message::Request(_) => self.tell(now, ChainEvent::Message(from, message), out),
+            Message::Batch(batch) => self.pool.on_batch(store, from, *batch, out),
             Message::Block(block) => self.on_block(now, from, block, out),
             Message::GetBlocks(ids) => self.server.on_get_blocks(store, from, ids, out),
             Message::GetHeaders(locator) => {
@@ -488,6 +490,7 @@ impl Replica {
         if self.downloader.remove_peer(peer) {
             self.tell(now, ChainEvent::PeerDown(peer), out);
             self.tell_committee_of_peer_down(now, peer, out);
+            self.pool.on_peer_down(peer);
             self.server.remove_peer(peer);
             self.catch_up(now, out).request_blocks();
         }

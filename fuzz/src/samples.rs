@@ -188,6 +188,9 @@ pub fn messages() -> Vec<Message> {
         Message::Missing(vec![unknown]),
         Message::Other(recast(&([1_u8, 2], vec![3_u8, 4, 5]))),
         Message::Payments(vec![tx.clone(), tx.clone()]),
+        // Only a replica builds a batch: the tag, the payments and the sender's neighbours.
+        wire::decode(&wire::encode(&(15_u8, vec![tx.clone()], vec![Bytes([3; 8])])))
+            .expect("this is a batch"),
         Message::Pool(vec![tx.id()]),
         Message::Reply(agreement::signed(reply)),
         Message::Request(tx),

@@ -28,6 +28,8 @@ pub(crate) struct CoinsEdit {
     below: Coins,
     changes: CoinTable,
     len: usize,
+    /// Whether a coin of the set below was removed and added again.
+    has_returned_coin: bool,
 }
 
 impl Coins {
@@ -58,21 +60,21 @@ impl Coins {
     ///
     /// If the coin has to be loaded first ([`is_loaded`](Self::is_loaded)).
     pub(crate) fn get(&self, outpoint: &OutPoint) -> Option<&Coin> {
+        self.find(outpoint).expect("a coin on disk must be loaded before it is looked up")
+    }
+
+    /// Returns what memory knows about `outpoint`: a coin, or that there is none.
+    pub(crate) fn find(&self, outpoint: &OutPoint) -> Option<Option<&Coin>> {
         match (self.changes.get(outpoint), &self.disk) {
-            (Some(coin), _) => coin.as_ref(),
-            (None, None) => None,
-            (None, Some(disk)) => disk
-                .loaded
-                .get(outpoint)
-                .expect("a coin on disk must be loaded before it is looked up")
-                .as_ref(),
+            (Some(coin), _) => Some(coin.as_ref()),
+            (None, None) => Some(None),
+            (None, Some(disk)) => disk.loaded.get(outpoint).map(Option::as_ref),
         }
     }
 
     /// Returns whether memory tells if there is a coin at `outpoint`.
     pub(crate) fn is_loaded(&self, outpoint: &OutPoint) -> bool {
-        let Some(disk) = &self.disk else { return true };
-        self.changes.get(outpoint).is_some() || disk.loaded.get(outpoint).is_some()
+        self.disk.is_none() || self.find(outpoint).is_some()
     }
 
     /// Returns all coins that are in memory, in no particular order.
@@ -97,7 +99,7 @@ impl Coins {
     /// Starts a changed copy of the set. `changes` is the expected number of changes.
     pub(crate) fn edit(&self, changes: usize) -> CoinsEdit {
         let changes = CoinTable::with_capacity_and_hasher(changes, Default::default());
-        CoinsEdit { below: self.clone(), changes, len: self.len }
+        CoinsEdit { below: self.clone(), changes, len: self.len, has_returned_coin: false }
     }
 
     /// Returns the snapshot that is on disk, if any.
@@ -184,7 +186,7 @@ impl CoinsEdit {
 
     /// Adds a coin. The set must not contain a coin at `outpoint`.
     pub(crate) fn insert(&mut self, outpoint: OutPoint, coin: Coin) {
-        self.changes.insert(outpoint, Some(coin));
+        self.has_returned_coin |= self.changes.insert(outpoint, Some(coin)).is_some();
         self.len += 1;
     }
 
@@ -192,10 +194,8 @@ impl CoinsEdit {
     pub(crate) fn remove(&mut self, outpoint: &OutPoint) {
         // A coin that the set below may contain must be marked as spent. One that only this edit
         // added is simply removed.
-        if !self.below.is_loaded(outpoint) || self.below.get(outpoint).is_some() {
+        if self.has_returned_coin || self.changes.remove(outpoint).is_none() {
             self.changes.insert(*outpoint, None);
-        } else {
-            self.changes.remove(outpoint);
         }
         self.len -= 1;
     }

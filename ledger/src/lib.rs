@@ -28,6 +28,7 @@ mod evidence;
 mod genesis;
 mod hash;
 mod header;
+mod id_map;
 mod ids;
 mod keyfile;
 mod keys;
@@ -70,6 +71,8 @@ pub use genesis::{
 };
 pub use hash::digest;
 pub use header::{Header, NextBlockLimits, Seal, SharedHeader};
+#[doc(hidden)]
+pub use id_map::{IdHasher, IdMap, IdSet};
 pub use ids::{BlockId, ChainId, Height, TxId};
 pub use keyfile::{KdfCost, KeyFile, KeyFileError, encrypt_key};
 pub use keys::{PublicKey, SecretKey, Signature, SignatureBatch};

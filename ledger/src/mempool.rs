@@ -10,20 +10,23 @@
 
 mod chain_update;
 mod conflicts;
+mod entries;
 mod fee;
 mod select;
 
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
+use core::hash::BuildHasherDefault;
 
 pub use chain_update::{RemovedPayments, Revalidated};
 pub use conflicts::Conflict;
 use conflicts::Conflicts;
+use entries::Entry;
 use fee::FeeRate;
 
 use crate::check::{check_coins, check_form, check_signatures, check_signatures_batched};
 use crate::{
-    Amount, Coin, CoinView, Height, OutPoint, OutputKind, Rules, State, Tx, TxError, TxId,
+    Amount, Coin, CoinView, IdMap, IdSet, OutPoint, OutputKind, Rules, State, Tx, TxError, TxId,
 };
 
 /// The limits of a mempool.
@@ -51,34 +54,18 @@ impl Default for MempoolLimits {
 #[derive(Clone, Debug)]
 pub struct Mempool {
     limits: MempoolLimits,
-    entries: BTreeMap<TxId, Entry>,
+    entries: IdMap<TxId, Entry>,
     /// The payment that spends each coin.
-    spenders: BTreeMap<OutPoint, TxId>,
-    /// All payments, highest fee rate first.
-    by_fee_rate: BTreeMap<FeeRate, TxId>,
-    /// The payments that may be evicted, highest fee rate first.
-    evictable: BTreeMap<FeeRate, TxId>,
+    spenders: IdMap<OutPoint, TxId>,
+    /// The payments that must not be evicted, highest fee rate first.
+    protected: BTreeMap<FeeRate, Tx>,
+    /// The others, in the same order.
+    evictable: BTreeMap<FeeRate, Tx>,
     conflicts: Conflicts,
     /// The total length of the encoded payments.
     bytes: usize,
     /// The number of payments added so far. It orders payments with equal fee rates.
     arrivals: u64,
-}
-
-/// A payment and its relations to others in the mempool.
-#[derive(Clone, Debug)]
-struct Entry {
-    tx: Tx,
-    rate: FeeRate,
-    pinned: bool,
-    /// Whether the payment must not be evicted: it is pinned, or a protected payment depends on it.
-    protected: bool,
-    /// The staked coins that it spends.
-    spent_stakes: Vec<OutPoint>,
-    /// The payments in the mempool whose outputs it spends.
-    parents: BTreeSet<TxId>,
-    /// The payments in the mempool that spend its outputs.
-    children: BTreeSet<TxId>,
 }
 
 /// Whether a payment is new or comes from a disconnected block. Only new payments must pay the
@@ -95,9 +82,9 @@ impl Mempool {
     pub const fn new(limits: MempoolLimits) -> Self {
         Self {
             limits,
-            entries: BTreeMap::new(),
-            spenders: BTreeMap::new(),
-            by_fee_rate: BTreeMap::new(),
+            entries: IdMap::with_hasher(BuildHasherDefault::new()),
+            spenders: IdMap::with_hasher(BuildHasherDefault::new()),
+            protected: BTreeMap::new(),
             evictable: BTreeMap::new(),
             conflicts: Conflicts::new(limits.conflicts_max),
             bytes: 0,
@@ -129,22 +116,25 @@ impl Mempool {
         if let Some((coin, kept)) = self.first_conflict(tx) {
             return Err(TxError::Conflict { coin, kept });
         }
+        self.check_ancestors(tx)?;
         self.find_room(tx, FeeRate::new(fee, tx.len(), self.arrivals)).map(|_| fee)
     }
 
     /// Verifies the signatures of payments that are about to be inserted. It verifies them in
-    /// batches, which takes less than half the time of verifying them one by one. Ignores payments
-    /// that [`insert`](Self::insert) would reject before it verifies their signatures, and those
-    /// whose coins are not in memory.
+    /// batches, which takes less than half the time of verifying them one by one. Ignores copies,
+    /// malformed payments, and those whose coins are known to be missing.
     pub fn check_signatures_ahead(&self, state: &State, rules: &Rules, payments: &[Tx]) {
-        let coins = self.coin_view(state);
-        let height = state.height().next();
+        let mut seen = IdSet::default();
         let needs_check = |tx: &&Tx| {
-            let is_new = !tx.has_verified_signatures() && !self.contains(&tx.id());
-            let is_loaded = || tx.inputs.iter().all(|input| coins.is_known(&input.coin));
-            let has_coins =
-                || is_loaded() && check_coins(&coins, rules, tx, height, |_, _| {}).is_ok();
-            is_new && check_form(rules, tx).is_ok() && has_coins()
+            let is_new = !self.contains(&tx.id()) && seen.insert(tx.id());
+            let may_exist = |coin: &OutPoint| {
+                let is_unconfirmed = self.contains(&coin.tx) || seen.contains(&coin.tx);
+                is_unconfirmed || state.find_coin(coin) != Some(None)
+            };
+            is_new
+                && !tx.has_verified_signatures()
+                && check_form(rules, tx).is_ok()
+                && tx.inputs.iter().all(|input| may_exist(&input.coin))
         };
         let unchecked: Vec<Tx> = payments.iter().filter(needs_check).cloned().collect();
         // The result is not needed: `insert` verifies every payment that is not marked as verified
@@ -190,12 +180,12 @@ impl Mempool {
     /// Returns the ids of all payments, highest fee rate first. Payments with equal fee rates are
     /// in order of arrival.
     pub fn ids(&self) -> impl Iterator<Item = TxId> + '_ {
-        self.by_fee_rate.values().copied()
+        self.iter().map(Tx::id)
     }
 
     /// Returns all payments, in the order of [`ids`](Mempool::ids).
     pub fn iter(&self) -> impl Iterator<Item = &Tx> + '_ {
-        self.by_fee_rate.values().map(|id| &self.entry(id).tx)
+        self.by_fee_rate().map(|(_, tx)| tx)
     }
 
     /// Returns the number of payments.
@@ -227,53 +217,39 @@ impl Mempool {
     /// 1. The indexes contain exactly the payments in the mempool, and `bytes` is their total
     ///    length.
     /// 2. No two payments spend the same coin.
-    /// 3. Parents and children refer to each other, and a child spends an output of its parent.
+    /// 3. A payment's bound on its ancestors holds.
     /// 4. A payment is protected if and only if it is pinned or has a protected child. All others
     ///    can be evicted.
     /// 5. The number of recorded double spends is within its limit.
     pub fn check(&self) {
         assert!(
-            self.by_fee_rate.len() == self.entries.len(),
-            "the index by fee rate must contain every payment once"
+            self.protected.len() + self.evictable.len() == self.entries.len(),
+            "the indexes by fee rate must contain every payment once"
         );
         let bytes: usize = self.entries.values().map(|entry| entry.tx.len()).sum();
         assert!(bytes == self.bytes, "`bytes` must be the total length of the payments");
         let inputs: usize = self.entries.values().map(|entry| entry.tx.inputs.len()).sum();
         assert!(inputs == self.spenders.len(), "no two payments may spend the same coin");
         for (id, entry) in &self.entries {
+            let index = if entry.is_protected() { &self.protected } else { &self.evictable };
             assert!(
-                self.by_fee_rate.get(&entry.rate) == Some(id),
-                "the index by fee rate must have the payment's id"
-            );
-            for input in &entry.tx.inputs {
-                assert!(
-                    self.spenders.get(&input.coin) == Some(id),
-                    "`spenders` must have the payment's id"
-                );
-                let is_parent = entry.parents.contains(&input.coin.tx);
-                assert!(
-                    is_parent == self.contains(&input.coin.tx),
-                    "the parents must be the payments in the mempool that created the spent coins"
-                );
-            }
-            for parent in &entry.parents {
-                assert!(
-                    self.entry(parent).children.contains(id),
-                    "a parent must refer to its child"
-                );
-            }
-            for child in &entry.children {
-                assert!(self.entry(child).parents.contains(id), "a child must refer to its parent");
-            }
-            let is_protected =
-                entry.pinned || entry.children.iter().any(|child| self.entry(child).protected);
-            assert!(
-                is_protected == entry.protected,
-                "a payment must be protected if and only if it is pinned or has a protected child"
-            );
-            assert!(
-                is_protected != self.evictable.contains_key(&entry.rate),
+                index.get(&entry.rate) == Some(&entry.tx),
                 "a payment must be evictable if and only if it is not protected"
+            );
+            assert!(
+                entry.tx.inputs.iter().all(|input| self.spender(&input.coin) == Some(*id)),
+                "`spenders` must have the payment's id"
+            );
+            let ancestors = self.ancestors(&entry.tx);
+            assert!(
+                ancestors.map_or(self.limits.ancestors_max + 1, |found| found.len())
+                    <= entry.ancestors_bound,
+                "a payment must not have more ancestors than its bound"
+            );
+            let protected = self.children(&entry.tx).filter(|id| self.entry(id).is_protected());
+            assert!(
+                protected.count() == entry.protected_outputs as usize,
+                "a payment must count the outputs that protected payments spend"
             );
         }
         assert!(
@@ -305,15 +281,20 @@ impl Mempool {
             return Err(TxError::Conflict { coin, kept });
         }
         let rate = FeeRate::new(fee, tx.len(), self.arrivals);
-        let evicted = match admission {
-            Admission::New => self.make_room(&tx, rate)?,
-            Admission::Disconnected => Vec::new(),
+        let (ancestors_bound, evicted) = match admission {
+            Admission::New => (self.check_ancestors(&tx)?, self.make_room(&tx, rate)?),
+            Admission::Disconnected => (self.ancestors_bound(&tx), Vec::new()),
         };
         self.arrivals += 1;
-        self.add_entry(id, tx, rate, spent_stakes);
-        if pinned {
-            self.pin(&id);
-        }
+        let protected_outputs = 0;
+        self.add_entry(Entry {
+            tx,
+            rate,
+            pinned,
+            protected_outputs,
+            ancestors_bound,
+            spent_stakes,
+        });
         Ok(evicted)
     }
 
@@ -342,6 +323,14 @@ impl Mempool {
         Ok((fee, spent_stakes))
     }
 
+    /// Checks that a payment depends on few enough unconfirmed ones. Returns at least their number.
+    fn check_ancestors(&self, tx: &Tx) -> Result<usize, TxError> {
+        match self.ancestors_bound(tx) {
+            bound if bound <= self.limits.ancestors_max => Ok(bound),
+            _ => self.ancestors(tx).map(|ancestors| ancestors.len()),
+        }
+    }
+
     /// Evicts payments with a lower fee rate until `tx` fits. If that is not possible, evicts
     /// nothing and returns an error.
     fn make_room(&mut self, tx: &Tx, rate: FeeRate) -> Result<Vec<TxId>, TxError> {
@@ -354,6 +343,9 @@ impl Mempool {
 
     /// Returns the payments that must be evicted so that `tx` fits.
     fn find_room(&self, tx: &Tx, rate: FeeRate) -> Result<Vec<TxId>, TxError> {
+        if self.has_room(self.len(), self.bytes.saturating_add(tx.len())) {
+            return Ok(Vec::new());
+        }
         let ancestors = self.ancestors(tx)?;
         // `FeeRate` sorts higher rates first, so the greater of two has the lower rate.
         let evicted =
@@ -372,17 +364,14 @@ impl Mempool {
         let mut evicted = Vec::new();
         let mut chosen = BTreeSet::new();
         let mut bytes_left = self.bytes;
-        let mut candidates = self.evictable.iter().rev();
+        let mut candidates = self.evictable.iter().rev().map(|(rate, tx)| (rate, tx.id()));
         loop {
-            let count = self.len() - evicted.len();
-            let fits = bytes_left.saturating_add(bytes) <= self.limits.bytes_max
-                && count < self.limits.payments_max;
-            if fits {
+            if self.has_room(self.len() - evicted.len(), bytes_left.saturating_add(bytes)) {
                 return Some(evicted);
             }
             let (_, id) =
-                candidates.find(|(rate, id)| may_evict(rate, id) && !chosen.contains(*id))?;
-            for payment in self.with_descendants(*id) {
+                candidates.find(|(rate, id)| may_evict(rate, id) && !chosen.contains(id))?;
+            for payment in self.with_descendants(id) {
                 if chosen.insert(payment) {
                     bytes_left -= self.entry(&payment).tx.len();
                     evicted.push(payment);
@@ -391,128 +380,19 @@ impl Mempool {
         }
     }
 
-    /// Returns the unconfirmed payments on which `tx` depends, or an error if there are too many.
-    fn ancestors(&self, tx: &Tx) -> Result<BTreeSet<TxId>, TxError> {
-        let unconfirmed_parents = |tx: &Tx| -> Vec<TxId> {
-            tx.inputs.iter().map(|input| input.coin.tx).filter(|id| self.contains(id)).collect()
-        };
-        let mut found = BTreeSet::new();
-        let mut stack = unconfirmed_parents(tx);
-        while let Some(id) = stack.pop() {
-            if !found.insert(id) {
-                continue;
-            }
-            if found.len() > self.limits.ancestors_max {
-                return Err(TxError::Ancestors {
-                    expected: self.limits.ancestors_max,
-                    got: found.len(),
-                });
-            }
-            stack.extend(&self.entry(&id).parents);
-        }
-        Ok(found)
-    }
-
-    /// Returns a payment, followed by all its descendants in breadth-first order.
-    fn with_descendants(&self, id: TxId) -> Vec<TxId> {
-        let mut found = BTreeSet::from([id]);
-        let mut order = alloc::vec![id];
-        let mut next = 0;
-        while let Some(payment) = order.get(next) {
-            next += 1;
-            let children: Vec<TxId> = self.entry(payment).children.iter().copied().collect();
-            order.extend(children.into_iter().filter(|child| found.insert(*child)));
-        }
-        order
+    /// Whether one more than `count` payments fit, if all of them take `bytes`.
+    const fn has_room(&self, count: usize, bytes: usize) -> bool {
+        count < self.limits.payments_max && bytes <= self.limits.bytes_max
     }
 
     fn first_conflict(&self, tx: &Tx) -> Option<(OutPoint, TxId)> {
         tx.inputs.iter().find_map(|input| Some((input.coin, self.spender(&input.coin)?)))
     }
-
-    /// Adds a payment to the indexes. If it comes from a disconnected block, its children may be in
-    /// the mempool already.
-    fn add_entry(&mut self, id: TxId, tx: Tx, rate: FeeRate, spent_stakes: Vec<OutPoint>) {
-        let mut parents = BTreeSet::new();
-        for input in &tx.inputs {
-            self.spenders.insert(input.coin, id);
-            if let Some(parent) = self.entries.get_mut(&input.coin.tx) {
-                parent.children.insert(id);
-                parents.insert(input.coin.tx);
-            }
-        }
-        let outputs = OutPoint { tx: id, index: 0 }..=OutPoint { tx: id, index: u32::MAX };
-        let children: BTreeSet<TxId> =
-            self.spenders.range(outputs).map(|(_, child)| *child).collect();
-        for child in &children {
-            self.entry_mut(child).parents.insert(id);
-        }
-        self.bytes += tx.len();
-        self.by_fee_rate.insert(rate, id);
-        self.evictable.insert(rate, id);
-        self.entries.insert(
-            id,
-            Entry { tx, rate, pinned: false, protected: false, spent_stakes, parents, children },
-        );
-        self.update_protection(id);
-    }
-
-    /// Removes a payment, but not its children.
-    fn remove_entry(&mut self, id: &TxId) -> Option<Tx> {
-        let entry = self.entries.remove(id)?;
-        for input in &entry.tx.inputs {
-            self.spenders.remove(&input.coin);
-        }
-        self.bytes -= entry.tx.len();
-        self.by_fee_rate.remove(&entry.rate);
-        self.evictable.remove(&entry.rate);
-        for child in &entry.children {
-            self.entry_mut(child).parents.remove(id);
-        }
-        for parent in &entry.parents {
-            self.entry_mut(parent).children.remove(id);
-            self.update_protection(*parent);
-        }
-        Some(entry.tx)
-    }
-
-    fn pin(&mut self, id: &TxId) {
-        self.entry_mut(id).pinned = true;
-        self.update_protection(*id);
-    }
-
-    /// Updates whether a payment is protected, and if that changed, does the same for its parents.
-    fn update_protection(&mut self, id: TxId) {
-        let mut stack = alloc::vec![id];
-        while let Some(id) = stack.pop() {
-            let entry = self.entry(&id);
-            let is_protected =
-                entry.pinned || entry.children.iter().any(|child| self.entry(child).protected);
-            if is_protected == entry.protected {
-                continue;
-            }
-            stack.extend(&entry.parents);
-            let rate = entry.rate;
-            self.entry_mut(&id).protected = is_protected;
-            if is_protected {
-                self.evictable.remove(&rate);
-            } else {
-                self.evictable.insert(rate, id);
-            }
-        }
-    }
-
-    fn entry(&self, id: &TxId) -> &Entry {
-        self.entries.get(id).expect("the indexes contain only payments in the mempool")
-    }
-
-    fn entry_mut(&mut self, id: &TxId) -> &mut Entry {
-        self.entries.get_mut(id).expect("the indexes contain only payments in the mempool")
-    }
 }
 
 /// A view of the coins in a state and of the outputs that payments in a mempool create. It includes
-/// coins that these payments spend; [`Mempool::spender`] tells which are spent.
+/// coins that these payments spend; [`Mempool::spender`] tells which are spent. It lacks coins
+/// that are on disk and have not been loaded.
 #[derive(Clone, Copy, Debug)]
 pub struct MempoolCoinView<'a> {
     pool: &'a Mempool,
@@ -521,26 +401,11 @@ pub struct MempoolCoinView<'a> {
 
 impl CoinView for MempoolCoinView<'_> {
     fn coin(&self, outpoint: &OutPoint) -> Option<Coin> {
-        if (self.state.is_loaded(outpoint) || !self.pool.contains(&outpoint.tx))
-            && let Some(coin) = self.state.coin(outpoint)
-        {
-            return Some(coin);
-        }
-        let tx = self.pool.get(&outpoint.tx)?;
+        let Some(tx) = self.pool.get(&outpoint.tx) else {
+            return self.state.find_coin(outpoint).flatten();
+        };
         let output = *tx.outputs.get(outpoint.index as usize)?;
-        Some(Coin { output, height: self.next_height(), coinbase: false })
-    }
-}
-
-impl MempoolCoinView<'_> {
-    /// Returns whether memory tells if the coin exists. Outputs of unconfirmed payments are not on
-    /// disk.
-    fn is_known(&self, outpoint: &OutPoint) -> bool {
-        self.state.is_loaded(outpoint) || self.pool.contains(&outpoint.tx)
-    }
-
-    fn next_height(&self) -> Height {
-        self.state.height().next()
+        Some(Coin { output, height: self.state.height().next(), coinbase: false })
     }
 }
 

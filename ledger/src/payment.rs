@@ -1,7 +1,6 @@
 //! Payments: transactions that spend coins (unspent outputs) and create new ones. [`Tx`] is a
 //! shared, immutable payment.
 
-use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
@@ -10,8 +9,9 @@ use core::num::NonZeroUsize;
 use core::ops::Deref;
 use core::sync::atomic::{AtomicBool, Ordering};
 
-use once_cell::race::{OnceBox, OnceNonZeroUsize};
+use once_cell::race::OnceNonZeroUsize;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use spin::Once;
 use synod_machine::{Bytes, Wire, wire};
 
 use crate::{Address, Amount, ChainId, PublicKey, Signature, TxId, digest};
@@ -139,21 +139,22 @@ pub struct Tx(Arc<Shared>);
 
 struct Shared {
     payment: Payment,
-    id: OnceBox<TxId>,
-    leaf: OnceBox<Bytes<32>>,
+    id: Once<TxId>,
+    leaf: Once<Bytes<32>>,
     len: OnceNonZeroUsize,
     signatures_verified: AtomicBool,
 }
 
 impl Tx {
     /// Returns the payment's id: the digest of all fields except the signatures.
+    #[inline]
     pub fn id(&self) -> TxId {
-        *self.0.id.get_or_init(|| Box::new(self.0.payment.digest()))
+        *self.0.id.call_once(|| self.0.payment.digest())
     }
 
     /// Returns the Merkle leaf: the digest of all fields, including the signatures.
     pub fn leaf(&self) -> Bytes<32> {
-        *self.0.leaf.get_or_init(|| Box::new(digest("payment leaf", &self.0.payment)))
+        *self.0.leaf.call_once(|| digest("payment leaf", &self.0.payment))
     }
 
     /// Returns the hash of all fields, including the signatures. It tells apart payments that have
@@ -196,8 +197,8 @@ impl From<Payment> for Tx {
     fn from(payment: Payment) -> Self {
         Self(Arc::new(Shared {
             payment,
-            id: OnceBox::new(),
-            leaf: OnceBox::new(),
+            id: Once::new(),
+            leaf: Once::new(),
             len: OnceNonZeroUsize::new(),
             signatures_verified: AtomicBool::new(false),
         }))

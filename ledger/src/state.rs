@@ -148,6 +148,11 @@ impl State {
         self.coins.get(outpoint).copied().filter(|coin| !self.is_slashed(coin))
     }
 
+    /// Like [`coin`](Self::coin), but returns `None` if the coin has to be loaded first.
+    pub(crate) fn find_coin(&self, outpoint: &OutPoint) -> Option<Option<Coin>> {
+        self.coins.find(outpoint).map(|coin| coin.copied().filter(|coin| !self.is_slashed(coin)))
+    }
+
     /// Returns the number of coins.
     pub fn coin_count(&self) -> usize {
         self.coins.len() - self.stakes.as_ref().map_or(0, |stakes| stakes.slashed_coins() as usize)

@@ -19,6 +19,7 @@ use synod_machine::PeerId;
 use synod_node::api::HISTORY_FILE;
 use synod_node::api::types::Faults;
 use synod_node::fault_files::{self, FAULTS_FILE, RESTORED_FILE};
+use synod_node::store::log_paths;
 use synod_scenario::config::{Action, PeerSelection};
 
 use crate::create::STORE;
@@ -188,8 +189,11 @@ impl Network {
     /// The peers keep their keys, by which they know that they have lost their stores.
     async fn wipe(&mut self, indices: &[usize]) -> Result<(), LocalnetError> {
         self.kill_all(indices).await?;
-        let files_of =
-            |index: &usize| [STORE, HISTORY_FILE].map(|it| self.data_path(*index).join(it));
+        let files_of = |index: &usize| {
+            let [store, history] = [STORE, HISTORY_FILE].map(|it| self.data_path(*index).join(it));
+            let logs = log_paths(&store);
+            [store, history].into_iter().chain(logs)
+        };
         indices.iter().flat_map(files_of).try_for_each(|path| match fs::remove_file(&path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 Err(LocalnetError::io(&path, error))

@@ -14,6 +14,7 @@ mod follow;
 mod prepare;
 mod report;
 mod schedule;
+mod signing;
 mod tally;
 
 use std::io::Write;
@@ -25,13 +26,14 @@ use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike as _;
 use serde::Serialize;
 use synod_consensus::engine;
-use synod_ledger::{Address, Amount, BlockId, ChainId, SecretKey, TxId};
+use synod_ledger::{Amount, BlockId, TxId};
 use synod_node::api::client::Client;
 use synod_node::api::types::{CoinInfo, Status};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
+use self::signing::{Payers, SignedAhead};
 use crate::error::LocalnetError;
 use crate::network::Network;
 use crate::reach::ReachablePeer;
@@ -77,14 +79,14 @@ pub fn coins_for(rate: Option<f64>) -> usize {
 }
 
 /// The payments of more coins could fill a mempool.
-const COINS_MAX: usize = 2_000;
+const COINS_MAX: usize = 3_500;
 
 /// The number of payments that a load without a rate leaves unconfirmed. Nodes accept payments
 /// faster than they confirm them, and a longer backlog only slows them down.
 fn backlog_max(status: &Status) -> usize {
     // These engines make a block as soon as payments wait. The others take seconds.
     let is_final = engine::all().any(|it| it.name == status.chain.engine && it.is_final());
-    if is_final { 4_000 } else { 32_000 }
+    if is_final { 4_000 } else { 60_000 }
 }
 
 /// A peer that payments are sent to.
@@ -145,11 +147,10 @@ struct LoadContext {
     /// See [`backlog_max`].
     backlog_max: usize,
     start: Instant,
-    chain: ChainId,
     targets: Vec<Target>,
     /// For each target, the payments that wait for its next request.
     queues: Vec<mpsc::UnboundedSender<batches::Queued>>,
-    payers: Vec<(Address, SecretKey)>,
+    payers: Arc<Payers>,
     /// For each target, the time until which it gets no payments, in milliseconds after the start.
     down_until_ms: Vec<AtomicU64>,
 }
@@ -175,6 +176,19 @@ pub async fn run(
     let (claim, groups) = unless_stopped(reserving, stop.clone()).await??;
     plan.clients = plan.clients.min(groups.len());
     let pools = distribute(groups, plan.clients);
+    let payers = Arc::new(Payers::new(peer.status.chain.id, payers, &plan));
+    let coins: Vec<_> = pools.iter().map(CoinPool::confirmed_coins).collect();
+    let signing = tokio::task::spawn_blocking({
+        let (payers, plan, stop) = (Arc::clone(&payers), plan.clone(), stop.clone());
+        move || payers.sign_ahead(&coins, &plan, &stop)
+    });
+    let renewing = reservations.renew(&claim);
+    tokio::pin!(renewing);
+    let signed = tokio::select! {
+        signed = signing => signed.expect("signing does not panic"),
+        never = &mut renewing => match never {},
+    };
+    let pools = pools.into_iter().zip(signed).collect();
     let (queues, queued): (_, Vec<_>) = targets.iter().map(|_| mpsc::unbounded_channel()).unzip();
     let common = Arc::new(LoadContext {
         schedule: plan.rate.map(|rate| Schedule::new(rate, plan.duration)),
@@ -182,9 +196,8 @@ pub async fn run(
         queues,
         // Start slightly later, so that the first payment is not late.
         start: Instant::now() + START_DELAY,
-        chain: peer.status.chain.id,
         down_until_ms: targets.iter().map(|_| AtomicU64::new(0)).collect(),
-        payers: payers.into_iter().map(|payer| (payer.secret.address(), payer.secret)).collect(),
+        payers,
         targets,
         plan,
     });
@@ -197,7 +210,7 @@ pub async fn run(
     let clients = run_clients(common, tip, pools, out, stop, on_progress);
     let report = tokio::select! {
         report = clients => report,
-        never = reservations.renew(&claim) => match never {},
+        never = renewing => match never {},
     };
     // Otherwise the claim ends by itself.
     let _ = reservations.end_load(&claim).await;
@@ -207,7 +220,7 @@ pub async fn run(
 async fn run_clients(
     common: Arc<LoadContext>,
     tip: BlockId,
-    pools: Vec<CoinPool>,
+    pools: Vec<(CoinPool, SignedAhead)>,
     mut out: Option<&mut (dyn Write + Send)>,
     stop: watch::Receiver<bool>,
     mut on_progress: impl FnMut(LoadProgress),

@@ -81,7 +81,7 @@ pub struct Settings {
     pub regions: Vec<String>,
     /// The gossip protocol for blocks and payments.
     pub gossip: Gossip,
-    /// How payments reach those who make blocks. By default, as the engine has it.
+    /// How payments reach those who make blocks. `None` is the engine's own route.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub payments: Option<PaymentRoute>,
     /// The distributed hash tables that all peers join.

@@ -18,8 +18,9 @@ use nix::sys::signal::Signal;
 use serde::{Deserialize, Serialize};
 use synod_ledger::{BlockId, Height};
 use synod_node::api::types::BlockRef;
+use synod_node::store::log_paths;
 
-use self::folder::{About, Contents, Draft, copy_file, faults_name, remove, store_name};
+use self::folder::{About, Contents, Draft, copy_file, digest_of, faults_name, remove, store_name};
 pub use self::revert::Returned;
 use crate::create::STORE;
 use crate::error::LocalnetError;
@@ -170,6 +171,7 @@ impl Network {
     async fn copy_state(&self, folder: &Path) -> Result<Contents, LocalnetError> {
         let mut contents = Contents::default();
         let mut sources = Vec::new();
+        let mut logs = Vec::new();
         for (index, entry) in self.peers().iter().enumerate() {
             let data = self.data_path(index);
             let faults = self.faults_path(index);
@@ -179,16 +181,23 @@ impl Network {
                 PeerState::Stopped => contents.stopped.push(entry.name.clone()),
             }
             sources.push((data.join(STORE), store_name(entry)));
+            let copies = log_paths(&folder.join(store_name(entry)));
+            logs.extend(log_paths(&data.join(STORE)).into_iter().zip(copies));
             sources.extend(faults.exists().then(|| (faults, faults_name(entry))));
         }
         self.while_suspended(|| {
-            for (source, name) in sources {
-                let digest = copy_file(&source, &folder.join(&name))?;
-                contents.files.insert(name, digest);
+            for (source, name) in &sources {
+                copy_file(source, &folder.join(name))?;
             }
-            Ok(())
+            logs.retain(|(log, _)| log.exists());
+            logs.iter().try_for_each(|(log, copy)| copy_file(log, copy).map(drop))
         })
         .await?;
+        self.close_stores(folder)?;
+        for (_, name) in sources {
+            let digest = digest_of(&folder.join(&name))?;
+            contents.files.insert(name, digest);
+        }
         Ok(contents)
     }
 

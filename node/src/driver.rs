@@ -154,11 +154,7 @@ enum EngineInput {
 /// The payments in an input. The signatures of a whole batch's payments are checked together.
 fn received_payments(input: &EngineInput) -> &[Tx] {
     match input {
-        EngineInput::Message { message: Message::Replica(message), .. } => match message {
-            ReplicaMessage::Payments(payments) => payments,
-            ReplicaMessage::Request(tx) => std::slice::from_ref(tx),
-            _ => &[],
-        },
+        EngineInput::Message { message: Message::Replica(message), .. } => message.payments(),
         EngineInput::Gossip(Gossiped { item: Ok(GossipItem::Payment(tx)), .. })
         | EngineInput::Request(EngineRequest::Submit { tx, .. }) => std::slice::from_ref(tx),
         _ => &[],

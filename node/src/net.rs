@@ -36,6 +36,7 @@ mod transport;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 pub use libp2p::gossipsub::{MessageAcceptance, MessageId};
@@ -386,6 +387,7 @@ pub struct Network {
     links: Arc<Links>,
     listen: Vec<Multiaddr>,
     local: PeerId,
+    may_have_strangers: Arc<AtomicBool>,
     table: Table,
     task: JoinHandle<()>,
     /// The task ends when this is dropped.
@@ -412,6 +414,12 @@ impl Network {
     /// The connected peers. A peer is listed shortly after its [`NetEvent::Up`].
     pub fn peers(&self) -> Vec<PeerInfo> {
         self.table.infos()
+    }
+
+    /// Whether another libp2p program may have subscribed to a topic. If not,
+    /// [`NetCommand::PublishForStrangers`] does nothing.
+    pub fn may_have_strangers(&self) -> bool {
+        self.may_have_strangers.load(Ordering::Relaxed)
     }
 
     /// Draws whether a frame that has arrived from a peer is lost to an injected fault.
@@ -456,7 +464,9 @@ pub async fn start(
 
     let metrics = Metrics::new(registry);
     let table = Table::default();
+    let may_have_strangers = Arc::new(AtomicBool::new(false));
     let mut task = Task {
+        may_have_strangers: Arc::clone(&may_have_strangers),
         names,
         local,
         swarm,
@@ -489,7 +499,7 @@ pub async fn start(
     let (commands, commands_receiver) = mpsc::channel(COMMANDS_MAX);
     let (stop, stop_receiver) = oneshot::channel();
     let task = tokio::spawn(task.run(commands_receiver, accepted, stop_receiver));
-    Ok(Network { commands, links, listen, local, table, task, _stop: stop })
+    Ok(Network { commands, links, listen, local, may_have_strangers, table, task, _stop: stop })
 }
 
 /// Unused connections are closed after this time: three times libp2p's default, for slow strangers.

@@ -144,6 +144,7 @@ const fn is_answer(message: &Message) -> bool {
             | ReplicaMessage::Payments(_)
             | ReplicaMessage::Reply(_) => true,
             ReplicaMessage::Agreement(_)
+            | ReplicaMessage::Batch(_)
             | ReplicaMessage::Client(_)
             | ReplicaMessage::Evidence(_)
             | ReplicaMessage::GetBlocks(_)
@@ -171,6 +172,10 @@ fn corrupt(message: Message) -> Message {
                 };
             }
             Message::Gossip(message)
+        }
+        Message::Replica(ReplicaMessage::Batch(mut batch)) => {
+            batch.payments = batch.payments.iter().map(without_signatures).collect();
+            Message::Replica(ReplicaMessage::Batch(batch))
         }
         Message::Replica(ReplicaMessage::Block(block)) => {
             Message::Replica(ReplicaMessage::Block(with_wrong_root(&block)))

@@ -166,6 +166,7 @@ impl SelfishPool {
             ReplicaMessage::Tip(tip) => ReplicaMessage::Tip(self.published_tip(tree, tip)),
             ReplicaMessage::Agreement(_)
             | ReplicaMessage::Other(_)
+            | ReplicaMessage::Batch(_)
             | ReplicaMessage::Block(_)
             | ReplicaMessage::Client(_)
             | ReplicaMessage::Evidence(_)

@@ -14,11 +14,12 @@ use std::time::Duration;
 
 use synod_consensus::engine::EngineEvent;
 use synod_consensus::{
-    Chain, Command as ReplicaCommand, Event as ReplicaEvent, SafetyViolation, Solution, WaitingFor,
+    Chain, Command as ReplicaCommand, Event as ReplicaEvent, PaymentRoute, SafetyViolation,
+    Solution, WaitingFor,
 };
 use synod_dht::overlay::QueryId;
 use synod_dht::search::Question;
-use synod_ledger::{Block, BlockId, CompactTarget, Tx, TxId, Validator};
+use synod_ledger::{Block, BlockId, CompactTarget, PublicKey, Tx, TxId, digest};
 use synod_machine::{Effect, Input, Key, PeerId, Reject, Rng, Time};
 use synod_peer::{Behaviour, Command, Event, Message, Params, Peer, Record};
 use synod_sim::model::ChurnEvent;
@@ -480,13 +481,16 @@ impl Experiment for Trial {
         }
     }
 
-    /// Tells the peer that the other one is a validator, as the transport of a real peer would
-    /// prove.
+    /// Tells the peer the key of the other one, as the transport of a real peer would prove it.
+    /// Only votes and batches need that.
     fn on_connected(&mut self, net: &mut NetOf<Self>, peer: PeerId, other: PeerId) {
         self.overlays.iter().for_each(|overlays| overlays.on_connected(net, peer, other));
-        if let Some(&Validator { key, .. }) =
-            self.plan.chain.genesis().engine.validators().get(self.twins.original(other).0 as usize)
-        {
+        let chain = &self.plan.chain;
+        let validator =
+            chain.genesis().engine.validators().get(self.twins.original(other).0 as usize);
+        let has_batches = chain.payment_route() == PaymentRoute::Batches;
+        let made_up = || PublicKey(digest("transport key", &other.0));
+        if let Some(key) = validator.map(|it| it.key).or_else(|| has_batches.then(made_up)) {
             net.command(
                 net.now(),
                 peer,

@@ -170,7 +170,7 @@ async fn check_batches(consensus: Consensus) {
     assert!(accepted > 0.0 && report["rate"].is_null(), "{report:#}");
     assert_eq!(report["confirmed"], report["accepted"], "{report:#}");
     let url = format!("http://{}", net.api_address(0));
-    let batches = metric(&url, "synod_messages_received_total", "kind=\"payments\"").await;
+    let batches = metric(&url, "synod_messages_received_total", "kind=\"batch\"").await;
     assert!(0.0 < batches && batches < accepted, "{batches} batches for {accepted} payments");
 }
 

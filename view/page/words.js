@@ -48,6 +48,7 @@ const CLASS_OF_KIND = new Map([
   ["commit", "commit"],
   ["view_change", "view change"],
   ["new_view", "view change"],
+  ["batch", "payment"],
   ["push_payment", "payment"],
   ["request", "payment"],
 ]);

@@ -7,13 +7,13 @@
 
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::time::Duration;
 
 use synod_ledger::{
-    Amount, Block, BlockId, BlockTree, Certificate, ConnectedBlock, Height, OutPoint, Seal,
+    Amount, Block, BlockId, BlockTree, Certificate, ConnectedBlock, Height, IdSet, OutPoint, Seal,
     SecretKey, SharedHeader, Signatures, State, Tx, TxId,
 };
 use synod_machine::{Input, Key, Out, Parent, Protocol, Time};
@@ -456,7 +456,7 @@ fn select_requests(state: &State, branch: &[&Block], cx: &Context<'_>) -> Vec<Tx
     let count_max = cx.chain().pbft().map_or(0, |rule| rule.params().batch_max as usize);
     let mut bytes_left = cx.chain().rules().payload_bytes_max();
     let mut payments: Vec<Tx> = Vec::new();
-    let mut chosen: BTreeSet<TxId> = BTreeSet::new();
+    let mut chosen: IdSet<TxId> = IdSet::default();
     for tx in cx.pool.oldest_after(branch.iter().rev().flat_map(|block| block.payments())) {
         // A rival of the open proposals may have created the coin.
         let is_unspent = |coin: &OutPoint| state.is_loaded(coin) && state.coin(coin).is_some();

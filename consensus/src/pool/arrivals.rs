@@ -1,21 +1,17 @@
 //! The order in which payments arrived, for engines that serve the oldest first.
 
-use alloc::collections::{BTreeSet, VecDeque};
+use alloc::collections::VecDeque;
 
-use synod_ledger::TxId;
+use synod_ledger::{IdSet, TxId};
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Arrivals {
     /// The oldest payment first.
     order: VecDeque<TxId>,
-    known: BTreeSet<TxId>,
+    known: IdSet<TxId>,
 }
 
 impl Arrivals {
-    pub(super) const fn new() -> Self {
-        Self { order: VecDeque::new(), known: BTreeSet::new() }
-    }
-
     pub(super) fn insert(&mut self, id: TxId) {
         if self.known.insert(id) {
             self.order.push_back(id);

@@ -2,15 +2,20 @@
 //!
 //! As in Nagle's algorithm (RFC 896), a payment leaves at once if none has left lately. Otherwise
 //! it waits for others. Each neighbour gets the payments in the order in which this peer accepted
-//! them, so a child does not overtake its parent.
+//! them. A child can still overtake a parent that comes from another neighbour, and then waits.
+//!
+//! A batch names the neighbours of its sender, and a receiver does not pass it on to those. In a
+//! complete graph, a payment thus reaches each peer once.
 
+use alloc::boxed::Box;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
 use core::time::Duration;
 
-use synod_ledger::{TX_BYTES_MAX, Tx};
-use synod_machine::{Out, PeerId, Time};
+use synod_ledger::{PublicKey, TX_BYTES_MAX, Tx};
+use synod_machine::{Bytes, Out, PeerId, Time};
 
-use crate::message::PAYMENTS_BYTES_MAX;
+use crate::message::{Batch, KeyBeginning, PAYMENTS_BYTES_MAX, SERVED_MAX};
 use crate::{Message, Replica};
 
 /// The least time between two batches that are not full.
@@ -18,56 +23,109 @@ const INTERVAL: Duration = Duration::from_millis(10);
 /// The number of payments at which a batch is full. Larger ones are hardly verified faster.
 pub(super) const PAYMENTS_MAX: usize = 512;
 
-/// The next batch.
+/// The maximum number of payments that wait for a parent. The oldest are dropped first.
+const EARLY_MAX: usize = 512;
+/// Longer payments do not wait. Like dropped ones, they are offered again.
+const EARLY_BYTES_MAX: usize = 4_096;
+
+/// The next batch, and what is known of its receivers.
 #[derive(Debug, Default)]
-pub(super) struct Batch {
-    /// The payments, each with the neighbour that has sent it.
-    payments: Vec<(Tx, Option<PeerId>)>,
+pub(super) struct Batches {
+    parts: Vec<Part>,
+    count: usize,
     bytes: usize,
     /// The earliest time at which it leaves, unless it is full.
     leaves_at: Time,
+    keys: BTreeMap<PeerId, KeyBeginning>,
+    /// Received payments whose coins were unknown, each with the neighbours that have it.
+    pub(super) early: VecDeque<(Tx, Vec<PeerId>)>,
 }
 
-impl Batch {
-    pub(super) fn push(&mut self, tx: Tx, from: Option<PeerId>) {
+/// Payments that the same neighbours have already.
+#[derive(Debug)]
+struct Part {
+    payments: Vec<Tx>,
+    served: Vec<PeerId>,
+}
+
+impl Batches {
+    pub(super) fn add_neighbour(&mut self, peer: PeerId, key: PublicKey) {
+        self.keys.insert(peer, Bytes(core::array::from_fn(|index| key.0.0[index])));
+    }
+
+    pub(super) fn remove_neighbour(&mut self, peer: PeerId) {
+        self.keys.remove(&peer);
+    }
+
+    /// The neighbours that have the payments of a batch.
+    pub(super) fn served_by(&self, sender: PeerId, batch: &Batch) -> Vec<PeerId> {
+        let named = self.keys.iter().filter(|(_, key)| batch.served.contains(key));
+        named.map(|(peer, _)| *peer).chain([sender]).collect()
+    }
+
+    /// Adds a payment for all neighbours but those that are `served`.
+    pub(super) fn push(&mut self, tx: Tx, served: &[PeerId]) {
+        if !self.keys.is_empty() && self.keys.keys().all(|peer| served.contains(peer)) {
+            return;
+        }
+        self.count += 1;
         self.bytes += tx.len();
-        self.payments.push((tx, from));
+        match self.parts.last_mut().filter(|last| last.served == served) {
+            Some(last) => last.payments.push(tx),
+            None => self.parts.push(Part { payments: alloc::vec![tx], served: served.to_vec() }),
+        }
+    }
+
+    /// Keeps a payment whose parent may still be on its way.
+    pub(super) fn keep_early(&mut self, tx: Tx, served: &[PeerId]) {
+        if tx.len() <= EARLY_BYTES_MAX {
+            self.early.push_back((tx, served.to_vec()));
+        }
+        if self.early.len() > EARLY_MAX {
+            self.early.pop_front();
+        }
     }
 
     /// When the waiting payments have to leave.
     pub(super) fn deadline(&self) -> Option<Time> {
-        let is_full =
-            self.payments.len() >= PAYMENTS_MAX || self.bytes + TX_BYTES_MAX > PAYMENTS_BYTES_MAX;
+        let is_full = self.count >= PAYMENTS_MAX || self.bytes + TX_BYTES_MAX > PAYMENTS_BYTES_MAX;
         let deadline = if is_full { Time::ZERO } else { self.leaves_at };
-        (!self.payments.is_empty()).then_some(deadline)
+        (self.count > 0).then_some(deadline)
     }
 
-    /// Sends each of `peers` the payments that did not come from it.
+    /// Sends each of `peers` the payments that it lacks.
     pub(super) fn send(
         &mut self,
         now: Time,
         peers: impl Iterator<Item = PeerId>,
         out: &mut Out<Replica>,
     ) {
-        let payments = core::mem::take(&mut self.payments);
+        let parts = core::mem::take(&mut self.parts);
+        self.count = 0;
         self.bytes = 0;
         self.leaves_at = now + INTERVAL;
-        let is_sender = |peer: &PeerId| payments.iter().any(|(_, from)| *from == Some(*peer));
-        let (senders, others): (Vec<PeerId>, Vec<PeerId>) = peers.partition(is_sender);
-        for peer in senders {
-            let news = payments.iter().filter(|(_, from)| *from != Some(peer));
-            for message in messages(news.map(|(tx, _)| tx)) {
-                out.send(peer, message);
-            }
+        let mut served = Vec::new();
+        // Peers that lack the same parts share one message.
+        let mut groups: BTreeMap<Vec<bool>, Vec<PeerId>> = BTreeMap::new();
+        for peer in peers {
+            served.extend(self.keys.get(&peer));
+            let lacks = parts.iter().map(|part| !part.served.contains(&peer)).collect();
+            groups.entry(lacks).or_default().push(peer);
         }
-        for message in messages(payments.iter().map(|(tx, _)| tx)) {
-            out.broadcast(others.clone(), message);
+        served.truncate(SERVED_MAX);
+        for (lacks, group) in groups {
+            let lacking = parts.iter().zip(lacks).filter(|(_, is_lacking)| *is_lacking);
+            for payments in split(lacking.flat_map(|(part, _)| &part.payments)) {
+                let batch = Batch { payments, served: served.clone() };
+                out.broadcast(group.clone(), Message::Batch(Box::new(batch)));
+            }
         }
     }
 }
 
-/// As few messages as hold the payments. One step can add many to a batch that is almost full.
-fn messages<'a>(payments: impl Iterator<Item = &'a Tx>) -> impl Iterator<Item = Message> {
+/// The payments for as few messages as hold them. One step can add many to a batch that is almost
+/// full.
+fn split<'a>(payments: impl Iterator<Item = &'a Tx>) -> impl Iterator<Item = Vec<Tx>> {
     let mut payments = payments.peekable();
     core::iter::from_fn(move || {
         let mut bytes = 0;
@@ -76,6 +134,6 @@ fn messages<'a>(payments: impl Iterator<Item = &'a Tx>) -> impl Iterator<Item = 
             bytes <= PAYMENTS_BYTES_MAX
         };
         let part: Vec<Tx> = core::iter::from_fn(|| payments.next_if(&mut fits)).cloned().collect();
-        (!part.is_empty()).then_some(Message::Payments(part))
+        (!part.is_empty()).then_some(part)
     })
 }

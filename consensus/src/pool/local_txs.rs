@@ -1,11 +1,10 @@
 //! The payments that this peer's user submitted, and their status.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 
 use serde::{Deserialize, Serialize};
-use synod_ledger::{Block, Height, OutPoint, Tx, TxId};
-use synod_machine::Bytes;
+use synod_ledger::{Block, Height, IdMap, OutPoint, Tx, TxId};
 
 /// The status of an accepted payment on the active chain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -38,45 +37,108 @@ struct LocalTx {
 /// conflicts with it, lies deep below the tip.
 #[derive(Debug, Default)]
 pub(crate) struct LocalTxs {
-    txs: BTreeMap<TxId, LocalTx>,
-    /// The coins that the payments spend. Two payments may spend the same coin, if the first was
-    /// not in the mempool when the second was accepted.
-    spends: BTreeSet<(OutPoint, TxId)>,
-    /// The payments that are not open, with the height that decided them. So a block takes time for
-    /// its own payments only.
-    by_height: BTreeSet<(Height, TxId)>,
+    txs: IdMap<TxId, LocalTx>,
+    /// The payments that spend each coin. There may be several, if the first was not in the mempool
+    /// when the second was accepted.
+    spenders: IdMap<OutPoint, Vec<TxId>>,
+    /// The confirmed payments, by the height of their block.
+    confirmed: ByHeight,
+    /// The conflicted payments, by the height that decided them.
+    conflicted: ByHeight,
+}
+
+/// Payments by height, and within one height in the order in which they were added.
+#[derive(Debug, Default)]
+struct ByHeight(VecDeque<(Height, TxId)>);
+
+impl ByHeight {
+    fn insert(&mut self, height: Height, id: TxId) {
+        self.0.insert(self.count_up_to(height), (height, id));
+    }
+
+    fn remove(&mut self, id: TxId) {
+        self.0.retain(|(_, other)| *other != id);
+    }
+
+    fn count_up_to(&self, height: Height) -> usize {
+        match self.0.back() {
+            Some((last, _)) if height < *last => self.0.partition_point(|(at, _)| *at <= height),
+            Some(_) | None => self.0.len(),
+        }
+    }
+
+    fn take_lowest(&mut self, count: usize) -> impl Iterator<Item = TxId> {
+        self.0.drain(..count).map(|(_, id)| id)
+    }
+
+    fn take_up_to(&mut self, height: Height) -> impl Iterator<Item = TxId> {
+        self.take_lowest(self.count_up_to(height))
+    }
+
+    fn take_at(&mut self, height: Height) -> impl Iterator<Item = TxId> {
+        let first = self.0.partition_point(|(at, _)| *at < height);
+        self.0.drain(first..self.count_up_to(height)).map(|(_, id)| id)
+    }
 }
 
 impl LocalTxs {
     pub(crate) fn insert(&mut self, tx: Tx) {
         let id = tx.id();
-        self.spends.extend(tx.inputs.iter().map(|input| (input.coin, id)));
+        tx.inputs.iter().for_each(|input| self.spenders.entry(input.coin).or_default().push(id));
         self.txs.insert(id, LocalTx { tx, status: TxStatus::Open });
     }
 
     /// Removes and returns the payments that were confirmed or conflicted at `height` or below.
     pub(crate) fn remove_decided(&mut self, height: Height) -> Vec<TxId> {
-        let later = self.by_height.split_off(&(height.next(), TxId(Bytes::ZERO)));
-        let ids: Vec<TxId> =
-            core::mem::replace(&mut self.by_height, later).into_iter().map(|(_, id)| id).collect();
-        for id in &ids {
-            let local = self.txs.remove(id).expect("the index contains only stored payments");
-            local.tx.inputs.iter().for_each(|input| _ = self.spends.remove(&(input.coin, *id)));
-        }
+        let ids = self.confirmed.take_up_to(height).chain(self.conflicted.take_up_to(height));
+        let ids: Vec<TxId> = ids.collect();
+        ids.iter().for_each(|id| self.remove(id));
         ids
+    }
+
+    /// Removes and returns confirmed payments until `count_max` are left.
+    pub(crate) fn remove_oldest_confirmed(&mut self, count_max: usize) -> Vec<TxId> {
+        let surplus = self.confirmed.0.len().saturating_sub(count_max);
+        let ids: Vec<TxId> = self.confirmed.take_lowest(surplus).collect();
+        ids.iter().for_each(|id| self.remove(id));
+        ids
+    }
+
+    fn remove(&mut self, id: &TxId) {
+        let local = self.txs.remove(id).expect("the indexes contain only stored payments");
+        for input in &local.tx.inputs {
+            let mut others = self.spenders.remove(&input.coin).unwrap_or_default();
+            others.retain(|other| other != id);
+            if !others.is_empty() {
+                self.spenders.insert(input.coin, others);
+            }
+        }
     }
 
     /// Changes the status of a payment, if it is stored.
     fn set_status(&mut self, id: TxId, status: TxStatus) {
-        let Some(local) = self.txs.get_mut(&id) else { return };
-        if let Some(height) = core::mem::replace(&mut local.status, status).height() {
-            self.by_height.remove(&(height, id));
+        let Some(local) = self.txs.get_mut(&id).filter(|local| local.status != status) else {
+            return;
+        };
+        match core::mem::replace(&mut local.status, status) {
+            TxStatus::Confirmed(_) => self.confirmed.remove(id),
+            TxStatus::Conflicted(_) => self.conflicted.remove(id),
+            TxStatus::Open => {}
         }
-        self.by_height.extend(status.height().map(|height| (height, id)));
+        match status {
+            TxStatus::Confirmed(height) => self.confirmed.insert(height, id),
+            TxStatus::Conflicted(height) => self.conflicted.insert(height, id),
+            TxStatus::Open => {}
+        }
     }
 
     pub(crate) fn len(&self) -> usize {
         self.txs.len()
+    }
+
+    /// The number of payments that are open or conflicted.
+    pub(crate) fn unconfirmed_count(&self) -> usize {
+        self.txs.len() - self.confirmed.0.len()
     }
 
     pub(crate) fn contains(&self, id: &TxId) -> bool {
@@ -87,31 +149,39 @@ impl LocalTxs {
         self.txs.get(id).map(|local| local.status)
     }
 
-    /// Whether a payment that waits for a block spends an output of `id`.
-    pub(crate) fn has_open_child(&self, id: &TxId) -> bool {
-        let first = (OutPoint { tx: *id, index: 0 }, TxId(Bytes::ZERO));
-        let last = (OutPoint { tx: *id, index: u32::MAX }, TxId(Bytes([u8::MAX; 32])));
-        self.spends.range(first..=last).any(|(_, child)| self.status(child) == Some(TxStatus::Open))
-    }
-
     /// Whether a payment waits for a block.
     pub(crate) fn has_open(&self) -> bool {
-        self.txs.len() > self.by_height.len()
+        self.unconfirmed_count() > self.conflicted.0.len()
     }
 
-    /// The payments that wait for a block.
+    /// The payments that wait for a block, by id.
     pub(crate) fn open(&self) -> impl Iterator<Item = &Tx> + '_ {
-        self.txs.values().filter(|local| local.status == TxStatus::Open).map(|local| &local.tx)
+        let mut open: Vec<(&TxId, &Tx)> = self.unsorted_open().collect();
+        open.sort_unstable_by_key(|(id, _)| *id);
+        open.into_iter().map(|(_, tx)| tx)
+    }
+
+    /// One of the payments that wait for a block. Which one depends on the platform.
+    pub(crate) fn any_open(&self) -> Option<&Tx> {
+        self.has_open().then(|| self.unsorted_open().next())?.map(|(_, tx)| tx)
+    }
+
+    fn unsorted_open(&self) -> impl Iterator<Item = (&TxId, &Tx)> {
+        let open = self.txs.iter().filter(|(_, local)| local.status == TxStatus::Open);
+        open.map(|(id, local)| (id, &local.tx))
     }
 
     /// The payments that are confirmed or conflicted, with their status.
     pub(crate) fn decided(&self) -> Vec<(TxId, TxStatus)> {
-        let decided = self.txs.iter().filter(|(_, local)| local.status != TxStatus::Open);
-        decided.map(|(&id, local)| (id, local.status)).collect()
+        let confirmed = self.confirmed.0.iter().map(|&(at, id)| (id, TxStatus::Confirmed(at)));
+        let conflicted = self.conflicted.0.iter().map(|&(at, id)| (id, TxStatus::Conflicted(at)));
+        // Only a huge reorganisation leaves more. The mempool refuses them after a restart.
+        confirmed.chain(conflicted.take(super::UNCONFIRMED_MAX)).collect()
     }
 
     /// Restores the status of payments that blocks below the snapshot have decided.
-    pub(crate) fn restore_decided(&mut self, decided: Vec<(TxId, TxStatus)>) {
+    pub(crate) fn restore_decided(&mut self, mut decided: Vec<(TxId, TxStatus)>) {
+        decided.sort_by_key(|(_, status)| status.height());
         for (id, status) in decided {
             // A payment that was final long ago is gone.
             self.set_status(id, status);
@@ -149,16 +219,12 @@ impl LocalTxs {
     /// Reopens the payments whose status a disconnected block decided.
     pub(crate) fn on_disconnected(&mut self, block: &Block) {
         let height = block.height();
-        let decided =
-            self.by_height.range((height, TxId(Bytes::ZERO))..(height.next(), TxId(Bytes::ZERO)));
-        for id in decided.map(|(_, id)| *id).collect::<Vec<_>>() {
-            self.set_status(id, TxStatus::Open);
+        for id in self.confirmed.take_at(height).chain(self.conflicted.take_at(height)) {
+            self.txs.entry(id).and_modify(|local| local.status = TxStatus::Open);
         }
     }
 
     fn spenders(&self, coin: OutPoint) -> impl Iterator<Item = TxId> + '_ {
-        let first = TxId(Bytes::ZERO);
-        let last = TxId(Bytes([u8::MAX; 32]));
-        self.spends.range((coin, first)..=(coin, last)).map(|&(_, id)| id)
+        self.spenders.get(&coin).into_iter().flatten().copied()
     }
 }

@@ -3,11 +3,11 @@
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 
-use synod_ledger::{TX_BYTES_MAX, Tx, TxId};
+use synod_ledger::{PublicKey, TX_BYTES_MAX, Tx, TxError, TxId};
 use synod_machine::{Out, PeerId, Protocol, Reject, Time};
 
 use super::PaymentPool;
-use crate::message::{INVENTORY_MAX, PAYMENTS_BYTES_MAX};
+use crate::message::{Batch, INVENTORY_MAX, PAYMENTS_BYTES_MAX};
 use crate::store::ChainStore;
 use crate::sync::Neighbours;
 use crate::{Event, GossipItem, GossipVerdict, Message, PaymentRoute, Replica};
@@ -48,7 +48,7 @@ impl PaymentPool {
         out: &mut Out<Replica>,
     ) {
         if is_batching(store) {
-            self.batch.push(tx, from);
+            self.batches.push(tx, from.as_slice());
         } else {
             out.emit(Event::Publish(GossipItem::Payment(tx)));
         }
@@ -62,10 +62,10 @@ impl PaymentPool {
         neighbours: &Neighbours,
         out: &mut Out<Replica>,
     ) {
-        match self.batch.deadline() {
+        match self.batches.deadline() {
             Some(at) if at <= now => {
                 let full = neighbours.iter().filter(|it| it.best_tip(store.tree()).is_some());
-                self.batch.send(now, full.map(|it| it.peer), out);
+                self.batches.send(now, full.map(|it| it.peer), out);
             }
             Some(_) => self.set_timer(out),
             None => {}
@@ -120,7 +120,52 @@ impl PaymentPool {
         neighbour.set_requested_payments(missing);
     }
 
-    /// Takes a batch, or the answer to a request.
+    /// A neighbour has proved its key, by which batches name it.
+    pub(crate) fn on_authenticated(&mut self, store: &ChainStore, peer: PeerId, key: PublicKey) {
+        if is_batching(store) {
+            self.batches.add_neighbour(peer, key);
+        }
+    }
+
+    pub(crate) fn on_peer_down(&mut self, peer: PeerId) {
+        self.batches.remove_neighbour(peer);
+    }
+
+    pub(crate) fn on_batch(
+        &mut self,
+        store: &ChainStore,
+        from: PeerId,
+        batch: Batch,
+        out: &mut Out<Replica>,
+    ) {
+        if !is_batching(store) || !store.is_settled() {
+            return out.reject(from, Reject::Unsolicited);
+        }
+        let served = self.batches.served_by(from, &batch);
+        for tx in batch.payments {
+            if self.mempool.contains(&tx.id()) {
+                continue;
+            }
+            match self.add(store, tx.clone(), false, out) {
+                Ok(()) => self.batches.push(tx, &served),
+                Err(TxError::MissingCoin { .. }) => self.batches.keep_early(tx, &served),
+                Err(error) if error.reason().is_fault() => return out.reject(from, error.reason()),
+                Err(_) => {}
+            }
+        }
+        for _ in 0..self.batches.early.len() {
+            let Some((tx, served)) = self.batches.early.pop_front() else { break };
+            if !tx.inputs.iter().any(|input| self.mempool.contains(&input.coin.tx)) {
+                self.batches.early.push_back((tx, served));
+            } else if !self.mempool.contains(&tx.id())
+                && self.add(store, tx.clone(), false, out).is_ok()
+            {
+                self.batches.push(tx, &served);
+            }
+        }
+    }
+
+    /// Takes the answer to a request.
     pub(crate) fn on_payments(
         &mut self,
         store: &ChainStore,
@@ -131,12 +176,9 @@ impl PaymentPool {
     ) {
         let bytes: usize = payments.iter().map(Tx::len).sum();
         let Some(neighbour) = neighbours.get_mut(from) else { return };
-        let takes_batches = is_batching(store) && store.is_settled();
-        let may_be_batch = is_batching(store) && !payments.is_empty();
         let mut is_unsolicited = false;
         for tx in payments {
-            let is_requested = neighbour.rare_mut().requested_payments.remove(&tx.id());
-            if !is_requested && !takes_batches {
+            if !neighbour.rare_mut().requested_payments.remove(&tx.id()) {
                 // The request may have been replaced by a newer one. The other payments of the
                 // answer are still processed.
                 is_unsolicited = true;
@@ -159,10 +201,7 @@ impl PaymentPool {
         // the peer has no others; and a peer that sends payments one by one must not cause a new
         // request each time.
         if bytes + TX_BYTES_MAX <= PAYMENTS_BYTES_MAX {
-            // After a batch, the answer is still to come.
-            if !may_be_batch {
-                neighbour.set_requested_payments(BTreeSet::new());
-            }
+            neighbour.set_requested_payments(BTreeSet::new());
         } else if !neighbour.rare().requested_payments.is_empty() {
             out.send(
                 from,

@@ -6,15 +6,15 @@ use std::time::Duration;
 use std::vec;
 use std::vec::Vec;
 
-use synod_ledger::{Amount, Height, PaymentBuilder, Tx, payment_bytes_max};
+use synod_ledger::{Amount, Height, PaymentBuilder, PublicKey, Tx, payment_bytes_max};
 use synod_machine::Bytes;
 
-use crate::message::INVENTORY_MAX;
+use crate::message::{Batch, INVENTORY_MAX};
 use crate::pbft::tests::validators;
 use crate::testing::test_peer::{P1, P2, P3, TestReplica};
 use crate::testing::{Branch, address, chain, chain_with, coin, key, output_coin, params, pay};
 use crate::{
-    Chain, ChainTip, Message, Params, PaymentRoute, Solution, Timer, ValidatorTimer, pbft,
+    Chain, ChainTip, Message, Params, PaymentRoute, Solution, Timer, TxStatus, ValidatorTimer, pbft,
 };
 
 fn replica_and_branch() -> (TestReplica, Branch) {
@@ -145,16 +145,65 @@ fn a_payment_leaves_at_once_when_the_peer_is_idle_and_otherwise_in_a_batch() {
         "pooled t0",
         "persist payment t0",
         "accepted t0",
-        "to [p1, p2]: payments t0",
+        "to [p1, p2]: batch t0",
         "set Offer +15000 ms",
     ];
     assert_eq!(node.submit(&txs[0]), expected);
     let expected = ["pooled t1", "persist payment t1", "accepted t1", "set Offer +10 ms"];
     assert_eq!(node.submit(&txs[1]), expected);
-    assert_eq!(node.receive(P1, Message::Payments(txs[1..3].to_vec())), ["pooled t2"]);
+    assert_eq!(node.receive(P1, batch(&txs[1..3], &[])), ["pooled t2"]);
     node.wait(Duration::from_millis(10));
-    let expected = ["to p1: payments t1", "to [p2]: payments t1 t2", "set Offer +14990 ms"];
+    let expected = ["to [p1]: batch t1", "to [p2]: batch t1 t2", "set Offer +14990 ms"];
     assert_eq!(node.fire(Timer::Offer), expected);
+}
+
+/// A batch whose sender has the neighbours with these keys.
+fn batch(payments: &[Tx], served: &[u8]) -> Message {
+    let served = served.iter().map(|key| Bytes([*key; 8])).collect();
+    Message::Batch(Batch { payments: payments.to_vec(), served }.into())
+}
+
+#[test]
+fn a_batch_is_not_passed_on_to_the_neighbours_of_its_sender() {
+    let (mut node, txs) = batching_replica();
+    for (peer, key) in [(P1, 1), (P2, 2)] {
+        node.authenticate(peer, PublicKey(Bytes([key; 32])));
+    }
+    assert_eq!(node.receive(P1, batch(&txs[..1], &[2, 9])), ["pooled t0"]);
+    assert_eq!(node.receive(P1, batch(&txs[1..2], &[9])), ["pooled t1", "to [p2]: batch t1"]);
+    assert_eq!(node.receive(P1, batch(&txs[2..3], &[0; 257])), ["reject p1 too_many"]);
+}
+
+#[test]
+fn a_child_that_overtakes_its_parent_waits_for_it() {
+    let (mut node, txs) = batching_replica();
+    let chain = node.peer.chain().clone();
+    let child = pay(&chain, 2, output_coin(&txs[0], 0, chain.state()), 3, 5);
+    node.name("child", child.id().0);
+    assert_eq!(node.receive(P1, batch(&[child], &[])), [""; 0]);
+    assert_eq!(node.receive(P2, batch(&txs[..1], &[]))[..2], ["pooled t0", "pooled child"]);
+}
+
+/// A busy peer cannot keep all payments of a hundred blocks.
+#[test]
+fn a_confirmed_payment_that_was_forgotten_early_is_decided_again_by_a_reorganisation() {
+    const COUNT: usize = super::CONFIRMED_MAX + 2;
+    let chain = chain_with(|genesis| genesis.balances[0].coins = COUNT as u32);
+    let coins = chain.state().coins_of(&address(1));
+    let txs: Vec<Tx> = coins.iter().map(|coin| pay(&chain, 1, *coin, 2, 10)).collect();
+    let mut node = TestReplica::on(&chain);
+    txs.iter().for_each(|tx| drop(node.submit(tx)));
+    node.gossip_block(P1, &Branch::new(&chain).append(&txs));
+    let statuses = |node: &TestReplica| [0, 1, 2].map(|at| node.peer.tx_status(&txs[at].id()));
+    assert_eq!(statuses(&node), [None, None, Some(TxStatus::Confirmed(Height(1)))]);
+    let mut other = Branch::new(&chain);
+    node.gossip_block(P1, &other.append(&[pay(&chain, 1, coins[0], 3, 10)]));
+    node.gossip_block(P1, &other.append(&[]));
+    let expected = [TxStatus::Conflicted(Height(1)), TxStatus::Open, TxStatus::Open].map(Some);
+    assert_eq!(statuses(&node), expected);
+    let mut node = node.restarted();
+    node.answer_loads();
+    assert_eq!(statuses(&node), expected);
 }
 
 #[test]
@@ -166,10 +215,10 @@ fn a_batch_is_refused_for_a_false_signature_but_not_for_an_unknown_coin() {
         Tx::from(payment)
     };
     let early = changed(|tx| tx.inputs[0].coin.index = 999);
-    let effects = node.receive(P1, Message::Payments(vec![early, txs[0].clone()]));
-    assert_eq!(effects, ["pooled t0", "to [p2]: payments t0"]);
+    let effects = node.receive(P1, batch(&[early, txs[0].clone()], &[]));
+    assert_eq!(effects, ["pooled t0", "to [p2]: batch t0"]);
     let forged = changed(|tx| tx.inputs[0].signature.0.0[3] ^= 1);
-    let effects = node.receive(P1, Message::Payments(vec![forged, txs[1].clone()]));
+    let effects = node.receive(P1, batch(&[forged, txs[1].clone()], &[]));
     assert_eq!(effects, ["reject p1 tx_signature"]);
 }
 

@@ -193,7 +193,7 @@ impl Replica {
     }
 
     fn on_disconnected(&mut self, now: Time, block: &Block, out: &mut Out<Self>) {
-        self.pool.on_disconnected(block);
+        self.pool.on_disconnected(block, out);
         self.tell(now, ChainEvent::Disconnected(block), out);
     }
 

@@ -10,7 +10,7 @@ use synod_ledger::Tx;
 use synod_machine::{Input, Key, Out, Time};
 
 use super::{Command, GossipItem, Replica};
-use crate::{Message, Record};
+use crate::Record;
 
 impl Replica {
     /// The number of inputs that wait for coins. They go on once the host has answered
@@ -81,13 +81,8 @@ fn payments(input: &Input<Replica>) -> &[Tx] {
     match input {
         Input::Command(
             Command::Gossip { item: GossipItem::Payment(tx), .. } | Command::Submit { tx, .. },
-        )
-        | Input::Message { message: Message::Request(tx), .. } => core::slice::from_ref(tx),
-        Input::Message { message: Message::Payments(payments), .. } => payments,
-        Input::Command(_)
-        | Input::Message { .. }
-        | Input::PeerDown(_)
-        | Input::PeerUp(_)
-        | Input::Timer(_) => &[],
+        ) => core::slice::from_ref(tx),
+        Input::Message { message, .. } => message.payments(),
+        Input::Command(_) | Input::PeerDown(_) | Input::PeerUp(_) | Input::Timer(_) => &[],
     }
 }

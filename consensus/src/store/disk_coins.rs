@@ -16,7 +16,7 @@ use alloc::vec::Vec;
 
 use serde::Serialize;
 use synod_ledger::{
-    Block, Coin, Height, Mempool, OutPoint, SnapshotUpdate, State, TX_BYTES_MAX, Tx, TxId, TxInput,
+    Block, Coin, Height, IdMap, Mempool, OutPoint, SnapshotUpdate, State, TX_BYTES_MAX, Tx, TxId,
 };
 use synod_machine::{Key, Out, Wire, wire};
 
@@ -108,22 +108,15 @@ impl ChainStore {
 
     /// The coins that payments spend and that have to be read from disk.
     pub(crate) fn unloaded_coins<'a>(
-        &mut self,
+        &self,
         mempool: &Mempool,
         txs: impl IntoIterator<Item = &'a Tx>,
     ) -> BTreeSet<OutPoint> {
         // A payment that is too long is refused before its coins are looked up.
         let txs = txs.into_iter().filter(|tx| tx.len() <= TX_BYTES_MAX);
         let coins = txs.flat_map(|tx| &tx.inputs).map(|input| input.coin);
-        let unloaded = coins.filter(|coin| !self.state.is_loaded(coin));
-        // The outputs of an unconfirmed payment are not on disk. To note that is necessary: the
-        // payment may be evicted before the one that spends the output is checked.
-        let (unconfirmed, missing): (BTreeSet<_>, BTreeSet<_>) =
-            unloaded.partition(|coin| mempool.contains(&coin.tx));
-        if !unconfirmed.is_empty() {
-            self.state.load(unconfirmed.into_iter().map(|coin| (coin, None)));
-        }
-        missing
+        // The outputs of an unconfirmed payment are not on disk.
+        coins.filter(|coin| !mempool.contains(&coin.tx) && !self.state.is_loaded(coin)).collect()
     }
 
     /// Requests coins without which the reorganisation cannot go on. Returns whether there are
@@ -234,17 +227,16 @@ impl ChainStore {
 
 /// The coins that a child of `state` spends and that have to be read from disk.
 pub(crate) fn unloaded_coins_of(state: &State, block: &Block) -> BTreeSet<OutPoint> {
-    let is_loaded = |input: &TxInput| state.is_loaded(&input.coin);
-    // Usually, all were loaded when the payments arrived.
-    if block.payments().iter().all(|tx| tx.inputs.iter().all(is_loaded)) {
-        return BTreeSet::new();
-    }
-    let mut created = BTreeSet::new();
+    let mut output_counts = IdMap::default();
+    output_counts.reserve(block.payments().len());
     let mut missing = BTreeSet::new();
     for tx in block.payments() {
-        let coins = tx.inputs.iter().filter(|input| !is_loaded(input)).map(|input| input.coin);
-        missing.extend(coins.filter(|coin| !created.contains(coin)));
-        created.extend(tx.created_outputs().map(|(coin, _)| coin));
+        let is_created = |coin: &OutPoint| {
+            output_counts.get(&coin.tx).is_some_and(|count| (coin.index as usize) < *count)
+        };
+        let coins = tx.inputs.iter().map(|input| input.coin);
+        missing.extend(coins.filter(|coin| !is_created(coin) && !state.is_loaded(coin)));
+        output_counts.insert(tx.id(), tx.outputs.len());
     }
     missing
 }

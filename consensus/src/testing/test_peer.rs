@@ -457,6 +457,9 @@ impl Names {
             Message::Missing(ids) => {
                 format!("missing {}", names(ids.iter().map(|id| id.0).collect()))
             }
+            Message::Batch(batch) => {
+                format!("batch {}", names(batch.payments.iter().map(|tx| tx.id().0).collect()))
+            }
             Message::Payments(list) => {
                 format!("payments {}", names(list.iter().map(|tx| tx.id().0).collect()))
             }

@@ -81,6 +81,10 @@ fn messages() -> Vec<Message> {
         Message::Request(tx()),
         Message::Client(PublicKey(hash(11))),
         Message::Reply(Signed::from_parts(reply(), ValidatorId(2), Signature(Bytes([12; 64])))),
+        Message::Batch(Box::new(crate::message::Batch {
+            payments: vec![tx()],
+            served: vec![Bytes([3; 8])],
+        })),
     ]
 }
 
@@ -159,6 +163,7 @@ fn messages_have_fixed_encodings() {
         "request f74bfc43",
         "client f65d0ba8",
         "reply fbfeb074",
+        "batch e3eee0f8",
     ];
     assert_eq!(encodings(&messages()), expected);
 }

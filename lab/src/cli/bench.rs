@@ -6,13 +6,15 @@ use std::time::Duration;
 
 use clap::Subcommand;
 use serde_json::json;
+use synod_consensus::engine;
 use synod_experiment::memory::MemoryBound;
 use synod_localnet::LocalnetError;
 use synod_localnet::bench::{self, BenchReport, SyncSize};
+use synod_localnet::settings::Consensus;
 
 use super::context::{Context, program};
-use super::limits;
 use super::signals::{is_interrupted, unless_interrupted, workers};
+use super::{choices, limits};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::shell::{format_number, render};
@@ -60,6 +62,18 @@ pub(super) enum BenchCommand {
     Idle {
         /// The duration of the measurement
         #[arg(long, value_name = "TIME", default_value = "20s")]
+        #[arg(value_parser = units::positive_duration)]
+        duration: Duration,
+    },
+    /// Measure what four nodes carry under `synod load`, for each engine; takes minutes
+    #[command(after_help = "Example:\n  synod bench load --consensus pbft,pow --duration 20s")]
+    Load {
+        /// The engines to measure [default: all]
+        #[arg(long, value_name = "NAMES", value_delimiter = ',')]
+        #[arg(value_parser = choices::consensus())]
+        consensus: Vec<Consensus>,
+        /// The duration of each load: in batches, one payment at a time, and for the latency
+        #[arg(long, value_name = "TIME", default_value = "60s")]
         #[arg(value_parser = units::positive_duration)]
         duration: Duration,
     },
@@ -124,6 +138,7 @@ async fn measure(
                 BenchCommand::Decode,
                 BenchCommand::Sync { empty, full_blocks: full, payments },
                 BenchCommand::Agree { duration: AGREE_DURATION },
+                BenchCommand::Load { consensus: Vec::new(), duration: LOAD_DURATION },
                 BenchCommand::Find { duration: FIND_DURATION },
                 BenchCommand::Idle { duration: IDLE_DURATION },
                 BenchCommand::Simulate,
@@ -144,6 +159,14 @@ async fn measure(
         }
         BenchCommand::Idle { duration } => {
             reports.extend(with_peers(bench::idle(duration, program)).await?);
+        }
+        BenchCommand::Load { mut consensus, duration } => {
+            if consensus.is_empty() {
+                consensus.extend(engine::all().filter_map(|it| Consensus::named(it.name).ok()));
+            }
+            for engine in consensus {
+                reports.extend(with_peers(bench::load(engine, duration, program)).await?);
+            }
         }
         BenchCommand::Simulate => {
             for benchmark in bench::SIMULATOR {
@@ -203,5 +226,7 @@ const AGREE_DURATION: Duration = Duration::from_secs(15);
 const FIND_DURATION: Duration = Duration::from_secs(10);
 /// Long enough for the CPU to reach a steady clock frequency.
 const GRIND_DURATION: Duration = Duration::from_secs(3);
+/// Long enough for some dozen blocks of every engine.
+const LOAD_DURATION: Duration = Duration::from_secs(60);
 /// Long enough to measure the CPU time precisely, which the system counts in ticks of 10 ms.
 const IDLE_DURATION: Duration = Duration::from_secs(20);

@@ -100,6 +100,7 @@ pub(super) async fn run(context: &Context, args: LoadArgs) -> Result<Exit, Comma
     // Without a schedule, the bar counts seconds.
     let scheduled = plan.rate.map(|rate| load::Schedule::new(rate, plan.duration).count());
     let bar = context.shell.bar(scheduled.unwrap_or(plan.duration.as_secs()));
+    bar.set_message("preparing coins and signatures");
     let mut start = None;
     let on_progress = |progress: load::LoadProgress| {
         let seconds = start.get_or_insert_with(Instant::now).elapsed().as_secs();

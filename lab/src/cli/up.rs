@@ -121,7 +121,7 @@ pub(super) struct UpArgs {
     /// The gossip protocol for blocks and payments [default: gossipsub]
     #[arg(long, value_parser = choices::gossip())]
     gossip: Option<Gossip>,
-    /// How payments reach those who make blocks [default: the engine's own route]
+    /// How payments reach those who make blocks [default: batches]
     #[arg(long, value_name = "ROUTE", value_parser = choices::payments())]
     payments: Option<PaymentRoute>,
     /// The distributed hash tables: a list of chord, kademlia (libp2p's) and kademlia-lab
@@ -277,7 +277,12 @@ fn prepare(
     let runtime = Handle::current();
     let prepared = workers::compute(move || {
         let choose = |current: Option<&Settings>| {
-            args.apply(from_file.as_ref().or(current).cloned().unwrap_or_default())
+            let mut settings =
+                args.apply(from_file.as_ref().or(current).cloned().unwrap_or_default());
+            // A stored network without a route keeps the engine's own.
+            let route = current.map_or(Some(PaymentRoute::Batches), |current| current.payments);
+            settings.payments = settings.payments.or(route);
+            settings
         };
         runtime.block_on(Network::prepare(&dir, &program, choose))
     })?;

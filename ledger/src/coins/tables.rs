@@ -11,15 +11,14 @@
 use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use core::hash::{BuildHasherDefault, Hasher};
+use core::hash::BuildHasherDefault;
 
-use hashbrown::HashMap;
 use once_cell::race::OnceBox;
 
-use crate::{Address, Coin, OutPoint};
+use crate::{Address, Coin, IdMap, OutPoint};
 
 /// What is known about some outputs: the coin, or `None` if the output is spent or never existed.
-pub(super) type CoinTable = HashMap<OutPoint, Option<Coin>, BuildHasherDefault<OutPointHasher>>;
+pub(super) type CoinTable = IdMap<OutPoint, Option<Coin>>;
 
 /// The persistent map. A clone only increments a reference count.
 #[derive(Clone)]
@@ -136,37 +135,8 @@ fn merge(
     merged
 }
 
-/// A hash function without random seeds. It needs to mix little, because an [`OutPoint`] hashes as
-/// its index and eight bytes of a transaction id, which is a hash already.
-#[derive(Default)]
-pub(super) struct OutPointHasher(u64);
-
-impl Hasher for OutPointHasher {
-    fn finish(&self) -> u64 {
-        self.0
-    }
-
-    fn write(&mut self, bytes: &[u8]) {
-        for &byte in bytes {
-            self.write_u64(u64::from(byte));
-        }
-    }
-
-    fn write_u32(&mut self, number: u32) {
-        // The constant is 2^64 divided by the golden ratio. It spreads the outputs of one payment
-        // over the whole table.
-        self.0 ^= u64::from(number).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-    }
-
-    fn write_u64(&mut self, number: u64) {
-        self.0 = self.0.rotate_left(29) ^ number;
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use core::hash::BuildHasher;
-
     use synod_machine::Bytes;
 
     use super::*;
@@ -174,16 +144,6 @@ mod tests {
 
     fn outpoint(index: u32) -> OutPoint {
         OutPoint { tx: TxId(Bytes([7; 32])), index }
-    }
-
-    #[test]
-    fn the_outputs_of_one_payment_have_different_hashes() {
-        let hash =
-            |index| BuildHasherDefault::<OutPointHasher>::default().hash_one(outpoint(index));
-        let mut hashes: Vec<u64> = (0..10_000).map(hash).collect();
-        hashes.sort_unstable();
-        hashes.dedup();
-        assert_eq!(hashes.len(), 10_000);
     }
 
     /// Adds tables of these lengths.

@@ -12,7 +12,7 @@ use crate::testing::{
     address, block, chain, coin, created_coin, key, mine_empty_blocks, output, pay, payment,
     state_after,
 };
-use crate::{Block, Signatures};
+use crate::{Block, Height, Signatures};
 
 const HIGH_LIMITS: MempoolLimits =
     MempoolLimits { bytes_max: 1 << 20, payments_max: 1_000, ancestors_max: 25, conflicts_max: 10 };
@@ -440,10 +440,10 @@ fn naive_selection(pool: &Mempool, bytes_max: usize) -> Vec<TxId> {
     let mut bytes = 0;
     loop {
         let available = pool.ids().find(|id| {
-            let parents = &pool.entry(id).parents;
+            let mut parents = pool.parents(&pool.entry(id).tx);
             !chosen.contains(id)
                 && !skipped.contains(id)
-                && parents.iter().all(|parent| chosen.contains(parent))
+                && parents.all(|parent| chosen.contains(&parent.tx.id()))
         });
         let Some(id) = available else { return chosen };
         if bytes + pool.entry(&id).tx.len() > bytes_max {
@@ -602,7 +602,7 @@ proptest! {
                 Step::Pay { user, pick, to, fee, pinned } => peer.pay(user, pick, to, fee, pinned),
             }
             peer.pool.check();
-            let protected = peer.pool.entries.values().filter(|entry| entry.protected).count();
+            let protected = peer.pool.entries.values().filter(|entry| entry.is_protected()).count();
             prop_assert!(peer.pool.len() <= payments_max.max(protected));
         }
     }

@@ -237,7 +237,7 @@ fn memory_max(stored: Stored) -> u64 {
 
 /// What `synod bench idle` promises.
 const IDLE_BYTES: u64 = 40_000_000;
-/// The size of the store's page cache (`CACHE_BYTES_MAX` in `node/src/store.rs`).
+/// The size of the store's page cache (`CACHE_BYTES_MAX` in `node/src/store/files.rs`).
 const STORE_CACHE_BYTES: usize = 16 << 20;
 /// An allowance for the records of all overlays together, whose limits count records and not bytes.
 const OVERLAY_BYTES: usize = 60 << 20;

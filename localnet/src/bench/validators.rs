@@ -10,8 +10,7 @@ use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use synod_ledger::{
     Amount, Balance, ChainId, Coin, Engine, Genesis, Height, LedgerParams, OutPoint,
-    PaymentBuilder, PbftParams, PublicKey, SecretKey, SignatureBatch, State, Tx, Validator,
-    VersionedGenesis,
+    PaymentBuilder, PbftParams, PublicKey, SecretKey, State, Tx, Validator, VersionedGenesis,
 };
 use synod_node::api::client::Client;
 use synod_node::api::types::ChainQuery;
@@ -19,13 +18,12 @@ use synod_node::net::Identity;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use super::{BenchReport, median, timed};
+use super::BenchReport;
+use super::signature_limit::{NODES as VALIDATORS, SignatureLimit};
 use crate::error::LocalnetError;
 use crate::files::ScratchDir;
 use crate::standalone::{NodeOptions, StandaloneNode, addresses, write_config};
 
-/// The number of validators: the minimum that tolerates one faulty validator.
-const VALIDATORS: usize = 4;
 /// The number of the payer's coins. They are spent in turn, so that the change of a payment is
 /// confirmed before it is spent.
 const COINS: u32 = 40_000;
@@ -47,8 +45,6 @@ const LOAD: f64 = 0.70;
 const PRESIGNED_SHARE: f64 = 0.75;
 /// The interval at which due payments are sent and the validators' APIs are polled.
 const TICK: Duration = Duration::from_millis(5);
-/// The number of signatures in a reference batch.
-const BATCH: usize = 1_024;
 /// The maximum time until the validators are connected, and until the last payments are confirmed.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -58,12 +54,12 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 pub async fn agree(duration: Duration, program: &Path) -> Result<[BenchReport; 4], LocalnetError> {
     let scratch = ScratchDir::new("bench")?;
     let folder = scratch.path();
-    let limit_before = limit();
+    let limit_before = SignatureLimit::measure();
     let mut group = ValidatorGroup::start(&folder.join("honest"), program, None).await?;
     let honest = group.throughput(duration).await?;
     let latency = group.latency(honest * LOAD, duration).await?;
     drop(group);
-    let limit = median(vec![limit_before, limit()]);
+    let limit = limit_before.or_higher();
     let mut group =
         ValidatorGroup::start(&folder.join("silent"), program, Some((VALIDATORS - 1, "silent")))
             .await?;
@@ -76,26 +72,8 @@ pub async fn agree(duration: Duration, program: &Path) -> Result<[BenchReport; 4
         compared_with_honest("agree-silent", silent, honest, 0.90, "one backup sends no messages");
     let slow_note = "the primary delays each proposal by nine tenths of the view timeout";
     let slow = compared_with_honest("agree-slow", slow, honest, 0.50, slow_note);
-    Ok([throughput_report(honest, limit), latency_report(latency, honest * LOAD), silent, slow])
-}
-
-fn throughput_report(value: f64, limit: f64) -> BenchReport {
-    let cores = cores();
-    BenchReport {
-        name: "agree",
-        value,
-        unit: "payments/s",
-        reference: limit,
-        reference_name: "each of four validators checking each payment once, in batches of 1,024, \
-                         on all cores",
-        ratio: value / limit,
-        promised: 0.50,
-        at_most: false,
-        note: format!(
-            "{VALIDATORS} validators and the load on {cores} cores, payments of one input and two \
-             outputs"
-        ),
-    }
+    let throughput = limit.report("agree", honest, 0.50, "payments are posted to the primary");
+    Ok([throughput, latency_report(latency, honest * LOAD), silent, slow])
 }
 
 fn latency_report((p50, p99): (Duration, Duration), rate: f64) -> BenchReport {
@@ -132,38 +110,6 @@ fn compared_with_honest(
         at_most: false,
         note: note.into(),
     }
-}
-
-/// The number of payments per second that the signature checks allow, if every validator verifies
-/// every payment and all cores do nothing else.
-fn limit() -> f64 {
-    synod_ledger::verify_every_signature();
-    let secret = SecretKey::from_bytes([7; 32]);
-    let messages: Vec<[u8; 32]> = (0..BATCH as u64)
-        .map(|number| {
-            let mut message = [0; 32];
-            message[..8].copy_from_slice(&number.to_le_bytes());
-            message
-        })
-        .collect();
-    let signed: Vec<_> =
-        messages.iter().map(|message| (secret.public(), secret.sign(message), message)).collect();
-    let rates = (0..9).map(|_| {
-        let (is_valid, verify_time) = timed(|| {
-            let mut batch = SignatureBatch::new();
-            for (key, signature, message) in &signed {
-                batch.queue(*key, *signature, message.as_slice());
-            }
-            batch.verify()
-        });
-        assert!(is_valid, "the signatures must be valid");
-        BATCH as f64 / verify_time.as_secs_f64()
-    });
-    median(rates.collect()) * cores() as f64 / VALIDATORS as f64
-}
-
-fn cores() -> usize {
-    std::thread::available_parallelism().map_or(1, usize::from)
 }
 
 /// The total number of confirmed payments, at each time when it was seen to grow.
@@ -239,8 +185,9 @@ impl ValidatorGroup {
 
     /// The number of confirmed payments per second at saturation.
     async fn throughput(&mut self, duration: Duration) -> Result<f64, LocalnetError> {
-        let signed_count =
-            (limit() * PRESIGNED_SHARE * (duration + WARM_UP).as_secs_f64()) as usize;
+        let signed_count = (SignatureLimit::measure().one_key
+            * PRESIGNED_SHARE
+            * (duration + WARM_UP).as_secs_f64()) as usize;
         self.payments.sign_ahead(signed_count).await;
         let started_at = Instant::now();
         let mut in_flight = FuturesUnordered::new();

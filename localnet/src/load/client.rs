@@ -1,21 +1,22 @@
 //! A client of a load: submits its share of the payments when they are due, several in parallel if
 //! answers are slow.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use futures::{FutureExt as _, StreamExt as _};
-use synod_ledger::{Amount, Coin, Height, OutPoint, Output, PaymentBuilder, Tx, TxId};
+use synod_ledger::{Amount, IdMap, Tx, TxId};
 use synod_node::api::client::{ApiError, ClientError, ErrorCode};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
 use super::batches::Queued;
-use super::coins::{CoinPool, CreatedCoins, OwnCoin, SelectedCoins};
+use super::coins::{CoinPool, CreatedCoins, SelectedCoins};
 use super::follow::ChainStep;
+use super::signing::SignedAhead;
 use super::{LoadContext, Schedule, unless_stopped};
 
 /// A payment's due time and result.
@@ -92,6 +93,7 @@ struct Submission {
 struct Sender {
     common: Arc<LoadContext>,
     pool: CoinPool,
+    signed: SignedAhead,
     /// Due payments that wait for a coin or for an earlier payment's answer.
     waiting: VecDeque<Due>,
     /// When the client last had no coin although all its payments were answered.
@@ -100,7 +102,7 @@ struct Sender {
     refused_at: Option<Instant>,
     in_flight: FuturesUnordered<BoxFuture<'static, Submission>>,
     /// For each payment in flight, whether its block has come before its answer.
-    is_confirmed: HashMap<TxId, bool>,
+    is_confirmed: IdMap<TxId, bool>,
     steps: mpsc::UnboundedReceiver<Arc<ChainStep>>,
     outcomes: mpsc::UnboundedSender<PaymentOutcome>,
     stop: watch::Receiver<bool>,
@@ -118,7 +120,7 @@ const PAUSE: Duration = Duration::from_millis(50);
 pub(super) async fn run(
     common: Arc<LoadContext>,
     client_index: usize,
-    pool: CoinPool,
+    (pool, signed): (CoinPool, SignedAhead),
     steps: mpsc::UnboundedReceiver<Arc<ChainStep>>,
     outcomes: mpsc::UnboundedSender<PaymentOutcome>,
     stop: watch::Receiver<bool>,
@@ -127,11 +129,12 @@ pub(super) async fn run(
     let sender = Sender {
         common,
         pool,
+        signed,
         waiting: VecDeque::new(),
         lacked_coin_at: None,
         refused_at: None,
         in_flight: FuturesUnordered::new(),
-        is_confirmed: HashMap::new(),
+        is_confirmed: IdMap::default(),
         steps,
         outcomes,
         stop,
@@ -231,8 +234,8 @@ impl Sender {
                 return;
             };
             self.waiting.pop_front();
-            let (tx, created) = self.common.payment(due.number, &selected);
-            self.is_confirmed.insert(tx.id(), false);
+            let (tx, created) = self.common.payers.pay(&selected.coins, &mut self.signed);
+            self.is_confirmed.insert(created.change.point.tx, false);
             let common = Arc::clone(&self.common);
             let stop = self.stop.clone();
             let sending = async move {
@@ -321,43 +324,6 @@ impl Sender {
 }
 
 impl LoadContext {
-    /// Builds payment `number`, which spends the selected coins. Returns the payment and its
-    /// outputs.
-    fn payment(&self, number: u64, selected: &SelectedCoins) -> (Tx, CreatedCoins) {
-        let payer_count = self.payers.len();
-        let payer = selected.wallet();
-        let (from, secret) = &self.payers[payer];
-        // The other wallets are paid in turn. A single wallet pays itself.
-        let offset = if payer_count > 1 { 1 + number as usize % (payer_count - 1) } else { 0 };
-        let recipient = (payer + offset) % payer_count;
-        let mut builder =
-            PaymentBuilder::new(self.chain).pay(self.payers[recipient].0, self.plan.amount);
-        for coin in &selected.coins {
-            // Height and coinbase flag do not affect the payment.
-            let spent = Coin {
-                output: Output::plain(coin.amount, *from),
-                height: Height(0),
-                coinbase: false,
-            };
-            builder = builder.spend(coin.point, spent, secret);
-        }
-        let tx = builder
-            .fee(self.plan.fee)
-            .build(*from)
-            .expect("the coins belong to the payer and suffice");
-        let change = Amount(selected.amount().0 - self.plan.amount.0 - self.plan.fee.0);
-        let output = |index, amount, wallet| OwnCoin {
-            point: OutPoint { tx: tx.id(), index },
-            amount,
-            wallet,
-        };
-        let created = CreatedCoins {
-            received: output(0, self.plan.amount, recipient),
-            change: output(1, change, payer),
-        };
-        (tx, created)
-    }
-
     /// Submits a payment to the selected peer. If that peer is unreachable or behind, tries the
     /// next one, unless the payment spends an unconfirmed coin, which only the selected peer is
     /// sure to know.

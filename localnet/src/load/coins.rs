@@ -7,9 +7,9 @@
 //! maximum chain length, because mempools limit chains of unconfirmed payments. A confirmed coin
 //! can be spent at any peer.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use synod_ledger::{Amount, INPUTS_MAX, OutPoint, TxId};
+use synod_ledger::{Amount, INPUTS_MAX, IdMap, OutPoint, TxId};
 
 /// A coin that a client may spend.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,11 +73,11 @@ pub struct CoinPool {
     /// The confirmed coins that are too small for a payment, by wallet.
     small: BTreeMap<usize, SmallCoins>,
     /// The change of unconfirmed payments, by payment id.
-    unconfirmed: HashMap<TxId, Unconfirmed>,
+    unconfirmed: IdMap<TxId, Unconfirmed>,
     /// Those of them that can be spent, by peer and depth.
     spendable: BTreeMap<usize, BTreeSet<(u32, TxId)>>,
     /// What unconfirmed payments paid to a wallet of the load, by payment id.
-    received: HashMap<TxId, OwnCoin>,
+    received: IdMap<TxId, OwnCoin>,
 }
 
 /// The small coins of one wallet.
@@ -137,6 +137,11 @@ impl CoinPool {
     /// Creates the pool of a client's coins.
     pub fn new(coins: impl IntoIterator<Item = OwnCoin>) -> Self {
         Self { confirmed: coins.into_iter().collect(), ..Self::default() }
+    }
+
+    /// The confirmed coins that have not been found too small.
+    pub(super) fn confirmed_coins(&self) -> Vec<OwnCoin> {
+        self.confirmed.iter().copied().collect()
     }
 
     /// Takes coins of at least `amount`, to spend at `peer` if possible and otherwise at another

@@ -56,8 +56,8 @@ pub(super) async fn run(
     loop {
         // Subscribe before requesting the tip, so that no change is missed.
         if events.is_none() {
-            let subscription =
-                tokio::time::timeout(SUBSCRIBE_TIMEOUT, common.targets[peer].client.events()).await;
+            let subscribing = common.targets[peer].client.events_without_transactions();
+            let subscription = tokio::time::timeout(SUBSCRIBE_TIMEOUT, subscribing).await;
             events = subscription.ok().and_then(Result::ok);
         }
         match followed.catch_up(&common.plan, &common.targets[peer].client).await {

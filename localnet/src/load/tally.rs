@@ -1,11 +1,11 @@
 //! Counts the results of a running load.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::Path;
 use std::time::{Duration, SystemTime};
 
-use synod_ledger::TxId;
+use synod_ledger::{IdMap, IdSet, TxId};
 use tokio::time::Instant;
 
 use super::client::{PaymentOutcome, SubmissionResult};
@@ -21,16 +21,16 @@ pub(super) struct LoadTally {
     /// The time from the start to the last acknowledgement.
     accepted_until: Duration,
     /// The due time of each accepted payment.
-    accepted: HashMap<TxId, Instant>,
+    accepted: IdMap<TxId, Instant>,
     /// The accepted payments that are not on the active chain.
-    unconfirmed: HashSet<TxId>,
+    unconfirmed: IdSet<TxId>,
     /// All payments in the blocks that were connected since the start, including those of others,
     /// with the time at which they were confirmed.
-    in_chain: HashMap<TxId, Instant>,
+    in_chain: IdMap<TxId, Instant>,
     /// The number of refused payments by error code.
     refused: BTreeMap<String, u64>,
     /// The payments that were sent but not answered.
-    unknown: HashSet<TxId>,
+    unknown: IdSet<TxId>,
     not_sent: u64,
     /// The number of payments that waited for a coin.
     lacked_coin: u64,
@@ -56,11 +56,11 @@ impl LoadTally {
         Self {
             start,
             accepted_until: Duration::ZERO,
-            accepted: HashMap::new(),
-            unconfirmed: HashSet::new(),
-            in_chain: HashMap::new(),
+            accepted: IdMap::default(),
+            unconfirmed: IdSet::default(),
+            in_chain: IdMap::default(),
             refused: BTreeMap::new(),
-            unknown: HashSet::new(),
+            unknown: IdSet::default(),
             not_sent: 0,
             lacked_coin: 0,
             acceptance: Latency::new(),
@@ -179,7 +179,7 @@ impl LoadTally {
             unknown_confirmed: self
                 .unknown
                 .iter()
-                .filter(|id| self.in_chain.contains_key(id))
+                .filter(|id| self.in_chain.contains_key(*id))
                 .count() as u64,
             elapsed_ms: u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX),
             accepted_rate: accepted as f64 / elapsed.as_secs_f64(),

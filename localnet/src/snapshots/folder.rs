@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -132,18 +132,30 @@ pub(super) fn faults_name(peer: &PeerEntry) -> String {
     format!("{}.faults.json", peer.name)
 }
 
+/// The SHA-256 of a file.
+pub(super) fn digest_of(path: &Path) -> Result<Bytes<32>, LocalnetError> {
+    copy_to(path, &mut io::sink(), path)
+}
+
 /// Copies a file, syncs the copy, and returns its SHA-256.
 pub(super) fn copy_file(from: &Path, to: &Path) -> Result<Bytes<32>, LocalnetError> {
+    let unwritten = |error| LocalnetError::io(to, error);
+    let mut copy = File::create(to).map_err(unwritten)?;
+    let digest = copy_to(from, &mut copy, to)?;
+    copy.sync_all().map_err(unwritten)?;
+    Ok(digest)
+}
+
+/// Writes a file to `copy`, whose name is `to`, and returns its SHA-256.
+fn copy_to(from: &Path, copy: &mut impl io::Write, to: &Path) -> Result<Bytes<32>, LocalnetError> {
     let unread = |error| LocalnetError::io(from, error);
     let unwritten = |error| LocalnetError::io(to, error);
     let mut source = open_regular(from).map_err(unread)?;
-    let mut copy = File::create(to).map_err(unwritten)?;
     let mut hasher = Sha256::new();
     let mut buffer = vec![0; BUFFER_BYTES];
     loop {
         let count = source.read(&mut buffer).map_err(unread)?;
         if count == 0 {
-            copy.sync_all().map_err(unwritten)?;
             return Ok(Bytes(hasher.finalize().into()));
         }
         hasher.update(&buffer[..count]);

@@ -12,7 +12,7 @@ use synod_machine::{Bytes, Key, wire};
 use synod_node::api::DROPPED;
 use synod_node::config::load_genesis;
 use synod_node::net::public_key_of;
-use synod_node::store::{Store, StoreError, StoreIdentity, Write};
+use synod_node::store::{Store, StoreError, StoreIdentity, Write, log_paths};
 use synod_peer::Record;
 
 use super::STORE;
@@ -37,6 +37,19 @@ impl Network {
             blocks.extend(store.blocks);
         }
         Ok(blocks)
+    }
+
+    /// Opens and closes the copied stores in `folder`, so that each is one file without a log.
+    pub(super) fn close_stores(&self, folder: &Path) -> Result<(), LocalnetError> {
+        self.peers().iter().enumerate().try_for_each(|(index, entry)| {
+            let path = folder.join(store_name(entry));
+            drop(self.open_store(index, path.clone(), Store::open)?);
+            if log_paths(&path).iter().any(|log| log.exists()) {
+                let what = format!("{} cannot be written; is the disk full?", path.display());
+                return Err(LocalnetError::Check { what });
+            }
+            Ok(())
+        })
     }
 
     /// Returns the payments that peers have and that the snapshot in `folder` lacks. Writes the

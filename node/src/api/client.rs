@@ -291,16 +291,22 @@ impl Client {
 
     /// `GET /v1/events`: the node's events from now on, until it stops.
     pub async fn events(&self) -> Result<Events, ClientError> {
-        let url = self.url("/v1/events");
-        let response =
-            self.send(Method::GET, &url, Payload::None, Instant::now() + self.timeout).await?;
-        Ok(Events::new(url, response))
+        self.stream("/v1/events").await
+    }
+
+    /// The same without the payments that enter the mempool.
+    pub async fn events_without_transactions(&self) -> Result<Events, ClientError> {
+        self.stream("/v1/events?without_transactions=true").await
     }
 
     /// `GET /v1/events?kinds=all`: the node's present state, and then all that it does. A reader
     /// that is too slow gets an error, and must ask again.
     pub async fn observations(&self) -> Result<Events<Observed<String>>, ClientError> {
-        let url = self.url("/v1/events?kinds=all");
+        self.stream("/v1/events?kinds=all").await
+    }
+
+    async fn stream<T: DeserializeOwned>(&self, path: &str) -> Result<Events<T>, ClientError> {
+        let url = self.url(path);
         let response =
             self.send(Method::GET, &url, Payload::None, Instant::now() + self.timeout).await?;
         Ok(Events::new(url, response))

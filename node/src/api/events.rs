@@ -68,7 +68,8 @@ pub(super) async fn events(
         headers.get(LAST_EVENT_ID).map(|id| String::from_utf8_lossy(id.as_bytes()).into_owned());
     let after = last_id.filter(|id| !id.is_empty()).or(query.after);
     if after.is_none() && query.address.is_none() {
-        return Ok(respond(stream(api.handle.subscribe(), api.stop.clone())));
+        let has_transactions = query.without_transactions != Some(true);
+        return Ok(respond(stream(api.handle.subscribe(), has_transactions, api.stop.clone())));
     }
     let invalid = |error: ParseBlockRefError| {
         Failure::new(StatusCode::BAD_REQUEST, "bad_request", error.to_string())
@@ -85,15 +86,22 @@ fn respond(events: impl Stream<Item = Result<Event, Infallible>> + Send + 'stati
 /// The stream ends when the node stops, so that readers do not delay the shutdown.
 fn stream(
     events: Receiver<ApiEvent>,
+    has_transactions: bool,
     stop: watch::Receiver<bool>,
 ) -> impl Stream<Item = Result<Event, Infallible>> {
-    stream::unfold((events, stop), |(mut events, mut stop)| async move {
+    stream::unfold((events, stop), move |(mut events, mut stop)| async move {
+        let next = async {
+            loop {
+                match events.recv().await {
+                    Ok(ApiEvent::Transaction { .. }) if !has_transactions => {}
+                    Ok(event) => return Some(event),
+                    Err(RecvError::Lagged(missed)) => return Some(ApiEvent::Lagged { missed }),
+                    Err(RecvError::Closed) => return None,
+                }
+            }
+        };
         let event = tokio::select! {
-            event = events.recv() => match event {
-                Ok(event) => event,
-                Err(RecvError::Lagged(missed)) => ApiEvent::Lagged { missed },
-                Err(RecvError::Closed) => return None,
-            },
+            event = next => event?,
             _ = stop.wait_for(|&stop| stop) => return None,
         };
         let data = serde_json::to_string(&event).expect("events can be serialised");

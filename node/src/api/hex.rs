@@ -2,26 +2,21 @@
 
 /// Two lower-case digits per byte.
 pub(crate) fn encode(bytes: &[u8]) -> String {
-    let digits = bytes
-        .iter()
-        .flat_map(|byte| [DIGITS[usize::from(byte >> 4)], DIGITS[usize::from(byte & 15)]]);
-    digits.map(char::from).collect()
+    let pair = |byte: &u8| [DIGITS[usize::from(byte >> 4)], DIGITS[usize::from(byte & 15)]];
+    let pairs: Vec<[u8; 2]> = bytes.iter().map(pair).collect();
+    String::from_utf8(pairs.into_flattened()).expect("digits are ASCII")
 }
 
 /// Returns `None` unless `text` is an even number of hexadecimal digits.
 pub(crate) fn decode(text: &str) -> Option<Vec<u8>> {
-    let pairs = text.as_bytes().chunks_exact(2);
-    if !pairs.remainder().is_empty() {
-        return None;
-    }
-    pairs.map(|pair| Some(digit(pair[0])? << 4 | digit(pair[1])?)).collect()
+    let (pairs, []) = text.as_bytes().as_chunks() else { return None };
+    // Random digits would mislead the processor at each branch, so the loops have none.
+    let value = |digit: u8| (digit & 15) + 9 * (digit >> 6);
+    let are_digits = text.bytes().fold(true, |all, digit| all & digit.is_ascii_hexdigit());
+    are_digits.then(|| pairs.iter().map(|&[high, low]| value(high) << 4 | value(low)).collect())
 }
 
 const DIGITS: &[u8; 16] = b"0123456789abcdef";
-
-fn digit(character: u8) -> Option<u8> {
-    char::from(character).to_digit(16).and_then(|digit| u8::try_from(digit).ok())
-}
 
 #[cfg(test)]
 mod tests {

@@ -177,7 +177,9 @@ impl Engine {
     async fn show_to_strangers(&self, block: &Block) -> Result<(), EngineError> {
         let chain_node = self.host.protocol().chain_node();
         let best = chain_node.tree().best_header().height();
-        if !chain_node.chain().rule().voters_decide() || block.height().0 + NEW_BLOCKS < best.0 {
+        let is_new = block.height().0 + NEW_BLOCKS >= best.0;
+        let is_heard = self.parts.network.may_have_strangers();
+        if !chain_node.chain().rule().voters_decide() || !is_new || !is_heard {
             return Ok(());
         }
         let messages = vec![wire::encode(block)];
@@ -188,7 +190,8 @@ impl Engine {
     /// entered the mempool.
     pub(super) async fn show_payments_to_strangers(&self, ids: &[TxId]) -> Result<(), EngineError> {
         let ChainNode::Full(replica) = self.host.protocol().chain_node() else { return Ok(()) };
-        if ids.is_empty() || replica.chain().payment_route() != PaymentRoute::Batches {
+        let is_heard = !ids.is_empty() && self.parts.network.may_have_strangers();
+        if !is_heard || replica.chain().payment_route() != PaymentRoute::Batches {
             return Ok(());
         }
         // A chain to play with may hold back the payments of this peer's user.

@@ -323,6 +323,7 @@ impl Task {
                 self.on_message(message_id, propagation_source, message);
             }
             gossipsub::Event::Subscribed { topic, .. } => {
+                self.look_for_strangers();
                 if let Some(topic) = self.names.topic_of(&topic) {
                     self.publish_queued(topic);
                 }

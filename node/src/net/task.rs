@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::num::NonZeroUsize;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures::StreamExt as _;
@@ -59,6 +60,8 @@ pub(super) struct Task {
     pub(super) cut_off_peers: BTreeMap<PeerId, Vec<Multiaddr>>,
     /// Messages whose topic has no subscriber yet, oldest first.
     pub(super) queued_gossip: VecDeque<QueuedGossip>,
+    /// See [`Network::may_have_strangers`](super::Network::may_have_strangers).
+    pub(super) may_have_strangers: Arc<AtomicBool>,
     /// Frames that an emulated link holds back, by the time at which they are sent.
     pub(super) held_frames: BTreeMap<Instant, Vec<HeldFrame>>,
     /// The engine's lookups in Kademlia.
@@ -221,6 +224,11 @@ impl Task {
                 self.metrics.gossip_unpublished.inc();
             }
         }
+    }
+
+    pub(super) fn look_for_strangers(&self) {
+        let is_any = [Topic::Blocks, Topic::Transactions].map(|it| self.has_stranger_on(it));
+        self.may_have_strangers.store(is_any.contains(&true), Ordering::Relaxed);
     }
 
     /// Whether a program that is no peer of this chain has subscribed to a topic.
@@ -485,6 +493,7 @@ impl Task {
         for id in expired {
             self.close(id);
         }
+        self.look_for_strangers();
         self.discover_peers(now);
         self.publish_providers(now);
     }

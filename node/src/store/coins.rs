@@ -1,13 +1,18 @@
 //! The coins on disk: where they come from, and those of an address.
 
+use std::collections::HashMap;
+
 use redb::{ReadableDatabase as _, ReadableTable as _, TableDefinition};
 use synod_consensus::{Chain, Record as ReplicaRecord, StoredCoin};
 use synod_ledger::{Address, Coin, OutPoint, Snapshot, TxId};
 use synod_machine::{Bytes, Key, wire};
 use synod_peer::Record;
 
+use super::identity::{self, META};
+use super::layer::Layer;
 use super::runs::{self, MergeTree};
-use super::{RECORDS, Store, StoreError, Write, catch_damage, decode, storage, write_schema};
+use super::tables::{RECORDS, Tables};
+use super::{Store, StoreError, Write, catch_damage, decode, storage};
 
 /// The coins, each under the name of its [`Key`]. Only a merge of all runs drops spent coins, so
 /// runs have no limit.
@@ -20,8 +25,7 @@ const COINS_BY_OWNER: TableDefinition<&[u8; 53], &[u8]> = TableDefinition::new("
 
 impl Store {
     /// Moves the coins of a full peer to disk, if they are not there yet. The replica then connects
-    /// all blocks of the store once more, and stores the coins that these leave. Older programs
-    /// refuse the store from here on.
+    /// all blocks of the store once more, and stores the coins that these leave.
     pub fn prepare_coins(&self, chain: &Chain) -> Result<(), StoreError> {
         if self.get(&ReplicaRecord::snapshot_key())?.is_some() {
             return Ok(());
@@ -29,9 +33,62 @@ impl Store {
         let records = ReplicaRecord::first_snapshot(chain).into_iter();
         let writes = records
             .map(|(key, record)| Write::Put { key, bytes: wire::encode(&Record::Replica(record)) });
-        self.commit_with(&writes.collect::<Vec<_>>(), write_schema)
+        self.writer().write_through(&writes.collect::<Vec<_>>())
     }
 
+    /// The coins of `owner` on disk, or `None` if the disk has another snapshot than `snapshot`.
+    /// This reads all coins.
+    pub fn coins_of(
+        &self,
+        snapshot: &Snapshot,
+        owner: &Address,
+    ) -> Result<Option<Vec<(OutPoint, Coin)>>, StoreError> {
+        catch_damage(|| self.find_coins(snapshot, owner))
+    }
+
+    fn find_coins(
+        &self,
+        snapshot: &Snapshot,
+        owner: &Address,
+    ) -> Result<Option<Vec<(OutPoint, Coin)>>, StoreError> {
+        // The snapshot and the coins are those of one moment.
+        let layers = self.tables.layers();
+        let transaction = self.tables.database.begin_read().map_err(storage)?;
+        let records = transaction.open_table(RECORDS).map_err(storage)?;
+        let key = ReplicaRecord::snapshot_key();
+        let in_table = records.get(&key.to_bytes()).map_err(storage)?;
+        let stored = layers.get(&key).unwrap_or(in_table.as_ref().map(|bytes| bytes.value()));
+        let stored = stored.map(|bytes| decode(&key, bytes)).transpose()?;
+        let is_stored = matches!(
+            stored,
+            Some(Record::Replica(ReplicaRecord::Snapshot(stored))) if *stored == *snapshot
+        );
+        if !is_stored {
+            return Ok(None);
+        }
+        let names_owner =
+            |record: &[u8]| record.windows(owner.0.0.len()).any(|bytes| *bytes == owner.0.0);
+        let changes = layers.oldest_first().flat_map(Layer::records);
+        let logged: HashMap<[u8; 32], Option<Vec<u8>>> = changes
+            .filter(|(key, _)| ReplicaRecord::is_coin_key(key))
+            .map(|(key, record)| (key.name.0, record.filter(|it| names_owner(it)).map(Vec::from)))
+            .collect();
+        drop(layers);
+        let mut found = COINS.open(&transaction)?.find_all(names_owner)?;
+        found.retain(|(name, _)| !logged.contains_key(name));
+        found.extend(logged.into_iter().filter_map(|(name, record)| Some((name, record?))));
+        let mut coins = Vec::new();
+        for (name, record) in found {
+            let key = coin_key(name);
+            coins.extend(stored_coin(&key, &record)?.map(|coin| (coin.outpoint(&key), coin.coin)));
+        }
+        coins.retain(|(_, coin)| coin.output.to == *owner);
+        coins.sort_unstable_by_key(|(outpoint, _)| *outpoint);
+        Ok(Some(coins))
+    }
+}
+
+impl Tables {
     /// Migrates a store that has a record for each coin.
     pub(super) fn merge_coin_records(&self) -> Result<(), StoreError> {
         if self.schema()? != SCHEMA_WITH_COIN_RECORDS {
@@ -50,52 +107,17 @@ impl Store {
                 runs::push_entry(&mut block, name, record.value());
                 Ok(block)
             });
-            // This also raises the schema.
             COINS.write_blocks(&transaction, 1, blocks)?;
             records.retain_in::<&[u8; 33], _>(&first..=&last, |_, _| false).map_err(storage)?;
         }
         transaction.delete_table(COINS_BY_OWNER).map_err(storage)?;
+        identity::write_schema(&transaction)?;
         transaction.commit().map_err(storage)
     }
 
-    /// The coins of `owner` on disk, or `None` if the disk has another snapshot than `snapshot`.
-    /// This reads all coins.
-    pub fn coins_of(
-        &self,
-        snapshot: &Snapshot,
-        owner: &Address,
-    ) -> Result<Option<Vec<(OutPoint, Coin)>>, StoreError> {
-        catch_damage(|| self.find_coins(snapshot, owner))
-    }
-
-    fn find_coins(
-        &self,
-        snapshot: &Snapshot,
-        owner: &Address,
-    ) -> Result<Option<Vec<(OutPoint, Coin)>>, StoreError> {
-        // One transaction reads the snapshot and the coins, so that they belong together.
+    fn schema(&self) -> Result<u32, StoreError> {
         let transaction = self.database.begin_read().map_err(storage)?;
-        let records = transaction.open_table(RECORDS).map_err(storage)?;
-        let key = ReplicaRecord::snapshot_key();
-        let stored = records.get(&key.to_bytes()).map_err(storage)?;
-        let stored = stored.map(|bytes| decode(&key, bytes.value())).transpose()?;
-        let is_stored = matches!(
-            stored,
-            Some(Record::Replica(ReplicaRecord::Snapshot(stored))) if *stored == *snapshot
-        );
-        if !is_stored {
-            return Ok(None);
-        }
-        let names_owner =
-            |record: &[u8]| record.windows(owner.0.0.len()).any(|bytes| *bytes == owner.0.0);
-        let mut coins = Vec::new();
-        for (name, record) in COINS.open(&transaction)?.find_all(names_owner)? {
-            let key = coin_key(name);
-            coins.extend(stored_coin(&key, &record)?.map(|coin| (coin.outpoint(&key), coin.coin)));
-        }
-        coins.retain(|(_, coin)| coin.output.to == *owner);
-        coins.sort_unstable_by_key(|(outpoint, _)| *outpoint);
-        Ok(Some(coins))
+        identity::schema(&transaction.open_table(META).map_err(storage)?)
     }
 }
 
@@ -117,7 +139,8 @@ mod tests {
 
     use super::*;
     use crate::api::testing::{ALICE, BOB, address, chain};
-    use crate::store::{META, META_SCHEMA, SCHEMA, StoreIdentity};
+    use crate::store::identity::META_SCHEMA;
+    use crate::store::{SCHEMA, StoreIdentity};
 
     #[test]
     fn a_store_gets_its_coins_once_and_finds_those_of_an_address() {
@@ -164,7 +187,7 @@ mod tests {
             StoreIdentity { chain: "test".into(), genesis: Bytes([7; 32]), peer: Bytes([8; 32]) };
         let path = folder.path().join("store.redb");
         let store = Store::open(&path, &identity).expect("a new file becomes a store");
-        let transaction = store.begin().expect("the store is writable");
+        let transaction = store.tables.begin().expect("the store is writable");
         {
             let mut records = transaction.open_table(RECORDS).expect("the table exists");
             for (key, record) in ReplicaRecord::first_snapshot(&chain) {
@@ -181,7 +204,7 @@ mod tests {
         drop(store);
         for _ in 0..2 {
             let store = Store::open(&path, &identity).expect("the store is migrated");
-            assert_eq!(store.schema().expect("the store is readable"), SCHEMA);
+            assert_eq!(store.tables.schema().expect("the store is readable"), SCHEMA);
             let snapshot = chain.state().first_snapshot().snapshot;
             for user in [ALICE, BOB, 77] {
                 let coins =

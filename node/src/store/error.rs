@@ -28,6 +28,9 @@ pub enum StoreError {
     /// The store is already open.
     #[error("the store is in use by another process")]
     Locked,
+    /// The store was not closed, and its last commits are in files that are gone.
+    #[error("the store was not closed, and its log is missing")]
+    LogMissing,
     /// A newer version of this program wrote the store.
     #[error("the store has schema {got}; this program knows schemas up to {expected}")]
     NewerSchema {
@@ -78,6 +81,10 @@ impl StoreError {
                  from its peers"
             }
             Self::Locked => "stop the other node that uses this folder",
+            Self::LogMissing => {
+                "restore the files that end in .log0 and .log1 with it, or move the store away, \
+                 and the node fetches the chain from its peers"
+            }
             Self::NewerSchema { .. } => "use the program that wrote the store, or a newer one",
             Self::OlderSchema { .. } => {
                 "use the program that wrote the store, or move the file away, and the node fetches \

@@ -9,13 +9,15 @@ use synod_consensus::Record as ReplicaRecord;
 use synod_ledger::TxId;
 use synod_machine::{Bytes, Key, Wire};
 
-use super::{RECORDS, RecordKey, Store, StoreError, catch_damage, decode, payment_log, storage};
+use super::tables::{RECORDS, RecordKey};
+use super::{Store, StoreError, catch_damage, decode, payment_log, storage};
 
 impl Store {
     /// Iterates over all records in hot keyspaces, which are those below [`Key::COLD`], in the
     /// order of their keys.
     pub fn hot<R: Wire>(&self) -> Result<Hot<R>, StoreError> {
-        let bytes = catch_damage(|| HotBytes::new(&self.database))?;
+        self.writer().write_through(&[])?;
+        let bytes = catch_damage(|| HotBytes::new(&self.tables.database))?;
         Ok(Hot { bytes: Some(bytes), record: PhantomData })
     }
 }

@@ -17,7 +17,7 @@ use redb::{
     WriteTransaction,
 };
 
-use super::{StoreError, storage, write_schema};
+use super::{StoreError, storage};
 
 /// The segments, by a number that grows.
 const SEGMENTS: TableDefinition<u64, &[u8]> = TableDefinition::new("payment_log");
@@ -109,8 +109,7 @@ impl PaymentLog {
         for (number, segment) in (first..).zip(&appended) {
             segments.insert(number, segment.as_slice()).map_err(storage)?;
         }
-        // Older programs would overlook the log, so they must refuse the store.
-        if first == 0 && !appended.is_empty() { write_schema(transaction) } else { Ok(()) }
+        Ok(())
     }
 
     fn numbers(&self) -> MutexGuard<'_, HashMap<Name, u64>> {
@@ -187,8 +186,9 @@ mod tests {
     use synod_ledger::TxId;
     use synod_machine::{Bytes, Key};
 
+    use super::super::tables::RECORDS;
     use super::super::tests::{folder_with_store, identity, rng};
-    use super::super::{RECORDS, SCHEMA, SCHEMA_WITHOUT_RUNS, Store, Write};
+    use super::super::{Store, Write};
     use super::*;
 
     fn key(number: u64) -> Key {
@@ -201,13 +201,12 @@ mod tests {
         let mut store = Store::open(&path, &identity()).expect("reopened");
         let mut model: BTreeMap<Key, Vec<u8>> =
             (0..100).map(|number| (key(2 * number), vec![7; 50])).collect();
-        let transaction = store.begin().expect("the store is writable");
+        let transaction = store.tables.begin().expect("the store is writable");
         for (key, bytes) in &model {
             let mut records = transaction.open_table(RECORDS).expect("the table exists");
             records.insert(&key.to_bytes(), bytes.as_slice()).expect("the table is writable");
         }
         transaction.commit().expect("the store is writable");
-        assert_eq!(store.schema().expect("read"), SCHEMA_WITHOUT_RUNS);
 
         let mut rng = rng(1);
         for round in 0..100 {
@@ -236,16 +235,17 @@ mod tests {
                     "round {round}"
                 );
             }
-            let hot = super::super::hot::HotBytes::new(&store.database).expect("read");
+            store.writer().write_through(&[]).expect("written");
+            let hot = super::super::hot::HotBytes::new(&store.tables.database).expect("read");
             assert!(hot.map(|record| record.expect("read")).eq(model.clone()), "round {round}");
             assert_eq!(store.sizes().expect("read").records, model.len() as u64);
         }
-        assert_eq!(store.schema().expect("read"), SCHEMA);
 
         store
             .commit(&(0..256).map(|number| Write::Delete { key: key(number) }).collect::<Vec<_>>())
             .expect("committed");
-        let segments = segments(&store.database.begin_read().expect("read"))
+        store.writer().write_through(&[]).expect("written");
+        let segments = segments(&store.tables.database.begin_read().expect("read"))
             .expect("read")
             .expect("the table exists");
         assert_eq!(segments.len().expect("read"), 0, "deleted payments must leave nothing behind");

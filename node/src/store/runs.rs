@@ -16,7 +16,8 @@ use redb::{
     TableDefinition, WriteTransaction,
 };
 
-use super::{META, META_SCHEMA, SCHEMA, StoreError, storage};
+use super::identity::META;
+use super::{StoreError, storage};
 
 /// Where a tree lies in the store. Its names have `N` bytes.
 pub(super) struct MergeTree<const N: usize> {
@@ -174,8 +175,6 @@ impl<const N: usize> MergeTree<N> {
         let numbers: Vec<u8> = runs.flat_map(|run| run.to_le_bytes()).collect();
         let mut meta = transaction.open_table(META).map_err(storage)?;
         meta.insert(self.meta, numbers.as_slice()).map_err(storage)?;
-        // Older programs would overlook the runs, so they must refuse the store.
-        meta.insert(META_SCHEMA, SCHEMA.to_le_bytes().as_slice()).map_err(storage)?;
         Ok(())
     }
 

@@ -11,10 +11,9 @@ use std::process::Command;
 use serde::{Deserialize, Serialize};
 use synod_machine::{Bytes, Key, Rng, Wire, wire};
 
-use super::{
-    META, META_SCHEMA, RECORDS, SCHEMA, SCHEMA_WITHOUT_RUNS, Store, StoreError, StoreIdentity,
-    StoreSizes, Write,
-};
+use super::identity::{META, META_SCHEMA, SCHEMA_MIN};
+use super::tables::RECORDS;
+use super::{SCHEMA, Store, StoreError, StoreIdentity, StoreSizes, Write, log_paths};
 use disk::{Disk, Image};
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -41,8 +40,7 @@ fn put(key: Key, note: u64) -> Write {
 }
 
 pub(super) fn new_store() -> Store {
-    Store::open_with_backend(Disk::new(Image::default()), &identity())
-        .expect("an empty disk becomes a store")
+    Disk::new(Image::default()).open().expect("an empty disk becomes a store")
 }
 
 /// Creates a folder with an empty store. Returns the folder and the store's path.
@@ -200,9 +198,18 @@ fn a_store_that_a_crash_has_left_is_repaired_only_by_its_owner() {
     let (folder, path) = folder_with_store();
     let store = Store::open(&path, &identity()).expect("reopened");
     store.commit(&[put(key(1, 1), 1)]).expect("committed");
-    // The file of an open store is what a killed process leaves.
+    // The files of an open store are what a killed process leaves.
     let crashed = folder.path().join("crashed.redb");
     fs::copy(&path, &crashed).expect("copied");
+    assert!(matches!(refusal(&crashed), StoreError::LogMissing));
+    log_paths(&crashed).iter().for_each(|log| fs::write(log, []).expect("written"));
+    assert!(matches!(Store::preview(&crashed, &identity()), Err(StoreError::Corrupt(_))));
+    for (log, copy) in log_paths(&path).iter().zip(log_paths(&crashed)) {
+        fs::copy(log, copy).expect("copied");
+    }
+    let preview = Store::preview(&crashed, &identity()).expect("readable");
+    assert_eq!(preview.record(&key(1, 1)).expect("read"), Some(Note(1)));
+    drop(preview);
     let bytes = fs::read(&crashed).expect("read");
     let stranger = StoreIdentity { peer: Bytes([1; 32]), ..identity() };
     assert!(matches!(Store::open(&crashed, &stranger), Err(StoreError::OtherPeer { .. })));
@@ -220,12 +227,9 @@ fn stores_of_other_schemas_are_refused_and_not_changed() {
         matches!(newer, StoreError::NewerSchema { expected: SCHEMA, got } if got == SCHEMA + 1),
         "{newer:?}"
     );
-    set_schema(&path, SCHEMA_WITHOUT_RUNS - 1);
+    set_schema(&path, SCHEMA_MIN - 1);
     let older = refusal(&path);
-    assert!(
-        matches!(older, StoreError::OlderSchema { expected: SCHEMA_WITHOUT_RUNS, got: 1 }),
-        "{older:?}"
-    );
+    assert!(matches!(older, StoreError::OlderSchema { expected: SCHEMA_MIN, got: 1 }), "{older:?}");
 }
 
 #[test]
@@ -321,6 +325,7 @@ fn an_incomplete_file_of_a_crash_does_not_prevent_a_new_store() {
     drop(store);
     let store = Store::open(&path, &identity()).expect("reopened");
     assert_eq!(store.record(&key(1, 1)).expect("read"), Some(Note(1)));
+    drop(store);
     assert_eq!(
         fs::read_dir(folder.path()).expect("read").count(),
         1,
@@ -376,8 +381,7 @@ fn open_elsewhere(path: &std::path::Path) -> String {
 #[test]
 fn opening_a_store_with_a_flipped_bit_does_not_panic() {
     let disk = Disk::new(Image::default());
-    let store =
-        Store::open_with_backend(disk.clone(), &identity()).expect("an empty disk becomes a store");
+    let store = disk.open().expect("an empty disk becomes a store");
     for name in 0..40 {
         let body = Write::Put { key: key(0x80, name), bytes: vec![name; 3000] };
         store.commit(&[put(key(1, name), 1), body]).expect("committed");
@@ -390,8 +394,8 @@ fn opening_a_store_with_a_flipped_bit_does_not_panic() {
         // Half of the flips are in redb's header of 320 bytes, the others anywhere in the used part
         // of the file.
         let region_bytes = if rng.below(2) == 0 { 320 } else { 150_000 };
-        image.flip(usize::try_from(rng.below(region_bytes * 8)).expect("the region is small"));
-        match Store::open_with_backend(Disk::new(image), &identity()) {
+        image[0].flip(usize::try_from(rng.below(region_bytes * 8)).expect("the region is small"));
+        match Disk::new(image).open() {
             Ok(_) => {}
             Err(
                 StoreError::Corrupt(_)

@@ -11,6 +11,7 @@ use redb::{
 };
 use synod_machine::Bytes;
 
+use super::layer::{IndexEntry, Layer};
 use super::runs::MergeTree;
 use super::{Store, StoreError, catch_damage, storage};
 
@@ -53,13 +54,15 @@ impl Store {
     }
 
     /// Passes the transaction, block and position of the entries from `first` to `last` to `visit`,
-    /// one sorted run after the other. `visit` returns whether it wants more of the current run.
+    /// first those of the log and then one sorted run after the other. `visit` returns whether it
+    /// wants more of the current run.
     fn scan_index(
         &self,
         first: &Bytes<32>,
         last: &Bytes<32>,
         mut visit: impl FnMut(Bytes<32>, Bytes<32>, u32) -> bool,
     ) -> Result<(), StoreError> {
+        let ids = *first..=*last;
         let first = name(first, &Bytes::ZERO);
         let last = name(last, &Bytes([u8::MAX; 32]));
         let mut visit = |name: &Name, position| {
@@ -67,7 +70,14 @@ impl Store {
             *name <= last && visit(Bytes(ids[0]), Bytes(ids[1]), position)
         };
         catch_damage(|| {
-            let transaction = self.database.begin_read().map_err(storage)?;
+            let layers = self.tables.layers();
+            let transaction = self.tables.database.begin_read().map_err(storage)?;
+            for entry in layers.oldest_first().flat_map(Layer::index) {
+                if ids.contains(&entry.tx) {
+                    visit(&name(&entry.tx, &entry.block), entry.position);
+                }
+            }
+            drop(layers);
             let old_entries = transaction.open_table(OLD_ENTRIES).map_err(storage)?;
             for entry in old_entries.range::<&Name>(&first..).map_err(storage)? {
                 let (name, position) = entry.map_err(storage)?;
@@ -83,18 +93,13 @@ impl Store {
     }
 }
 
-/// The entries of one commit.
-#[derive(Default)]
-pub(super) struct NewEntries(BTreeMap<Name, Position>);
-
-impl NewEntries {
-    pub(super) fn insert(&mut self, tx: &Bytes<32>, block: &Bytes<32>, position: u32) {
-        self.0.insert(name(tx, block), position.to_le_bytes());
-    }
-
-    pub(super) fn write(&self, transaction: &WriteTransaction) -> Result<(), StoreError> {
-        RUNS.write(transaction, &self.0)
-    }
+/// Adds a run with these entries.
+pub(super) fn write(
+    transaction: &WriteTransaction,
+    entries: &[IndexEntry],
+) -> Result<(), StoreError> {
+    let named = |entry: &IndexEntry| (name(&entry.tx, &entry.block), entry.position.to_le_bytes());
+    RUNS.write(transaction, &entries.iter().map(named).collect::<BTreeMap<Name, Position>>())
 }
 
 /// The number of entries. Those of a block that was stored twice may count twice.
@@ -113,8 +118,8 @@ fn name(tx: &Bytes<32>, block: &Bytes<32>) -> Name {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::store::Write;
     use crate::store::tests::{fill, new_store, rng};
-    use crate::store::{SCHEMA, Write};
 
     #[test]
     fn old_and_new_entries_are_one_ordered_map() {
@@ -131,7 +136,7 @@ mod tests {
             entries()
                 .for_each(|(tx, position)| model.entry(tx).or_default().push((block, position)));
             if number < 10 {
-                let transaction = store.begin().expect("a transaction");
+                let transaction = store.tables.begin().expect("a transaction");
                 let mut table = transaction.open_table(OLD_ENTRIES).expect("the table exists");
                 entries().for_each(|(tx, position)| {
                     drop(table.insert(&name(&tx, &block), position).expect("written"))
@@ -144,19 +149,15 @@ mod tests {
                 store.commit(&writes).expect("committed");
             }
         }
-        assert_eq!(
-            store.schema().expect("read"),
-            SCHEMA,
-            "older programs would miss the new entries"
-        );
-        assert_eq!(
-            store.sizes().expect("read").index_entries as usize,
-            model.values().map(Vec::len).sum::<usize>()
-        );
         for (tx, blocks) in &model {
             assert_eq!(store.tx_blocks(tx).expect("read"), *blocks);
             let next: Vec<_> = model.range(tx..).map(|(tx, _)| *tx).take(3).collect();
             assert_eq!(store.txs_between(tx, &Bytes([u8::MAX; 32]), 3).expect("read"), next);
         }
+        store.writer().write_through(&[]).expect("written");
+        assert_eq!(
+            store.sizes().expect("read").index_entries as usize,
+            model.values().map(Vec::len).sum::<usize>()
+        );
     }
 }

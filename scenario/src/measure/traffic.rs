@@ -53,8 +53,8 @@ pub fn traffic_figures<'a>(
 fn purpose(engine: &About, kind: &str) -> Purpose {
     match kind {
         _ if engine.votes.contains(&kind) => Purpose::Consensus,
-        "client" | "get_payments" | "gossipsub_payment" | "payments" | "pool" | "push_payment"
-        | "reply" | "request" => Purpose::Payments,
+        "batch" | "client" | "get_payments" | "gossipsub_payment" | "payments" | "pool"
+        | "push_payment" | "reply" | "request" => Purpose::Payments,
         "announce_block" | "announce_header" | "block" | "block_payments" | "compact_block"
         | "decided" | "fetch" | "proposal" | "get_block" | "get_block_payments" | "get_blocks"
         | "get_headers" | "gossipsub_block" | "headers" | "missing" | "padded_block"

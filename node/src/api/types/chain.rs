@@ -108,6 +108,9 @@ pub struct EventsQuery {
     /// fault, message, payment, timer, tip, vote.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub kinds: Option<String>,
+    /// Leave out the event `transaction`, of which a busy node has thousands a second.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub without_transactions: Option<bool>,
 }
 
 /// A server-sent event of `GET /v1/events?after=…`. Its id is the main chain's last block after it.

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::io;
 
 use super::disk::{Crashes, Disk, Failure, Image, Op, Surviving};
-use super::{fill, identity, key, rng};
-use crate::store::{Store, StoreError, Write};
+use super::{fill, key, rng};
+use crate::store::{StoreError, Write};
 use synod_machine::{Bytes, Key};
 
 // The keyspaces of the workload. As in a replica, those of block bodies and undo data are cold.
@@ -95,7 +95,7 @@ impl Workload {
         context: &dyn std::fmt::Debug,
     ) {
         let disk = Disk::new(image);
-        let store = match Store::open_with_backend(disk, &identity()) {
+        let store = match disk.open() {
             Ok(store) => store,
             Err(error) => panic!("{context:?}: the store does not open: {error}"),
         };
@@ -151,9 +151,7 @@ fn apply((records, index): &mut Content, write: &Write) {
 /// The contents of a disk with an empty store.
 fn new_image() -> Image {
     let disk = Disk::new(Image::default());
-    drop(
-        Store::open_with_backend(disk.clone(), &identity()).expect("an empty disk becomes a store"),
-    );
+    drop(disk.open().expect("an empty disk becomes a store"));
     disk.image()
 }
 
@@ -162,7 +160,7 @@ fn new_image() -> Image {
 /// returned.
 fn record_ops(workload: &Workload) -> (Vec<Op>, Vec<(usize, usize)>) {
     let disk = Disk::new(new_image());
-    let store = Store::open_with_backend(disk.clone(), &identity()).expect("a new store opens");
+    let store = disk.open().expect("a new store opens");
     let mut spans = Vec::new();
     for writes in &workload.commits {
         let ops_before = disk.op_count();
@@ -199,9 +197,8 @@ fn a_crash_after_any_operation_loses_no_acknowledged_commit_and_leaves_no_partia
             crashes.advance(op);
         }
     }
-    // Each of the 60 commits writes and syncs at least twice, so each must cause more than eight
-    // crashes.
-    assert!(crash_count > 60 * 8, "only {crash_count} crashes were tested");
+    // Each of the 60 commits writes and syncs, which makes six crashes. Checkpoints add more.
+    assert!(crash_count > 60 * 6, "only {crash_count} crashes were tested");
 }
 
 #[test]
@@ -226,10 +223,7 @@ fn a_crash_during_recovery_loses_nothing() {
         {
             let image = crashes.image(surviving);
             let disk = Disk::new(image.clone());
-            drop(
-                Store::open_with_backend(disk.clone(), &identity())
-                    .expect("the store opens after a crash"),
-            );
+            drop(disk.open().expect("the store opens after a crash"));
             let recovery_ops = disk.take_ops();
             let mut second_crash = Crashes::new(image);
             for (step, op) in recovery_ops.iter().enumerate() {
@@ -267,7 +261,7 @@ fn a_disk_error_is_reported_and_acknowledged_commits_are_kept() {
         let disk = Disk::failing(new_image(), failure);
         let mut acknowledged_count = 0;
         let mut is_next_begun = false;
-        match Store::open_with_backend(disk.clone(), &identity()) {
+        match disk.open() {
             Err(error) => assert_reported(&error, failure),
             Ok(store) => {
                 for writes in &workload.commits {

@@ -1,9 +1,9 @@
 //! A disk in memory that logs every operation, and can fail or lose power at any of them.
 //!
 //! Power loss is modelled on a journalling file system. A sync makes all earlier operations
-//! durable. Of the later writes, any subset may have reached the disk, some of them partially;
-//! overlapping writes are applied in order. The file system journals changes of the length, so if
-//! one of them is lost, all later ones are lost, too.
+//! on its file durable. Of the later writes, any subset may have reached the disk, some of them
+//! partially; overlapping writes are applied in order. The file system journals changes of the
+//! length, so if one of them is lost, all later ones are lost, too.
 
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -11,16 +11,25 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use redb::StorageBackend;
 use synod_machine::Rng;
 
+use crate::store::files::builder;
+use crate::store::identity::initialise;
+use crate::store::log::LogFile;
+use crate::store::tables::Tables;
+use crate::store::{Store, StoreError, catch_damage, storage};
+
 const PAGE_BYTES: usize = 4096;
 
-/// The bytes of a disk. Copies share the pages that they have not changed.
+/// The files of a disk: the tables, and the two of the log.
+pub(super) type Image = [FileImage; 3];
+
+/// The bytes of a file. Copies share the pages that they have not changed.
 #[derive(Clone, Default)]
-pub(super) struct Image {
+pub(super) struct FileImage {
     pages: Vec<Arc<[u8; PAGE_BYTES]>>,
     len: usize,
 }
 
-impl Image {
+impl FileImage {
     fn set_len(&mut self, len: usize) {
         if len < self.len && !len.is_multiple_of(PAGE_BYTES) {
             // Bytes beyond the new length become zero.
@@ -63,8 +72,14 @@ impl Image {
     }
 }
 
-/// An operation that changes the disk or syncs it.
-pub(super) enum Op {
+/// An operation on the file with this index.
+pub(super) struct Op {
+    file: usize,
+    change: Change,
+}
+
+/// What changes a file or syncs it.
+enum Change {
     SetLen(usize),
     Sync,
     Write { offset: usize, bytes: Vec<u8> },
@@ -104,6 +119,10 @@ struct State {
 #[derive(Clone)]
 pub(super) struct Disk(Arc<Mutex<State>>);
 
+/// The file of a disk with this index.
+#[derive(Debug)]
+struct File(Disk, usize);
+
 impl Disk {
     pub(super) fn new(image: Image) -> Self {
         Self(Arc::new(Mutex::new(State {
@@ -118,6 +137,22 @@ impl Disk {
         let disk = Self::new(image);
         disk.state().failure = Some(failure);
         disk
+    }
+
+    /// Opens the disk's store. An empty disk gets one in place, which a crash can leave incomplete.
+    pub(super) fn open(&self) -> Result<Store, StoreError> {
+        let file = |index| File(self.clone(), index);
+        catch_damage(|| {
+            let is_new = self.state().image[0].len == 0;
+            let mut database = builder().create_with_backend(file(0)).map_err(storage)?;
+            if is_new {
+                let tables = Tables::new(database)?;
+                initialise(&tables, &super::identity())?;
+                database = tables.database;
+            }
+            let log = [LogFile::new(file(1))?, LogFile::new(file(2))?];
+            Store::resume(database, log, &super::identity(), None)
+        })
     }
 
     /// The current contents.
@@ -148,17 +183,13 @@ impl Disk {
         {
             return Err(kind.into());
         }
-        match &op {
-            Op::SetLen(len) => state.image.set_len(*len),
-            Op::Sync => {}
-            Op::Write { offset, bytes } => {
-                assert!(
-                    offset + bytes.len() <= state.image.len,
-                    "redb must write within the length that it has set"
-                );
-                state.image.write(*offset, bytes);
-            }
+        if let Change::Write { offset, bytes } = &op.change {
+            assert!(
+                offset + bytes.len() <= state.image[op.file].len,
+                "a write must be within the length that was set"
+            );
         }
+        apply(&mut state.image, &op);
         state.ops.push(op);
         Ok(())
     }
@@ -174,30 +205,31 @@ fn to_usize(value: u64) -> usize {
     usize::try_from(value).expect("the test's disks fit into memory")
 }
 
-impl StorageBackend for Disk {
+impl StorageBackend for File {
     fn len(&self) -> io::Result<u64> {
-        Ok(self.state().image.len as u64)
+        Ok(self.0.state().image[self.1].len as u64)
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        let state = self.state();
-        if to_usize(offset) + out.len() > state.image.len {
+        let image = &self.0.state().image[self.1];
+        if to_usize(offset) + out.len() > image.len {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        state.image.read(to_usize(offset), out);
+        image.read(to_usize(offset), out);
         Ok(())
     }
 
     fn set_len(&self, len: u64) -> io::Result<()> {
-        self.run(Op::SetLen(to_usize(len)))
+        self.0.run(Op { file: self.1, change: Change::SetLen(to_usize(len)) })
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.run(Op::Sync)
+        self.0.run(Op { file: self.1, change: Change::Sync })
     }
 
     fn write(&self, offset: u64, bytes: &[u8]) -> io::Result<()> {
-        self.run(Op::Write { offset: to_usize(offset), bytes: bytes.to_vec() })
+        let change = Change::Write { offset: to_usize(offset), bytes: bytes.to_vec() };
+        self.0.run(Op { file: self.1, change })
     }
 }
 
@@ -215,9 +247,10 @@ impl<'a> Crashes<'a> {
     /// Replays one operation.
     pub(super) fn advance(&mut self, op: &'a Op) {
         self.unsynced.push(op);
-        if matches!(op, Op::Sync) {
-            self.durable = self.image(Surviving::All);
-            self.unsynced.clear();
+        if matches!(op.change, Change::Sync) {
+            for synced in self.unsynced.extract_if(.., |other| other.file == op.file) {
+                apply(&mut self.durable, synced);
+            }
         }
     }
 
@@ -246,15 +279,16 @@ impl<'a> Crashes<'a> {
         let survival_quarters = rng.below(5);
         let mut lengths_survive = true;
         for op in &self.unsynced {
-            match op {
-                Op::SetLen(_) => {
+            match &op.change {
+                Change::SetLen(_) => {
                     lengths_survive &= rng.below(4) < survival_quarters;
                     if lengths_survive {
                         apply(image, op);
                     }
                 }
-                Op::Sync => {}
-                Op::Write { offset, bytes } => {
+                Change::Sync => {}
+                Change::Write { offset, bytes } => {
+                    let image = &mut image[op.file];
                     let is_torn = torn && rng.below(3) == 0;
                     if is_torn {
                         let cut = to_usize(rng.below(bytes.len() as u64 + 1));
@@ -273,9 +307,10 @@ impl<'a> Crashes<'a> {
 }
 
 fn apply(image: &mut Image, op: &Op) {
-    match op {
-        Op::SetLen(len) => image.set_len(*len),
-        Op::Sync => {}
-        Op::Write { offset, bytes } => image.write(*offset, bytes),
+    let image = &mut image[op.file];
+    match &op.change {
+        Change::SetLen(len) => image.set_len(*len),
+        Change::Sync => {}
+        Change::Write { offset, bytes } => image.write(*offset, bytes),
     }
 }

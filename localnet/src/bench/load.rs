@@ -1,0 +1,135 @@
+//! What four nodes carry when `synod load` spreads its payments over all of them.
+
+use std::path::Path;
+use std::time::Duration;
+
+use synod_consensus::PaymentRoute;
+use synod_consensus::engine::Makers;
+use synod_ledger::{Amount, BLOCK_BYTES_MAX, STAKE_BLOCK_TIME_MIN_MS};
+use tokio::sync::watch;
+
+use super::signature_limit::{NODES, SignatureLimit};
+use super::{BenchReport, with_network};
+use crate::error::LocalnetError;
+use crate::load::{self, BATCH_MAX, LoadPlan, LoadReport, Target};
+use crate::reservations::Reservations;
+use crate::settings::{Consensus, LedgerSettings, Settings};
+use crate::wallets::Wallets;
+
+/// The share of the capacity at which latency is measured.
+const LOAD: f64 = 0.70;
+/// The maximum median latency, in milliseconds.
+const LATENCY_MS_MAX: f64 = 150.0;
+/// The maximum resident memory of a node, in megabytes.
+const MEGABYTES_MAX: f64 = 300.0;
+/// Room for the votes of a block.
+const CERTIFICATE_BYTES: usize = 16 << 10;
+
+/// Measures an engine's capacity with payments in batches and one by one, and the memory of its
+/// nodes. If its blocks are final, also measures the latency at 70 % of the capacity. Each load has
+/// a new network, and lasts for `duration`.
+pub async fn load(
+    consensus: Consensus,
+    duration: Duration,
+    program: &Path,
+) -> Result<Vec<BenchReport>, LocalnetError> {
+    let settings = settings(consensus);
+    let name = consensus.about().name;
+    let plan = |rate, batch_max| LoadPlan {
+        rate,
+        batch_max,
+        coins: load::coins_for(rate),
+        duration,
+        clients: 8,
+        amount: Amount(Amount::COIN / 10_000),
+        fee: settings.ledger.fee_min,
+        settle: Duration::from_secs(30),
+        waits_for_finality: false,
+    };
+    let limit = SignatureLimit::measure();
+    let (batches, megabytes) = run(&settings, plan(None, BATCH_MAX), program).await?;
+    let (singles, _) = run(&settings, plan(None, 1), program).await?;
+    let limit = limit.or_higher();
+    let one_by_one = format!("{name}, one request for each payment");
+    let mut reports = vec![
+        limit.report("load", batches.confirmed_rate, 0.35, name),
+        limit.report("load-singles", singles.confirmed_rate, 0.12, &one_by_one),
+        bounded("load-memory", (megabytes, MEGABYTES_MAX), "MB resident", name.to_owned()),
+    ];
+    if consensus.about().is_final() {
+        let rate = (LOAD * batches.confirmed_rate).max(1.0);
+        let (steady, _) = run(&settings, plan(Some(rate), BATCH_MAX), program).await?;
+        let latency = steady.confirmation;
+        let note = format!("{name}, p50 at {rate:.0} payments/s; p99 {:.0} ms", latency.p99_ms);
+        reports.push(bounded("load-latency", (latency.p50_ms, LATENCY_MS_MAX), "ms", note));
+    }
+    Ok(reports)
+}
+
+/// The largest blocks, at least once a second if the engine allows it.
+fn settings(consensus: Consensus) -> Settings {
+    let block_time_ms =
+        if consensus.makers() == Makers::Stakers { STAKE_BLOCK_TIME_MIN_MS } else { 1_000 };
+    Settings {
+        nodes: NODES,
+        consensus,
+        block_time: Duration::from_millis(block_time_ms),
+        payments: Some(PaymentRoute::Batches),
+        ledger: LedgerSettings {
+            block_bytes_max: (BLOCK_BYTES_MAX - CERTIFICATE_BYTES) as u32,
+            ..LedgerSettings::default()
+        },
+        ..Settings::default()
+    }
+}
+
+/// Runs a load on a new network. Also returns the most megabytes that a node was seen to take.
+async fn run(
+    settings: &Settings,
+    plan: LoadPlan,
+    program: &Path,
+) -> Result<(LoadReport, f64), LocalnetError> {
+    with_network(settings, program, async |network| {
+        let wallets = Wallets::of(network.dir());
+        let mut payers = Vec::new();
+        for wallet in &settings.wallets {
+            payers.extend(wallets.unlock_test(&wallet.name)?);
+        }
+        let reservations = Reservations::of(network.dir());
+        // If the benchmark is interrupted, this is dropped, which ends the load's threads.
+        let (_running, stop) = watch::channel(false);
+        let load = load::run(plan, Target::all(network), payers, &reservations, None, stop, |_| {});
+        tokio::pin!(load);
+        let mut samples = tokio::time::interval(Duration::from_secs(1));
+        let mut bytes_max = 0;
+        loop {
+            tokio::select! {
+                report = &mut load => return Ok((report?, bytes_max as f64 / 1e6)),
+                _ = samples.tick() => {
+                    let usage = network.resource_usage();
+                    bytes_max = usage.iter().map(|it| it.memory_bytes).fold(bytes_max, u64::max);
+                }
+            }
+        }
+    })
+    .await
+}
+
+fn bounded(
+    name: &'static str,
+    (value, reference): (f64, f64),
+    unit: &'static str,
+    note: String,
+) -> BenchReport {
+    BenchReport {
+        name,
+        value,
+        unit,
+        reference,
+        reference_name: "a fixed limit",
+        ratio: value / reference,
+        promised: 1.0,
+        at_most: true,
+        note,
+    }
+}

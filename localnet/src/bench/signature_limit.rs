@@ -1,0 +1,89 @@
+//! The reference for throughputs: the rate at which all cores check each signature once for each of
+//! four nodes, and do nothing else.
+
+use synod_ledger::{SecretKey, SignatureBatch};
+
+use super::{BenchReport, median, timed};
+
+/// The number of nodes: the minimum that tolerates one faulty validator.
+pub(super) const NODES: usize = 4;
+/// The number of signatures that are checked together.
+const BATCH: usize = 1_024;
+
+/// Payments per second.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct SignatureLimit {
+    /// If one key has signed all of them.
+    pub(super) one_key: f64,
+    /// If each has a key of its own.
+    distinct_keys: f64,
+}
+
+impl SignatureLimit {
+    pub(super) fn measure() -> Self {
+        synod_ledger::verify_every_signature();
+        Self { one_key: rate(|_| 0), distinct_keys: rate(|number| number) }
+    }
+
+    /// Measures again, and returns the higher limit.
+    pub(super) fn or_higher(self) -> Self {
+        let again = Self::measure();
+        if again.one_key > self.one_key { again } else { self }
+    }
+
+    /// Compares a throughput with the limit.
+    pub(super) fn report(
+        self,
+        name: &'static str,
+        value: f64,
+        promised: f64,
+        about: &str,
+    ) -> BenchReport {
+        BenchReport {
+            name,
+            value,
+            unit: "payments/s",
+            reference: self.one_key,
+            reference_name: "each of four validators checking each payment once, in batches of \
+                             1,024, on all cores",
+            ratio: value / self.one_key,
+            promised,
+            at_most: false,
+            note: format!(
+                "{about}; {NODES} nodes on {} cores; the limit is {:.0} with distinct keys",
+                cores(),
+                self.distinct_keys
+            ),
+        }
+    }
+}
+
+/// The limit if the payment with each number is signed by the key with this seed.
+fn rate(seed_of: fn(usize) -> usize) -> f64 {
+    let bytes = |number: usize| {
+        let mut bytes = [7; 32];
+        bytes[..8].copy_from_slice(&(number as u64).to_le_bytes());
+        bytes
+    };
+    let sign = |number| {
+        let secret = SecretKey::from_bytes(bytes(seed_of(number)));
+        (secret.public(), secret.sign(&bytes(number)), bytes(number))
+    };
+    let signed: Vec<_> = (0..BATCH).map(sign).collect();
+    let rates = (0..9).map(|_| {
+        let (is_valid, verify_time) = timed(|| {
+            let mut batch = SignatureBatch::new();
+            for (key, signature, message) in &signed {
+                batch.queue(*key, *signature, message);
+            }
+            batch.verify()
+        });
+        assert!(is_valid, "the signatures must be valid");
+        BATCH as f64 / verify_time.as_secs_f64()
+    });
+    median(rates.collect()) * cores() as f64 / NODES as f64
+}
+
+fn cores() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
+}

@@ -1,0 +1,191 @@
+//! Makes the payments of a load, and signs them before it starts. A signature costs the load as
+//! much time as its checks cost several nodes, which may share its cores.
+//!
+//! A payment follows from its coin alone. So the chain of payments that spend a coin, its change,
+//! and the change of that, is known in advance. Only the signatures are kept.
+
+use std::collections::VecDeque;
+use std::time::Instant;
+
+use synod_ledger::{
+    Amount, ChainId, IdMap, OutPoint, Output, Payment, SecretKey, Signature, Tx, TxId, TxInput,
+};
+use tokio::sync::watch;
+
+use super::LoadPlan;
+use super::coins::{CreatedCoins, OwnCoin};
+use crate::wallets::UnlockedWallet;
+
+/// Up to this many payments a second, signing takes too little time to matter.
+const RATE_MIN: f64 = 1_000.0;
+/// The maximum number of signatures in advance. They take 256 MB.
+const SIGNATURES_MAX: usize = 4_000_000;
+/// Signing ends after this share of the load's duration. By then it has about as many payments as
+/// four nodes on the same cores can take.
+const TIME_SHARE_MAX: f64 = 0.3;
+/// Coins are not spent equally often, so a tenth more is signed than the schedule has.
+const RESERVE: f64 = 1.1;
+
+/// The wallets of a load, and what they pay.
+pub(super) struct Payers {
+    chain: ChainId,
+    wallets: Vec<(Output, SecretKey)>,
+    fee: Amount,
+}
+
+/// The signatures of chains of payments, each by the coin that its next payment spends.
+#[derive(Default)]
+pub(super) struct SignedAhead(IdMap<OutPoint, VecDeque<Signature>>);
+
+impl Payers {
+    pub(super) fn new(chain: ChainId, wallets: Vec<UnlockedWallet>, plan: &LoadPlan) -> Self {
+        let with_output =
+            |it: UnlockedWallet| (Output::plain(plan.amount, it.secret.address()), it.secret);
+        Self { chain, wallets: wallets.into_iter().map(with_output).collect(), fee: plan.fee }
+    }
+
+    /// The payment that spends these coins of one wallet, and its outputs. They must suffice.
+    pub(super) fn pay(&self, coins: &[OwnCoin], ahead: &mut SignedAhead) -> (Tx, CreatedCoins) {
+        let (mut payment, created) = self.unsigned(coins).expect("the coins suffice");
+        let signed = (coins.len() == 1).then(|| ahead.take(coins[0].point, created.change.point));
+        let signature = signed.flatten().unwrap_or_else(|| self.sign(&created));
+        payment.inputs.iter_mut().for_each(|input| input.signature = signature);
+        (payment.into(), created)
+    }
+
+    /// Signs payments for the coins of each client on all cores, as many as the plan needs.
+    pub(super) fn sign_ahead(
+        &self,
+        clients: &[Vec<OwnCoin>],
+        plan: &LoadPlan,
+        stop: &watch::Receiver<bool>,
+    ) -> Vec<SignedAhead> {
+        let wanted = match plan.rate {
+            Some(rate) if rate <= RATE_MIN => 0,
+            Some(rate) => (RESERVE * rate * plan.duration.as_secs_f64()) as usize,
+            None => SIGNATURES_MAX,
+        };
+        let mut chains: Vec<Chain> = clients.iter().flatten().map(Chain::new).collect();
+        let length = wanted.min(SIGNATURES_MAX).div_ceil(chains.len().max(1));
+        let start = Instant::now();
+        let time_max = plan.duration.mul_f64(TIME_SHARE_MAX);
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let share = chains.len().div_ceil(cores).max(1);
+        let goes_on =
+            || start.elapsed() < time_max && !*stop.borrow() && stop.has_changed().is_ok();
+        std::thread::scope(|scope| {
+            for chains in chains.chunks_mut(share) {
+                scope.spawn(|| {
+                    for _ in (0..length).take_while(|_| goes_on()) {
+                        chains.iter_mut().for_each(|chain| self.extend(chain));
+                    }
+                });
+            }
+        });
+        let mut signed = chains.into_iter().map(|chain| (chain.first, chain.signatures));
+        let of_client =
+            |coins: &Vec<OwnCoin>| SignedAhead(signed.by_ref().take(coins.len()).collect());
+        clients.iter().map(of_client).collect()
+    }
+
+    fn extend(&self, chain: &mut Chain) {
+        if let Some((_, created)) = self.unsigned(&[chain.last]) {
+            chain.signatures.push_back(self.sign(&created));
+            chain.last = created.change;
+        }
+    }
+
+    /// Returns `None` if the coins do not suffice.
+    fn unsigned(&self, coins: &[OwnCoin]) -> Option<(Payment, CreatedCoins)> {
+        let payer = coins[0].wallet;
+        let (own, secret) = &self.wallets[payer];
+        // The coin draws one of the other wallets. A single wallet pays itself.
+        let TxId(draw) = coins[0].point.tx;
+        let draw =
+            usize::from(u16::from_le_bytes([draw.0[0], draw.0[1]])) + coins[0].point.index as usize;
+        let offset = draw.checked_rem(self.wallets.len() - 1).map_or(0, |other| other + 1);
+        let recipient = (payer + offset) % self.wallets.len();
+        let (paid, _) = self.wallets[recipient];
+        let sum = Amount::checked_sum(coins.iter().map(|coin| coin.amount))?;
+        let change = sum.checked_sub(paid.amount)?.checked_sub(self.fee)?;
+        let input = |coin: &OwnCoin| TxInput {
+            coin: coin.point,
+            key: secret.public(),
+            signature: Signature::NONE,
+        };
+        let outputs = [paid, Output { amount: change, ..*own }];
+        let payment = Payment {
+            chain: self.chain,
+            inputs: coins.iter().map(input).collect(),
+            outputs: outputs.into_iter().filter(|output| output.amount > Amount::ZERO).collect(),
+        };
+        let tx = payment.digest();
+        let coin =
+            |index, amount, wallet| OwnCoin { point: OutPoint { tx, index }, amount, wallet };
+        let created = CreatedCoins {
+            received: coin(0, paid.amount, recipient),
+            change: coin(1, change, payer),
+        };
+        Some((payment, created))
+    }
+
+    /// The signature of the payment that has created these coins.
+    fn sign(&self, created: &CreatedCoins) -> Signature {
+        let (_, secret) = &self.wallets[created.change.wallet];
+        secret.sign(created.change.point.tx.0.as_slice())
+    }
+}
+
+impl SignedAhead {
+    /// The signature of the payment that spends `coin` and leaves `change`.
+    fn take(&mut self, coin: OutPoint, change: OutPoint) -> Option<Signature> {
+        let mut signatures = self.0.remove(&coin)?;
+        let signature = signatures.pop_front()?;
+        self.0.insert(change, signatures);
+        Some(signature)
+    }
+}
+
+/// A chain of payments while it is signed.
+struct Chain {
+    first: OutPoint,
+    last: OwnCoin,
+    signatures: VecDeque<Signature>,
+}
+
+impl Chain {
+    const fn new(coin: &OwnCoin) -> Self {
+        Self { first: coin.point, last: *coin, signatures: VecDeque::new() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn payments_are_the_same_whether_they_were_signed_ahead_or_not() {
+        let wallet = |seed| {
+            let secret = SecretKey::from_bytes([seed; 32]);
+            (Output::plain(Amount(5), secret.address()), secret)
+        };
+        let payers = Payers {
+            chain: ChainId::default(),
+            wallets: vec![wallet(1), wallet(2)],
+            fee: Amount(1),
+        };
+        let mut coin = OwnCoin { point: OutPoint::default(), amount: Amount(18), wallet: 1 };
+        let mut chain = Chain::new(&coin);
+        (0..5).for_each(|_| payers.extend(&mut chain));
+        assert_eq!(chain.signatures.len(), 3, "the coin suffices for three payments");
+        let mut ahead = SignedAhead([(chain.first, chain.signatures)].into_iter().collect());
+        for outputs in [2, 2, 1] {
+            let (tx, created) = payers.pay(&[coin], &mut ahead);
+            assert_eq!(tx, payers.pay(&[coin], &mut SignedAhead::default()).0);
+            assert!(tx.inputs[0].key.verify(tx.id().0.as_slice(), &tx.inputs[0].signature));
+            assert_eq!((tx.outputs.len(), created.received.wallet), (outputs, 0));
+            coin = created.change;
+        }
+        assert_eq!(ahead.0[&coin.point], [], "all signatures must have been used");
+    }
+}
