@@ -71,10 +71,10 @@ pub struct LoadPlan {
     pub waits_for_finality: bool,
 }
 
-/// The number of coins with which a load keeps its rate if blocks take up to five seconds. Each
+/// The number of coins with which a load keeps its rate if blocks take up to ten seconds. Each
 /// pays [`DEPTH_MAX`] times before it needs one.
 pub fn coins_for(rate: Option<f64>) -> usize {
-    let coins = rate.map_or(COINS_MAX, |rate| (5.0 * rate) as usize / DEPTH_MAX as usize);
+    let coins = rate.map_or(COINS_MAX, |rate| (10.0 * rate) as usize / DEPTH_MAX as usize);
     coins.min(COINS_MAX)
 }
 
@@ -175,7 +175,10 @@ pub async fn run(
         prepare::reserve_coins(&plan, &peer, &targets, &payers, reservations, stop.clone());
     let (claim, groups) = unless_stopped(reserving, stop.clone()).await??;
     plan.clients = plan.clients.min(groups.len());
-    let pools = distribute(groups, plan.clients);
+    let mut pools = distribute(groups, plan.clients);
+    if plan.rate.is_none_or(|rate| rate > signing::RATE_MIN) {
+        pools.iter_mut().for_each(CoinPool::spare_small_coins);
+    }
     let payers = Arc::new(Payers::new(peer.status.chain.id, payers, &plan));
     let coins: Vec<_> = pools.iter().map(CoinPool::confirmed_coins).collect();
     let signing = tokio::task::spawn_blocking({

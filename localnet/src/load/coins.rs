@@ -78,6 +78,8 @@ pub struct CoinPool {
     spendable: BTreeMap<usize, BTreeSet<(u32, TxId)>>,
     /// What unconfirmed payments paid to a wallet of the load, by payment id.
     received: IdMap<TxId, OwnCoin>,
+    /// See [`spare_small_coins`](Self::spare_small_coins).
+    spares_small_coins: bool,
 }
 
 /// The small coins of one wallet.
@@ -139,6 +141,13 @@ impl CoinPool {
         Self { confirmed: coins.into_iter().collect(), ..Self::default() }
     }
 
+    /// From now on, waits for a block instead of combining small coins, if one is expected. In a
+    /// fast load, such payments are not signed ahead and cost the nodes more, so they would deepen
+    /// the backlog that has caused them.
+    pub(super) const fn spare_small_coins(&mut self) {
+        self.spares_small_coins = true;
+    }
+
     /// The confirmed coins that have not been found too small.
     pub(super) fn confirmed_coins(&self) -> Vec<OwnCoin> {
         self.confirmed.iter().copied().collect()
@@ -169,6 +178,9 @@ impl CoinPool {
             best.and_then(|(_, _, id)| self.remove_unconfirmed(&id))
         {
             return Some(SelectedCoins { coins: vec![coin], peer, depth });
+        }
+        if self.spares_small_coins && !self.unconfirmed.is_empty() {
+            return None;
         }
         let (&wallet, small) = self.small.iter_mut().max_by_key(|(_, small)| small.sum)?;
         let coins = small.take(small.count_for(amount)?, wallet);

@@ -17,7 +17,7 @@ use super::coins::{CreatedCoins, OwnCoin};
 use crate::wallets::UnlockedWallet;
 
 /// Up to this many payments a second, signing takes too little time to matter.
-const RATE_MIN: f64 = 1_000.0;
+pub(super) const RATE_MIN: f64 = 1_000.0;
 /// The maximum number of signatures in advance. They take 256 MB.
 const SIGNATURES_MAX: usize = 4_000_000;
 /// Signing ends after this share of the load's duration. By then it has about as many payments as
